@@ -15,6 +15,7 @@ const (
 	wireVersion byte = 2
 	kindBeat    byte = 'b'
 	kindGrant   byte = 'g'
+	kindInterim byte = 'i' // a Grant; older releases would take up the policy, so they must not be able to read it
 	kindHello   byte = 'h'
 	kindRenew   byte = 'r'
 	kindRenewed byte = 'R'
@@ -54,7 +55,11 @@ func (w *writer) message(m Message) {
 		w.span(m.Record.Restart)
 		*w = append(*w, flag(m.Leaving))
 	case Grant:
-		*w = append(*w, kindGrant)
+		kind := kindGrant
+		if m.Interim {
+			kind = kindInterim
+		}
+		*w = append(*w, kind)
 		w.name(m.DC)
 		w.number(m.Term)
 		w.name(m.Node)
@@ -142,8 +147,8 @@ func (r *reader) message(kind byte) Message {
 			Node: r.name(), Incarnation: r.number(), Seq: r.number(), Sent: r.span(), Term: r.number(), Applied: r.number(),
 			Record: Record{Policy: r.policy(), GiveUp: r.span(), Restart: r.span()}, Leaving: r.flag(),
 		}
-	case kindGrant:
-		return Grant{DC: r.name(), Term: r.number(), Node: r.name(), Incarnation: r.number(), Seq: r.number(), Length: r.span()}
+	case kindGrant, kindInterim:
+		return Grant{DC: r.name(), Term: r.number(), Node: r.name(), Incarnation: r.number(), Seq: r.number(), Length: r.span(), Interim: kind == kindInterim}
 	case kindHello:
 		return Hello{DC: r.name(), Term: r.number()}
 	case kindRenew:

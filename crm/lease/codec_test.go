@@ -15,6 +15,7 @@ func messages() []Message {
 		Beat{},
 		Beat{Node: "web-1", Incarnation: 1700000000000000000, Seq: 42, Sent: hour, Term: 7, Applied: 1234, Record: Record{Policy: PolicyStop, GiveUp: 90 * time.Second, Restart: time.Minute}, Leaving: true},
 		Beat{Node: "web-1", Incarnation: 1, Seq: 42, Record: Record{Policy: PolicyStop}, Unanswered: time.Second},
+		Grant{DC: "x", Term: 7, Node: "n", Incarnation: 1, Seq: 2, Length: time.Second, Interim: true},
 		Grant{DC: "web-2", Term: 7, Node: "web-1", Incarnation: 3, Seq: 42, Length: 400 * ms},
 		Hello{DC: "web-2", Term: 8},
 		Renew{Leader: "web-2/abc", Term: 8, Sent: hour},

@@ -26,7 +26,7 @@ const (
 	// NodeLeft: the node has stopped everything and says that it leaves.
 	NodeLeft
 	// NodeRecord: the caller must commit Event.Record for the node, then call Expect. Until then the node
-	// gets no lease. The event is repeated when that takes long.
+	// gets interim grants at most. The event is repeated when that takes long.
 	NodeRecord
 )
 
@@ -59,6 +59,7 @@ type Detector struct {
 	looked   time.Duration // when Tick last ran
 	fencing  bool          // only fencing proves that a lost node is silent
 	nodes    map[string]*watched
+	names    []string // of nodes, sorted
 	events   []Event
 }
 
@@ -114,6 +115,7 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 	if n == nil {
 		n = &watched{last: d.elected, cut: d.elected}
 		d.nodes[node] = n
+		d.names = slices.Sorted(maps.Keys(d.nodes))
 	}
 	n.record = r
 	if n.change && r == n.asked {
@@ -138,7 +140,10 @@ func (d *Detector) Fencing(on bool) { d.fencing = on }
 func (d *Detector) proves(n *watched) bool { return !d.fencing && n.record.Policy.Proves() }
 
 // Forget drops a node that was removed from the cluster.
-func (d *Detector) Forget(node string) { delete(d.nodes, node) }
+func (d *Detector) Forget(node string) {
+	delete(d.nodes, node)
+	d.names = slices.Sorted(maps.Keys(d.nodes))
+}
 
 // Fenced notes a confirmed fencing. It has ended all runs of the node's daemon up to this incarnation, so
 // beats of those runs that still arrive are ignored. A later run is not affected.
@@ -193,11 +198,18 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		n.state = ready
 		d.say(NodeReady, n)
 	}
-	if d.commit(now, n) && !n.gone && valid {
-		length := max(d.timing.NodeLease, n.record.Restart)
-		return Grant{DC: d.dc, Term: d.term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: length}, true
+	g := Grant{DC: d.dc, Term: d.term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: d.timing.NodeLease}
+	switch committed := d.commit(now, n); {
+	case n.gone || !valid:
+		return nil, false
+	case committed:
+		g.Length = max(g.Length, n.record.Restart)
+	case n.record.Lease >= g.Length:
+		g.Interim = true // a commit may take longer than a lease
+	default:
+		return nil, false // a later DC would not know how long to wait
 	}
-	return nil, false
+	return g, true
 }
 
 // record is the lease length that the CIB must have for a node: what this DC grants. While a longer lease of an earlier
@@ -214,7 +226,7 @@ func (d *Detector) longest(n *watched) time.Duration {
 	return max(d.timing.NodeLease, n.record.Lease, d.earlier)
 }
 
-// commit says whether the node may get a lease now: its record must be committed. If not, commit asks for that with
+// commit says whether the node's record is committed. If not, commit asks for that with
 // NodeRecord, and repeats it after a while. A node that only asks for a restart grant goes on getting
 // its usual leases until the DC has committed the grant, because the DC may delay that for long.
 func (d *Detector) commit(now time.Duration, n *watched) bool {
@@ -265,7 +277,7 @@ func (d *Detector) Tick(now time.Duration) []Event {
 		}
 	}
 	d.looked = now
-	for _, name := range slices.Sorted(maps.Keys(d.nodes)) {
+	for _, name := range d.names {
 		n := d.nodes[name]
 		lostAt, provenAt := d.deadlines(name, n)
 		if n.state == proven || n.state == left || n.gone {
@@ -303,7 +315,7 @@ func (d *Detector) Tick(now time.Duration) []Event {
 
 // deadlines returns when a node that stays silent counts as lost, and when it is proved silent.
 func (d *Detector) deadlines(name string, n *watched) (lostAt, provenAt time.Duration) {
-	giveUp := max(d.timing.GiveUp, n.record.GiveUp)
+	giveUp := d.giveUp(n)
 	longest := d.longest(n)
 	if name == d.former && n.beat.Seq == 0 {
 		end := d.elected + d.timing.FormerDC
@@ -329,7 +341,12 @@ func (d *Detector) deadlines(name string, n *watched) (lostAt, provenAt time.Dur
 
 // silencedAt is when the addresses are silent that the kernel guard of a lost node silences.
 func (d *Detector) silencedAt(n *watched, provenAt time.Duration) time.Duration {
-	return provenAt - max(0, n.record.GiveUp-d.timing.GiveUp)
+	return provenAt - d.giveUp(n) + d.timing.GiveUp
+}
+
+// giveUp is the node's give-up bound. A longer one counts as soon as a beat tells of it.
+func (d *Detector) giveUp(n *watched) time.Duration {
+	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
 // Next is when the caller must call Tick even if no beat comes; false when that is not needed.

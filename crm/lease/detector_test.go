@@ -218,35 +218,48 @@ func TestDetectorAfterARestartGrantOfASlowerDC(t *testing.T) {
 	}
 }
 
-func TestDetectorRecordsBeforeItGrants(t *testing.T) {
+// A node keeps its lease while its record is being committed, and takes up a laxer policy only afterwards.
+func TestDetectorRecordsBeforeItConfirms(t *testing.T) {
 	d := newDCTest(t, "")
+	n := NewNodeLease(d.timing, "n", 1, stopping)
+	n.Acknowledge("x", 7)
 	frozen := Record{Policy: PolicyFreeze}
-	if _, ok := d.beat(hour, 7, frozen); ok {
-		t.Error("granted before the record was committed")
+	beat := func(at time.Duration, r Record, acts Policy, events ...string) {
+		t.Helper()
+		n.Promise(r)
+		m, _ := d.Beat(hour+at, n.Beat(hour+at, 1), true)
+		if g, _ := m.(Grant); !n.Granted(hour+at, g) || n.Policy() != acts {
+			t.Errorf("at %v: answer %+v, policy %v; want a longer lease and %v", at, m, n.Policy(), acts)
+		}
+		d.want(d.kinds(hour+at), events...)
 	}
-	d.want(d.kinds(hour), "ready", "record")
-	if _, ok := d.beat(hour+50*ms, 7, frozen); ok {
-		t.Error("granted before the record was committed")
-	}
-	d.want(d.kinds(hour + 50*ms))
-	d.beat(hour+250*ms, 7, frozen)
-	d.want(d.kinds(hour+250*ms), "record") // again: the first proposal may be lost
+	beat(0, frozen, PolicyStop, "ready", "record")
+	beat(50*ms, frozen, PolicyStop)
+	beat(250*ms, frozen, PolicyStop, "record") // again: the first proposal may be lost
 	d.Expect("n", frozen, false)
-	if _, ok := d.beat(hour+260*ms, 7, frozen); !ok {
-		t.Error("not granted although committed")
-	}
+	beat(260*ms, frozen, PolicyFreeze)
 	// back to stop, and back again before that is committed
-	d.beat(hour+300*ms, 7, stopping)
-	d.want(d.kinds(hour+300*ms), "record")
-	if _, ok := d.beat(hour+310*ms, 7, frozen); ok {
-		t.Error("granted while another record is under way")
-	}
+	beat(300*ms, stopping, PolicyStop, "record")
+	beat(310*ms, frozen, PolicyStop)
 	d.Expect("n", stopping, false)
-	d.beat(hour+320*ms, 7, frozen)
-	d.want(d.kinds(hour+320*ms), "record")
+	beat(320*ms, frozen, PolicyStop, "record")
 	d.Expect("n", frozen, false)
-	if _, ok := d.beat(hour+330*ms, 7, frozen); !ok {
-		t.Error("not granted in the end")
+	beat(330*ms, frozen, PolicyFreeze)
+}
+
+func TestDetectorGrantsNoMoreThanIsOnRecord(t *testing.T) {
+	d := newDCTest(t, "")
+	d.Expect("n", Record{Policy: PolicyStop, Lease: d.timing.NodeLease / 2}, false)
+	if m, ok := d.beat(hour, 7, stopping); ok {
+		t.Errorf("answered %+v, of which the next DC would not know", m)
+	}
+}
+
+func TestDetectorWaitsForABoundThatIsNotCommitted(t *testing.T) {
+	d := newDCTest(t, "")
+	d.beat(hour, 7, Record{Policy: PolicyStop, GiveUp: time.Second})
+	if got, want := d.run(hour, hour+2*time.Second)["proven"], hour+d.timing.DetectWithin+time.Second; got != want {
+		t.Errorf("proven at %v, want %v", got, want)
 	}
 }
 
@@ -276,7 +289,7 @@ func TestDetectorWishForARestart(t *testing.T) {
 	if got := length(now+2*ms, wish); got != time.Minute {
 		t.Errorf("once committed the lease is %v, want a minute", got)
 	}
-	if got := length(now+3*ms, Record{Policy: PolicyIgnore, Restart: 2 * time.Minute}); got != 0 {
+	if got := length(now+3*ms, Record{Policy: PolicyIgnore, Restart: 2 * time.Minute}); got != d.timing.NodeLease {
 		t.Errorf("a wish with another policy got a lease of %v before it was committed", got)
 	}
 }

@@ -4,8 +4,8 @@ import "time"
 
 // This file has the messages that nodes send each other in datagrams, every few hundredths of a second.
 
-// Record is what a node says in each beat about how it will behave without a lease. The DC commits it to the CIB before
-// it grants a lease, so that a later DC finds it there.
+// Record is what a node says in each beat about how it will behave without a lease. The DC commits it to the CIB,
+// so that a later DC finds it there.
 type Record struct {
 	// Policy is what the node does when its lease ends.
 	Policy Policy
@@ -37,7 +37,7 @@ type Beat struct {
 }
 
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the
-// beat acknowledges its term and the record in the beat is committed.
+// beat acknowledges its term.
 type Grant struct {
 	DC          string
 	Term        uint64
@@ -45,6 +45,7 @@ type Grant struct {
 	Incarnation uint64        // of that beat
 	Seq         uint64        // of that beat
 	Length      time.Duration // how long the lease lasts, from when the beat was sent: N, or a committed restart grant
+	Interim     bool          // the record in the beat is not committed yet: the node must not take up its policy
 }
 
 // Hello asks a node to acknowledge the DC's term with a beat, at once. A new DC sends it to every node, and in answer to

@@ -81,7 +81,7 @@ func (n *NodeLease) Adopt(end, usual time.Duration, act Policy) {
 }
 
 // Promise sets what the next beats say about this node. A policy that stops everything (see [Policy.Proves]) is
-// in force at once, any other one only after the DC has answered a beat that carries it.
+// in force at once, any other one only after the DC has answered that it is committed.
 func (n *NodeLease) Promise(r Record) {
 	if r.Policy != n.promise.Policy {
 		n.askedSince = n.seq + 1
@@ -139,7 +139,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 		// A later beat may have asked for a shorter lease, and the DC may already rely on that.
 		length = min(length, max(n.usual, answered.restart))
 	}
-	if g.Seq >= n.askedSince {
+	if g.Seq >= n.askedSince && !g.Interim {
 		n.act = n.promise.Policy
 	}
 	if n.isDC {
