@@ -164,6 +164,10 @@ func (h Handler) reply(w http.ResponseWriter, r *http.Request, out any, err erro
 	} else {
 		w.Header().Set("Content-Type", "application/json")
 	}
+	if c, ok := out.(CIBReply); ok {
+		h.note(r, c.encode(w))
+		return
+	}
 	h.note(r, json.NewEncoder(w).Encode(out))
 }
 

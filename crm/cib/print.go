@@ -1,17 +1,44 @@
 package cib
 
-import "strings"
+import (
+	"io"
+	"strings"
+)
+
+// piece is about how many bytes of a large document are written at a time. To copy all of it in one go, as a growing
+// buffer does, cannot be interrupted; if the garbage collector then waits for that, so does the whole program.
+const piece = 32 << 10
 
 // String is the element as XML, indented, without a final line end.
 func (e *Element) String() string {
-	return strings.TrimSuffix(string(e.AppendXML(nil)), "\n")
+	var pieces []string
+	rest := e.appendIndented(nil, 0, func(b []byte) { pieces = append(pieces, string(b)) })
+	return strings.TrimSuffix(strings.Join(append(pieces, string(rest)), ""), "\n")
 }
 
 // AppendXML appends the element as cibadmin prints it: two blanks for each
 // level, one element on a line, attributes in their order, a final line end.
-func (e *Element) AppendXML(b []byte) []byte { return e.appendIndented(b, 0) }
+func (e *Element) AppendXML(b []byte) []byte { return e.appendIndented(b, 0, nil) }
 
-func (e *Element) appendIndented(b []byte, depth int) []byte {
+// WriteTo writes the same text, piece by piece.
+func (e *Element) WriteTo(w io.Writer) (written int64, err error) {
+	write := func(b []byte) {
+		if err == nil {
+			var n int
+			n, err = w.Write(b)
+			written += int64(n)
+		}
+	}
+	write(e.appendIndented(nil, 0, write))
+	return written, err
+}
+
+// appendIndented hands each full piece to take, unless that is nil.
+func (e *Element) appendIndented(b []byte, depth int, take func([]byte)) []byte {
+	if take != nil && len(b) >= piece {
+		take(b)
+		b = b[:0]
+	}
 	for range depth {
 		b = append(b, "  "...)
 	}
@@ -27,7 +54,7 @@ func (e *Element) appendIndented(b []byte, depth int) []byte {
 	default:
 		b = append(appendEscaped(append(b, '>'), e.Text(), false), '\n')
 		for _, c := range e.children {
-			b = c.appendIndented(b, depth+1)
+			b = c.appendIndented(b, depth+1, take)
 		}
 		for range depth {
 			b = append(b, "  "...)

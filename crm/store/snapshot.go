@@ -62,10 +62,10 @@ func writeSnapshot(w io.Writer, s state) error {
 	head = binary.AppendUvarint(head, s.term)
 	head = appendString(head, s.mark.Node)
 	head = binary.AppendUvarint(head, s.mark.Term)
-	xml := s.cib.Root().AppendXML(nil)
-	head = binary.AppendUvarint(head, uint64(len(xml)))
-	for _, part := range [][]byte{head, xml, s.history.append(nil)} {
-		if _, err := z.Write(part); err != nil {
+	length, _ := s.cib.Root().WriteTo(io.Discard) // never fails
+	head = binary.AppendUvarint(head, uint64(length))
+	for _, part := range []io.WriterTo{bytes.NewReader(head), s.cib.Root(), bytes.NewReader(s.history.append(nil))} {
+		if _, err := part.WriteTo(z); err != nil {
 			return err
 		}
 	}

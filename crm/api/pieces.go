@@ -1,0 +1,35 @@
+package api
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"io"
+	"unicode/utf8"
+)
+
+// This file sends a CIB piece by piece. Package json would build the whole answer in a buffer that grows, and to copy
+// dozens of megabytes in one go holds up the daemon's beats.
+
+const piece = 32 << 10
+
+// encode writes what a json.Encoder would.
+func (r CIBReply) encode(to io.Writer) error {
+	const head = `{"xml":"`
+	xml, w := r.XML, bufio.NewWriter(to) // w keeps the first error
+	w.WriteString(head)
+	for xml != "" {
+		end := min(piece, len(xml))
+		for end < len(xml) && !utf8.RuneStart(xml[end]) {
+			end++
+		}
+		quoted, _ := json.Marshal(xml[:end]) // texts and numbers never fail
+		w.Write(quoted[1 : len(quoted)-1])
+		xml = xml[end:]
+	}
+	r.XML = ""
+	rest, _ := json.Marshal(r)
+	w.Write(bytes.TrimPrefix(rest, []byte(head)))
+	w.WriteByte('\n')
+	return w.Flush()
+}
