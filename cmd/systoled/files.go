@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/lease"
 	"systole/crm/node"
 )
@@ -106,7 +107,7 @@ type inputDir struct {
 const inputSuffix = ".xml.gz"
 
 // Save implements node.Inputs.
-func (d *inputDir) Save(name string, xml []byte) error {
+func (d *inputDir) Save(name string, input *cib.Element) error {
 	if d.keep <= 0 {
 		return nil
 	}
@@ -115,7 +116,7 @@ func (d *inputDir) Save(name string, xml []byte) error {
 	}
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	if _, err := w.Write(xml); err != nil {
+	if _, err := input.WriteTo(w); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {

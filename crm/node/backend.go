@@ -81,14 +81,43 @@ func ask[T any](ctx context.Context, b backend, here func() (T, error), there fu
 }
 
 // CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
-// node's own copy is up to date.
+// node's own copy is up to date, except for a large CIB.
 func (b backend) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
 		s := b.n.caughtUp(ctx)
 		s.CIB = b.n.asSeen(s.CIB)
 		return cibReply(s, s.CIB.Root(), false), nil
 	}
-	return b.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.CIB(ctx, false) })
+	return b.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {
+		if large(b.n.CIB()) {
+			return b.upToDate(ctx)
+		}
+		return dc.CIB(ctx, false)
+	})
+}
+
+// large says whether the histories in a CIB take more than about a megabyte.
+func large(c *cib.CIB) bool {
+	histories := 0
+	for s := range c.Status().Each("node_state") {
+		if all := s.Path("lrm", "lrm_resources"); all != nil {
+			histories += len(all.Children())
+		}
+	}
+	return histories > 1500
+}
+
+// upToDate returns this node's own copy, once it has every change that is committed by now.
+func (b backend) upToDate(ctx context.Context) (api.CIBReply, error) {
+	index, err := b.n.readIndex(ctx)
+	if err != nil {
+		return api.CIBReply{}, err
+	}
+	s, err := b.n.store.WaitIndex(ctx, index)
+	if err != nil {
+		return api.CIBReply{}, err
+	}
+	return cibReply(s, s.CIB.Root(), true), nil
 }
 
 // Configuration implements api.Backend. It also has every committed change.

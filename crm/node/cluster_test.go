@@ -32,6 +32,8 @@ type testCluster struct {
 	born  time.Time
 	nodes map[string]*testNode
 	world *world
+	// planning is how long the scheduler takes, in nanoseconds.
+	planning atomic.Int64
 }
 
 // testNode is one machine. Its disk survives a crash of the daemon and a power
@@ -271,8 +273,9 @@ func toy(i int) string {
 }
 
 // plan is the scheduler.
-func plan(c *cib.CIB, now time.Time) (controller.Plan, error) {
-	r := scheduler.Schedule(c.Root(), now, scheduler.Options{})
+func (c *testCluster) plan(doc *cib.CIB, now time.Time) (controller.Plan, error) {
+	time.Sleep(time.Duration(c.planning.Load()))
+	r := scheduler.Schedule(doc.Root(), now, scheduler.Options{})
 	return controller.Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents()}, nil
 }
 
@@ -317,7 +320,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", n.name)
 	}
 	nd, err := New(Config{
-		Name: n.name, Fabric: n.fabric, Timing: halfSecond(), Planner: plan, Log: log,
+		Name: n.name, Fabric: n.fabric, Timing: halfSecond(), Planner: n.c.plan, Log: log,
 		Clock: func() time.Duration { return time.Hour + time.Since(n.c.born) },
 		Store: store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap}, Peers: func() map[string]string { return peers },
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },

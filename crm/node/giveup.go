@@ -2,9 +2,10 @@ package node
 
 import (
 	"cmp"
+	"maps"
+	"sync"
 	"time"
 
-	"systole/crm/cib"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -15,14 +16,41 @@ import (
 // that raises it is begun: the node promises it in its beats, the DC commits it, and
 // until then the order that needs it is refused.
 
-// giveUp is the bound to promise: for what runs here, and for what is waited for.
-func (n *Node) giveUp(c *cib.CIB) time.Duration {
-	stops := n.stops(n.defined(c), "")
-	if reserved := time.Duration(n.reserved.Load()); reserved > stops {
-		stops = reserved
-	}
-	return n.cfg.Timing.GiveUp + coarse(stops)
+// bound is what this node promises, and for what beside the active resources.
+type bound struct {
+	mu       sync.Mutex
+	promised time.Duration
+	ordered  map[string]ordered // by instance
 }
+
+// ordered is a resource that an order wants to activate. It counts until the executor has it, or for orderPatience
+// if the order does not come again. So orders that come together count each other.
+type ordered struct {
+	op    resources.Op
+	until time.Time
+}
+
+// giveUp is the bound to promise.
+func (n *Node) giveUp() time.Duration {
+	n.bound.mu.Lock()
+	defer n.bound.mu.Unlock()
+	c := n.CIB()
+	active, all := n.stops(n.defined(c))
+	least := n.cfg.Timing.GiveUp
+	return n.bound.promise(recordOf(c, n.cfg.Name).GiveUp, least+active, least+coarse(all))
+}
+
+// promise changes the promise to the wanted one, but not while the last change is on its way: the node could not tell
+// any more what the CIB will say next. Only what is active already, found by a probe for example, cannot wait.
+func (b *bound) promise(recorded, active, wanted time.Duration) time.Duration {
+	if recorded == b.promised || active > b.promised {
+		b.promised = wanted
+	}
+	return b.promised
+}
+
+// covers says whether the CIB has at least this bound, and will still have it when the promise is committed.
+func (b *bound) covers(recorded, need time.Duration) bool { return min(recorded, b.promised) >= need }
 
 // stopIsCovered says whether the bound in the CIB covers the stop of what an
 // order may activate; if not, it is asked for.
@@ -32,30 +60,39 @@ func (n *Node) stopIsCovered(op resources.Op) bool {
 	default:
 		return true
 	}
+	if n.harmless(op.Agent) || optionsOf(n.CIB()).Fencing() {
+		return true
+	}
+	n.bound.mu.Lock()
+	defer n.bound.mu.Unlock()
+	if n.bound.ordered == nil {
+		n.bound.ordered = map[string]ordered{}
+	}
+	n.bound.ordered[cmp.Or(op.Instance, op.Resource)] = ordered{op, time.Now().Add(orderPatience)}
 	c := n.CIB()
-	if n.harmless(op.Agent) || optionsOf(c).Fencing() {
+	if _, all := n.stops(n.defined(c)); n.bound.covers(recordOf(c, n.cfg.Name).GiveUp, n.cfg.Timing.GiveUp+all) {
 		return true
 	}
-	need := n.stops(n.defined(c), op.Instance) + stopTime(n.defined(c), op)
-	if recordOf(c, n.cfg.Name).GiveUp >= n.cfg.Timing.GiveUp+need {
-		n.reserved.Store(0) // what runs here is counted from now on
-		return true
-	}
-	n.reserved.Store(int64(need))
 	nudge(n.hurry)
 	return false
 }
 
-// stops is the time for stopping everything here that could hurt, one after the
-// other as the executor does; without is an instance not to count.
-func (n *Node) stops(d defined, without string) time.Duration {
-	var sum time.Duration
+// stops is the time for stopping what could hurt, one after the other as the executor does: for what is active
+// here, and for that and what is ordered. The caller holds the bound's lock.
+func (n *Node) stops(d defined) (active, all time.Duration) {
+	now := time.Now()
+	maps.DeleteFunc(n.bound.ordered, func(_ string, o ordered) bool { return now.After(o.until) })
 	for _, a := range n.exec.Active() {
-		if a.ID != without && !n.harmless(a.Op.Agent) {
-			sum += cmp.Or(stopTimeout(d, a.Op), a.StopTimeout, resources.DefaultTimeout)
+		if !n.harmless(a.Op.Agent) {
+			active += cmp.Or(stopTimeout(d, a.Op), a.StopTimeout, resources.DefaultTimeout)
+			delete(n.bound.ordered, a.ID)
 		}
 	}
-	return sum
+	all = active
+	for _, o := range n.bound.ordered {
+		all += cmp.Or(stopTimeout(d, o.op), resources.DefaultTimeout)
+	}
+	return active, all
 }
 
 // patience is how long the stops here may take after the end of the lease before force is used.
@@ -64,7 +101,7 @@ func (n *Node) patience() time.Duration { return n.cfg.patience(n.exec.Active(),
 // patience is the same for these resources. The rest of the bound is for clearing away what force leaves. It does not depend on
 // whether the cluster fences: somebody may turn fencing off while this node is cut off. It can do without the definitions, which a daemon
 // that has just begun lacks, and a deputy too.
-func (c *Config) patience(active []executor.Active, now defined) (sum time.Duration) {
+func (c *Config) patience(active []*executor.Active, now defined) (sum time.Duration) {
 	for _, a := range active {
 		if c.harmless(a.Op.Agent) {
 			continue
@@ -83,13 +120,6 @@ func (c *Config) patience(active []executor.Active, now defined) (sum time.Durat
 func (n *Node) harmless(id resources.AgentID) bool { return n.cfg.harmless(id) }
 
 func (c *Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
-
-func stopTime(d defined, op resources.Op) time.Duration {
-	if t := stopTimeout(d, op); t > 0 {
-		return t
-	}
-	return resources.DefaultTimeout
-}
 
 // coarse rounds up to a quarter of the order of magnitude: each other value costs
 // a commit and is waited for, and many resources start one after the other.

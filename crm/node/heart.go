@@ -107,7 +107,7 @@ func (h *heart) run(ctx context.Context) {
 			now := time.Now()
 			h.n.meter.woke(now.Sub(last), lookEvery)
 			last = now
-			h.do(h.n.instruct) // the number of votes may have changed
+			h.do(h.promise) // the number of votes may have changed, or an order has not come again
 		case <-dc:
 			h.do(h.follow)
 		case <-snap:
@@ -211,7 +211,7 @@ func (h *heart) promise() {
 	h.n.instruct() // before the DC may rely on shorter stops
 	h.n.right.promise(lease.Record{
 		Policy:  endPolicy(h.options),
-		GiveUp:  h.n.giveUp(h.snap.CIB),
+		GiveUp:  h.n.giveUp(),
 		Restart: time.Duration(h.n.restart.Load()),
 	}, h.snap.Index)
 }

@@ -29,7 +29,7 @@ func (n *Node) saveInputs(ctx context.Context) {
 		}
 		sleep(ctx, inputRest) // or until the daemon ends
 		for _, in := range batch {
-			if err := n.cfg.Inputs.Save(in.name, []byte(in.cib.String())); err != nil {
+			if err := n.cfg.Inputs.Save(in.name, in.cib); err != nil {
 				n.log.Warn("the scheduler's input could not be saved", "input", in.name, "err", err)
 			}
 		}

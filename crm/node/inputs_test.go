@@ -9,14 +9,15 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/cib"
 )
 
 // savedNames are the inputs saved, by name.
 type savedNames []string
 
-func (s *savedNames) Save(name string, _ []byte) error { *s = append(*s, name); return nil }
-func (s *savedNames) List() ([]api.InputFile, error)   { return nil, nil }
-func (s *savedNames) Load(string) ([]byte, error)      { return nil, nil }
+func (s *savedNames) Save(name string, _ *cib.Element) error { *s = append(*s, name); return nil }
+func (s *savedNames) List() ([]api.InputFile, error)         { return nil, nil }
+func (s *savedNames) Load(string) ([]byte, error)            { return nil, nil }
 
 // An input is saved when what was decided is under way, and at the end of the daemon at once.
 func TestInputsAreSavedLater(t *testing.T) {

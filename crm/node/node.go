@@ -162,7 +162,7 @@ type Kept struct {
 
 // Inputs keeps the scheduler's inputs.
 type Inputs interface {
-	Save(name string, xml []byte) error
+	Save(name string, input *cib.Element) error
 	List() ([]api.InputFile, error)
 	Load(name string) ([]byte, error)
 }
@@ -225,7 +225,7 @@ type Node struct {
 	leaving     atomic.Bool                         // the beats now say that this node leaves
 	draining    atomic.Bool                         // this node itself has asked to leave
 
-	reserved   atomic.Int64           // the give-up bound that a waiting order needs, in nanoseconds
+	bound      bound
 	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
 	leader     atomic.Pointer[leader] // client for the API of the node that leads
 

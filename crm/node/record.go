@@ -66,9 +66,9 @@ func (n *Node) stopForgotten(ctx context.Context) error {
 var errStillRuns = errors.New("it may still run here: stop it by hand")
 
 // forgotten returns the resources that run here and are not in this node's history, in the order in which they were started.
-func (n *Node) forgotten() []executor.Active {
+func (n *Node) forgotten() []*executor.Active {
 	c := n.CIB()
-	return slices.DeleteFunc(n.exec.Active(), func(a executor.Active) bool { return controller.Recorded(c, n.cfg.Name, a.ID) })
+	return slices.DeleteFunc(slices.Clone(n.exec.Active()), func(a *executor.Active) bool { return controller.Recorded(c, n.cfg.Name, a.ID) })
 }
 
 // once turns an operation of a resource into another one that runs once, such as a probe or a stop.

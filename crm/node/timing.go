@@ -98,7 +98,7 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", b.n.giveUp(b.n.CIB())),
+			value("stall-bound", t.Stall), value("give-up", b.n.giveUp()),
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),

@@ -58,7 +58,7 @@ func (c *cluster) moving(ctx context.Context, slow time.Duration) (rsc string, s
 	}
 	leaves := c.until(time.Second, func() bool {
 		d := source.up()
-		return d != nil && slices.ContainsFunc(d.Executor().Active(), func(a executor.Active) bool {
+		return d != nil && slices.ContainsFunc(d.Executor().Active(), func(a *executor.Active) bool {
 			return a.ID == rsc && a.InFlight == resources.ActionMigrateTo
 		})
 	})

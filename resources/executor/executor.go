@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -82,7 +81,7 @@ type Executor struct {
 	cfg    Config
 	log    *slog.Logger
 	calls  chan call
-	active atomic.Pointer[[]Active]
+	active atomic.Pointer[[]*Active]
 	loaded chan struct{} // closed when Run has read the saved state
 	closed chan struct{} // closed when Run has ended
 }
@@ -154,7 +153,7 @@ func (e *Executor) Kill(ctx context.Context, demote bool) error {
 		return nil
 	}
 	var owner string
-	var left []Active
+	var left []*Active
 	if err := e.ask(ctx, func(m *machine, _ time.Time) { owner, left = m.owner, m.unstopped(demote) }); err != nil {
 		return err
 	}
@@ -206,15 +205,6 @@ func (e *Executor) Loaded(ctx context.Context) bool {
 	case <-ctx.Done():
 	}
 	return false
-}
-
-// Active lists the resources that are or may be active, in the order in which they were started. It is empty before Run
-// has read the saved state.
-func (e *Executor) Active() []Active {
-	if as := e.active.Load(); as != nil {
-		return slices.Clone(*as)
-	}
-	return nil
 }
 
 // Settled waits until no operation is running or waiting and every report is delivered.

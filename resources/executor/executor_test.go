@@ -110,6 +110,21 @@ func roles(n *node) (s []string) {
 	return s
 }
 
+func TestStartThatWaitsIsListed(t *testing.T) {
+	m, now := newMachine("i1", 1), time.Now()
+	for _, spec := range []string{"start a", "start b", "monitor c"} {
+		if err := m.submit(Order{Op: op(spec)}, true, now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.tick(now)
+	var got []string
+	for _, a := range m.active() {
+		got = append(got, a.ID+" "+a.Role.String())
+	}
+	want(t, "one runs, the others wait", got, "a Unknown", "b Stopped")
+}
+
 func TestUnknownAgentAndRefusals(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)

@@ -124,7 +124,7 @@ func (l *loop) take(c call) (ended chan struct{}) {
 	return c.ended
 }
 
-// perform carries out what the machine has decided. It must first save the state, then answer the callers, then begin
+// perform carries out what the machine has decided. It must first save and show the state, then answer the callers, then begin
 // operations. So the saved state always has everything that may be running.
 func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	m, now := l.m, time.Now()
@@ -132,6 +132,8 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	if m.dirty {
 		l.save()
 	}
+	active := m.active()
+	l.active.Store(&active)
 	for _, ended := range answers {
 		close(ended)
 	}
@@ -146,8 +148,6 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	m.interrupt, m.launch = nil, nil
 	l.watch(now)
 	l.deliver()
-	active := m.active()
-	l.active.Store(&active)
 	if len(m.idle) > 0 && m.settled() {
 		for _, idle := range m.idle {
 			idle()

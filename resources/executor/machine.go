@@ -50,6 +50,7 @@ type resource struct {
 	noticed     bool      // a watch has reported something; the monitor has not answered yet
 	unvouched   bool      // this run of the daemon has not reported it yet, and must (see Config.Vouches)
 	saved       []byte    // its part of the saved state; nil when it has changed (see touch)
+	shown       *Active   // what Executor.Active says of it; nil when it has changed
 }
 
 // monitor is one recurring operation.
@@ -174,7 +175,7 @@ func (o Order) check() error {
 
 // touch notes that the saved state of a resource is out of date.
 func (m *machine) touch(r *resource) {
-	r.saved = nil
+	r.saved, r.shown = nil, nil
 	m.dirty = true
 }
 
@@ -368,6 +369,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if r.role > RoleUnknown && r.seq == 0 { // found running by a probe
 		m.seq++
 		r.seq, r.op = m.seq, j.runsWith()
+		m.touch(r)
 	}
 	if j.cut == nil || m.conclude(j, res, now) {
 		m.record(j, res, was, unleased, now)
@@ -474,25 +476,6 @@ func (m *machine) ordered() []*resource {
 		return cmp.Compare(a.id, b.id)
 	})
 	return slices.Clone(m.sorted)
-}
-
-// active returns what Executor.Active shows.
-func (m *machine) active() []Active {
-	var as []Active
-	for _, r := range m.ordered() {
-		if r.role == RoleStopped {
-			continue
-		}
-		a := Active{ID: r.id, Op: r.op, Role: r.role, LastResult: r.last, StopTimeout: r.stopTimeout}
-		for _, mon := range r.monitors {
-			a.Recurring = append(a.Recurring, mon.order.Op.Interval)
-		}
-		if r.current != nil {
-			a.InFlight = r.current.order.Op.Action
-		}
-		as = append(as, a)
-	}
-	return as
 }
 
 // nextDue returns when the monitor runs again if it has ended now.

@@ -68,15 +68,3 @@ type Report struct {
 	Began       time.Time // last-run; zero if never begun
 	Ended       time.Time // last-rc-change for a result that differs from the one before
 }
-
-// Active is a resource that is or may be active here.
-type Active struct {
-	ID         string // Op.Instance, or Op.Resource when that is empty
-	Op         resources.Op
-	Role       Role
-	Recurring  []time.Duration // intervals of its recurring operations
-	InFlight   resources.Action
-	LastResult resources.Result
-	// StopTimeout is what its stop by policy may take.
-	StopTimeout time.Duration
-}

@@ -118,8 +118,8 @@ func (m *machine) policyStep(now time.Time) {
 }
 
 // unstopped returns the resources that a policyRun would still have to stop or demote.
-func (m *machine) unstopped(demote bool) []Active {
-	return slices.DeleteFunc(m.active(), func(a Active) bool { return policyAction(m.resources[a.ID], demote) == "" })
+func (m *machine) unstopped(demote bool) []*Active {
+	return slices.DeleteFunc(m.active(), func(a *Active) bool { return policyAction(m.resources[a.ID], demote) == "" })
 }
 
 // policyAction returns what a policyRun must do with a resource; "" for nothing.

@@ -1,0 +1,53 @@
+package executor
+
+import (
+	"time"
+
+	"systole/resources"
+)
+
+// This file tells other goroutines what may be active here, without making them wait. The node's give-up bound is
+// computed from it, so it must never leave out something that can become active without another order.
+
+// Active is a resource that is or may be active here, or whose start has been accepted.
+type Active struct {
+	ID       string // Op.Instance, or Op.Resource when that is empty
+	Op       resources.Op
+	Role     Role
+	InFlight resources.Action
+	// StopTimeout is what its stop by policy may take.
+	StopTimeout time.Duration
+}
+
+// Active lists such resources in the order in which they were started. It is empty before Run has read the saved state.
+// All callers share the list: they must not change it.
+func (e *Executor) Active() []*Active {
+	if as := e.active.Load(); as != nil {
+		return *as
+	}
+	return nil
+}
+
+// active makes that list. It is made after each event, so entries that have not changed are used again.
+func (m *machine) active() []*Active {
+	as := make([]*Active, 0, len(m.sorted))
+	for _, r := range m.ordered() {
+		if r.role == RoleStopped {
+			continue
+		}
+		var inFlight resources.Action
+		if r.current != nil {
+			inFlight = r.current.order.Op.Action
+		}
+		if r.shown == nil || r.shown.Role != r.role || r.shown.InFlight != inFlight {
+			r.shown = &Active{ID: r.id, Op: r.op, Role: r.role, InFlight: inFlight, StopTimeout: r.stopTimeout}
+		}
+		as = append(as, r.shown)
+	}
+	for _, j := range m.queue {
+		if r, op := j.res, j.order.Op; r.role == RoleStopped && activates(op.Action) {
+			as = append(as, &Active{ID: r.id, Op: op, Role: r.role, StopTimeout: r.stopTimeout})
+		}
+	}
+	return as
+}
