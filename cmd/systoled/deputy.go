@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -36,6 +37,9 @@ type deputy struct {
 	file *os.File
 	line *os.File // the deputy sees it closed when this process ends, and the other way round
 	log  *slog.Logger
+
+	mu   sync.Mutex
+	told *time.Duration // what file has
 }
 
 func (d *daemon) openDeputy() (*deputy, error) {
@@ -45,7 +49,14 @@ func (d *daemon) openDeputy() (*deputy, error) {
 
 // instruct is node.Config.Deputy. The file is in memory, and its text always as long.
 func (d *deputy) instruct(less time.Duration) {
-	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.told != nil && *d.told == less {
+		return // each write wakes another thread
+	}
+	if _, err := d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0); err == nil {
+		d.told = &less
+	}
 }
 
 // The length of a lock says who has it.

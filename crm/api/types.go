@@ -339,7 +339,7 @@ type TimingValue struct {
 	Value Millis `json:"value_ms"`
 }
 
-// TimingInequality is one rule for the times, I1 to I13, in words and with its numbers.
+// TimingInequality is one rule for the times, I1 to I14, in words and with its numbers.
 type TimingInequality struct {
 	Name    string `json:"name"`
 	Text    string `json:"text"`

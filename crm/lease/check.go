@@ -14,6 +14,7 @@ type Measured struct {
 	RTT      time.Duration // r: 99th percentile round trip between nodes
 	Fsync    time.Duration // f: 99th percentile fsync of the store
 	WakeLag  time.Duration // w: 99.9th percentile of how late a timer fires
+	Pause    time.Duration // the most by which a beat of this node was late in the last quarter of an hour
 	Apply    time.Duration // longest apply of one batch, or restore of a snapshot
 	Voters   int           // voters of the raft configuration
 	Watchdog time.Duration // the stonith-watchdog-timeout that is in force, 0 without one
@@ -24,7 +25,7 @@ type Measured struct {
 
 // Violation is one rule about the times that is broken. DESIGN.md explains the letters in the formulas.
 type Violation struct {
-	Name    string // "I1" … "I13"
+	Name    string // "I1" … "I14"
 	Text    string // the rule in words, its formula and the numbers
 	Warning bool   // the cluster is safe, but slower or weaker than it should be
 }
@@ -64,6 +65,7 @@ func Check(t Timing, m Measured) []Violation {
 		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or set the dated waiver"})
 	}
 	atLeast("I13", "a new DC must wait until the services of the DC before it have lost their lease", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
+	atLeast("I14", "the DC lease must outlast the longest pause of this machine", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)
 	if took := t.Heartbeat + t.Slot + t.Beat + r + 2*f + w; took > t.NodeLease {
 		warn("I12", "when the DC is lost, healthy nodes may stop their services for a moment (N ≥ HB + slot + h + r + 2f + w): %v is less than %v", t.NodeLease, took)
 	}

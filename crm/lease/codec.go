@@ -32,7 +32,7 @@ const maxName = 255
 // Encode writes messages into one datagram. Names longer than 255 bytes are cut: no node
 // of a cluster can have one.
 func Encode(messages ...Message) []byte {
-	w := writer{wireVersion}
+	w := append(make(writer, 0, 160), wireVersion) // enough for usual names
 	for _, m := range messages {
 		w.message(m)
 	}

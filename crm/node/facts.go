@@ -76,7 +76,7 @@ type hearing struct {
 
 // publishHeard makes the present state of all nodes visible to the API and to keepVoters.
 func (n *Node) publishHeard(d *lease.Detector, now time.Duration, nodes []string) {
-	out := map[string]hearing{}
+	out := make(map[string]hearing, len(nodes))
 	for _, name := range nodes {
 		if b, at, ok := d.Heard(name); ok {
 			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, d.Losses(name), b.Record.Restart > 0}

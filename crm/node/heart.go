@@ -42,7 +42,9 @@ type heart struct {
 	detector *lease.Detector // nil while not DC
 	term     uint64          // of the detector
 	looked   time.Duration   // on Clock, when the detector was last asked
-	granted  time.Duration   // on Clock, when the last grant came
+	contact  time.Duration   // on Clock, when the DC was last heard
+	replies  []reply         // to the beats that are being read
+	giveUp   time.Duration   // the bound to promise
 	recheck  *time.Timer     // the detector's next deadline
 	nodes    []string        // configured, this one included
 	expected map[string]expectation
@@ -90,7 +92,7 @@ func (h *heart) run(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	defer h.end()
-	go h.fabric.Serve(transport.ChannelBeat, func(d transport.Datagram) { h.do(func() { h.receive(d) }) })
+	go h.fabric.Serve(transport.ChannelBeat, func(all []transport.Datagram) { h.do(func() { h.receive(all) }) })
 	wait.Go(func() {
 		h.next.Run(func() {
 			h.n.store.Renew() // outside the lock, so that it never waits for it
@@ -107,13 +109,13 @@ func (h *heart) run(ctx context.Context) {
 			now := time.Now()
 			h.n.meter.woke(now.Sub(last), lookEvery)
 			last = now
-			h.do(h.promise) // the number of votes may have changed, or an order has not come again
+			h.weigh(h.promise) // the number of votes may have changed, or an order has not come again
 		case <-dc:
 			h.do(h.follow)
 		case <-snap:
-			h.do(h.read)
+			h.weigh(h.read)
 		case <-h.n.hurry: // a promise changed: tell the DC now
-			h.do(func() { h.promise(); h.beat() })
+			h.weigh(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
 		case <-h.n.dead.more:
@@ -127,6 +129,8 @@ func (h *heart) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.beating = true
+	h.giveUp = h.n.giveUp()
+	h.n.instruct()
 	h.snap, h.dc = h.n.store.Snapshot(), h.n.store.DC()
 	h.learn()
 	h.follow()
@@ -150,6 +154,16 @@ func (h *heart) do(something func()) {
 	}
 	something()
 	h.detect()
+}
+
+// weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
+func (h *heart) weigh(something func()) {
+	giveUp := h.n.giveUp()
+	h.n.instruct() // before the DC may rely on shorter stops
+	h.do(func() {
+		h.giveUp = giveUp
+		something()
+	})
 }
 
 // changes returns the channels that tell of a new DC and of a new CIB.
@@ -208,10 +222,9 @@ func (h *heart) learn() {
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
-	h.n.instruct() // before the DC may rely on shorter stops
 	h.n.right.promise(lease.Record{
 		Policy:  endPolicy(h.options),
-		GiveUp:  h.n.giveUp(),
+		GiveUp:  h.giveUp,
 		Restart: time.Duration(h.n.restart.Load()),
 	}, h.snap.Index)
 }
@@ -220,7 +233,7 @@ func (h *heart) promise() {
 func (h *heart) nextBeat() lease.Beat {
 	b := h.n.right.beat(h.snap.Index)
 	b.Leaving = h.n.leaving.Load()
-	h.n.meter.beat(b.Seq, h.n.cfg.Clock())
+	h.n.meter.beat(b.Seq, h.n.cfg.Clock(), h.timing.Beat)
 	return b
 }
 
@@ -252,8 +265,8 @@ func (h *heart) beat() {
 	}
 }
 
-// answered says whether the DC has answered a beat recently.
-func (h *heart) answered() bool { return h.n.cfg.Clock()-h.granted < 2*h.timing.Beat }
+// answered says whether the DC was heard recently.
+func (h *heart) answered() bool { return h.n.cfg.Clock()-h.contact < 2*h.timing.Beat }
 
 func (h *heart) send(addr string, msg []byte) {
 	if addr == "" {
@@ -262,85 +275,6 @@ func (h *heart) send(addr string, msg []byte) {
 	if err := h.fabric.Send(addr, transport.ChannelBeat, msg); err != nil && !errors.Is(err, net.ErrClosed) {
 		h.log.Debug("a datagram could not be sent", "addr", addr, "err", err)
 	}
-}
-
-// receive handles one datagram. If it cannot be read, it is ignored.
-func (h *heart) receive(d transport.Datagram) {
-	messages, err := lease.Decode(d.Payload)
-	if err != nil {
-		h.log.Debug("a datagram could not be read", "from", d.From, "err", err)
-		return
-	}
-	for _, m := range messages {
-		h.take(m, d.From)
-	}
-}
-
-func (h *heart) take(m lease.Message, from string) {
-	switch m := m.(type) {
-	case lease.Beat:
-		h.answer(m, from)
-	case lease.Grant:
-		h.granted = h.n.cfg.Clock()
-		h.n.meter.granted(m.Seq, h.granted)
-		h.n.right.granted(m)
-	case lease.Hello:
-		if h.n.right.hello(m) {
-			h.granted = 0 // beats go to all nodes until the new DC has answered
-			h.beat()
-		}
-	case lease.Renew:
-		h.promiseTo(m, from)
-	case lease.Renewed:
-		h.n.store.Promised(m)
-		if m.Since > 0 {
-			h.learnAnswered()
-		}
-	}
-}
-
-// learnAnswered tells the detector when the former DC lost its lease, if enough voters have said when they last answered it.
-func (h *heart) learnAnswered() {
-	if h.detector == nil {
-		return
-	}
-	if at, ok := h.n.store.Answered(h.term); ok {
-		h.detector.Answered(at)
-	}
-}
-
-// promiseTo answers a leader that asks for this voter's promise. If the leader is also this node's DC, the
-// next beat is sent in the same datagram. That saves both nodes a wake-up.
-func (h *heart) promiseTo(m lease.Renew, from string) {
-	promise, ok := h.n.store.Promise(m)
-	if !ok {
-		return
-	}
-	dc, term := h.n.right.dc()
-	if h.detector != nil || term != m.Term || h.peers[dc] != from || !h.answered() || h.n.right.mustSettle() {
-		h.send(from, lease.Encode(promise))
-		return
-	}
-	h.next.Set(h.n.right.pace() * 3 / 2)
-	h.send(from, lease.Encode(promise, h.nextBeat()))
-}
-
-// answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
-func (h *heart) answer(b lease.Beat, from string) {
-	h.noteFenced()
-	if h.detector == nil || h.n.unleased.has(b.Node) {
-		return
-	}
-	now := h.n.cfg.Clock()
-	msg, ok := h.detector.Beat(now, b, h.n.store.LeaseEnd(h.term) > now)
-	if !ok {
-		return
-	}
-	addr, known := h.peers[b.Node]
-	if !known {
-		addr = from
-	}
-	h.send(addr, lease.Encode(msg))
 }
 
 // noteFenced tells the detector which runs of a daemon were ended by fencing. That must happen before the next beat is read.

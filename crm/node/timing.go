@@ -19,6 +19,11 @@ type meter struct {
 	lag  samples
 	rtt  samples
 	sent map[uint64]time.Duration // when each beat without an answer was sent, by sequence number
+
+	// A machine that stands still for a moment now and then is seldom caught by lag. It shows between two beats.
+	last   time.Duration // when the newest beat was sent
+	pause  time.Duration // the longest since the last look
+	pauses samples       // the same, of earlier looks
 }
 
 // samples keeps the last measurements.
@@ -51,16 +56,22 @@ func (m *meter) woke(gap, period time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lag.add(max(0, gap-period))
+	m.pauses.add(m.pause)
+	m.pause = 0
 }
 
-// beat notes that a beat was sent.
-func (m *meter) beat(seq uint64, now time.Duration) {
+// beat notes that a beat was sent; one is due every so often.
+func (m *meter) beat(seq uint64, now, every time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.sent == nil || len(m.sent) > 64 {
 		m.sent = map[uint64]time.Duration{}
 	}
 	m.sent[seq] = now
+	if m.last > 0 {
+		m.pause = max(m.pause, now-m.last-every)
+	}
+	m.last = now
 }
 
 func (m *meter) granted(seq uint64, now time.Duration) {
@@ -75,10 +86,10 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 // measured returns the measurements for lease.Check.
 func (n *Node) measured() lease.Measured {
 	n.meter.mu.Lock()
-	r, w := n.meter.rtt.quantile(0.99), n.meter.lag.quantile(0.999)
+	r, w, pause := n.meter.rtt.quantile(0.99), n.meter.lag.quantile(0.999), n.meter.pauses.quantile(1)
 	n.meter.mu.Unlock()
 	s := n.store.Stats()
-	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Apply: s.ApplyMax}
+	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax}
 	for _, v := range n.store.Servers() {
 		if v.Voter {
 			m.Voters++
@@ -102,6 +113,7 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),
+			value("longest pause", m.Pause),
 		},
 		Realtime: b.n.cfg.Realtime,
 		Smallest: api.FromDuration(smallest(m)),
@@ -110,7 +122,7 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 	for _, v := range lease.Check(t, m) {
 		broken[v.Name] = v
 	}
-	for _, name := range []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13"} {
+	for _, name := range []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14"} {
 		v, bad := broken[name]
 		out.Inequalities = append(out.Inequalities, api.TimingInequality{Name: name, Text: v.Text, Holds: !bad, Warning: v.Warning})
 	}
@@ -154,5 +166,5 @@ func timingWarnings(t lease.Timing, m lease.Measured) []string {
 	}
 	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 	return append(out, fmt.Sprintf("This machine is slow for detect-within = %v: its disk writes in %v, programs wake up %v late, and the DC answers in %v. %s %s; crm cluster timing tells more.",
-		t.DetectWithin, ms(m.Fsync), ms(m.WakeLag), ms(m.RTT), danger, remedy))
+		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, remedy))
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/crm/lease"
@@ -29,4 +30,22 @@ func TestTimingWarnings(t *testing.T) {
 			t.Errorf("%+v:\n%s\nwant\n%s", c.measured, got, c.want)
 		}
 	}
+}
+
+// A pause that falls between two looks at the clock is measured too, and the smallest detect-within outlasts it.
+func TestPauseBetweenLooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pause = 300 * time.Millisecond
+		c := grow(t, 1, 0, noFencing...)
+		n := c.nodes["a"]
+		time.Sleep(3 * lookEvery / 2)
+		if got := smallest(n.measured()); got != lease.MinDetectWithin {
+			t.Errorf("smallest detect-within %v without a pause", got)
+		}
+		n.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
+		time.Sleep(lookEvery)
+		if timing, _ := lease.Derive(smallest(n.measured())); timing.DCLease < timing.Beat+pause {
+			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)
+		}
+	})
 }

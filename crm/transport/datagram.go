@@ -16,6 +16,9 @@ const (
 	gossipQueue = 256
 )
 
+// readAtOnce is about as many beats as the kernel keeps for a socket.
+const readAtOnce = 256
+
 // ErrTooLarge means that a payload has more than MaxDatagram bytes.
 var ErrTooLarge = fmt.Errorf("datagram is larger than %d bytes", MaxDatagram)
 
@@ -62,7 +65,7 @@ func (s *Secure) Datagrams(ch Channel) <-chan Datagram {
 }
 
 // Serve implements Fabric.
-func (s *Secure) Serve(ch Channel, take func(Datagram)) {
+func (s *Secure) Serve(ch Channel, take func([]Datagram)) {
 	if ch != ChannelBeat {
 		panic(fmt.Sprintf("transport: channel %d is queued", ch))
 	}
@@ -76,23 +79,33 @@ func (s *Secure) receive() {
 	defer close(s.beats)
 	defer close(s.gossip)
 	buf := make([]byte, 1+sealOverhead+MaxDatagram+1) // one byte more than allowed: a packet that fills it is too long
+	var beats []Datagram
 	for {
-		n, from, err := s.udp.receive(buf)
+		err := s.udp.receive(buf, readAtOnce, func(packet []byte, from netip.AddrPort) {
+			ch, payload, ok := s.trust.Load().unwrap(packet)
+			if !ok || len(packet) == len(buf) {
+				s.counters.refused.Add(1)
+				return
+			}
+			s.counters.received.Add(1)
+			d := Datagram{netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), payload}
+			if s.taker.Load() != nil && ch == ChannelBeat {
+				beats = append(beats, d)
+			} else {
+				s.deliver(ch, d)
+			}
+		})
+		if len(beats) > 0 {
+			(*s.taker.Load())(beats)
+			beats = beats[:0]
+		}
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
 			s.log.Warn("a datagram could not be received", "err", err)
 			s.pause()
-			continue
 		}
-		ch, payload, ok := s.trust.Load().unwrap(buf[:n])
-		if !ok || n == len(buf) {
-			s.counters.refused.Add(1)
-			continue
-		}
-		s.counters.received.Add(1)
-		s.deliver(ch, Datagram{netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), payload})
 	}
 }
 
@@ -110,13 +123,8 @@ func (o *opener) unwrap(packet []byte) (ch Channel, payload []byte, ok bool) {
 	return ch, payload, ok
 }
 
-// deliver hands a datagram to the function given to Serve, or queues it. If the queue is full, the
-// oldest datagram is dropped.
+// deliver queues a datagram. If the queue is full, the oldest one is dropped.
 func (s *Secure) deliver(ch Channel, d Datagram) {
-	if take := s.taker.Load(); take != nil && ch == ChannelBeat {
-		(*take)(d)
-		return
-	}
 	queue := s.beats
 	if ch == ChannelGossip {
 		queue = s.gossip

@@ -59,10 +59,10 @@ type Fabric interface {
 	Send(addr string, ch Channel, payload []byte) error
 	// Datagrams is the queue of received datagrams. When it is full, the oldest is dropped.
 	Datagrams(Channel) <-chan Datagram
-	// Serve calls take for each datagram of the channel, instead of queueing it. The goroutine that
-	// has read the datagram makes the call, one after the other, so no other goroutine must wake up.
+	// Serve calls take with the datagrams of the channel that have arrived, instead of queueing them. The goroutine that
+	// has read them makes the call, so no other goroutine must wake up. The slice is valid only during the call.
 	// take must not wait for anything. Serve returns after Close. Call it only once for each channel.
-	Serve(ch Channel, take func(Datagram))
+	Serve(ch Channel, take func([]Datagram))
 	// Close ends listeners, connections and the queue channels.
 	Close() error
 }

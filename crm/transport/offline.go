@@ -36,7 +36,7 @@ func (o Offline) Datagrams(Channel) <-chan Datagram {
 }
 
 // Serve implements Fabric; nothing comes.
-func (o Offline) Serve(Channel, func(Datagram)) {}
+func (o Offline) Serve(Channel, func([]Datagram)) {}
 
 // Close implements Fabric.
 func (o Offline) Close() error { return nil }

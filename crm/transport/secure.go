@@ -49,8 +49,8 @@ type Secure struct {
 	counters counters
 	gossip   chan Datagram
 	beats    chan Datagram
-	taker    atomic.Pointer[func(Datagram)] // the function given to Serve for beats
-	received chan struct{}                  // closed when nothing is received any more
+	taker    atomic.Pointer[func([]Datagram)] // the function given to Serve for beats
+	received chan struct{}                    // closed when nothing is received any more
 
 	closed  chan struct{}
 	running sync.WaitGroup

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"encoding/binary"
 	"net"
 	"net/netip"
@@ -52,29 +53,31 @@ func (u *udpSocket) send(packet []byte, to netip.AddrPort) error {
 	return err
 }
 
-// receive waits for a datagram. A datagram that is longer than the buffer is cut.
-func (u *udpSocket) receive(buf []byte) (n int, from netip.AddrPort, err error) {
-	var name unix.RawSockaddrInet6
-	var errno syscall.Errno
-	err = u.conn.Read(func(fd uintptr) bool {
-		size := uint32(unsafe.Sizeof(name))
-		for {
-			var got uintptr
-			got, _, errno = unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(unsafe.SliceData(buf))), uintptr(len(buf)),
+// receive waits for a datagram, and calls take for it and for those behind it, but for no more than most. A datagram that is
+// longer than the buffer is cut.
+func (u *udpSocket) receive(buf []byte, most int, take func(packet []byte, from netip.AddrPort)) error {
+	var failed error
+	err := u.conn.Read(func(fd uintptr) (done bool) {
+		for range most {
+			var name unix.RawSockaddrInet6
+			size := uint32(unsafe.Sizeof(name))
+			n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(unsafe.SliceData(buf))), uintptr(len(buf)),
 				unix.MSG_DONTWAIT, uintptr(unsafe.Pointer(&name)), uintptr(unsafe.Pointer(&size)))
-			n = int(got)
-			if errno != syscall.EINTR {
-				return errno != syscall.EAGAIN
+			switch errno {
+			case 0:
+				take(buf[:n], decode(&name))
+				done = true
+			case syscall.EINTR:
+			case syscall.EAGAIN:
+				return done
+			default:
+				failed = errno
+				return true
 			}
 		}
+		return true
 	})
-	switch {
-	case err != nil:
-		return 0, from, err
-	case errno != 0:
-		return 0, from, errno
-	}
-	return n, decode(&name), nil
+	return cmp.Or(err, failed)
 }
 
 // encode writes an address in the kernel's form and returns its length.

@@ -38,13 +38,14 @@ func TestUDPSocket(t *testing.T) {
 					t.Fatal(err)
 				}
 				buf := make([]byte, 100)
-				n, from, err := there.receive(buf)
+				n, from := 0, netip.AddrPort{}
+				err := there.receive(buf, 1, func(packet []byte, sender netip.AddrPort) { n, from = len(packet), sender })
 				if want := netip.AddrPortFrom(to.Addr(), port(here)); err != nil || string(buf[:n]) != text || from != want {
 					t.Errorf("received %q from %v, %v; want %q from %v", buf[:n], from, err, text, want)
 				}
 			}
 			there.Close()
-			if _, _, err := there.receive(make([]byte, 1)); err == nil {
+			if err := there.receive(make([]byte, 1), 1, nil); err == nil {
 				t.Error("a closed socket receives")
 			}
 		})

@@ -152,9 +152,9 @@ func (n *Network) deliver(from, to string, ch transport.Channel, payload []byte,
 func (n *Node) Datagrams(ch transport.Channel) <-chan transport.Datagram { return n.queue(ch).out }
 
 // Serve implements transport.Fabric.
-func (n *Node) Serve(ch transport.Channel, take func(transport.Datagram)) {
+func (n *Node) Serve(ch transport.Channel, take func([]transport.Datagram)) {
 	for d := range n.queue(ch).out {
-		take(d)
+		take([]transport.Datagram{d})
 	}
 }
 

@@ -1,0 +1,105 @@
+package node
+
+import (
+	"slices"
+
+	"systole/crm/lease"
+	"systole/crm/transport"
+)
+
+// This file is the part of the heart that answers datagrams. It runs under the heart's lock, and must never wait.
+
+// reply is the DC's answer to a node's beat.
+type reply struct {
+	to    string
+	grant bool // or else a Hello
+	lease.Message
+}
+
+// receive handles the datagrams that have arrived; those that cannot be read are ignored. Each node gets only its newest
+// grant. A DC that has fallen behind would otherwise spend its time on leases that have already ended, and never catch up.
+func (h *heart) receive(all []transport.Datagram) {
+	for _, d := range all {
+		messages, err := lease.Decode(d.Payload)
+		if err != nil {
+			h.log.Debug("a datagram could not be read", "from", d.From, "err", err)
+		}
+		for _, m := range messages {
+			h.take(m, d.From)
+		}
+	}
+	for _, r := range h.replies {
+		h.send(r.to, lease.Encode(r.Message))
+	}
+	h.replies = h.replies[:0]
+}
+
+func (h *heart) take(m lease.Message, from string) {
+	switch m := m.(type) {
+	case lease.Beat:
+		h.answer(m, from)
+	case lease.Grant:
+		h.contact = h.n.cfg.Clock()
+		h.n.meter.granted(m.Seq, h.contact)
+		h.n.right.granted(m)
+	case lease.Hello:
+		if h.n.right.hello(m) {
+			h.contact = 0 // beats go to all nodes until the new DC has answered
+			h.beat()
+		}
+	case lease.Renew:
+		h.promiseTo(m, from)
+	case lease.Renewed:
+		h.n.store.Promised(m)
+		if m.Since > 0 {
+			h.learnAnswered()
+		}
+	}
+}
+
+// learnAnswered tells the detector when the former DC lost its lease, if enough voters have said when they last answered it.
+func (h *heart) learnAnswered() {
+	if h.detector == nil {
+		return
+	}
+	if at, ok := h.n.store.Answered(h.term); ok {
+		h.detector.Answered(at)
+	}
+}
+
+// promiseTo answers a leader that asks for this voter's promise. If the leader is also this node's DC, the
+// next beat is sent in the same datagram. That saves both nodes a wake-up.
+func (h *heart) promiseTo(m lease.Renew, from string) {
+	promise, ok := h.n.store.Promise(m)
+	if !ok {
+		return
+	}
+	dc, term := h.n.right.dc()
+	if h.detector != nil || term != m.Term || h.peers[dc] != from || h.n.right.mustSettle() {
+		h.send(from, lease.Encode(promise))
+		return
+	}
+	h.contact = h.n.cfg.Clock() // if its grants are late, beats to all nodes would only add to its work
+	h.next.Set(h.n.right.pace() * 3 / 2)
+	h.send(from, lease.Encode(promise, h.nextBeat()))
+}
+
+// answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
+func (h *heart) answer(b lease.Beat, from string) {
+	h.noteFenced()
+	if h.detector == nil || h.n.unleased.has(b.Node) {
+		return
+	}
+	now := h.n.cfg.Clock()
+	msg, ok := h.detector.Beat(now, b, h.n.store.LeaseEnd(h.term) > now)
+	if !ok {
+		return
+	}
+	addr, known := h.peers[b.Node]
+	if !known {
+		addr = from
+	}
+	_, grant := msg.(lease.Grant)
+	h.replies = slices.DeleteFunc(h.replies, func(r reply) bool { return r.to == addr && r.grant == grant })
+	h.replies = append(h.replies, reply{addr, grant, msg})
+}
