@@ -11,11 +11,12 @@ import (
 // course is what becomes of parts of one kind in a scenario. It is found out once for all of them, as far as it is asked for, with the CIB
 // of one. Nodes have numbers in it, their slots: each part has its own nodes there.
 type course struct {
-	nodes []status.Node
-	slots []status.NodeID // the nodes of the part that the scheduler is asked about
-	names []string        // what runs of that part, as far as it is planned for
-	long  bool            // names are a few members of a group, which stand for all
-	first *moment
+	nodes  []status.Node
+	slots  []status.NodeID // the nodes of the part that the scheduler is asked about
+	names  []string        // what runs of that part, as far as it is planned for
+	long   bool            // names are a few members of a group, which stand for all
+	states []nodeState     // by node of that part, once its CIB is read
+	first  *moment
 	// read tells what the part's CIB says.
 	read func() (*status.Status, error)
 }

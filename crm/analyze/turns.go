@@ -87,20 +87,22 @@ func (p *Planner) course(x *part, failed int, sc Scenario) (*course, error) {
 		}
 		s, err := p.unpack(few, sc)
 		if err == nil {
-			p.last, p.lastRead = s, c
+			p.last, p.lastRead, c.states = s, c, make([]nodeState, len(s.Nodes))
+			for n := range s.Nodes {
+				c.states[n] = stateOf(&s.Nodes[n])
+			}
 		}
 		return s, err
 	}
 	if failed < 0 {
 		return c, nil
 	}
-	// A failure must not change a node.
-	before, err := p.unpack(few, Scenario{Lost: sc.Lost})
-	if err != nil {
-		return nil, err
+	// A failure must not change a node. The line has already read what they are without it.
+	before, err := p.begin(x.alike, Scenario{Lost: sc.Lost})
+	if err == nil {
+		_, err = c.read()
 	}
-	after, err := c.read()
-	if err == nil && !slices.EqualFunc(before.Nodes, after.Nodes, func(a, b status.Node) bool { return stateOf(&a) == stateOf(&b) }) {
+	if err == nil && !slices.EqualFunc(before.nodes, before.of.slots, func(own, like status.NodeID) bool { return c.states[own] == before.of.states[like] }) {
 		err = errTied
 	}
 	return c, err

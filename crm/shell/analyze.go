@@ -4,7 +4,6 @@ import (
 	"context"
 	"runtime"
 	"sync"
-	"sync/atomic"
 
 	"github.com/spf13/pflag"
 	"systole/crm/analyze"
@@ -51,17 +50,23 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 func runAll(ctx context.Context, study *analyze.Study) ([]analyze.Outcome, error) {
 	scenarios := study.Scenarios()
 	outcomes, errs := make([]analyze.Outcome, len(scenarios)), make([]error, len(scenarios))
-	var next atomic.Int64
+	shares := make(chan [2]int, len(scenarios))
+	for from, to := 0, 0; from < len(scenarios); from = to {
+		to = from + 1
+		if scenarios[from].Failed != "" { // neighbours are often alike, and a planner plans once for them
+			to = min(len(scenarios), to+len(scenarios)/100)
+		}
+		shares <- [2]int{from, to}
+	}
+	close(shares)
 	var workers sync.WaitGroup
 	for range min(runtime.GOMAXPROCS(0), len(scenarios)) {
 		workers.Go(func() {
 			planner := study.Planner()
-			for ctx.Err() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= len(scenarios) {
-					return
+			for share := range shares {
+				for i := share[0]; i < share[1] && ctx.Err() == nil; i++ {
+					outcomes[i], errs[i] = planner.Run(scenarios[i])
 				}
-				outcomes[i], errs[i] = planner.Run(scenarios[i])
 			}
 		})
 	}
