@@ -198,6 +198,7 @@ type Node struct {
 	exec       *executor.Executor
 	right      *right
 	driver     *driver
+	heart      *heart
 	rpc        *http.Client
 	slow       *http.Client // for fencing: it may take long, and must not wait behind orders
 	inputs     *queue[savedInput]
@@ -269,6 +270,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.alerts = n.newTeller(teller)
 	n.driver = newDriver(n, forDriver)
+	n.heart = newHeart(n)
 	n.snapshot.Store(&controller.Snapshot{})
 	n.rpc = &http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)}
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)
@@ -327,9 +329,8 @@ func (n *Node) Run(ctx context.Context) error {
 	never := func(f func(context.Context)) func(context.Context) error {
 		return func(ctx context.Context) error { f(ctx); return nil }
 	}
-	h := newHeart(n)
 	k := &keeper{log: n.log, clock: n.cfg.Clock, right: n.right, exec: n.exec, leaseMoved: n.leaseMoved, die: n.cfg.Suicide, patience: n.patience}
-	part("heart", never(h.run)) // first, because a restarted node must send beats before raft is ready
+	part("heart", never(n.heart.run)) // first, because a restarted node must send beats before raft is ready
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
 	part("keeper", never(k.run))
@@ -337,7 +338,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("inputs", never(n.saveInputs))
 	part("attributes", never(n.writeAttrs))
 	part("manuals", never(n.readAgentRules))
-	part("mark", never(h.markTerm))
+	part("mark", never(n.heart.markTerm))
 	part("voters", never(n.keepVoters))
 	part("witness", never(n.markWitness))
 	part("record", never(n.keepRecord))

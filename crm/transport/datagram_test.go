@@ -159,3 +159,31 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+// What arrives while the receiver is busy comes in one call.
+func TestServeTakesAllThatWaits(t *testing.T) {
+	ca := newTestCA(t)
+	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
+	counts, first := make(chan int, 11), true
+	take := func(all []Datagram) {
+		for i := 0; first && i < 10; i++ {
+			a.Send(b.Addr(), ChannelBeat, nil)
+		}
+		first = false
+		counts <- len(all)
+	}
+	b.taker.Store(&take)
+	a.Send(b.Addr(), ChannelBeat, nil)
+	calls := 0
+	for got := 0; got < 11; calls++ {
+		select {
+		case n := <-counts:
+			got += n
+		case <-time.After(10 * time.Second):
+			t.Fatalf("%d of 11 datagrams came", got)
+		}
+	}
+	if calls == 11 {
+		t.Error("each datagram came in a call of its own")
+	}
+}
