@@ -79,6 +79,11 @@ func grow(ctx context.Context, out io.Writer, so stage.Options, o GrowthOptions)
 		if err != nil {
 			return lost, err
 		}
+		for _, n := range []*netlab.Node{c.Nodes[0], c.Nodes[len(c.Nodes)-1]} { // what an administrator does next
+			if _, err := c.Crm(ctx, n, "status"); err != nil {
+				return lost, err
+			}
+		}
 		bad := 0
 		for _, count := range c.CountSince(start, alarms...) {
 			bad += count

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
 
+	"systole/crm/api"
 	"systole/integration/namespaces/stage"
 )
 
@@ -20,7 +22,7 @@ type QuietOptions struct {
 }
 
 // Quiet runs a cluster without any fault, on an idle machine or beside processes that use every core. It counts false
-// alarms: lost nodes, ended leases, new DCs and moves of the address. There should be none.
+// alarms: lost nodes, ended leases, new DCs and moves of the address. It fails if there is one.
 func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions) error {
 	so.DetectWithin = o.DetectWithin
 	c, err := stage.Start(ctx, so)
@@ -61,12 +63,36 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 	}
 	fmt.Fprintf(out, "detect-within %v, %v, %d busy processes: nodes lost %d, leases ended %d, DCs elected %d, moves %d\n",
 		o.DetectWithin, o.Time, o.Burn, alarms[0], alarms[1], alarms[2], moves)
+	if err := tellPace(ctx, out, c); err != nil {
+		return err
+	}
 	stop()
 	if err := <-watched; err != nil {
 		return err
 	}
 	if v := c.Wire.Violations(); len(v) > 0 {
 		return errors.New(v[0])
+	}
+	if slices.Max(alarms) > 0 || moves > 0 {
+		return errors.New("there were false alarms")
+	}
+	return nil
+}
+
+// tellPace prints what the daemons have measured of this machine.
+func tellPace(ctx context.Context, out io.Writer, c *stage.Cluster) error {
+	for _, n := range c.Nodes {
+		client := api.NewClient(c.Socket(n))
+		t, err := client.Timing(ctx)
+		client.Close()
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "  %s:", n.Name)
+		for _, m := range t.Measured {
+			fmt.Fprintf(out, " %s %v,", m.Name, m.Value.Duration().Round(time.Millisecond))
+		}
+		fmt.Fprintf(out, " smallest detect-within %v\n", t.Smallest.Duration())
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package stage
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -43,9 +44,9 @@ func (c *Cluster) MarksSince(since time.Time) map[string]time.Time {
 var markOf = map[string]string{
 	"node lost":  "detect",
 	"elected DC": "detect",
-	"what the lost node's lease silences is silent": "prove",
-	"loss proven: what the node ran is silent":      "prove",
-	"resource started":                              "start",
+	"the end of the lost node's lease has silenced its addresses": "prove",
+	"loss proven: what the node ran is silent":                    "prove",
+	"resource started": "start",
 }
 
 // CountSince returns for each message how often the daemons have logged it after since.
@@ -68,6 +69,9 @@ func (c *Cluster) eachLogged(since time.Time, do func(logged)) {
 		}
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
+			if bytes.Contains(lines.Bytes(), []byte(`"event":`)) {
+				continue // every node logs the events of all, so they are most of a large cluster's lines
+			}
 			var l logged
 			if json.Unmarshal(lines.Bytes(), &l) == nil && l.Time.After(since) {
 				do(l)
