@@ -112,7 +112,7 @@ func roles(n *node) (s []string) {
 
 func TestStartThatWaitsIsListed(t *testing.T) {
 	m, now := newMachine("i1", 1), time.Now()
-	for _, spec := range []string{"start a", "start b", "monitor c"} {
+	for _, spec := range []string{"start a", "start b", "start b", "monitor c"} {
 		if err := m.submit(Order{Op: op(spec)}, true, now); err != nil {
 			t.Fatal(err)
 		}
