@@ -88,6 +88,7 @@ func (h *heart) run(ctx context.Context) {
 	defer look.Stop()
 	h.recheck = time.NewTimer(time.Hour)
 	defer h.recheck.Stop()
+	snap := h.n.store.Snapshot().Next
 	h.begin()
 	var wait sync.WaitGroup
 	defer wait.Wait()
@@ -101,7 +102,6 @@ func (h *heart) run(ctx context.Context) {
 	})
 	last := time.Now()
 	for {
-		dc, snap := h.changes()
 		select {
 		case <-ctx.Done():
 			return
@@ -110,9 +110,10 @@ func (h *heart) run(ctx context.Context) {
 			h.n.meter.woke(now.Sub(last), lookEvery)
 			last = now
 			h.weigh(h.promise) // the number of votes may have changed, or an order has not come again
-		case <-dc:
+		case <-h.nextDC():
 			h.do(h.follow)
 		case <-snap:
+			snap = h.n.store.Snapshot().Next // first, so that no change is missed that comes meanwhile
 			h.weigh(h.read)
 		case <-h.n.hurry: // a promise changed: tell the DC now
 			h.weigh(func() { h.promise(); h.beat() })
@@ -166,11 +167,11 @@ func (h *heart) weigh(something func()) {
 	})
 }
 
-// changes returns the channels that tell of a new DC and of a new CIB.
-func (h *heart) changes() (dc, snap <-chan struct{}) {
+// nextDC returns the channel that tells of a new DC.
+func (h *heart) nextDC() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.dc.Next, h.snap.Next
+	return h.dc.Next
 }
 
 // tick is called for every beat.
