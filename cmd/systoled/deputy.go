@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"time"
 
@@ -37,9 +36,6 @@ type deputy struct {
 	file *os.File
 	line *os.File // the deputy sees it closed when this process ends, and the other way round
 	log  *slog.Logger
-
-	mu   sync.Mutex
-	told *time.Duration // what file has
 }
 
 func (d *daemon) openDeputy() (*deputy, error) {
@@ -49,14 +45,7 @@ func (d *daemon) openDeputy() (*deputy, error) {
 
 // instruct is node.Config.Deputy. The file is in memory, and its text always as long.
 func (d *deputy) instruct(less time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.told != nil && *d.told == less {
-		return // each write wakes another thread
-	}
-	if _, err := d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0); err == nil {
-		d.told = &less
-	}
+	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0)
 }
 
 // The length of a lock says who has it.

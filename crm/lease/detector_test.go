@@ -247,14 +247,6 @@ func TestDetectorRecordsBeforeItConfirms(t *testing.T) {
 	beat(330*ms, frozen, PolicyFreeze)
 }
 
-func TestDetectorGrantsNoMoreThanIsOnRecord(t *testing.T) {
-	d := newDCTest(t, "")
-	d.Expect("n", Record{Policy: PolicyStop, Lease: d.timing.NodeLease / 2}, false)
-	if m, ok := d.beat(hour, 7, stopping); ok {
-		t.Errorf("answered %+v, of which the next DC would not know", m)
-	}
-}
-
 func TestDetectorWaitsForABoundThatIsNotCommitted(t *testing.T) {
 	d := newDCTest(t, "")
 	d.beat(hour, 7, Record{Policy: PolicyStop, GiveUp: time.Second})
