@@ -125,6 +125,26 @@ func TestStartThatWaitsIsListed(t *testing.T) {
 	want(t, "one runs, the others wait", got, "a Unknown", "b Stopped")
 }
 
+// When Execute returns, Active has what the order has changed, however long the executor's other work takes.
+func TestAcceptedOrderIsListedAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.boot("i1", nil, 0)
+		n.order("start a")
+		synctest.Wait()
+		checked := make(chan struct{})
+		defer close(checked)
+		n.cfg.Lookup = func(resources.AgentID) (resources.Agent, error) { <-checked; return w, nil } // holds up the watch
+		o := Order{Op: op("monitor a"), StartDelay: time.Hour, StopTimeout: time.Minute}
+		o.Op.Interval = time.Hour
+		if err := n.Execute(t.Context(), o); err != nil {
+			t.Fatal(err)
+		}
+		if got := n.Active()[0].StopTimeout; got != o.StopTimeout {
+			t.Errorf("stop time-out %v, want %v", got, o.StopTimeout)
+		}
+	})
+}
+
 func TestUnknownAgentAndRefusals(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
