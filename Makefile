@@ -166,7 +166,7 @@ bench: build demo-tool ## store and scheduler; then tools, 100 resources, idle d
 	@bin/systole-demo load --native
 
 bench-growth: build demo-tool ## clusters of several sizes with more and more resources; no lease may be lost (NODES=3,24 RESOURCES=50,500)
-	@bin/systole-demo growth --nodes $(or $(NODES),3,7,15,24) --resources $(or $(RESOURCES),50,500,2000,5000)
+	@bin/systole-demo growth $(if $(NODES),--nodes $(NODES)) $(if $(RESOURCES),--resources $(RESOURCES))
 
 bench-checks: ## lag and processor time of checking 1000 real servers each second on one core (TIME=60s)
 	go test -run '^$$' -bench Second -benchtime $(patsubst %s,%,$(TIME))x ./agents/check/runner
