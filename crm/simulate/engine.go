@@ -7,6 +7,8 @@
 package simulate
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
@@ -25,14 +27,19 @@ func Run(root *cib.Element, now time.Time, o ExecuteOptions) Round {
 	return Round{Plan: plan, Execution: Execute(root, plan.Graph, o)}
 }
 
+// Idle tells that the plan had nothing to do. Where utilization counts, even such a plan notes that each node has made room.
+func (r Round) Idle() bool {
+	return !slices.ContainsFunc(r.Steps, func(s Step) bool { return !strings.HasPrefix(s.Action.Task, "load_stopped") })
+}
+
 // Settle runs rounds until a plan has nothing to do, at most limit of them, and returns
-// them. The last one is empty when the cluster came to rest.
+// them. The last one is idle when the cluster came to rest.
 func Settle(root *cib.Element, now time.Time, limit int) []Round {
 	var rounds []Round
 	for range limit {
 		r := Run(root, now, ExecuteOptions{At: now})
 		rounds = append(rounds, r)
-		if len(r.Steps) == 0 {
+		if r.Idle() {
 			break
 		}
 		root = r.CIB
