@@ -87,7 +87,7 @@ func (c *Config) decodeConstraints(constraints *cib.Element) {
 		}
 		switch e.Name() {
 		case "rsc_location":
-			l := &Location{ID: id, Resource: e.Get("rsc"), Pattern: e.Get("rsc-pattern"), Sets: decodeSets(e, &sets),
+			l := &Location{ID: id, Resource: e.Get("rsc"), Pattern: e.Get("rsc-pattern"), Sets: decodeSets(e, sets),
 				Role: e.Get("role"), Node: e.Get("node"), Score: e.Get("score"), Discovery: e.Get("resource-discovery"), Source: e}
 			for r := range e.Each("rule") {
 				l.Rules = append(l.Rules, r)
@@ -98,16 +98,16 @@ func (c *Config) decodeConstraints(constraints *cib.Element) {
 				Dependent: e.Get("rsc"), DependentRole: e.Get("rsc-role"), DependentInst: e.Get("rsc-instance"),
 				Primary: e.Get("with-rsc"), PrimaryRole: e.Get("with-rsc-role"), PrimaryInst: e.Get("with-rsc-instance"),
 				NodeAttribute: e.Get("node-attribute"), Score: e.Get("score"), Influence: e.Get("influence"),
-				Sets: decodeSets(e, &sets), Source: e})
+				Sets: decodeSets(e, sets), Source: e})
 		case "rsc_order":
 			c.Constraints = append(c.Constraints, &Order{ID: id,
 				First: e.Get("first"), FirstAction: e.Get("first-action"), FirstIn: e.Get("first-instance"),
 				Then: e.Get("then"), ThenAction: e.Get("then-action"), ThenIn: e.Get("then-instance"),
 				Kind: e.Get("kind"), Symmetrical: e.Get("symmetrical"), Score: e.Get("score"), RequireAll: e.Get("require-all"),
-				Sets: decodeSets(e, &sets), Source: e})
+				Sets: decodeSets(e, sets), Source: e})
 		case "rsc_ticket":
 			c.Constraints = append(c.Constraints, &Ticket{ID: id, Resource: e.Get("rsc"), Role: e.Get("rsc-role"),
-				Ticket: e.Get("ticket"), LossPolicy: e.Get("loss-policy"), Sets: decodeSets(e, &sets), Source: e})
+				Ticket: e.Get("ticket"), LossPolicy: e.Get("loss-policy"), Sets: decodeSets(e, sets), Source: e})
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (c *Config) decodeResources(resources *cib.Element) {
 	}
 }
 
-func (c *Config) decodeResource(e *cib.Element, ops idIndex) *Resource {
+func (c *Config) decodeResource(e *cib.Element, ops *idIndex) *Resource {
 	r := &Resource{ID: e.ID(), Template: e.Get("template")}
 	switch e.Name() {
 	case "primitive":
@@ -167,7 +167,7 @@ type idIndex struct {
 	byID map[string]*cib.Element
 }
 
-func newIDIndex(root *cib.Element) idIndex { return idIndex{root: root} }
+func newIDIndex(root *cib.Element) *idIndex { return &idIndex{root: root} }
 
 func (x *idIndex) resolve(e *cib.Element) *cib.Element {
 	if e == nil {
