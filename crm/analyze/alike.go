@@ -25,6 +25,12 @@ func (p *parts) group() {
 	for n := range p.nodes {
 		own[n] = p.describeNode(&p.nodes[n])
 	}
+	if p.base != nil {
+		_, nodes := p.describe(p.base)
+		for n := range own {
+			own[n] += string(nodes[n]) + "|"
+		}
+	}
 	for i := range p.all {
 		x := &p.all[i]
 		kind, nodes := p.describe(x)
@@ -55,7 +61,7 @@ func (p *parts) describeNode(n *status.Node) string {
 			d += name + "=" + n.Attributes[name] + " "
 		}
 	}
-	if p.asksNodes {
+	if p.asksNodes || n.IsRemote() {
 		d += n.Name
 	}
 	return d
@@ -73,7 +79,8 @@ type description struct {
 
 // describe writes down what the document says of a part, and by node what it says of both.
 func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
-	d := description{names: map[string]int{}, known: p.known}
+	d := description{names: map[string]int{}, known: p.known, b: slices.Clone(x.notes)}
+	d.asksNodes = p.packing && len(x.tops) > 1 // the order of the nodes decides that of its turns
 	for _, r := range x.resources {
 		d.number(r)
 	}
@@ -82,7 +89,7 @@ func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
 			d.name(name)
 		}
 	}
-	for _, list := range [][]*cib.Element{x.resources, x.constraints, x.tags} {
+	for _, list := range [][]*cib.Element{x.resources, x.constraints, x.tags, x.borrowed} {
 		d.list(list)
 	}
 	kind, nodes = string(d.b), make([][]byte, len(p.nodes))
@@ -107,9 +114,29 @@ func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
 	return kind, nodes
 }
 
+// seating says which node a part has in which slot.
+type seating struct {
+	nodes []status.NodeID // by slot
+	slots []int           // by node
+}
+
+func (s *seating) slot(n status.NodeID) int {
+	if n == status.NoNode {
+		return nowhere
+	}
+	return s.slots[n]
+}
+
+func (s *seating) node(slot int) status.NodeID {
+	if slot == nowhere {
+		return status.NoNode
+	}
+	return s.nodes[slot]
+}
+
 // arrange puts the nodes into slots, which are the same for all parts to which the same happens: by standing, and by whether they are lost or the
 // failure is there.
-func (p *parts) arrange(x *part, sc Scenario) (nodes []status.NodeID, standings []int) {
+func (p *parts) arrange(x *part, sc Scenario) (s *seating, standings []int) {
 	standing := func(n status.NodeID) int {
 		s, name := 3*x.standings[n], p.nodes[n].Name
 		switch {
@@ -120,14 +147,15 @@ func (p *parts) arrange(x *part, sc Scenario) (nodes []status.NodeID, standings 
 		}
 		return s
 	}
+	s = &seating{slots: make([]int, len(p.nodes))}
 	for n := range p.nodes {
-		nodes = append(nodes, status.NodeID(n))
+		s.nodes = append(s.nodes, status.NodeID(n))
 	}
-	slices.SortStableFunc(nodes, func(a, b status.NodeID) int { return cmp.Compare(standing(a), standing(b)) })
-	for _, n := range nodes {
-		standings = append(standings, standing(n))
+	slices.SortStableFunc(s.nodes, func(a, b status.NodeID) int { return cmp.Compare(standing(a), standing(b)) })
+	for slot, n := range s.nodes {
+		s.slots[n], standings = slot, append(standings, standing(n))
 	}
-	return nodes, standings
+	return s, standings
 }
 
 func (d *description) number(e *cib.Element) {

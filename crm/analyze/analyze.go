@@ -46,8 +46,9 @@ type Study struct {
 	now     time.Time
 	options Options
 	nodes   []string // members that are online, in order of name
+	unused  []string // remote nodes and guests without a status, whose loss cannot be written into it
 	members int      // all members configured: quorum is more than half of them
-	present placement
+	present layout
 	number  map[string]int // by name of what runs, its place in the present names
 	parts   *parts         // nil where everything is one
 	waits   []Wait
@@ -84,7 +85,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	rounds := simulate.Settle(root, now, settleRounds)
 	last := rounds[len(rounds)-1]
 	root, plan := last.CIB, last.Plan
-	if len(last.Steps) > 0 {
+	if !last.Idle() {
 		plan = scheduler.Schedule(root, now, scheduler.Options{PlanOnly: true})
 	}
 	s := &Study{root: root, now: now, options: o, present: placed(plan), number: map[string]int{}, waits: waiting}
@@ -95,6 +96,9 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		n := &plan.Status.Nodes[id]
 		if n.Kind == status.Remote {
 			s.leftOut = append(s.leftOut, "the loss of remote node "+n.Name+" (a failure of its connection is studied)")
+		}
+		if n.IsRemote() && n.State == nil {
+			s.unused = append(s.unused, n.Name)
 		}
 		if n.Kind != status.Member {
 			continue
@@ -115,7 +119,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 
 // divide finds the parts, if they explain the present placement.
 func (s *Study) divide(plan *scheduler.Result) {
-	if s.parts = divide(s.root, plan.Status, plan.Placement.Order, s.present, s.now); s.parts == nil {
+	if s.parts = divide(s.root, plan, s.present, s.now); s.parts == nil {
 		return
 	}
 	p := s.Planner()
@@ -211,7 +215,7 @@ func (p *Planner) Run(sc Scenario) (Outcome, error) {
 	}
 	left := p.find(fates, seats, sc.Failed).nodes
 	next := Scenario{Failed: sc.Failed, On: sc.On, Lost: left}
-	if len(left) != 1 || !p.quorum(next) {
+	if len(left) != 1 || !p.quorum(next) || slices.Contains(p.unused, left[0]) {
 		return o, nil
 	}
 	if fates, seats, err = p.after(next); err != nil {
@@ -314,6 +318,11 @@ const afterAll = 1 << 30
 
 // tell finds what a scenario did to the present placement.
 func (p *Planner) tell(fates []fate, seats []seat, o *Outcome) {
+	if len(o.Lost) > p.options.Depth { // only what stops is reported
+		fates = slices.DeleteFunc(slices.Clone(fates), func(f fate) bool {
+			return !slices.ContainsFunc(f.spots, func(s spot) bool { return len(s.nodes) == 0 })
+		})
+	}
 	one := len(fates) == 1
 	if one && p.told.is(fates[0]) {
 		o.Stops, o.Demotes, o.Moves = p.told.Stops, p.told.Demotes, p.told.Moves
@@ -360,8 +369,8 @@ func without(list, gone []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(gone, s) })
 }
 
-// placement says where resources will run: configured primitives, and bundles as a whole.
-type placement struct {
+// layout says where resources will run: configured primitives, and bundles as a whole.
+type layout struct {
 	names []string // those that run, in the order of the configuration
 	at    map[string]places
 }
@@ -371,8 +380,8 @@ type places struct {
 	as              map[string]string // by node, the name in its history
 }
 
-func placed(r *scheduler.Result) placement {
-	p := placement{at: map[string]places{}}
+func placed(r *scheduler.Result) layout {
+	p := layout{at: map[string]places{}}
 	s, goes := r.Status, r.Goes()
 	for i := range s.Resources {
 		rsc := &s.Resources[i]
@@ -398,7 +407,7 @@ func placed(r *scheduler.Result) placement {
 }
 
 // put adds a place of what people call name. The role is that of another resource where a container is what has the place.
-func (p *placement) put(r *scheduler.Result, name string, rsc *status.Resource, n status.NodeID, role status.ResID) {
+func (p *layout) put(r *scheduler.Result, name string, rsc *status.Resource, n status.NodeID, role status.ResID) {
 	if n == status.NoNode {
 		return
 	}

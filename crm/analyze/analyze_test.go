@@ -20,7 +20,9 @@ func cluster(t testing.TB, nodes []string, text string) *cib.Element {
 	var states []*cib.Element
 	for i, n := range nodes {
 		id := strconv.Itoa(i + 1)
-		text = "node " + id + ": " + n + "\n" + text
+		if node := "node " + id + ": " + n; !strings.Contains(text, node) {
+			text = node + "\n" + text
+		}
 		states = append(states, cib.New("node_state", "id", id, "uname", n, "in_ccm", "true", "crmd", "online", "join", "member", "expected", "member").
 			WithChildren(cib.New("lrm", "id", id).WithChildren(cib.New("lrm_resources"))))
 	}
@@ -199,5 +201,16 @@ func TestWaits(t *testing.T) {
 	r := Report{Waits: waits(root, time.Now())}
 	if want := "Without fencing, these start elsewhere only 24.03s after the loss of a: db."; !strings.Contains(r.String(), want) {
 		t.Errorf("the report does not say %q:\n%s", want, r)
+	}
+}
+
+// Nothing has run on the guest yet, so the status has no entry for it.
+func TestFailureMovesToAnUnusedGuest(t *testing.T) {
+	_, r := study(t, cluster(t, []string{"a", "b", "c"}, `primitive vm ocf:systole:Dummy meta remote-node=guest
+primitive web ocf:systole:Dummy op monitor interval=10s
+location first web 100: a
+location second web 50: guest`), Options{Depth: 1})
+	if moves := r.of(t, "failure of web on a").Moves; len(moves) != 1 || !slices.Equal(moves[0].To, []string{"guest"}) {
+		t.Errorf("moves %v, want web to go to the guest", moves)
 	}
 }

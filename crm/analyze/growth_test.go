@@ -59,6 +59,37 @@ func TestAlikeIsPlannedOnce(t *testing.T) {
 	}
 }
 
+// These settings concern all resources, yet no loss and no failure of a usual one needs a plan for the whole cluster.
+func TestWhatDoesNotTie(t *testing.T) {
+	const capacity = "node 1: a utilization cpu=3\nnode 2: b utilization cpu=3\nnode 3: c utilization cpu=2\nproperty placement-strategy="
+	for _, text := range []string{
+		capacity + "utilization", capacity + "balanced", capacity + "minimal",
+		"primitive far ocf:pacemaker:remote",
+		"primitive vm ocf:systole:Dummy meta remote-node=guest",
+		"primitive fence stonith:fence_scsi meta provides=unfencing\nproperty stonith-enabled=true",
+		"location some /[12]/ 10: c",
+		"location l r0 rule $id=lent 10: #uname eq c\nlocation m r1 rule $id-ref=lent",
+		"property shutdown-lock=true",
+	} {
+		for r := range 6 {
+			text = fmt.Sprintf("primitive r%d ocf:systole:Dummy utilization cpu=1 op monitor interval=10s\n%s", r, text)
+		}
+		root := cluster(t, []string{"a", "b", "c"}, text)
+		if rounds := simulate.Settle(root, now, settleRounds); len(rounds) == settleRounds {
+			t.Errorf("never at rest with\n%s", text)
+		}
+		s, _ := study(t, root, Options{Depth: 1})
+		if s.parts == nil || len(s.parts.all) < 6 {
+			t.Fatalf("too few parts with\n%s", text)
+		}
+		for _, sc := range s.Scenarios() {
+			if _, err := s.Planner().partly(sc); err != nil && (sc.Failed == "" || sc.Failed[0] == 'r') {
+				t.Errorf("%s: %v, with\n%s", sc, err, text)
+			}
+		}
+	}
+}
+
 // BenchmarkGrowth tells how many times longer a study of ten times the resources takes: 10 is linear.
 func BenchmarkGrowth(b *testing.B) {
 	small, large := grown(b, 100), grown(b, 1000)

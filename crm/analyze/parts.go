@@ -1,26 +1,33 @@
 package analyze
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/model"
+	"systole/crm/rules"
+	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/status"
 )
 
-// parts are the resources of a cluster, divided so that none has to do with those of another part: only their number on each node matters
+// parts are the resources of a cluster, divided so that none has to do with those of another part: only their load on each node matters
 // to the others.
 type parts struct {
-	all   []part
-	of    []int // by number of a name in the present placement
-	turns []int // the part of each top-level resource, in the order in which they are placed
-	nodes []status.Node
+	all []part
+	of  []int // by number of a name in the present placement
+	*room
+	// base is the part on which it depends whether nodes can be used, nil without one. It is in the CIB of every other part.
+	base   *part
+	inBase map[string]bool // by id of a resource
 	// frame is the document without resources, states its entries of nodes.
 	frame  *cib.Element
 	states []*cib.Element
+	// constraints are all as they are written, origin tells from which of them a part has one.
+	constraints []*cib.Element
+	origin      map[*cib.Element]int
 	// entries are by entry of a node the node, known the nodes by name.
 	entries []status.NodeID
 	known   map[string]status.NodeID
@@ -31,53 +38,52 @@ type parts struct {
 // part are resources that are tied to each other, with all that the document says of them.
 type part struct {
 	names                        []int // what runs, by its number in the present placement
-	turns                        []int
 	tops                         []status.ResID
-	kind                         int   // the same for parts that the document says the same of, nodes aside
-	standings                    []int // by node what it is to the part
-	alike                        int   // the first part with the same kind and standings
-	long                         *long // nil if it is none
+	ids                          []string // of the tops
+	notes                        []byte   // what its names decide: which patterns match, and what has been removed
+	kind                         int      // the same for parts that the document says the same of, nodes aside
+	standings                    []int    // by node what it is to the part
+	alike                        int      // the first part with the same kind and standings
+	long                         *long    // nil if it is none
 	resources, constraints, tags []*cib.Element
+	borrowed                     []*cib.Element   // what they refer to by id-ref
 	attributes, histories        [][]*cib.Element // by entry of a node
 }
 
-// divisible tells whether there are parts at all. Whatever may change a node or counts for the whole cluster ties everything.
-func divisible(s *status.Status) bool {
-	o := &s.Options
-	switch {
-	case o.Placement != "" && o.Placement != "default", s.HaveRemotes, s.Unfencing, o.ShutdownLock, o.StopAll:
-		return false
+// divisible tells whether there are parts at all: the cluster has come to rest, no resource decides about a cluster node, and utilization adds up.
+func divisible(plan *scheduler.Result, room *room) bool {
+	s := plan.Status
+	for _, n := range s.Nodes {
+		if s.Options.ShutdownLock && n.Shutdown && len(n.Active) > 0 {
+			return false
+		}
 	}
-	return !slices.ContainsFunc(s.Listing, func(r status.ResID) bool { return s.Resources[r].Orphan }) &&
-		!slices.ContainsFunc(s.Config.Constraints, func(c model.Constraint) bool {
-			t, ok := c.(*model.Ticket)
-			return ok && strings.EqualFold(t.LossPolicy, "fence")
-		})
+	for i, goes := range plan.Goes() {
+		if goes != status.NoNode && !s.Resources[i].ActiveOn(goes) {
+			return false
+		}
+		for name, v := range s.Resources[i].Utilization {
+			lacks := func(n status.NodeID) bool { return s.Nodes[n].Utilization[name] == 0 }
+			if room.packing && (v < 0 || v > 0 && slices.ContainsFunc(s.Resources[i].Active, lacks)) {
+				return false
+			}
+		}
+	}
+	return len(plan.Placement.Fence) == 0
 }
 
-// divider finds the parts.
-type divider struct {
-	s *status.Status
-	// roots are by name the top-level resources it stands for: of resources, of what histories call them, templates and tags.
-	roots map[string][]int
-	with  []int // by top-level resource: another one of its part, or itself
-	// borrows tells that something is written elsewhere (id-ref), who knows in which part.
-	borrows bool
-}
-
-func divide(root *cib.Element, s *status.Status, order []status.ResID, present placement, now time.Time) *parts {
-	if !divisible(s) {
-		return nil
-	}
-	d := &divider{s: s, roots: map[string][]int{}, with: make([]int, len(s.Listing))}
+// divide finds the parts; nil if there are none.
+func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *parts {
+	s := plan.Status
+	p := &parts{room: newRoom(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}}
+	d := &divider{s: s, sets: rules.NewSets(root.Child("configuration")), roots: map[string][]int{}, with: make([]int, len(s.Listing))}
 	for i := range d.with {
 		d.with[i] = i
 	}
 	top := d.index()
-	if d.tie(root.Child("configuration")); d.borrows {
+	if d.tie(root.Child("configuration")); d.unclear || !divisible(plan, p.room) {
 		return nil
 	}
-	p := &parts{nodes: s.Nodes, known: map[string]status.NodeID{}}
 	for n := range s.Nodes {
 		p.known[s.Nodes[n].Name] = status.NodeID(n)
 	}
@@ -91,12 +97,16 @@ func divide(root *cib.Element, s *status.Status, order []status.ResID, present p
 	for i := range of {
 		of[i] = of[d.leader(i)]
 		x := &p.all[of[i]]
-		x.tops = append(x.tops, s.Listing[i])
+		x.tops, x.ids = append(x.tops, s.Listing[i]), append(x.ids, s.Resources[s.Listing[i]].ID)
+		if r := &s.Resources[s.Listing[i]]; r.Orphan {
+			x.notes = fmt.Appendln(x.notes, r.ID)
+		}
 	}
-	for t, r := range order {
-		x := of[top[r]]
-		p.turns = append(p.turns, x)
-		p.all[x].turns = append(p.all[x].turns, t)
+	if len(d.base) > 0 {
+		p.base = &p.all[of[d.base[0]]]
+		for i := range s.Resources {
+			p.inBase[s.Resources[i].ID] = of[top[i]] == of[d.base[0]]
+		}
 	}
 	for i, name := range present.names {
 		x := of[d.roots[name][0]]
@@ -106,144 +116,20 @@ func divide(root *cib.Element, s *status.Status, order []status.ResID, present p
 		return nil
 	}
 	for i := range p.all {
-		p.all[i].long = p.all[i].findLong(s)
+		x := &p.all[i]
+		x.borrowed = d.borrowed(nil, slices.Concat(x.resources, x.constraints)...)
+		if !p.packing && x != p.base {
+			x.long = x.findLong(s)
+		}
 	}
 	p.group()
 	return p
 }
 
-// index finds the names of all resources, and by resource the top-level one it is in.
-func (d *divider) index() []int {
-	top := make([]int, len(d.s.Resources))
-	for i, r := range d.s.Listing {
-		top[r] = i
-	}
-	for i := range d.s.Resources {
-		r := &d.s.Resources[i]
-		if r.Parent != status.NoRes {
-			top[i] = top[r.Parent]
-		}
-		names := []string{r.ID, r.BaseID, r.HistoryName()}
-		if r.Config != nil && r.Config.Template != "" {
-			names = append(names, r.Config.Template)
-		}
-		for _, name := range names {
-			if known := d.roots[name]; len(known) == 0 || known[len(known)-1] != top[i] {
-				d.roots[name] = append(known, top[i])
-			}
-		}
-	}
-	tags := map[string][]int{}
-	for tag, members := range d.s.Config.Tags {
-		for _, m := range members {
-			tags[tag] = append(tags[tag], d.roots[m]...)
-		}
-	}
-	for tag, roots := range tags {
-		d.roots[tag] = append(d.roots[tag], roots...)
-	}
-	return top
-}
-
-func (d *divider) leader(i int) int {
-	for d.with[i] != i {
-		d.with[i] = d.with[d.with[i]]
-		i = d.with[i]
-	}
-	return i
-}
-
-// join makes one part of all these.
-func (d *divider) join(roots []int) {
-	for i := 1; i < len(roots); i++ {
-		a, b := d.leader(roots[0]), d.leader(roots[i])
-		d.with[max(a, b)] = min(a, b)
-	}
-}
-
-// tie joins what constraints, containers and rules tie together.
-func (d *divider) tie(configuration *cib.Element) {
-	for _, e := range children(configuration.Child("resources")) {
-		if about := d.mentioned(e); len(about) > 0 {
-			d.join(append(about, d.roots[e.ID()]...))
-		}
-	}
-	for _, c := range children(configuration.Child("constraints")) {
-		if about := d.mentioned(c); len(about) > 0 || !apart(c) {
-			d.join(append(about, d.named(c)...))
-		}
-	}
-	managed := -1
-	for i, r := range d.s.Listing { // whether nodes are fenced depends on whether anything is managed
-		if d.manages(r) {
-			managed = i
-			break
-		}
-	}
-	for i, r := range d.s.Listing {
-		if managed >= 0 && !d.manages(r) {
-			d.join([]int{managed, i})
-		}
-	}
-}
-
-// manages tells whether everything in a resource is managed.
-func (d *divider) manages(r status.ResID) bool {
-	return d.s.Resources[r].Managed && !slices.ContainsFunc(d.s.Resources[r].Children, func(c status.ResID) bool { return !d.manages(c) })
-}
-
-// apart tells of a constraint that means each of its resources alone.
-func apart(c *cib.Element) bool { return c.Name() == "rsc_location" || c.Name() == "rsc_ticket" }
-
-// references are the attributes that name resources.
-var references = map[string]bool{"rsc": true, "with-rsc": true, "first": true, "then": true}
-
-// named are the resources that a constraint names.
-func (d *divider) named(e *cib.Element) (out []int) {
-	for _, a := range e.Attrs() {
-		if references[a.Name] || a.Name == "id" && e.Name() == "resource_ref" {
-			out = append(out, d.roots[a.Value]...)
-		}
-	}
-	for _, c := range e.Children() {
-		out = append(out, d.named(c)...)
-	}
-	return out
-}
-
-// mentioned are the resources that rules ask about, and containers.
-func (d *divider) mentioned(e *cib.Element) (out []int) {
-	if _, ref := e.Lookup("id-ref"); ref {
-		d.borrows = true
-	}
-	switch {
-	case e.Name() == "expression":
-		out = d.roots[subject(e.Get("attribute"))]
-	case e.Name() == "nvpair" && e.Get("name") == "container":
-		out = d.roots[e.Get("value")]
-	}
-	out = slices.Clone(out)
-	for _, c := range e.Children() {
-		out = append(out, d.mentioned(c)...)
-	}
-	return out
-}
-
-// subject is the resource that a node attribute is about, "" for others.
-func subject(attribute string) string {
-	for _, prefix := range []string{"fail-count-", "last-failure-", "master-"} {
-		if rest, ok := strings.CutPrefix(attribute, prefix); ok {
-			name, _, _ := strings.Cut(rest, "#")
-			return status.BaseName(name)
-		}
-	}
-	return ""
-}
-
 // read deals out what the document says, each entry to the part it is about.
 func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) bool {
 	configuration := root.Child("configuration")
-	var templates, tags, constraints []*cib.Element
+	var templates []*cib.Element
 	for _, e := range children(configuration.Child("resources")) {
 		if roots := d.roots[e.ID()]; e.Name() != "template" && len(roots) == 1 {
 			x := &p.all[of[roots[0]]]
@@ -252,12 +138,19 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 			templates = append(templates, e)
 		}
 	}
-	for _, c := range children(configuration.Child("constraints")) {
-		if _, pattern := c.Lookup("rsc-pattern"); pattern {
-			return false
+	p.constraints, p.origin = children(configuration.Child("constraints")), map[*cib.Element]int{}
+	for origin, c := range p.constraints {
+		matched := d.matched(c)
+		byName := len(matched) > 0 && strings.Contains(fmt.Sprint(c, d.borrowed(nil, c)), "%")
+		for _, r := range matched {
+			x := &p.all[of[r]]
+			i := slices.Index(x.tops, d.s.Listing[r])
+			if x.notes = fmt.Appendln(x.notes, len(x.constraints), i); byName {
+				x.notes = fmt.Appendln(x.notes, x.ids[i])
+			}
 		}
 		for x, own := range d.deal(c, of) {
-			p.all[x].constraints = append(p.all[x].constraints, own)
+			p.all[x].constraints, p.origin[own] = append(p.all[x].constraints, own), origin
 		}
 	}
 	for _, t := range children(configuration.Child("tags")) {
@@ -275,7 +168,7 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 			return false
 		}
 	}
-	whole := []*cib.Element{cib.New("resources").WithChildren(templates...), cib.New("constraints").WithChildren(constraints...), cib.New("tags").WithChildren(tags...)}
+	whole := []*cib.Element{cib.New("resources").WithChildren(templates...), cib.New("constraints"), cib.New("tags")}
 	for _, e := range configuration.Children() {
 		switch e.Name() {
 		case "resources", "constraints", "tags", "alerts", "acls":
@@ -283,6 +176,7 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 			whole = append(whole, e)
 		}
 	}
+	whole[0] = whole[0].Append(shelf(d.borrowed(nil, whole...))...)
 	for _, e := range whole {
 		p.asksNodes = p.asksNodes || hasRule(e)
 	}
@@ -301,12 +195,8 @@ func (p *parts) read(root *cib.Element, d *divider, of []int, now time.Time) boo
 func (d *divider) deal(e *cib.Element, of []int) map[int]*cib.Element {
 	own := map[int][]*cib.Element{}
 	var common []*cib.Element
-	for _, a := range e.Attrs() {
-		if references[a.Name] {
-			for _, r := range d.roots[a.Value] {
-				own[of[r]] = own[of[r]][:0]
-			}
-		}
+	for _, r := range d.referred(e) {
+		own[of[r]] = nil
 	}
 	for _, c := range e.Children() {
 		switch c.Name() {
@@ -368,24 +258,56 @@ func (p *parts) readNode(state *cib.Element, d *divider, of []int) bool {
 	return true
 }
 
-// document is a CIB with the resources of one part.
+// document is a CIB with the resources of the base and of one part; both may be nil.
 func (p *parts) document(x *part) *cib.Element {
+	all := slices.DeleteFunc(slices.Compact([]*part{p.base, x}), func(x *part) bool { return x == nil })
 	configuration, states := p.frame.Child("configuration"), p.frame.Child("status")
 	sections := slices.Clone(configuration.Children())
-	for i, more := range [][]*cib.Element{x.resources, x.constraints, x.tags} {
-		sections[i] = sections[i].Append(more...)
+	var constraints []*cib.Element
+	for _, x := range all {
+		sections[0] = sections[0].Append(append(shelf(x.borrowed), x.resources...)...)
+		constraints, sections[2] = append(constraints, x.constraints...), sections[2].Append(x.tags...)
 	}
+	if len(all) > 1 {
+		constraints = p.merge(constraints)
+	}
+	sections[1] = sections[1].Append(constraints...)
 	var nodes []*cib.Element
 	for n, s := range p.states {
+		var attributes, histories []*cib.Element
+		for _, x := range all {
+			attributes, histories = append(attributes, x.attributes[n]...), append(histories, x.histories[n]...)
+		}
 		common := slices.Clone(s.Children())
-		if own := x.attributes[n]; len(own) > 0 {
-			common = append(common, cib.New("instance_attributes", "id", "of-the-part").WithChildren(own...))
+		if len(attributes) > 0 {
+			common = append(common, cib.New("instance_attributes", "id", "of-the-part").WithChildren(attributes...))
 		}
 		nodes = append(nodes, s.WithChildren(
 			cib.New("transient_attributes", "id", s.ID()).WithChildren(common...),
-			cib.New("lrm", "id", s.ID()).WithChildren(cib.New("lrm_resources").WithChildren(x.histories[n]...))))
+			cib.New("lrm", "id", s.ID()).WithChildren(cib.New("lrm_resources").WithChildren(histories...))))
 	}
 	return p.frame.WithChildren(configuration.WithChildren(sections...), states.WithChildren(append(nodes, states.Children()...)...))
+}
+
+// merge puts the constraints of two parts into their order. One that is about both must count once, so it is taken whole.
+func (p *parts) merge(dealt []*cib.Element) (out []*cib.Element) {
+	slices.SortStableFunc(dealt, func(a, b *cib.Element) int { return p.origin[a] - p.origin[b] })
+	for i, c := range dealt {
+		if i > 0 && p.origin[c] == p.origin[dealt[i-1]] {
+			out[len(out)-1] = p.constraints[p.origin[c]]
+		} else {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// shelf holds what is there only to be found by id-ref.
+func shelf(borrowed []*cib.Element) []*cib.Element {
+	if len(borrowed) == 0 {
+		return nil
+	}
+	return []*cib.Element{cib.New("borrowed").WithChildren(borrowed...)}
 }
 
 func hasRule(e *cib.Element) bool {

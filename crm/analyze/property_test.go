@@ -22,12 +22,18 @@ func drawCluster(t *rapid.T) (nodes []string, text string) {
 
 	nodes = []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(2, 5).Draw(t, "nodes")]
 	if some("fencing", 2) {
-		line("primitive fence stonith:fence_ipmilan")
+		line("primitive fence stonith:fence_ipmilan %s", pick("unfencing", "", "", "meta provides=unfencing"))
 		line("property stonith-enabled=true")
 	}
 	line("property no-quorum-policy=%s", pick("policy", "stop", "stop", "ignore", "freeze", "demote"))
-	if some("capacity", 8) {
+	if some("capacity", 2) {
 		line("property placement-strategy=%s", pick("strategy", "utilization", "balanced", "minimal"))
+		for i, n := range nodes {
+			line("node %d: %s utilization cpu=%s ram=%s disk=%s", i+1, n, pick("cpu", "100", "12", "6", "3"), pick("ram", "100", "20", "8"), pick("disk", "1", "2", "3"))
+		}
+	}
+	if some("locks", 8) {
+		line("property shutdown-lock=true")
 	}
 	line("rsc_defaults resource-stickiness=%s", pick("stickiness", "0", "0", "1", "100"))
 	line("rsc_template t ocf:systole:Dummy op monitor interval=10s")
@@ -52,12 +58,26 @@ func drawCluster(t *rapid.T) (nodes []string, text string) {
 		line("primitive httpd ocf:systole:Dummy")
 		line("bundle web docker image=i replicas=%s network ip-range-start=192.0.2.20 port-mapping port=80 primitive httpd", pick("replicas", "1", "2"))
 	}
-	if some("guest", 12) {
-		line("primitive vm ocf:systole:Dummy meta remote-node=guest")
+	places := slices.Clone(nodes)
+	if some("guest", 6) {
+		line("primitive vm ocf:systole:Dummy meta remote-node=guest %s", drawNeed(t))
+		roots, places = append(roots, "vm"), append(places, "guest")
 	}
-	if some("borrowed", 12) {
-		line("primitive lender ocf:systole:Dummy meta $id=lent target-role=%s", pick("lent", "Started", "Stopped"))
+	if some("remote", 6) {
+		line("node far:remote utilization cpu=6 ram=8\nprimitive far ocf:pacemaker:remote op monitor interval=10s")
+		roots, places = append(roots, "far"), append(places, "far")
+	}
+	if some("borrowed", 6) {
+		line("primitive lender ocf:systole:Dummy meta $id=lent %s", pick("lent", "requires=nothing", "resource-stickiness=500", "target-role=Stopped"))
 		line("primitive borrower ocf:systole:Dummy meta $id-ref=lent")
+		line("location lends lender rule $id=lent-rule -inf: %s", pick("rule", "#uname eq b", "defined fail-count-r0a#monitor_10000"))
+		line("location borrows %s rule $id-ref=lent-rule", pick("borrower", roots...))
+	}
+	if some("pattern", 4) {
+		line("location pattern /%s/ %s", pick("regexp", ".", "a$", "!^r0", "^r.(.)"), pick("wish", "60: a", "-inf: b", "rule -inf: #un%1me eq b", "rule -inf: defined fail-count-r0%1#monitor_10000"))
+	}
+	if some("removed", 6) {
+		line("%s\nproperty stop-orphan-resources=%s", removed, pick("stop", "false", "true"))
 	}
 	if some("tag", 4) {
 		line("tag all: %s %s", roots[0], roots[len(roots)-1])
@@ -70,7 +90,7 @@ func drawCluster(t *rapid.T) (nodes []string, text string) {
 		}
 		switch kind := pick("constraint", "location", "location", "location", "colocation", "colocation", "order", "set"); {
 		case kind == "location":
-			line("location l%d %s %s: %s", i, x, pick("score", "100", "-100", "inf", "-inf"), pick("node", nodes...))
+			line("location l%d %s %s: %s", i, x, pick("score", "100", "-100", "inf", "-inf"), pick("node", places...))
 		case x == y:
 		case kind == "colocation":
 			line("colocation c%d %s: %s %s", i, pick("score", "50", "-50", "inf", "-inf"), x, y)
@@ -83,10 +103,18 @@ func drawCluster(t *rapid.T) (nodes []string, text string) {
 	return nodes, b.String()
 }
 
+// removed is taken out of the configuration when it runs.
+const removed = "primitive removed ocf:systole:Dummy"
+
+func drawNeed(t *rapid.T) string {
+	return rapid.SampledFrom([]string{"utilization cpu=1", "utilization cpu=2 ram=3", "utilization cpu=0 ram=5", ""}).Draw(t, "need")
+}
+
 // drawResource makes what writes a top-level resource of some kind under a name.
 func drawResource(t *rapid.T) func(name string) string {
 	pick := func(label string, of ...string) string { return rapid.SampledFrom(of).Draw(t, label) }
 	monitor := pick("monitor", "", "op monitor interval=10s", "op monitor interval=10s", "op monitor interval=10s on-fail="+pick("on-fail", "standby", "stop", "block", "ignore", "fence"))
+	monitor = drawNeed(t) + " " + monitor
 	priority := pick("priority", "0", "0", "0", "10")
 	switch pick("kind", "single", "single", "single", "template", "group", "group", "clone", "promotable") {
 	case "template":
@@ -118,7 +146,7 @@ func drawResource(t *rapid.T) func(name string) string {
 	}
 	managed := pick("managed", "true", "true", "true", "true", "false", "until-it-runs")
 	return func(name string) string {
-		return fmt.Sprintf("primitive %s ocf:systole:Dummy params state=/run/%s %s meta priority=%s is-managed=%s utilization cpu=1", name, name, monitor, priority, managed)
+		return fmt.Sprintf("primitive %s ocf:systole:Dummy params state=/run/%s %s meta priority=%s is-managed=%s", name, name, monitor, priority, managed)
 	}
 }
 
@@ -129,7 +157,7 @@ func TestPropParts(t *testing.T) {
 		nodes, text := drawCluster(rt)
 		rt.Logf("nodes %v\n%s", nodes, text)
 		root := cluster(t, nodes, strings.ReplaceAll(text, "until-it-runs", "true"))
-		if released := strings.ReplaceAll(text, "until-it-runs", "false"); released != text {
+		if released := strings.NewReplacer("until-it-runs", "false", removed, "").Replace(text); released != text {
 			rounds := simulate.Settle(root, now, settleRounds)
 			root = rounds[len(rounds)-1].CIB.WithChildren(cluster(t, nodes, released).Child("configuration"), rounds[len(rounds)-1].CIB.Child("status"))
 		}

@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"runtime"
+	"runtime/debug"
 	"sync"
 
 	"github.com/spf13/pflag"
@@ -48,6 +49,7 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 
 // runAll runs the scenarios of a study on all processors.
 func runAll(ctx context.Context, study *analyze.Study) ([]analyze.Outcome, error) {
+	defer debug.SetGCPercent(debug.SetGCPercent(300)) // small plans make much garbage beside a large CIB
 	scenarios := study.Scenarios()
 	outcomes, errs := make([]analyze.Outcome, len(scenarios)), make([]error, len(scenarios))
 	shares := make(chan [2]int, len(scenarios))

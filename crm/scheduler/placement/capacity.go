@@ -74,12 +74,10 @@ func (p *run) fits(need map[string]int, n status.NodeID) bool {
 	return true
 }
 
-// makeRoom forbids the nodes without room for a resource and all that has to be with it; if no node has so much, those without room
-// for it alone.
-func (p *run) makeRoom(r status.ResID) {
-	p.crowded = false
+// withRoom is the best node that has room for a primitive, NoNode if there is none.
+func (p *run) withRoom(r status.ResID) status.NodeID {
 	if !p.packing() {
-		return
+		return p.best(r)
 	}
 	need := map[string]int{}
 	for _, o := range p.together(r) {
@@ -87,6 +85,17 @@ func (p *run) makeRoom(r status.ResID) {
 			need[name] += v
 		}
 	}
+	if p.options.Others != nil && len(need) > 0 {
+		return p.askForRoom(r, need)
+	}
+	p.makeRoom(r, need)
+	defer func() { p.crowded = false }()
+	return p.best(r)
+}
+
+// makeRoom forbids the nodes without room for a resource and all that has to be with it; if no node has so much, those without room
+// for it alone.
+func (p *run) makeRoom(r status.ResID, need map[string]int) {
 	p.crowded = !slices.ContainsFunc(p.s.NodesByName, func(n status.NodeID) bool { return p.open(p.tables[r], n) && p.fits(need, n) })
 	if p.crowded {
 		need = p.s.Resources[r].Utilization
@@ -128,51 +137,4 @@ func (p *run) together(r status.ResID) []status.ResID {
 		}
 	}
 	return all
-}
-
-// order is the order in which the top-level resources are placed: connections to remote nodes first, since they decide which nodes
-// are usable; then by priority and, where capacity counts, by how much a resource wants its place.
-func (p *run) order() []status.ResID {
-	roots := slices.Clone(p.s.Roots)
-	if p.packing() {
-		p.byWish(roots)
-	}
-	p.Order = slices.Clone(roots)
-	slices.SortStableFunc(roots, func(a, b status.ResID) int {
-		return status.FalseFirst(p.s.Resources[b].RemoteConnection, p.s.Resources[a].RemoteConnection)
-	})
-	return roots
-}
-
-// byWish sorts resources of equal priority by how much they like their present node, and then the first node about which they
-// differ. What they depend on has a say.
-func (p *run) byWish(roots []status.ResID) {
-	none := make(table, len(p.s.Nodes))
-	nodes := slices.SortedFunc(slices.Values(p.s.NodesByName), func(a, b status.NodeID) int { return p.prefer(none, status.NoNode, a, b) })
-	tables := map[status.ResID]table{}
-	for _, r := range roots {
-		unit := p.member(r, true) // it depends on all others
-		t := slices.Clone(p.tables[unit])
-		for _, b := range p.obeyed[unit] {
-			pull{run: p, at: unit, back: true}.on(t, b)
-		}
-		tables[r] = t
-	}
-	here := func(r status.ResID) int32 {
-		if n := p.s.CurrentNode(r); n != status.NoNode {
-			return tables[r][n]
-		}
-		return banned
-	}
-	slices.SortStableFunc(roots, func(a, b status.ResID) int {
-		if c := cmp.Or(cmp.Compare(p.s.Resources[b].Priority, p.s.Resources[a].Priority), cmp.Compare(here(b), here(a))); c != 0 {
-			return c
-		}
-		for _, n := range nodes {
-			if c := cmp.Compare(max(tables[b][n], banned), max(tables[a][n], banned)); c != 0 {
-				return c
-			}
-		}
-		return 0
-	})
 }

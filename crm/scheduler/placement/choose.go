@@ -35,8 +35,7 @@ func (p *run) choose(r status.ResID) {
 	case p.s.Options.StopAll:
 		p.put(r, status.NoNode)
 	default:
-		p.makeRoom(r)
-		p.put(r, p.best(r))
+		p.put(r, p.withRoom(r))
 	}
 }
 
@@ -54,11 +53,19 @@ func (p *run) put(r status.ResID, n status.NodeID) {
 	p.Node[r] = n
 	if n != status.NoNode {
 		p.chosen[r] = p.tables[r][n]
-		p.load[n]++
+		p.count(r, n, 1)
 		p.take(r, n)
 	}
 	if p.s.Resources[r].RemoteConnection {
 		p.connected(r, n != status.NoNode)
+	}
+}
+
+// count changes the number of primitives on a node.
+func (p *run) count(r status.ResID, n status.NodeID, more int) {
+	p.load[n] += int32(more)
+	if p.options.Others != nil {
+		p.options.Others.Count(r, n, more)
 	}
 }
 
@@ -77,22 +84,20 @@ func (p *run) connected(r status.ResID, placed bool) {
 
 // best is the node that a primitive likes best, NoNode if none can take it.
 func (p *run) best(r status.ResID) status.NodeID {
-	t, current := p.tables[r], p.s.CurrentNode(r)
-	// It stays where it is unless it likes another node more, whatever their load. That needs no stickiness.
-	stays := current != status.NoNode && p.open(t, current) && (p.staying || t[current] > 0 && !p.numbered(r))
+	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.stays(r)
 	return p.favourite(r, func(n status.NodeID) bool { return p.open(t, n) && (!stays || n == current || t[n] > t[current]) })
 }
 
-// favourite is the node among some that a primitive likes best, NoNode if there is none. Where others share the cluster, they decide
-// between nodes that only the number of primitives tells apart.
-func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) status.NodeID {
+// stays tells that a primitive stays where it is unless it likes another node more, whatever their load. That needs no stickiness.
+func (p *run) stays(r status.ResID) bool {
 	t, current := p.tables[r], p.s.CurrentNode(r)
-	var nodes []status.NodeID
-	for n := range t {
-		if t[n] != absent && candidate(status.NodeID(n)) {
-			nodes = append(nodes, status.NodeID(n))
-		}
-	}
+	return current != status.NoNode && p.open(t, current) && (p.staying || t[current] > 0 && !p.numbered(r))
+}
+
+// favourite is the node among some that a primitive likes best, NoNode if there is none. Where others share the cluster, they decide
+// between nodes that only their load tells apart.
+func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) status.NodeID {
+	t, current, nodes := p.tables[r], p.s.CurrentNode(r), p.candidates(r, candidate)
 	if len(nodes) == 0 {
 		return status.NoNode
 	}
@@ -104,7 +109,17 @@ func (p *run) favourite(r status.ResID, candidate func(status.NodeID) bool) stat
 	if len(equal) == 1 {
 		return best
 	}
-	return p.options.Others.Tie(p.load, equal, current)
+	return p.options.Others.Choose(p.choice(r, equal))
+}
+
+// candidates are some of the nodes in a primitive's table.
+func (p *run) candidates(r status.ResID, such func(status.NodeID) bool) (nodes []status.NodeID) {
+	for n, points := range p.tables[r] {
+		if points != absent && such(status.NodeID(n)) {
+			nodes = append(nodes, status.NodeID(n))
+		}
+	}
+	return nodes
 }
 
 // numbered tells whether r is an instance of a globally unique clone.

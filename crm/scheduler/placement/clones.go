@@ -184,7 +184,7 @@ func (p *run) remember(i status.ResID) (undo func()) {
 // leave takes back a primitive's place.
 func (p *run) leave(r status.ResID) {
 	if n := p.Node[r]; n != status.NoNode {
-		p.load[n]--
+		p.count(r, n, -1)
 		for name, v := range p.s.Resources[r].Utilization {
 			p.free[n][name] += v
 		}

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"systole/crm/cib"
@@ -102,13 +101,9 @@ func (p *run) located(l *model.Location) []target {
 	if l.Pattern == "" {
 		return out
 	}
-	text, inverted := strings.CutPrefix(l.Pattern, "!")
-	re, err := regexp.CompilePOSIX(text)
-	if err != nil {
-		return out // crm_verify names it
-	}
+	match := model.Pattern(l.Pattern)
 	for _, r := range p.s.Listing {
-		if m := re.FindStringSubmatch(p.s.Resources[r].ID); (m != nil) != inverted {
+		if m, ok := match(p.s.Resources[r].ID); ok {
 			out = append(out, target{r: r, role: l.Role, matches: m})
 		}
 	}

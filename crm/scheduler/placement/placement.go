@@ -24,6 +24,8 @@ type Placement struct {
 	Capacities []CapacityRecord
 	// Order are the top-level resources by priority and, where capacity counts, by how much each wants its place.
 	Order []status.ResID
+	// Compared are the nodes in the order in which that is compared; none unless capacity counts.
+	Compared []status.NodeID
 	// Instances are, by ResID of a clone, its instances in the order in which they chose, for promotion or for a place.
 	Instances [][]status.ResID
 	// Frozen is indexed by ResID: a lost ticket with loss-policy freeze makes it stay as it is, unmanaged and blocked.
@@ -50,16 +52,8 @@ type Options struct {
 	Notes bool
 	// Memory is that of the status; may be nil.
 	Memory *status.Memory
-	// Others stand for resources that share the cluster and are not in the status. Utilization must not count then.
+	// Others stand for resources that share the cluster and are not in the status.
 	Others Others
-}
-
-// Others are resources of which only their number on each node matters. Load is by node the number of primitives of the status there.
-type Others interface {
-	// Tie decides between nodes that a primitive likes equally. The fewest primitives count, then where it is, then the name.
-	Tie(load []int32, equal []status.NodeID, current status.NodeID) status.NodeID
-	// Turn is told after each top-level resource.
-	Turn(load []int32)
 }
 
 // Wish is one thing that speaks for or against a node.
@@ -134,11 +128,11 @@ func Place(s *status.Status, options Options) *Placement {
 	p.wishes()
 	p.translate()
 	p.capacities("Original")
-	for _, r := range p.order() {
-		p.visit(r)
+	for _, t := range p.turns() {
 		if options.Others != nil {
-			options.Others.Turn(p.load)
+			options.Others.Turn(*t)
 		}
+		p.visit(t.Resource)
 	}
 	p.capacities("Remaining")
 	p.roles()
@@ -167,6 +161,7 @@ type run struct {
 	crowded         bool                      // no node has room for a resource and all that has to be with it
 	gathered        map[*Bond]*gathered       // while the instances of a clone choose
 	promotedWishes  []Wish                    // locations for role Promoted
+	asked           []bool                    // primitives for which others have looked for room
 	noPromotion     []bool                    // clones whose promotion needs a ticket that is lost
 }
 
@@ -187,7 +182,7 @@ func newRun(s *status.Status, options Options) *run {
 			Instances: make([][]status.ResID, n), s: s, tables: make([]table, n),
 		},
 		options: options, ev: s.Evaluator(), state: make([]state, n), chosen: make([]int32, n), load: make([]int32, len(s.Nodes)),
-		claims: make([]int32, n), ranks: make([]ranks, n), enough: make([]bool, n), noPromotion: make([]bool, n),
+		claims: make([]int32, n), ranks: make([]ranks, n), enough: make([]bool, n), noPromotion: make([]bool, n), asked: make([]bool, n),
 	}
 	p.ev.Memory = options.Memory
 	for i := range s.Nodes {

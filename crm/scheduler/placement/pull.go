@@ -59,6 +59,9 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 	if factor *= b.factor(); factor == 0 {
 		return // so far away that nothing arrives
 	}
+	if k.asked[d] {
+		k.options.Others.Unsure()
+	}
 	next := k.wishesOf(d, near, b, factor)
 	left := false // whether a place is left
 	for i, was := range t {

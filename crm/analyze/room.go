@@ -1,0 +1,192 @@
+package analyze
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"systole/crm/scheduler/placement"
+	"systole/crm/status"
+)
+
+// room is what the nodes can take. It makes the choices that depend on how full they are, and must make them as the scheduler does.
+type room struct {
+	nodes []status.Node
+	// measures number the names of utilization from 1 on. Measure 0 is the number of primitives.
+	measures                   map[string]int
+	width                      int // how many measures there are
+	capacity                   load
+	packing, balanced, minimal bool // by placement-strategy
+}
+
+// load has for each node, or each slot, one number for each measure.
+type load []int
+
+func newRoom(s *status.Status) *room {
+	strategy := cmp.Or(s.Options.Placement, "default")
+	r := &room{nodes: s.Nodes, measures: map[string]int{}, packing: strategy != "default", balanced: strategy == "balanced", minimal: strategy == "minimal"}
+	learn := func(utilization map[string]int) {
+		for name := range utilization {
+			if r.packing && r.measures[name] == 0 {
+				r.measures[name] = len(r.measures) + 1
+			}
+		}
+	}
+	for n := range s.Nodes {
+		learn(s.Nodes[n].Utilization)
+	}
+	for i := range s.Resources {
+		learn(s.Resources[i].Utilization)
+	}
+	r.width = len(r.measures) + 1
+	r.capacity = r.empty()
+	for n := range s.Nodes {
+		r.add(r.capacity, n, s.Nodes[n].Utilization, 1)
+	}
+	return r
+}
+
+func (r *room) empty() load { return make(load, len(r.nodes)*r.width) }
+
+// amount is how much of one measure something needs.
+type amount struct{ measure, value int }
+
+func (r *room) amounts(utilization map[string]int) (out []amount) {
+	for name, v := range utilization {
+		if r.packing {
+			out = append(out, amount{r.measures[name], v})
+		}
+	}
+	return out
+}
+
+// add counts a primitive on a node or slot, so many times.
+func (r *room) add(l load, at int, utilization map[string]int, times int) {
+	l[at*r.width] += times
+	for _, a := range r.amounts(utilization) {
+		l[at*r.width+a.measure] += times * a.value
+	}
+}
+
+// fuller tells whether a difference of loads leaves less capacity anywhere.
+func (r *room) fuller(shift load) bool {
+	for at := 0; at < len(shift); at += r.width {
+		if slices.ContainsFunc(shift[at+1:at+r.width], func(more int) bool { return more > 0 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// choice is a [placement.Choice] between slots.
+type choice struct {
+	scores          []int32 // by slot
+	current         int
+	stays           bool
+	favourite       int // the slot that wins if only it has room; nowhere if there is a tie
+	alone, together []amount
+}
+
+const (
+	nowhere     = -1            // as a slot
+	noCandidate = math.MinInt32 // as a score
+)
+
+func (r *room) choice(c placement.Choice, s *seating) *choice {
+	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, favourite: nowhere,
+		alone: r.amounts(c.Alone), together: r.amounts(c.Together)}
+	var best []int
+	for i, n := range c.Nodes {
+		if out.scores[s.slots[n]] = c.Scores[i]; c.Scores[i] == slices.Max(c.Scores) {
+			best = append(best, s.slots[n])
+		}
+	}
+	switch {
+	case len(best) == 1:
+		out.favourite = best[0]
+	case c.Stays && slices.Contains(best, out.current):
+		out.favourite = out.current
+	}
+	return out
+}
+
+// view is how full the nodes are for one part: as on a line, plus the difference from that, plus what its turn has brought to each slot.
+type view struct {
+	*room
+	*seating
+	before, shift, gained load
+}
+
+func (v *view) used(slot, measure int) int {
+	i := int(v.seating.nodes[slot])*v.width + measure
+	return v.before[i] + v.shift[i] + v.gained[slot*v.width+measure]
+}
+
+func (v *view) free(slot, measure int) int {
+	return v.capacity[int(v.seating.nodes[slot])*v.width+measure] - v.used(slot, measure)
+}
+
+func (v *view) fits(slot int, need []amount) bool {
+	for _, a := range need {
+		if a.value > v.free(slot, a.measure) {
+			return false
+		}
+	}
+	return true
+}
+
+// dependence says which other load may lead to another choice.
+type dependence uint8
+
+const (
+	onNothing dependence = iota
+	onRoom               // only one that leaves less capacity
+	onLoad               // any
+)
+
+// decide finds the best slot with room for a primitive and all that has to be with it, or else for it alone.
+func (v *view) decide(c *choice) (int, dependence) {
+	if c.favourite != nowhere && v.fits(c.favourite, c.together) {
+		return c.favourite, onRoom
+	}
+	if slot := v.best(c, c.together, v.balanced); slot != nowhere {
+		return slot, onLoad
+	}
+	return v.best(c, c.alone, true), onLoad
+}
+
+// best goes through the nodes in their order, because "more free capacity" may go round in a circle.
+func (v *view) best(c *choice, need []amount, freest bool) int {
+	best := nowhere
+	for _, slot := range v.slots {
+		if c.scores[slot] != noCandidate && v.fits(slot, need) && (best == nowhere || v.better(c, slot, best, freest)) {
+			best = slot
+		}
+	}
+	return best
+}
+
+// better compares two slots: by score, by free capacity, by the number of primitives there, by where the resource is, by name.
+func (v *view) better(c *choice, a, b int, freest bool) bool {
+	if c.scores[a] != c.scores[b] {
+		return c.scores[a] > c.scores[b]
+	}
+	home := a == c.current || b == c.current
+	if home && c.stays {
+		return a == c.current
+	}
+	lead := 0
+	for m := 1; freest && m < v.width; m++ {
+		lead += cmp.Compare(v.free(a, m), v.free(b, m))
+	}
+	if lead == 0 && !v.minimal {
+		lead = v.used(b, 0) - v.used(a, 0)
+	}
+	switch {
+	case lead != 0:
+		return lead > 0
+	case home && !v.minimal:
+		return a == c.current
+	}
+	return v.room.nodes[v.seating.nodes[a]].Name < v.room.nodes[v.seating.nodes[b]].Name
+}

@@ -1,0 +1,188 @@
+package analyze
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/rules"
+	"systole/crm/status"
+)
+
+// divider finds which resources are tied to each other. It may tie too much, but never too little.
+type divider struct {
+	s    *status.Status
+	sets *rules.Sets
+	// roots are by name the top-level resources it stands for: of resources, of what histories call them, templates and tags.
+	roots map[string][]int
+	with  []int // by top-level resource: another one of its part, or itself
+	base  []int // the top-level resources that make nodes, or switch them on
+	// unclear tells that a constraint does not itself say which resources it is about.
+	unclear bool
+}
+
+// index finds the names of all resources, and by resource the top-level one it is in. It joins containers with their contents, and the base.
+func (d *divider) index() []int {
+	top := make([]int, len(d.s.Resources))
+	for i, r := range d.s.Listing {
+		top[r] = i
+	}
+	for i := range d.s.Resources {
+		r := &d.s.Resources[i]
+		if r.Parent != status.NoRes {
+			top[i] = top[r.Parent]
+		}
+		if r.RemoteConnection || r.FenceDevice && r.Meta["provides"] == "unfencing" {
+			d.base = append(d.base, top[i])
+		}
+		names := []string{r.ID, r.BaseID, r.HistoryName()}
+		if r.Config != nil && r.Config.Template != "" {
+			names = append(names, r.Config.Template)
+		}
+		for _, name := range names {
+			if known := d.roots[name]; len(known) == 0 || known[len(known)-1] != top[i] {
+				d.roots[name] = append(known, top[i])
+			}
+		}
+	}
+	for i := range d.s.Resources {
+		if c := d.s.Resources[i].Container; c != status.NoRes {
+			d.join([]int{top[i], top[c]})
+		}
+	}
+	d.join(d.base)
+	tags := map[string][]int{}
+	for tag, members := range d.s.Config.Tags {
+		for _, m := range members {
+			tags[tag] = append(tags[tag], d.roots[m]...)
+		}
+	}
+	for tag, roots := range tags {
+		d.roots[tag] = append(d.roots[tag], roots...)
+	}
+	return top
+}
+
+func (d *divider) leader(i int) int {
+	for d.with[i] != i {
+		d.with[i] = d.with[d.with[i]]
+		i = d.with[i]
+	}
+	return i
+}
+
+// join makes one part of all these.
+func (d *divider) join(roots []int) {
+	for i := 1; i < len(roots); i++ {
+		a, b := d.leader(roots[0]), d.leader(roots[i])
+		d.with[max(a, b)] = min(a, b)
+	}
+}
+
+// tie joins what constraints and rules tie together.
+func (d *divider) tie(configuration *cib.Element) {
+	for _, e := range children(configuration.Child("resources")) {
+		if about := d.mentioned(e); len(about) > 0 {
+			d.join(append(about, d.roots[e.ID()]...))
+		}
+	}
+	for _, c := range children(configuration.Child("constraints")) {
+		if about := d.mentioned(c); len(about) > 0 || !apart(c) {
+			d.join(append(about, d.named(c)...))
+		}
+	}
+	managed := -1
+	for i, r := range d.s.Listing { // whether nodes are fenced depends on whether anything is managed
+		if d.manages(r) {
+			managed = i
+			break
+		}
+	}
+	for i, r := range d.s.Listing {
+		if managed >= 0 && !d.manages(r) {
+			d.join([]int{managed, i})
+		}
+	}
+}
+
+// manages tells whether everything in a resource is managed.
+func (d *divider) manages(r status.ResID) bool {
+	return d.s.Resources[r].Managed && !slices.ContainsFunc(d.s.Resources[r].Children, func(c status.ResID) bool { return !d.manages(c) })
+}
+
+// apart tells of a constraint that means each of its resources alone.
+func apart(c *cib.Element) bool { return c.Name() == "rsc_location" || c.Name() == "rsc_ticket" }
+
+// references are the attributes that name resources.
+var references = map[string]bool{"rsc": true, "with-rsc": true, "first": true, "then": true}
+
+// named are the resources that a constraint names.
+func (d *divider) named(constraint *cib.Element) (out []int) {
+	for e := range cib.All(constraint) {
+		if out = append(out, d.referred(e)...); e.Name() == "resource_ref" {
+			out = append(out, d.roots[e.ID()]...)
+		}
+	}
+	return out
+}
+
+// referred are those that its own attributes name.
+func (d *divider) referred(e *cib.Element) []int {
+	out := d.matched(e)
+	for _, a := range e.Attrs() {
+		if references[a.Name] {
+			out = append(out, d.roots[a.Value]...)
+		}
+	}
+	return out
+}
+
+// matched are those that its pattern means.
+func (d *divider) matched(e *cib.Element) (out []int) {
+	if e.Get("rsc-pattern") == "" {
+		return nil
+	}
+	match := model.Pattern(e.Get("rsc-pattern"))
+	for i, r := range d.s.Listing {
+		if _, meant := match(d.s.Resources[r].ID); meant {
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+// mentioned are the resources that rules ask about.
+func (d *divider) mentioned(in *cib.Element) (out []int) {
+	for _, root := range append(d.borrowed(nil, in), in) {
+		for e := range cib.All(root) {
+			about := subject(cmp.Or(e.Get("attribute"), e.Get("score-attribute")))
+			out = append(out, d.roots[about]...)
+			d.unclear = d.unclear || strings.Contains(about, "%") || e.Name() == "resource_set" && e.Get("id-ref") != ""
+		}
+	}
+	return out
+}
+
+// borrowed appends what elements refer to by id-ref, and what that refers to.
+func (d *divider) borrowed(to []*cib.Element, by ...*cib.Element) []*cib.Element {
+	for _, e := range by {
+		if target := d.sets.Resolve(e); target != e && !slices.Contains(to, target) {
+			to = d.borrowed(append(to, target), target)
+		}
+		to = d.borrowed(to, e.Children()...)
+	}
+	return to
+}
+
+// subject is the resource that a node attribute is about, "" for others.
+func subject(attribute string) string {
+	for _, prefix := range []string{"fail-count-", "last-failure-", "master-"} {
+		if rest, ok := strings.CutPrefix(attribute, prefix); ok {
+			name, _, _ := strings.Cut(rest, "#")
+			return status.BaseName(name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,45 @@
+package placement
+
+import "systole/crm/status"
+
+// Others are resources that share the cluster and are not in the status; crm/analyze plans with them for a few resources at a time.
+// Only they know how full the nodes are, so they make each choice that depends on it.
+type Others interface {
+	// Turn is called before each top-level resource is placed.
+	Turn(Turn)
+	// Choose returns the node that withRoom would find without others, or NoNode.
+	Choose(Choice) status.NodeID
+	// Count is called when a primitive gets a node (1), or gives it back (-1).
+	Count(r status.ResID, n status.NodeID, more int)
+	// Unsure is called when the placement depends on more than the answers of Choose. It may be wrong then.
+	Unsure()
+}
+
+// Choice is what remains to be decided for a primitive when its scores are known.
+type Choice struct {
+	// Nodes are the candidates, and Scores what each is worth.
+	Nodes  []status.NodeID
+	Scores []int32
+	// Current is where it runs. With Stays, that node wins against all with the same score.
+	Current status.NodeID
+	Stays   bool
+	// Alone is its utilization, and Together includes all that has to be with it. Both are empty if any node has room.
+	Alone, Together map[string]int
+}
+
+// choice is that of a primitive between some nodes.
+func (p *run) choice(r status.ResID, nodes []status.NodeID) Choice {
+	c := Choice{Nodes: nodes, Current: p.s.CurrentNode(r)}
+	for _, n := range nodes {
+		c.Scores = append(c.Scores, p.worth(p.tables[r], n))
+	}
+	return c
+}
+
+// askForRoom lets the others find a node with room. Its table does not learn which nodes are full.
+func (p *run) askForRoom(r status.ResID, need map[string]int) status.NodeID {
+	c := p.choice(r, p.candidates(r, func(n status.NodeID) bool { return p.open(p.tables[r], n) }))
+	c.Stays, c.Alone, c.Together = p.stays(r), p.s.Resources[r].Utilization, need
+	p.asked[r] = true
+	return p.options.Others.Choose(c)
+}
