@@ -28,6 +28,10 @@ type Facts struct {
 	Op *Op
 	// Submatches are the groups of a rsc-pattern match, for %0 to %9 in attribute names.
 	Submatches []string
+	// Sets finds the rule that an id-ref names. Without it such a rule is undetermined.
+	Sets *Sets
+
+	referred map[*cib.Element]Answer // the rules that id-refs have led to
 }
 
 // Agent is what rsc_expression compares.
@@ -144,7 +148,25 @@ func eval(e *cib.Element, f Facts) (Answer, error) {
 	case "op_expression":
 		return state(evalOp(e, f.Op))
 	}
+	if e.Get("id-ref") != "" {
+		return evalReference(e, f), nil
+	}
 	return evalRule(e, f), nil
+}
+
+// evalReference follows an id-ref, to each rule once. One that leads nowhere or back to itself is undetermined.
+func evalReference(e *cib.Element, f Facts) Answer {
+	if f.Sets != nil {
+		e = f.Sets.Resolve(e)
+	}
+	if f.referred == nil {
+		f.referred = map[*cib.Element]Answer{}
+	}
+	if _, met := f.referred[e]; !met {
+		f.referred[e] = Answer{State: Undetermined}
+		f.referred[e], _ = eval(e, f)
+	}
+	return f.referred[e]
 }
 
 func state(holds bool, err error) (Answer, error) {

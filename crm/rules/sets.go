@@ -36,6 +36,7 @@ func (s *Sets) Collect(into map[string]string, sets []*cib.Element, facts Facts)
 			return cmp.Compare(score.ParseOr(b.Get("score"), 0), score.ParseOr(a.Get("score"), 0))
 		})
 	}
+	facts.Sets = s
 	for _, set := range ordered {
 		if s.Holds(EvalAll(set, facts)) {
 			s.Pairs(into, set)

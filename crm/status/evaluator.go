@@ -40,7 +40,7 @@ func (ev *Evaluator) History(n NodeID, name string) *cib.Element {
 // InEffect tells whether an element's lifetime, if it has one, covers the present.
 func (ev *Evaluator) InEffect(e *cib.Element) bool {
 	lifetime := e.Child("lifetime")
-	return lifetime == nil || ev.Holds(rules.EvalAll(lifetime, rules.Facts{Now: ev.s.Now}))
+	return lifetime == nil || ev.Holds(rules.EvalAll(lifetime, rules.Facts{Now: ev.s.Now, Sets: ev.Sets}))
 }
 
 // RuleHolds evaluates a location rule for a resource on a node. The submatches are the groups of a resource pattern.
@@ -65,7 +65,7 @@ func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches 
 
 // facts are what rules may know about a node.
 func (ev *Evaluator) facts(n NodeID) rules.Facts {
-	facts := rules.Facts{Now: ev.s.Now}
+	facts := rules.Facts{Now: ev.s.Now, Sets: ev.Sets}
 	if n != NoNode {
 		facts.Attr = lookup(ev.s.Nodes[n].Attributes)
 	}
