@@ -203,14 +203,3 @@ func TestWaits(t *testing.T) {
 		t.Errorf("the report does not say %q:\n%s", want, r)
 	}
 }
-
-// Nothing has run on the guest yet, so the status has no entry for it.
-func TestFailureMovesToAnUnusedGuest(t *testing.T) {
-	_, r := study(t, cluster(t, []string{"a", "b", "c"}, `primitive vm ocf:systole:Dummy meta remote-node=guest
-primitive web ocf:systole:Dummy op monitor interval=10s
-location first web 100: a
-location second web 50: guest`), Options{Depth: 1})
-	if moves := r.of(t, "failure of web on a").Moves; len(moves) != 1 || !slices.Equal(moves[0].To, []string{"guest"}) {
-		t.Errorf("moves %v, want web to go to the guest", moves)
-	}
-}

@@ -50,7 +50,7 @@ type part struct {
 	attributes, histories        [][]*cib.Element // by entry of a node
 }
 
-// divisible tells whether there are parts at all: the cluster has come to rest, no resource decides about a cluster node, and utilization adds up.
+// divisible tells whether there are parts: the cluster has come to rest, no resource decides about a cluster node, and utilization adds up.
 func divisible(plan *scheduler.Result, room *room) bool {
 	s := plan.Status
 	for _, n := range s.Nodes {
