@@ -24,18 +24,26 @@ func (c *cluster) lateOrder(ctx context.Context) bool {
 		return false
 	}
 	defer c.pauseClients()()
+	// Only one message of orders is on its way to a machine. It must have the start, so there must be nothing to stop there.
+	defer c.want(ctx, c.services[i].id, "")
+	if c.ban(ctx, ".", late.name) != nil {
+		return false
+	}
+	time.Sleep(500 * time.Millisecond)
 	release := c.net.Hold(dc.addr(), late.addr())
 	defer release()
-	if c.want(ctx, c.services[i].id, late.name) != nil {
+	if c.ban(ctx, "!^"+c.services[i].id+"$", late.name) != nil || c.want(ctx, c.services[i].id, late.name) != nil {
 		return false
 	}
 	time.Sleep(time.Duration(50+c.rng.IntN(100)) * time.Millisecond)
 	c.net.Isolate(late.addr())
 	time.Sleep(c.timing.DetectWithin + c.timing.GiveUp)
-	c.want(ctx, c.services[i].id, "")
+	c.ban(ctx, ".", late.name)
 	time.Sleep(time.Duration(100+c.rng.IntN(200)) * time.Millisecond)
 	c.net.HealAll()
 	time.Sleep(time.Duration(100+c.rng.IntN(200)) * time.Millisecond)
+	release()
+	time.Sleep(100 * time.Millisecond)
 	return true
 }
 
@@ -46,6 +54,12 @@ func (c *cluster) want(ctx context.Context, rsc, on string) error {
 		op = command.Op{Kind: cib.OpModify, Section: "constraints", AllowCreate: true, Data: `<constraints><rsc_location id="here" rsc="` + rsc + `" node="` + on + `" score="INFINITY"/></constraints>`}
 	}
 	return c.change(ctx, op)
+}
+
+// ban keeps the resources that match a pattern off a machine, in place of an earlier ban.
+func (c *cluster) ban(ctx context.Context, pattern, on string) error {
+	return c.change(ctx, command.Op{Kind: cib.OpModify, Section: "constraints", AllowCreate: true,
+		Data: `<constraints><rsc_location id="off" rsc-pattern="` + pattern + `" node="` + on + `" score="-INFINITY"/></constraints>`})
 }
 
 // change changes the CIB through the DC.

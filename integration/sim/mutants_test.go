@@ -28,7 +28,7 @@ func TestMutants(t *testing.T) {
 		{name: "heartbeat fast path", only: []fault{slowVote}},
 		{name: "a grant counts from its arrival", only: []fault{lateAnswer}},
 		{name: "start before proof", timing: func(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }},
-		{name: "an order has no end", node: true, only: []fault{lateOrder, healing}},
+		{name: "an order has no end", node: true, only: []fault{lateOrder}},
 		{name: "a migration comes unannounced", node: true, only: []fault{lostMove}},
 		{name: "nobody acts for a dead daemon", node: true, only: []fault{longKill}},
 		{name: "the former DC's services are forgotten", timing: func(t *lease.Timing) { t.FormerDC = 0 }, only: []fault{isolation, lostSilence, daemonKill, healing}},
