@@ -96,8 +96,12 @@ func (r *room) choice(c placement.Choice, s *seating) *choice {
 	out := &choice{scores: slices.Repeat([]int32{noCandidate}, len(r.nodes)), current: s.slot(c.Current), stays: c.Stays, favourite: nowhere,
 		alone: r.amounts(c.Alone), together: r.amounts(c.Together)}
 	var best []int
+	most := int32(noCandidate)
 	for i, n := range c.Nodes {
-		if out.scores[s.slots[n]] = c.Scores[i]; c.Scores[i] == slices.Max(c.Scores) {
+		out.scores[s.slots[n]], most = c.Scores[i], max(most, c.Scores[i])
+	}
+	for i, n := range c.Nodes {
+		if c.Scores[i] == most {
 			best = append(best, s.slots[n])
 		}
 	}
