@@ -20,6 +20,13 @@ import (
 // errNoPower is the error of all commands for a node that is switched off.
 var errNoPower = errors.New("the node has no power")
 
+const (
+	// commandWithin is how long a command may take if its context has no limit.
+	commandWithin = 5 * time.Minute
+	// sendWithin is how long a line may wait for room in the console. A frozen node does not read it.
+	sendWithin = 5 * time.Second
+)
+
 // console is the test's end of a node's second console, from a boot until the node is off.
 // Only its method read reads from it.
 type console struct {
@@ -107,6 +114,7 @@ func (c *console) write(req line.Request) error {
 	}
 	c.send.Lock()
 	defer c.send.Unlock()
+	c.conn.SetWriteDeadline(time.Now().Add(sendWithin))
 	return line.Write(c.conn, req)
 }
 
@@ -118,6 +126,14 @@ func (c *console) close() {
 
 // do sends a request and waits for its reply. When ctx ends, the command is killed.
 func (c *console) do(ctx context.Context, req line.Request) (line.Reply, error) {
+	// Until the node has set up its console, that echoes what it gets, and may fill up and never be read again.
+	select {
+	case <-c.ready:
+	case <-c.gone:
+		return line.Reply{}, errNoPower
+	case <-ctx.Done():
+		return line.Reply{}, context.Cause(ctx)
+	}
 	if end, ok := ctx.Deadline(); ok {
 		req.Timeout = time.Until(end) // then the node kills it even if the cancellation does not arrive
 	}
@@ -142,10 +158,7 @@ func (c *console) do(ctx context.Context, req line.Request) (line.Reply, error) 
 		c.mu.Lock()
 		delete(c.waiting, req.ID)
 		c.mu.Unlock()
-		// In a goroutine of its own: a frozen node does not read its console.
-		c.conn.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		c.write(line.Request{ID: req.ID, Cancel: true})
-		c.conn.SetWriteDeadline(time.Time{})
 		return line.Reply{}, context.Cause(ctx)
 	}
 }
@@ -161,14 +174,20 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("%s: %s: exit code %d: %s", e.Node, e.Command, e.Code, strings.TrimSpace(e.Output))
 }
 
-// running returns the console of the node, or an error if it is off.
-func (n *Node) running() (*console, error) {
+// do sends a request to the node, if it is on. It never waits without a limit.
+func (n *Node) do(ctx context.Context, req line.Request) (line.Reply, error) {
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.machine == nil {
-		return nil, fmt.Errorf("%s: %w", n.Name, errNoPower)
+	m := n.machine
+	n.mu.Unlock()
+	if m == nil {
+		return line.Reply{}, errNoPower
 	}
-	return n.machine.console, nil
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = n.lab.Within(ctx, commandWithin)
+		defer cancel()
+	}
+	return m.console.do(ctx, req)
 }
 
 // Run runs a command in the node and returns its standard output and standard error together. It does not
@@ -179,11 +198,7 @@ func (n *Node) Run(ctx context.Context, argv ...string) (string, error) {
 
 // Feed is like [Node.Run], with standard input.
 func (n *Node) Feed(ctx context.Context, stdin string, argv ...string) (string, error) {
-	c, err := n.running()
-	if err != nil {
-		return "", err
-	}
-	r, err := c.do(ctx, line.Request{Argv: argv, Env: n.Env, Stdin: []byte(stdin)})
+	r, err := n.do(ctx, line.Request{Argv: argv, Env: n.Env, Stdin: []byte(stdin)})
 	out := string(r.Out)
 	command := strings.Join(argv, " ")
 	if err != nil {
@@ -203,15 +218,11 @@ func (n *Node) Shell(ctx context.Context, script string) (string, error) {
 // Spawn starts a command in the background and returns its process ID in the node. Its output
 // goes to the file logName among the node's logs.
 func (n *Node) Spawn(ctx context.Context, logName string, argv ...string) (int, error) {
-	c, err := n.running()
-	if err != nil {
-		return 0, err
-	}
 	req := line.Request{Argv: argv, Env: n.Env, Detach: true}
 	if logName != "" {
 		req.Log = n.inside(logName)
 	}
-	r, err := c.do(ctx, req)
+	r, err := n.do(ctx, req)
 	if err != nil {
 		return 0, fmt.Errorf("%s: %s: %w", n.Name, strings.Join(argv, " "), err)
 	}

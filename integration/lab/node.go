@@ -22,6 +22,8 @@ const (
 	firstHost = 10 // node 1 is .11 everywhere
 	// bootWithin is how long a boot may take. On an idle computer it takes 2 s.
 	bootWithin = 60 * time.Second
+	// offWithin is how long a node may take to reset itself, also by its watchdog.
+	offWithin = 60 * time.Second
 )
 
 // Node is one machine with its own kernel. Only its disk survives a power cut. Set its exported fields
@@ -99,8 +101,7 @@ func (n *Node) AwaitUp(ctx context.Context) error {
 	if m == nil {
 		return fmt.Errorf("boot %s: %w", n.Name, errNoPower)
 	}
-	within := n.lab.Long(bootWithin)
-	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("it was not up within %v", within))
+	ctx, cancel := n.lab.Within(ctx, bootWithin)
 	defer cancel()
 	select {
 	case <-m.console.ready:
@@ -121,6 +122,8 @@ func (n *Node) AwaitOff(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
+	ctx, cancel := n.lab.Within(ctx, offWithin)
+	defer cancel()
 	select {
 	case <-m.off:
 		return nil

@@ -55,6 +55,13 @@ func (l *Lab) Long(there time.Duration) time.Duration {
 	return time.Duration(float64(there) * slowness.factor)
 }
 
+// Within limits a wait to a time for the reference machine. Each wait needs a limit: without one it lasts until the
+// whole suite is ended, and nothing says what did not happen.
+func (l *Lab) Within(ctx context.Context, there time.Duration) (context.Context, context.CancelFunc) {
+	here := l.Long(there)
+	return context.WithTimeoutCause(ctx, here, fmt.Errorf("waited %v in vain", here.Round(time.Second)))
+}
+
 // DetectWithin returns the detect-within for the daemons here; there is the value for the reference machine. The other times
 // of the lease grow more slowly than detect-within. The shortest one that a slow machine must meet is the DC's heartbeat, so
 // DetectWithin makes that one longer by the whole factor.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ func TestLab(t *testing.T) {
 		{"freeze", freeze},
 		{"power cut", powerCut},
 		{"reboot", reboot},
+		{"commands during a boot", early},
 		{"watchdog", watchdog},
 		{"ipvs in namespaces", ipvs},
 		{"impair", impair},
@@ -84,6 +86,29 @@ func (s bench) reaches(from, to *lab.Node) bool {
 		s.Fatal(err)
 	}
 	return err == nil
+}
+
+// early sends commands to a node that boots, as monitors do. They must not reach its console before that is set up.
+func early(s bench) {
+	s.a.PowerCut()
+	var all sync.WaitGroup
+	defer all.Wait()
+	all.Go(func() {
+		if err := s.a.Boot(s.Context()); err != nil {
+			s.Error(err)
+		}
+	})
+	s.eventually("a has power", s.a.Running)
+	for range 100 { // more than the console can hold
+		ctx, cancel := context.WithTimeout(s.Context(), time.Millisecond)
+		if _, err := s.a.Run(ctx, "false"); err == nil {
+			s.Error("a command that must fail has succeeded")
+		}
+		cancel()
+	}
+	if got := s.run(s.a, "hostname"); got != "a" {
+		s.Errorf("the name of a: %q", got)
+	}
 }
 
 func exec(s bench) {

@@ -5,7 +5,6 @@ package stage
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,8 +37,7 @@ const logName = "systoled.log"
 
 // Form boots the nodes, forms the cluster and waits until all are members.
 func (c *Cluster) Form(ctx context.Context) error {
-	within := c.Lab.Long(formWithin)
-	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("the cluster did not form within %v", within))
+	ctx, cancel := c.Lab.Within(ctx, formWithin)
 	defer cancel()
 	for _, program := range []string{"systoled", "crm", "systole-tools"} {
 		if _, err := c.Lab.Put(filepath.Join(c.Lab.Bin(), program)); err != nil {
@@ -144,47 +142,6 @@ func (c *Cluster) Configure(ctx context.Context, on *lab.Node, text string) erro
 	}
 	_, err = on.Run(ctx, "crm", "-w", "configure", "load", "update", file)
 	return err
-}
-
-// AwaitMembers waits until the node ask sees a DC and count nodes online, of which as many as possible are voters.
-func (c *Cluster) AwaitMembers(ctx context.Context, ask *lab.Node, count int) error {
-	for {
-		up, voters, dc, err := members(ctx, ask)
-		if err == nil && dc != "" && up >= count && voters >= min(count, mostVoters) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %d of %d nodes online, DC %q, %v", context.Cause(ctx), up, count, dc, err)
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
-}
-
-// mostVoters is the default of "voters" in systole.conf.
-const mostVoters = 5
-
-func members(ctx context.Context, ask *lab.Node) (up, voters int, dc string, err error) {
-	out, err := ask.Run(ctx, "crm", "cluster", "status", "--output", "json")
-	if err != nil {
-		return 0, 0, "", err
-	}
-	var status struct {
-		DC    string
-		Nodes []struct{ Online, Voter bool }
-	}
-	if err := json.Unmarshal([]byte(out), &status); err != nil {
-		return 0, 0, "", fmt.Errorf("crm cluster status: %w in %q", err, out)
-	}
-	for _, n := range status.Nodes {
-		if n.Online {
-			up++
-			if n.Voter {
-				voters++
-			}
-		}
-	}
-	return up, voters, strings.TrimSpace(status.DC), nil
 }
 
 // Others returns all nodes except one.

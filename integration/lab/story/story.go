@@ -205,8 +205,7 @@ func await(ctx context.Context, holds func(context.Context) error) error {
 
 // patient returns the context for one wait.
 func (s *Story) patient() (context.Context, context.CancelFunc) {
-	within := s.Lab.Long(patience)
-	return context.WithTimeoutCause(s.Context(), within, fmt.Errorf("not within %v", within))
+	return s.Lab.Within(s.Context(), patience)
 }
 
 // Eventually waits until holds returns true. If that takes longer than patience, the test ends.
