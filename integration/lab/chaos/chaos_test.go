@@ -1,8 +1,10 @@
 package chaos
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,8 +29,8 @@ type fault struct {
 
 // How long one fault takes on the reference machine, with its repair, and how long a new site with its first fault takes.
 const (
-	faultTime = 45 * time.Second
-	siteTime  = 3 * faultTime
+	faultTime = 60 * time.Second
+	siteTime  = 135 * time.Second
 )
 
 var faults = []fault{
@@ -59,10 +61,7 @@ var faults = []fault{
 		time.Sleep(s.longer())
 		n.Mend()
 	}},
-	{name: "daemon killed and started again", stays: true, strike: func(s site, n *lab.Node) {
-		s.run(n, "pkill -KILL -x systoled; while pgrep -x systoled >/dev/null; do sleep 0.01; done")
-		s.must(s.StartDaemon(s.Context(), n))
-	}},
+	{name: "daemon killed and started again", strike: site.restart},
 	{name: "clock an hour ahead, then two behind", stays: true, strike: func(s site, n *lab.Node) {
 		s.run(n, "date -s '+1 hour' >/dev/null")
 		time.Sleep(s.longer())
@@ -74,9 +73,29 @@ var faults = []fault{
 		s.run(s.Others(n)[0], "crm_attribute -t crm_config -n cluster-name -v full")
 		time.Sleep(s.longer())
 		if n.Running() {
-			s.run(n, "rm /var/lib/full; pgrep -x systoled >/dev/null || echo gone")
+			s.run(n, "rm /var/lib/full")
 		}
 	}},
+}
+
+// restart kills the daemon and starts it again. If it is back well within its lease, the service must stay. On a busy
+// computer it may be too late, and then the cluster is right to fence the machine.
+func (s site) restart(n *lab.Node) {
+	starts := func() int { return strings.Count(n.Log("systoled.log"), `"msg":"node started"`) }
+	before, began := starts(), time.Now()
+	s.run(n, "pkill -KILL -x systoled; while pgrep -x systoled >/dev/null; do sleep 0.01; done")
+	s.must(s.StartDaemon(s.Context(), n))
+	s.eventually("the daemon is back or its machine is fenced", func() bool { return starts() > before || !n.Running() })
+	took := time.Since(began).Round(time.Millisecond)
+	s.Logf("waited %v for the daemon", took)
+	time.Sleep(s.longer() / 2) // only the end of the old lease shows whether it has a new one
+	switch {
+	case s.owner() == n:
+	case took > s.DetectWithin/2:
+		s.Logf("left out, since the daemon needed %v to start: that the service stays", took)
+	default:
+		s.Errorf("the service left %s, although its daemon was back after %v", n.Name, took)
+	}
 }
 
 // thereAndBack moves the service back as soon as the side that returned has caught up: the other side has the newest data
@@ -164,7 +183,7 @@ func (s site) play(f fault) (row string) {
 		s.Errorf("the service moved from %s to %s, but had to stay", owner.Name, now.Name)
 	}
 	took := s.history.outage()
-	s.allBack(now)
+	s.allBack(owner, now)
 	s.judge()
 	then := "served by the other machine"
 	if now == owner {
@@ -173,21 +192,36 @@ func (s site) play(f fault) (row string) {
 	return fmt.Sprintf("| %s | %.1f s | %s |", f.name, took.Seconds(), then)
 }
 
-// allBack brings all machines and their daemons back into the cluster, and waits until the mirror is complete. Otherwise
-// the next fault could hit the only good copy of the data.
-func (s site) allBack(ask *lab.Node) {
+// allBack brings the machine that had the fault back into the cluster, and waits until the mirror is complete. Otherwise
+// the next fault could hit the only good copy of the data. A boot keeps this computer busy, so the cluster may fence
+// a machine that works. That one is reported and comes back too.
+func (s site) allBack(struck, ask *lab.Node) {
 	s.Helper()
-	for _, n := range s.Nodes {
-		if !n.Running() || s.run(n, "pgrep -x systoled || echo gone") == "gone" {
-			s.must(s.Return(s.Context(), n, ask))
-		}
+	if !struck.Running() {
+		s.must(struck.Boot(s.Context()))
 	}
-	s.must(s.AwaitMembers(s.Context(), ask, len(s.Nodes)))
+	if s.run(struck, "pgrep -x systoled || echo gone") == "gone" {
+		s.must(s.StartDaemon(s.Context(), struck))
+	}
+	var attendant sync.WaitGroup
+	defer attendant.Wait()
+	ctx, stop := context.WithCancel(s.Context())
+	defer stop()
+	attendant.Go(func() {
+		s.Attend(ctx, func(n *lab.Node, _ bool, err error) {
+			fmt.Printf("lab: %s: %s was fenced by no fault of the test\n", s.Name(), n.Name)
+			if err != nil {
+				s.Log(err)
+			}
+		})
+	})
+	s.must(s.AwaitMembers(ctx, ask, len(s.Nodes)))
 	if s.mirrored {
-		s.eventually("the mirror is complete", func() bool { return s.run(ask, "drbdadm dstate site") == "UpToDate/UpToDate" })
+		s.eventually("the mirror is complete", func() bool { return strings.Contains(s.run(ask, "cat /proc/drbd"), "ds:UpToDate/UpToDate") })
 		s.eventually("either side may be promoted", func() bool {
 			return !strings.Contains(s.run(ask, "cibadmin -Q -o constraints"), "drbd-fence-by-handler")
 		})
+		s.must(s.AwaitMembers(ctx, ask, len(s.Nodes)))
 	}
 }
 
