@@ -104,3 +104,23 @@ func BenchmarkGrowth(b *testing.B) {
 		b.ReportMetric(float64(took(large, 1))/float64(took(small, 10)), "times-longer")
 	}
 }
+
+// Parts are not used where one of them is nearly everything.
+func TestLopsided(t *testing.T) {
+	for tied, want := range map[int]bool{25: true, 38: false} {
+		var text string
+		for r := range 40 {
+			text += fmt.Sprintf("primitive r%d ocf:systole:Dummy\n", r)
+			if r > 0 && r < tied {
+				text += fmt.Sprintf("order o%d r0 r%d\n", r, r)
+			}
+		}
+		s, err := New(cluster(t, []string{"a", "b", "c"}, text), now, Options{Depth: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.parts != nil; got != want {
+			t.Errorf("%d of 40 resources are tied: divided %t, want %t", tied, got, want)
+		}
+	}
+}

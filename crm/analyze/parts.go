@@ -72,7 +72,7 @@ func divisible(plan *scheduler.Result, room *room) bool {
 	return len(plan.Placement.Fence) == 0
 }
 
-// divide finds the parts; nil if there are none.
+// divide finds the parts; nil if there are none, or if they would save nothing.
 func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *parts {
 	s := plan.Status
 	p := &parts{room: newRoom(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}}
@@ -112,7 +112,7 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 		x := of[d.roots[name][0]]
 		p.of, p.all[x].names = append(p.of, x), append(p.all[x].names, i)
 	}
-	if !p.read(root, d, of, now) {
+	if p.lopsided() || !p.read(root, d, of, now) {
 		return nil
 	}
 	for i := range p.all {
@@ -124,6 +124,13 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 	}
 	p.group()
 	return p
+}
+
+// lopsided tells that one large part is most of the cluster. A part is planned for about three times in a scenario, as
+// the load of the others becomes known; the whole cluster only once.
+func (p *parts) lopsided() bool {
+	const large = 20 // top-level resources
+	return slices.ContainsFunc(p.all, func(x part) bool { return len(x.tops) > large && 4*len(x.names) > 3*len(p.of) })
 }
 
 // read deals out what the document says, each entry to the part it is about.
