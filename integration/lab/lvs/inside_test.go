@@ -52,11 +52,12 @@ func watch(file string) error {
 				return err
 			}
 		}
-		if err := os.WriteFile(file+".new", said, 0o644); err != nil {
-			return err
+		err := os.WriteFile(file+".new", said, 0o644)
+		if err == nil {
+			err = os.Rename(file+".new", file)
 		}
-		if err := os.Rename(file+".new", file); err != nil {
-			return err
+		if err != nil { // the shared directory fails on rare occasions; to end here would leave an old status for ever
+			fmt.Fprintln(os.Stderr, err)
 		}
 	}
 }

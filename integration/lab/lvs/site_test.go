@@ -272,7 +272,7 @@ func (s site) tell() {
 		ctx, cancel := context.WithTimeout(context.Background(), s.Lab.Long(10*time.Second))
 		out, err := n.Shell(ctx, "crm status; crm lvs status; ipvsadm -Ln --stats; ipvsadm -L --daemon; ip -o -4 addr")
 		cancel()
-		s.Logf("%s: %v\n%s", n.Name, err, out)
+		s.Logf("%s: %v\n%s%s", n.Name, err, out, n.Log("watch.log"))
 	}
 }
 
