@@ -103,7 +103,7 @@ func oneNode(s bench) {
 	// While there is a bind mount, each stop must fail.
 	s.run(s.store, "mount --bind /data /mnt")
 	for range 2 {
-		if out := s.does(s.store, disk, "stop", 1); !strings.Contains(out, "still on /mnt") {
+		if out := s.does(s.store, disk, "stop", 1); !strings.Contains(out, "still mounted on /mnt") {
 			s.Errorf("a stop with a bind mount: %s", out)
 		}
 	}
