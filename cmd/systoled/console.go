@@ -1,50 +1,50 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"time"
 
 	"systole/agents/process"
 	"systole/crm/api"
 	"systole/crm/console"
 )
 
-// consoleRest is how long a console that has failed stays away.
-const consoleRest = 10 * time.Second
+func (d *daemon) consoleDir() string { return filepath.Join(d.conf.ClusterDir, "console") }
 
-// serveConsole keeps the web console's process running until ctx is done. What goes wrong there is
-// logged, and touches nothing else.
-func (d *daemon) serveConsole(ctx context.Context) error {
-	for {
-		exit, err := d.runConsole(ctx)
-		if ctx.Err() != nil {
-			return nil
-		}
-		d.log.Error("the web console has ended, and is started again", "in", consoleRest.String(), "output", exit.Text(), "err", err)
-		select {
-		case <-time.After(consoleRest):
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-func (d *daemon) runConsole(ctx context.Context) (process.Exit, error) {
+// consoleProgram is crm, which is installed beside this program.
+func consoleProgram() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return process.Exit{}, err
+		return "", err
+	}
+	path := filepath.Join(filepath.Dir(self), "crm")
+	if _, err := exec.LookPath(path); err != nil {
+		return "", fmt.Errorf("console: the program that serves it cannot be run: %w", err)
+	}
+	return path, nil
+}
+
+// serveConsole runs the web console's process until it ends or ctx is done.
+func (d *daemon) serveConsole(ctx context.Context) error {
+	program, err := consoleProgram()
+	if err != nil {
+		return err
 	}
 	lifeline, ours, err := os.Pipe() // the process ends when this one does, however that happens
 	if err != nil {
-		return process.Exit{}, err
+		return err
 	}
 	defer lifeline.Close()
 	defer ours.Close()
-	return process.Run(ctx, process.Command{
-		Path: filepath.Join(filepath.Dir(self), "crm"), Args: []string{"tool", console.Program, "--listen", d.conf.Console.String(), "--dir", filepath.Join(d.conf.ClusterDir, "console")},
-		Env:   []string{api.SocketEnv + "=" + filepath.Join(d.conf.RunDir, "api.sock"), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"},
+	exit, err := process.Run(ctx, process.Command{
+		Path: program, Args: []string{"tool", console.Program, "--listen", d.conf.Console.String(), "--dir", d.consoleDir()},
+		Env:   []string{api.SocketEnv + "=" + d.socket(), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"},
 		Files: []*os.File{lifeline, os.Stderr},
 	})
+	return cmp.Or(err, errors.New(exit.Text()))
 }

@@ -77,7 +77,10 @@ type daemon struct {
 
 func (d *daemon) run(ctx context.Context) error {
 	realtime := prioritize(d.conf.Realtime)
-	if err := d.openCluster(); err != nil {
+	if err := d.identify(); err != nil {
+		return err
+	}
+	if err := d.openNetwork(); err != nil {
 		return err
 	}
 	defer d.fabric.Close()
@@ -103,8 +106,11 @@ func (d *daemon) run(ctx context.Context) error {
 	return d.serve(ctx, stop)
 }
 
-// openCluster reads who this node is and opens the network.
-func (d *daemon) openCluster() (err error) {
+// identify reads who this node is.
+func (d *daemon) identify() (err error) {
+	if err := conf.Preflight(d.conf); err != nil {
+		return unusable{err}
+	}
 	if d.timing, err = lease.Derive(d.conf.DetectWithin); err != nil {
 		return fmt.Errorf("detect-within: %w", err)
 	}
@@ -112,12 +118,16 @@ func (d *daemon) openCluster() (err error) {
 		return err
 	}
 	d.id = d.dir.Identity()
-	advertise := d.id.Addr
-	if d.conf.Advertise.IsValid() {
-		advertise = d.conf.Advertise.String()
-	}
+	return nil
+}
+
+// unusable is a fault that a second start would find again.
+type unusable struct{ error }
+
+// openNetwork opens the port for the other nodes.
+func (d *daemon) openNetwork() (err error) {
 	d.fabric, err = transport.Open(transport.Options{
-		Bind: d.conf.Bind.String(), Advertise: advertise, Credentials: d.dir.Credentials(), Log: d.log.With("part", "transport"),
+		Bind: d.conf.Bind.String(), Advertise: d.advertised(), Credentials: d.dir.Credentials(), Log: d.log.With("part", "transport"),
 	})
 	return err
 }
@@ -337,12 +347,16 @@ func (d *daemon) peers() map[string]string {
 	return out
 }
 
-// warnings are the administration's, for status.
+// warnings are about this node's address, and the administration's, for status.
 func (d *daemon) warnings(ctx context.Context) []string {
-	if d.admin == nil {
-		return nil
+	var out []string
+	if err := d.reachable(); err != nil {
+		out = append(out, "Other nodes may not reach this one: "+err.Error()+".")
 	}
-	return d.admin.Warnings(ctx)
+	if d.admin == nil || d.node.Store().Snapshot().Index == 0 { // it would wait for the list of members
+		return out
+	}
+	return append(out, d.admin.Warnings(ctx)...)
 }
 
 // resolve finds a node's address for the administration.
@@ -371,10 +385,10 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	part(d.secrets.Run)
 	part(d.enter)
 	if d.conf.Metrics.IsValid() {
-		part(d.serveMetrics)
+		part(d.keepServing("the metrics are not served", d.serveMetrics))
 	}
 	if d.conf.Console.IsValid() {
-		part(d.serveConsole)
+		part(d.keepServing("the web console is not served", d.serveConsole))
 	}
 	if d.guard != nil {
 		part(d.guard.Run)
@@ -387,15 +401,19 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	}
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Version())
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	if err := d.reachable(); err != nil {
+		d.log.Error("other nodes may not reach this one", "err", err)
+	}
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=")
 
 	<-ctx.Done()
 	if !d.again.Load() {
 		_, _ = sd.SdNotify(false, sd.SdNotifyStopping)
 	}
+	heard := d.node.Remaining() > 0
 	wait.Wait()
 	d.agents.Close()
-	d.endGossip()
+	d.endGossip(heard)
 	cause := context.Cause(ctx)
 	if _, wanted := errors.AsType[ended](cause); wanted {
 		d.log.Info("node ended", "cause", cause.Error())
@@ -404,10 +422,41 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	return cause
 }
 
-// endGossip says good-bye to the other nodes' gossip.
-func (d *daemon) endGossip() {
-	if err := d.gossip.Leave(); err != nil {
-		d.log.Debug("gossip not left in order", "err", err)
+// serveAgain is the pause before a server that has failed is started again.
+const serveAgain = 10 * time.Second
+
+// keepServing makes a part of a server that the cluster can do without. What goes wrong there is logged, and touches nothing else.
+func (d *daemon) keepServing(failure string, serve func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		for {
+			err := serve(ctx)
+			if ctx.Err() != nil {
+				return nil
+			}
+			d.log.Error(failure, "again", serveAgain.String(), "err", err)
+			select {
+			case <-time.After(serveAgain):
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	}
+}
+
+// goodbyeWithin is enough for gossip to tell the nodes that are there. It would go on trying those that have ended meanwhile.
+const goodbyeWithin = time.Second
+
+// endGossip says good-bye to the other nodes' gossip, if they have heard this node until now.
+func (d *daemon) endGossip(heard bool) {
+	end := d.gossip.Close
+	if heard {
+		end = d.gossip.Leave
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- end() }()
+	select {
+	case <-ended: // after an error the others show this node as failed, and no more
+	case <-time.After(goodbyeWithin):
 	}
 }
 

@@ -107,7 +107,7 @@ func (d *deputy) appoint() error {
 		return err
 	}
 	_, err = process.Spawn(context.Background(), process.Command{
-		Path: "/proc/self/exe", Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName), Dir: wd,
+		Path: runningProgram, Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName), Dir: wd,
 		Files: []*os.File{theirs, os.Stderr}, Urgent: true,
 	})
 	return err

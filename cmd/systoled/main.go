@@ -3,8 +3,8 @@
 // and runs crm/node with them.
 //
 // SIGTERM makes the node leave in good order: its resources move away first.
-// SIGHUP is a restart: the DC grants the time, in this node's turn, and the program that is
-// installed now takes this one's place; resources go on running. "systoled --reload PID" asks
+// SIGHUP is a restart: the program that is installed now rehearses its start, the DC grants the time, in this
+// node's turn, and that program takes this one's place; resources go on running. "systoled --reload PID" asks
 // for it and waits until the node is back. A second SIGTERM ends the daemon at once, as
 // kill -9 would.
 package main
@@ -41,6 +41,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	witness := flags.Bool("witness", false, "vote and run nothing (also: witness = yes in the configuration)")
 	format := flags.String("log-format", "", "text or json, whatever the configuration says; without both, text on a terminal and in the journal, and json elsewhere")
 	again := flags.Int("reload", 0, "have the daemon with this process `number` restart with the program that is installed now, and wait until its node is back")
+	trial := flags.Bool(rehearseFlag, false, "say whether this program could start in place of the daemon, which asks so before a reload")
 	version := flags.Bool("version", false, "print the version and exit")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -60,14 +61,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if os.Getenv(childEnv) == deputyName {
 		return standIn(cfg, cmp.Or(*format, cfg.LogFormat))
 	}
+	cfg.Witness = cfg.Witness || *witness
 	if *again > 0 {
 		return reload(cfg, *again, stderr)
 	}
-	if err := conf.Preflight(cfg); err != nil {
-		fmt.Fprintln(stderr, "systoled:", err)
-		return int(exit.Config)
+	if *trial {
+		return rehearse(cfg, os.Stdin, stdout, stderr)
 	}
-	cfg.Witness = cfg.Witness || *witness
 	log := newLog(stderr, cmp.Or(*format, cfg.LogFormat), cfg.LogLevel)
 
 	reapInherited()
@@ -76,12 +76,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
 	if err == nil && d.again.Load() {
-		err = beginAnew()
+		err = beginAnew(log)
 	}
-	switch {
+	switch _, lasting := errors.AsType[unusable](err); {
 	case err == nil:
 		return int(exit.OK)
-	case errors.Is(err, cluster.ErrNoCluster):
+	case lasting || errors.Is(err, cluster.ErrNoCluster):
 		fmt.Fprintln(stderr, "systoled:", err)
 		return int(exit.Config)
 	default:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"time"
@@ -64,9 +63,9 @@ func ownDirectors() (all []metrics.Director) {
 
 // serveMetrics answers Prometheus over plain HTTP until ctx is done.
 func (d *daemon) serveMetrics(ctx context.Context) error {
-	l, err := net.Listen("tcp", d.conf.Metrics.String())
+	l, err := listenAt("metrics", d.conf.Metrics)
 	if err != nil {
-		return fmt.Errorf("metrics: %w", err)
+		return err
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics.Handler(d.source))

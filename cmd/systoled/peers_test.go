@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/base64"
@@ -115,7 +116,7 @@ func startWitness(t *testing.T) *daemon {
 	c := conf.Default()
 	c.Witness, c.Bind, c.ClusterDir, c.RunDir = true, bind, newClusterDir(t, bind.String()), t.TempDir()
 	d := &daemon{conf: c, log: slog.New(slog.DiscardHandler)}
-	if err := d.openCluster(); err != nil {
+	if err := cmp.Or(d.identify(), d.openNetwork()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { d.fabric.Close() })

@@ -4,19 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
+	sd "github.com/coreos/go-systemd/v22/daemon"
+	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
-
-	"systole/conf"
-	"systole/crm/api"
-	"systole/crm/exit"
-	"systole/crm/node"
 )
 
 // A restart under a grant replaces the program in this process (execve): for systemd the
@@ -26,8 +23,11 @@ import (
 // and a slow disk some more.
 const restartPause = 30 * time.Second
 
-// refusalName is the file in the run directory that says why there was no restart.
-const refusalName = "reload"
+// Files in the run directory that say why there was no restart, and why there is none yet.
+const (
+	refusalName  = "reload"
+	obstacleName = "reload-waits"
+)
 
 // obey carries out signals until one has ended the daemon.
 func (d *daemon) obey(ctx context.Context, stop context.CancelCauseFunc) {
@@ -47,33 +47,66 @@ func (d *daemon) obey(ctx context.Context, stop context.CancelCauseFunc) {
 	}
 }
 
-// restart waits for this node's turn and has the program begin anew. It returns a signal that came
-// meanwhile and wants more than that. Without a grant everything goes on as it was.
+// restart has the program begin anew when that is safe. It returns a signal that came
+// meanwhile and wants more than that. After a refusal everything goes on as it was.
 func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.Signal {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	granted := make(chan error, 1)
-	go func() { granted <- d.node.Restart(ctx, restartPause) }()
+	prepared := make(chan error, 1)
+	go func() { prepared <- d.prepareRestart(ctx) }()
+	look := time.NewTicker(time.Second)
+	defer look.Stop()
+	defer os.Remove(filepath.Join(d.conf.RunDir, obstacleName))
+	said := ""
 	for {
 		select {
-		case err := <-granted:
+		case err := <-prepared:
 			if err != nil {
-				d.log.Error("no restart: this program goes on", "err", err)
-				_ = os.WriteFile(filepath.Join(d.conf.RunDir, refusalName), []byte(err.Error()+"\n"), 0o644) // the log has it too
+				d.log.Error("reload refused: the daemon goes on as it was", "err", err)
+				d.tellReload(refusalName, "Reload refused: ", err.Error())
 				return nil
 			}
 			d.again.Store(true)
 			stop(ended("a restart was granted"))
 			return nil
+		case <-look.C:
+			if why := d.node.RestartObstacle(); why != said {
+				said = why
+				d.log.Warn("the reload waits", "reason", why)
+				d.tellReload(obstacleName, "The reload waits: ", why)
+			}
 		case sig := <-d.signals:
 			if sig == syscall.SIGHUP {
 				continue // it is being done
 			}
 			cancel(errors.New("the node is to leave"))
-			<-granted
+			<-prepared
+			d.node.Stay()
 			return sig
 		}
 	}
+}
+
+// prepareRestart returns nil when it is this node's turn and the installed program can start. The wait for the turn may be long, so
+// the program rehearses before and after it.
+func (d *daemon) prepareRestart(ctx context.Context) error {
+	if err := d.auditionSuccessor(ctx); err != nil {
+		return err
+	}
+	if err := d.node.Restart(ctx, restartPause); err != nil {
+		return err
+	}
+	err := d.auditionSuccessor(ctx)
+	if err != nil {
+		d.node.Stay()
+	}
+	return err
+}
+
+// tellReload tells "systoled --reload" and "systemctl status" what the log has too.
+func (d *daemon) tellReload(file, lead, why string) {
+	_ = renameio.WriteFile(filepath.Join(d.conf.RunDir, file), []byte(why+"\n"), 0o644)
+	_, _ = sd.SdNotify(false, "STATUS="+lead+strings.ReplaceAll(why, "\n", "; "))
 }
 
 // leave ends this node's part in the cluster; another signal ends it at once.
@@ -99,14 +132,18 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 	}
 }
 
-// beginAnew puts the program that is installed now in the place of this one. It returns only
-// when that fails.
-func beginAnew() error {
-	self, err := os.Executable() // its path, also when another file is there now
-	if err != nil {
-		return err
+// runningProgram is this program, also when another one is installed now.
+const runningProgram = "/proc/self/exe"
+
+// beginAnew puts the program that is installed now in the place of this one, or else this one again. It returns only
+// when both fail.
+func beginAnew(log *slog.Logger) error {
+	installed, err := os.Executable() // its path, also when another file is there now
+	if err == nil {
+		err = syscall.Exec(installed, os.Args, os.Environ())
 	}
-	return fmt.Errorf("begin anew with %s: %w", self, syscall.Exec(self, os.Args, os.Environ()))
+	log.Error("the installed program cannot run: this one goes on", "err", err)
+	return fmt.Errorf("begin anew: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
 }
 
 // reapInherited sees to the ends of the processes that the program before this one had
@@ -129,68 +166,4 @@ func reapInherited() {
 			}()
 		}
 	}
-}
-
-// reload is "systoled --reload PID": it returns when the node of that daemon is a member
-// with its lease again.
-func reload(cfg conf.Config, pid int, stderr io.Writer) int {
-	refusal := filepath.Join(cfg.RunDir, refusalName)
-	_ = os.Remove(refusal) // an old one
-	right := &rightFile{path: filepath.Join(cfg.RunDir, "lease")}
-	before, known := right.Load()
-	if known && before.Usual == 0 { // written by a release whose DC lets all restart at once
-		awaitTurn(api.NewClient(filepath.Join(cfg.RunDir, "api.sock")))
-	}
-	if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
-		fmt.Fprintf(stderr, "systoled: process %d: %v\n", pid, err)
-		return int(exit.Error)
-	}
-	var back watch
-	for ; ; time.Sleep(50 * time.Millisecond) {
-		if why, err := os.ReadFile(refusal); err == nil && len(why) > 0 {
-			fmt.Fprintf(stderr, "systoled: no restart, and the program goes on as it was: %s", why)
-			return int(exit.TempFail)
-		}
-		if now, ok := right.Load(); ok && back.sees(before, now) {
-			return int(exit.OK)
-		}
-		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
-			// A release that ends instead: systemd starts the new one when this has returned.
-			return int(exit.OK)
-		}
-	}
-}
-
-// turn is what one restart takes at most, unless the disk is very slow.
-const turn = 5 * time.Second
-
-// awaitTurn has nodes that are upgraded from such a release at the same moment go one after the other.
-// Else the last would find nobody to hand over to, and end without a grant: it would be fenced.
-func awaitTurn(daemon *api.Client) {
-	defer daemon.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), turn)
-	defer cancel()
-	if s, err := daemon.Status(ctx); err == nil { // one that does not answer needs its restart
-		time.Sleep(untilTurn(s))
-	}
-}
-
-// untilTurn follows the alphabet. Which of the others restart too is not known.
-func untilTurn(s api.Status) (wait time.Duration) {
-	for _, n := range s.Nodes {
-		if n.Name < s.Node {
-			wait += turn
-		}
-	}
-	return wait
-}
-
-// watch tells when another run of the daemon has got a lease of its own: what it has from the
-// one before only becomes shorter.
-type watch struct{ last node.Kept }
-
-func (w *watch) sees(before, now node.Kept) bool {
-	longer := now.Incarnation == w.last.Incarnation && now.End > w.last.End
-	w.last = now
-	return longer && now.Incarnation != before.Incarnation
 }

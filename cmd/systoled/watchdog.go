@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,6 +34,21 @@ func (d *daemon) openWatchdog() (err error) {
 		return err
 	}
 	return os.WriteFile(d.watchdogNote(), []byte(d.conf.Watchdog+"\n"), 0o644)
+}
+
+// tryWatchdog says why openWatchdog would fail after the running daemon, or leave that one's device to reset the machine.
+func (d *daemon) tryWatchdog() error {
+	if d.conf.Watchdog == "" || d.conf.Witness {
+		return nil
+	}
+	note, err := os.ReadFile(d.watchdogNote())
+	if err != nil {
+		return watchdog.Try(d.conf.Watchdog, watchdogTimeout)
+	}
+	if armed := strings.TrimSpace(string(note)); !watchdog.Same(armed, d.conf.Watchdog) {
+		return fmt.Errorf("watchdog cannot change from %s to %s in one step, since nobody would feed the first: leave watchdog empty and reload, then name the new device and reload again", armed, d.conf.Watchdog)
+	}
+	return nil
 }
 
 // watchdogTime is what the cluster is told of the watchdog.

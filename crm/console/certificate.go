@@ -47,6 +47,12 @@ type certificates struct {
 	refused [2]time.Time // those of a pair that was no good
 }
 
+// CheckCertificate loads the certificate in dir as the console does when it starts.
+func CheckCertificate(dir string) error {
+	_, err := (&certificates{dir: dir}).get(nil)
+	return err
+}
+
 // get is what tls.Config.GetCertificate wants. A new pair of files that is no good leaves the one before in use.
 func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()

@@ -349,7 +349,7 @@ func inputName(s controller.Snapshot) string { return fmt.Sprintf("input-%d-%d",
 // warnings are sentences about what is wrong with the cluster now.
 func (n *Node) warnings(ctx context.Context) []string {
 	var out []string
-	if n.cfg.Warnings != nil && n.store.Snapshot().Index > 0 {
+	if n.cfg.Warnings != nil {
 		out = n.cfg.Warnings(ctx)
 	}
 	out = append(out, timingWarnings(n.cfg.Timing, n.measured())...)

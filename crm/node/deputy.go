@@ -43,8 +43,8 @@ func StandIn(ctx context.Context, c Config, less time.Duration) error {
 		if !sleep(ctx, min(left, lookAgain)) {
 			return context.Cause(ctx)
 		}
-		if now, _ := c.Right.Load(); now.Incarnation != kept.Incarnation {
-			return nil // a daemon of an earlier release, which has no deputies, has taken over
+		if now, _ := c.Right.Load(); now.Incarnation != kept.Incarnation || now.End > kept.End {
+			return nil // a daemon of an earlier release, which has no deputies, has taken over; it may have done so before the first look
 		}
 	}
 	c.Log.Warn("the daemon is dead, and its node's lease has ended: the deputy acts in its place")

@@ -76,7 +76,7 @@ func (h host) Drain(ctx context.Context) (stay func(), err error) {
 	if err := refuseUnmanaged(h.n.CIB(), h.n.cfg.Name); err != nil {
 		return nil, err
 	}
-	stay, err = h.n.drain(ctx)
+	stay, err = h.n.drain(ctx, h.n.abandoned)
 	if err != nil {
 		stay()
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +74,9 @@ func TestNoRestartWithoutQuorum(t *testing.T) {
 		if len(went) > 0 {
 			t.Fatalf("the node may go (%v) although the DC would be alone", <-went)
 		}
+		if why := follower.RestartObstacle(); !strings.HasSuffix(why, "offline: c") {
+			t.Errorf("it waits because %q", why)
+		}
 		if follower.Remaining() <= 0 {
 			t.Error("the node lost its lease while it waited")
 		}
@@ -82,6 +86,22 @@ func TestNoRestartWithoutQuorum(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// No DC can grant anything to a node without a majority. It may need the restart to find the others, at a new address for example.
+func TestRestartWithoutMajority(t *testing.T) {
+	for _, nodes := range []int{2, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := grow(t, nodes, 1, noFencing...)
+			n := c.holder("r1")
+			c.allBut(n, (*testNode).powerOff)
+			time.Sleep(time.Second)
+			began := time.Now()
+			if err := n.Restart(t.Context(), 30*time.Second); err != nil || time.Since(began) > time.Second {
+				t.Errorf("%d nodes: %v after %v", nodes, err, time.Since(began))
+			}
+		})
+	}
 }
 
 // Each boot has a higher number than the one before, even if the clock says that no time has passed: some machines have

@@ -167,7 +167,7 @@ func TestLifeOfACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cluster, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: calm})
+	cluster, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), Own: true, DetectWithin: calm})
 	if cluster != nil {
 		t.Cleanup(cluster.Lab.Close)
 	}
@@ -179,6 +179,7 @@ func TestLifeOfACluster(t *testing.T) {
 	l.dieAndReturn(a, b)
 	l.crm(a, "configure", "property", "stonith-enabled=false")
 	l.rekey(a, b, c)
+	l.refusedReloads(b)
 	l.leaveAndReturn(a, c)
 	backup := filepath.Join(a.Dir, "backup")
 	l.crm(a, "cluster", "backup", backup)
@@ -251,9 +252,7 @@ func (l *life) loseAndRecover(a, b, c *netlab.Node) {
 	if out := l.crm(a, "cluster", "status"); strings.Count(out, "OFFLINE") != 2 {
 		l.Errorf("crm cluster status without quorum:\n%s", out)
 	}
-	if err := l.c.SignalDaemon(a, syscall.SIGKILL); err != nil {
-		l.Fatal(err)
-	}
+	l.aloneAtOnce(a)
 	l.refused(107, "--lost c", a, "cluster", "recover", "--yes", "--lost", "b")
 	l.refused(105, "x is not another voter", a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c", "--lost", "x")
 	l.crm(a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c")

@@ -46,6 +46,11 @@ func (c *Cluster) Upgrade(ctx context.Context, n *netlab.Node, from string) erro
 	if err := c.install(n, from); err != nil {
 		return err
 	}
+	return c.Reload(ctx, n)
+}
+
+// Reload does the same as "systemctl reload systoled".
+func (c *Cluster) Reload(ctx context.Context, n *netlab.Node) error {
 	c.mu.Lock()
 	pid := strconv.Itoa(c.daemons[n.Name])
 	c.mu.Unlock()

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+)
+
+// advertised is the address that the other nodes dial.
+func (d *daemon) advertised() string {
+	if d.conf.Advertise.IsValid() {
+		return d.conf.Advertise.String()
+	}
+	return d.id.Addr
+}
+
+// reachable says why what is sent to the advertised address does not arrive at this daemon, unless the network translates it.
+func (d *daemon) reachable() error {
+	addr, err := netip.ParseAddrPort(d.advertised())
+	if err != nil {
+		return nil // a name, which the others resolve
+	}
+	if !onInterface(addr.Addr()) {
+		return fmt.Errorf("its address %s is on no interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
+	}
+	if !covers(d.conf.Bind, addr) {
+		return fmt.Errorf("its address is %s, but it listens on %s; make bind and advertise in systole.conf agree", addr, d.conf.Bind)
+	}
+	return nil
+}
+
+func onInterface(ip netip.Addr) bool {
+	all, err := net.InterfaceAddrs()
+	return err != nil || ip.IsLoopback() || slices.ContainsFunc(all, func(a net.Addr) bool {
+		n, ok := a.(*net.IPNet)
+		return ok && n.IP.Equal(ip.AsSlice())
+	})
+}
+
+// covers says whether a listener gets what is sent to an address.
+func covers(listener, addr netip.AddrPort) bool {
+	return listener.IsValid() && listener.Port() == addr.Port() && (listener.Addr().IsUnspecified() || listener.Addr().Unmap() == addr.Addr().Unmap())
+}
+
+// overlap says whether two listeners cannot both be open.
+func overlap(a, b netip.AddrPort) bool {
+	return a.IsValid() && b.IsValid() && (covers(a, b) || covers(b, a))
+}
+
+// listenAt listens where a key of the configuration says.
+func listenAt(key string, addr netip.AddrPort) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr.String())
+	if err != nil {
+		return nil, fmt.Errorf("%s = %s in systole.conf: %w", key, addr, err)
+	}
+	return l, nil
+}

@@ -1,0 +1,173 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"systole/conf"
+	"systole/crm/console"
+	"systole/crm/exit"
+)
+
+// Before a reload gives up the running program, the installed one rehearses its start: it calls what the start calls to open
+// directories, certificates, ports and the watchdog, and closes them again. What the running daemon holds counts as free.
+
+// rehearseFlag makes the program rehearse. It reads the [predecessor] from its standard input.
+const rehearseFlag = "rehearse"
+
+// rehearseWithin bounds a rehearsal, which takes some milliseconds.
+const rehearseWithin = 30 * time.Second
+
+// predecessor is what the running daemon uses. Another release reads it: fields may be added, and no more.
+type predecessor struct {
+	ClusterDir, RunDir     string
+	Bind, Metrics, Console netip.AddrPort
+	Advertised             string
+}
+
+func (d *daemon) describe() predecessor {
+	return predecessor{d.conf.ClusterDir, d.conf.RunDir, d.conf.Bind, d.conf.Metrics, d.conf.Console, d.advertised()}
+}
+
+func (p predecessor) known() bool { return p != predecessor{} }
+
+// auditionSuccessor has the installed program rehearse with the configuration as it is now.
+func (d *daemon) auditionSuccessor(ctx context.Context) error {
+	installed, err := os.Executable() // its path, also when another file is there now
+	if err != nil {
+		return err
+	}
+	facts, err := json.Marshal(d.describe())
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, rehearseWithin)
+	defer cancel()
+	ask := func(program, flag string) (said string, code exit.Code, err error) {
+		cmd := exec.CommandContext(ctx, program, append([]string{"--" + flag}, os.Args[1:]...)...)
+		cmd.Stdin, cmd.WaitDelay = bytes.NewReader(facts), time.Second
+		out, err := cmd.CombinedOutput()
+		return strings.TrimSpace(string(out)), exit.Code(cmd.ProcessState.ExitCode()), err
+	}
+	said, code, err := ask(installed, rehearseFlag)
+	if code == exit.Usage { // an earlier release: if it runs at all, this one rehearses in its place
+		if said, code, err = ask(installed, "version"); err == nil {
+			said, code, err = ask(runningProgram, rehearseFlag)
+		}
+	}
+	switch {
+	case code == exit.Config:
+		return errors.New(strings.TrimPrefix(said, "systoled: "))
+	case err != nil:
+		first, _, _ := strings.Cut(said, "\n")
+		return fmt.Errorf("the installed program %s cannot run: %s", installed, strings.TrimSpace(err.Error()+" "+first))
+	case said != rehearsed:
+		return fmt.Errorf("the installed program %s is not systoled: install it again", installed)
+	}
+	return nil
+}
+
+// rehearsed is what a program says whose start would succeed.
+const rehearsed = "systoled can start"
+
+// rehearse is "systoled --rehearse". It returns the exit status.
+func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
+	var before predecessor
+	err := json.NewDecoder(stdin).Decode(&before)
+	if err != nil {
+		err = fmt.Errorf("--%s is for the daemon, which describes itself on standard input: %w", rehearseFlag, err)
+	} else {
+		err = before.succeedBy(cfg)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, "systoled:", err)
+		return int(exit.Config)
+	}
+	fmt.Fprintln(stdout, rehearsed)
+	return int(exit.OK)
+}
+
+// succeedBy says why a daemon with this configuration could not take the place of p. The zero p is a daemon of which nothing is known.
+func (p predecessor) succeedBy(cfg conf.Config) error {
+	if err := errors.Join(stays("cluster-dir", p.ClusterDir, cfg.ClusterDir), stays("run-dir", p.RunDir, cfg.RunDir)); err != nil {
+		return err
+	}
+	d := &daemon{conf: cfg, log: slog.New(slog.DiscardHandler)}
+	if err := d.identify(); err != nil {
+		return err
+	}
+	if err := cmp.Or(p.tryNetwork(d), p.tryServers(d)); err != nil {
+		return err
+	}
+	if err := d.tryWatchdog(); p.known() || !errors.Is(err, syscall.EBUSY) {
+		return err
+	}
+	return nil
+}
+
+// stays refuses another directory: the successor would know nothing of the lease, of what runs, or of the votes it has given.
+func stays(key, before, now string) error {
+	a, _ := os.Stat(before)
+	b, _ := os.Stat(now)
+	if before == "" || before == now || os.SameFile(a, b) {
+		return nil
+	}
+	return fmt.Errorf("%s cannot change from %s to %s while the daemon runs: stop systoled, move the directory, and start it again", key, before, now)
+}
+
+func (p predecessor) tryNetwork(d *daemon) error {
+	if err := d.openNetwork(); err == nil {
+		d.fabric.Close()
+	} else if !p.holds(d.conf.Bind, err) {
+		return err
+	}
+	if err := d.reachable(); err != nil && p.known() && (p.Bind != d.conf.Bind || p.Advertised != d.advertised()) {
+		return fmt.Errorf("other nodes would not reach this one: %w (if the network translates the address, use \"systemctl restart systoled\")", err)
+	}
+	return nil
+}
+
+func (p predecessor) tryServers(d *daemon) error {
+	c := d.conf
+	if overlap(c.Metrics, c.Bind) || overlap(c.Console, c.Bind) || overlap(c.Metrics, c.Console) {
+		return errors.New("two of bind, metrics and console in systole.conf have the same port: give each its own")
+	}
+	if err := cmp.Or(p.tryPort("metrics", c.Metrics), p.tryPort("console", c.Console)); err != nil || !c.Console.IsValid() {
+		return err
+	}
+	_, err := consoleProgram()
+	return cmp.Or(console.CheckCertificate(d.consoleDir()), err)
+}
+
+func (p predecessor) tryPort(key string, addr netip.AddrPort) error {
+	if !addr.IsValid() {
+		return nil
+	}
+	l, err := listenAt(key, addr)
+	if err == nil {
+		return l.Close()
+	}
+	if p.holds(addr, err) {
+		return nil
+	}
+	return err
+}
+
+// holds says whether listening has only failed because p still has the port.
+func (p predecessor) holds(addr netip.AddrPort, err error) bool {
+	return errors.Is(err, syscall.EADDRINUSE) &&
+		(!p.known() || slices.ContainsFunc([]netip.AddrPort{p.Bind, p.Metrics, p.Console}, func(held netip.AddrPort) bool { return overlap(held, addr) }))
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"systole/conf"
+	"systole/crm/api"
+	"systole/crm/exit"
+	"systole/crm/node"
+	"systole/crm/store"
+)
+
+// This file is "systoled --reload PID", the process that asks a daemon for a restart and waits for the outcome. The daemon may be of
+// an earlier release.
+
+// reload returns when the node of that daemon is a member with its lease again. If it had none, it returns when the new program answers.
+func reload(cfg conf.Config, pid int, stderr io.Writer) int {
+	say := func(code exit.Code, format string, args ...any) int {
+		fmt.Fprintf(stderr, "systoled: "+format+"\n", args...)
+		return int(code)
+	}
+	const refused = "reload refused, and the daemon goes on as it was: %s"
+	d := &daemon{conf: cfg}
+	right := d.right()
+	before, known := right.Load()
+	socket, err := os.Stat(d.socket())
+	if err != nil && !known {
+		return say(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; a new run-dir needs "systemctl restart systoled"`)
+	}
+	if err := (predecessor{}).succeedBy(cfg); err != nil { // an earlier release does not ask for a rehearsal
+		return say(exit.Config, refused, err)
+	}
+	refusal := filepath.Join(cfg.RunDir, refusalName)
+	_ = os.Remove(refusal)              // an old one
+	early := known && before.Usual == 0 // a release whose DC lets all restart at once, and that ends for a restart
+	if early {
+		awaitTurn(api.NewClient(d.socket()))
+	}
+	leased := before.End > store.Boottime() || early
+	if err := syscall.Kill(pid, syscall.SIGHUP); err != nil {
+		return say(exit.Error, "process %d: %v", pid, err)
+	}
+	var back watch
+	for obstacle := ""; ; time.Sleep(50 * time.Millisecond) {
+		if why := readLine(refusal); why != "" {
+			return say(exit.TempFail, refused, why)
+		}
+		if why := readLine(filepath.Join(cfg.RunDir, obstacleName)); why != "" && why != obstacle {
+			obstacle = why
+			say(exit.OK, "the reload waits: %s", why)
+		}
+		if now, ok := right.Load(); ok && back.sees(before, now) {
+			return int(exit.OK)
+		}
+		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
+			if early {
+				return int(exit.OK) // systemd starts the new one when this has returned
+			}
+			return say(exit.Error, "the daemon has ended; its log says why")
+		}
+		switch now, err := os.Stat(d.socket()); {
+		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
+		case !leased && answers(d.socket()):
+			return say(exit.OK, `reloaded; no DC had answered this node before: see "crm cluster status"`)
+		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
+			return say(exit.TempFail, `reloaded, but no DC answers this node: see "crm cluster status"`)
+		}
+	}
+}
+
+// readLine returns a file's text without its last newline, "" if there is no such file.
+func readLine(path string) string {
+	text, _ := os.ReadFile(path)
+	return strings.TrimSpace(string(text))
+}
+
+// answers says whether a daemon serves its API.
+func answers(socket string) bool {
+	daemon := api.NewClient(socket)
+	defer daemon.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), turn)
+	defer cancel()
+	_, err := daemon.Status(ctx)
+	return err == nil
+}
+
+// turn is what one restart takes at most, unless the disk is very slow.
+const turn = 5 * time.Second
+
+// awaitTurn has nodes that are upgraded from such a release at the same moment go one after the other.
+// Else the last would find nobody to hand over to, and end without a grant: it would be fenced.
+func awaitTurn(daemon *api.Client) {
+	defer daemon.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), turn)
+	defer cancel()
+	if s, err := daemon.Status(ctx); err == nil { // one that does not answer needs its restart
+		time.Sleep(untilTurn(s))
+	}
+}
+
+// untilTurn follows the alphabet. Which of the others restart too is not known.
+func untilTurn(s api.Status) (wait time.Duration) {
+	for _, n := range s.Nodes {
+		if n.Name < s.Node {
+			wait += turn
+		}
+	}
+	return wait
+}
+
+// watch tells when another run of the daemon has got a lease of its own: what it has from the
+// one before only becomes shorter.
+type watch struct{ last node.Kept }
+
+func (w *watch) sees(before, now node.Kept) bool {
+	longer := now.Incarnation == w.last.Incarnation && now.End > w.last.End
+	w.last = now
+	return longer && now.Incarnation != before.Incarnation
+}

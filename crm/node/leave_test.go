@@ -1,0 +1,82 @@
+package node
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// allBut does something to all other nodes.
+func (c *testCluster) allBut(n *testNode, do func(*testNode)) {
+	for _, o := range c.nodes {
+		if o != n {
+			do(o)
+		}
+	}
+}
+
+// leavesWithin has a node leave, and checks how long that takes.
+func (n *testNode) leavesWithin(most time.Duration) {
+	t, began := n.c.t, time.Now()
+	if err := n.Leave(t.Context()); err != nil || time.Since(began) > most {
+		t.Errorf("%s left after %v, want %v at most; error %v", n.name, time.Since(began), most, err)
+	}
+	n.halt()
+}
+
+// A node that leaves waits for no DC that is gone.
+func TestLeaveWithoutMajority(t *testing.T) {
+	const (
+		atOnce = 100 * time.Millisecond
+		stop   = 4 * time.Second
+	)
+	stories := map[string]func(c *testCluster, n *testNode){
+		"lost before": func(c *testCluster, n *testNode) {
+			c.allBut(n, (*testNode).powerOff)
+			time.Sleep(3 * stop)
+			if len(n.exec.Active()) == 0 {
+				n.leavesWithin(atOnce)
+			} else {
+				n.leavesWithin(stop + atOnce)
+			}
+		},
+		"lost during the stop": func(c *testCluster, n *testNode) {
+			time.AfterFunc(time.Second, func() { c.allBut(n, (*testNode).powerOff) })
+			n.leavesWithin(stop + atOnce)
+		},
+		"lost in the same moment": func(c *testCluster, n *testNode) {
+			c.allBut(n, (*testNode).powerOff)
+			n.leavesWithin(stop + 2*time.Second)
+		},
+		"none since the boot": func(c *testCluster, n *testNode) {
+			c.allBut(nil, (*testNode).powerOff)
+			n.start(nil)
+			n.leavesWithin(atOnce)
+		},
+		"all leave at once": func(c *testCluster, n *testNode) {
+			var wait sync.WaitGroup
+			c.allBut(n, func(o *testNode) { wait.Go(func() { o.leavesWithin(2*stop + 2*time.Second) }) }) // one stops the fence device
+			time.Sleep(50 * time.Millisecond)
+			n.leavesWithin(2*stop + 2*time.Second)
+			wait.Wait()
+		},
+	}
+	for name, story := range stories {
+		for _, policy := range []string{"stop", "freeze"} {
+			t.Run(name+", "+policy, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := grow(t, 3, 1, "no-quorum-policy", policy)
+					n := c.holder("r1")
+					time.Sleep(10 * time.Second)
+					c.world.slow = stop
+					story(c, n)
+					if on := c.world.where("r1"); len(on) > 0 {
+						t.Errorf("r1 is left on %v", on)
+					}
+					c.neverTwice()
+				})
+			})
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package watchdog
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Try says why [Open] would fail, and leaves the device disarmed. It does not open a watchdog that might refuse to be disarmed
+// (nowayout): the kernel's description of it must do.
+func Try(path string, timeout time.Duration) error {
+	if dir := described(path); dir != "" && attribute(dir, "nowayout") != "0" {
+		if attribute(dir, "state") == "active" {
+			return fmt.Errorf("watchdog %s: %w: another program feeds it, such as systemd with RuntimeWatchdogSec", path, unix.EBUSY)
+		}
+		return nil
+	}
+	d, err := Open(path, timeout)
+	if err != nil {
+		return err
+	}
+	return d.Disarm()
+}
+
+// Same says whether two paths name one watchdog, as /dev/watchdog and /dev/watchdog0 do.
+func Same(a, b string) bool { return a == b || described(a) != "" && described(a) == described(b) }
+
+// described returns the directory of a watchdog in sysfs, "" if the kernel knows no watchdog with that device number.
+func described(path string) string {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil {
+		return ""
+	}
+	number := fmt.Sprintf("%d:%d", unix.Major(uint64(st.Rdev)), unix.Minor(uint64(st.Rdev)))
+	dir, err := filepath.EvalSymlinks("/sys/dev/char/" + number)
+	if err != nil {
+		return ""
+	}
+	if number == "10:130" { // /dev/watchdog: the first watchdog, or one with a driver of the old kind
+		if first, err := filepath.EvalSymlinks("/sys/class/watchdog/watchdog0"); err == nil {
+			return first
+		}
+	} else if filepath.Base(filepath.Dir(dir)) != "watchdog" {
+		return ""
+	}
+	return dir
+}
+
+func attribute(dir, name string) string {
+	text, _ := os.ReadFile(filepath.Join(dir, name)) // not every kernel has them
+	return strings.TrimSpace(string(text))
+}
