@@ -2,8 +2,10 @@ package agents
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 
+	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -13,10 +15,14 @@ import (
 // stops, by the parameters that can be right. When those do not say what to look
 // for, they have started nothing; what others started before them is stopped by
 // those. All other actions complain.
-type frank struct{ resources.Agent }
+type frank struct {
+	resources.Agent
+	log *slog.Logger
+}
 
 // Execute runs one operation.
 func (f frank) Execute(ctx context.Context, op resources.Op) resources.Result {
+	ctx = process.WithLog(ctx, f.log)
 	complaint := f.Agent.Execute(ctx, op)
 	stop := op.Action == resources.ActionStop
 	if !refused(complaint) || !stop && op.Action != resources.ActionMonitor {

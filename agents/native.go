@@ -55,7 +55,7 @@ func natives(cfg Config) map[string]resources.Agent {
 		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
 	}
 	for name, a := range all {
-		all[name] = frank{a}
+		all[name] = frank{a, cfg.Log}
 	}
 	return all
 }

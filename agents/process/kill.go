@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -13,50 +12,64 @@ import (
 	"systole/resources"
 )
 
-// killRounds bounds how often Kill looks again for what was begun meanwhile.
+// killRounds bounds how often a kill looks again for what was begun meanwhile.
 const killRounds = 10
 
 // Kill ends every process that operations with the mark of ctx have left behind, at once and by force: the
-// service of a start, and a stop that hangs. What has wiped its environment is not found.
+// service of a start, and a stop that hangs. Outside of the resource's [Scope], what has wiped its environment is not found.
 // Its error is [ErrStuck].
 func Kill(ctx context.Context) error {
 	name := resources.Mark(ctx)
 	if name == "" {
 		return errors.New("no operation is named whose processes are to be killed")
 	}
+	scope := ScopeOf(ctx)
+	return killAll(ctx, name, func(p proc.Process) bool {
+		if scope.Has(p.PID) {
+			return true
+		}
+		value, _ := proc.Variable(p.PID, markName)
+		_, _, its, ok := parseMark(value)
+		return ok && its == name
+	})
+}
+
+// EndAll ends the processes that are chosen, with TERM and then KILL. The name is for its error, which is [ErrStuck].
+func EndAll(ctx context.Context, name string, chosen func(proc.Process) bool) error {
+	if !signalAll(ctx, chosen, unix.SIGTERM, TermGrace) {
+		return nil
+	}
+	return killAll(ctx, name, chosen)
+}
+
+func killAll(ctx context.Context, name string, chosen func(proc.Process) bool) error {
 	for range killRounds {
-		found := marked(name)
-		if len(found) == 0 {
+		if !signalAll(ctx, chosen, unix.SIGKILL, killGrace) {
 			return nil
 		}
-		for _, h := range found {
-			_ = h.Signal(unix.SIGKILL) // an error says that it has just ended
-		}
-		wait, cancel := context.WithTimeout(ctx, killGrace)
-		for _, h := range found {
-			h.Wait(wait)
-			h.Close()
-		}
-		cancel()
 	}
 	return fmt.Errorf("processes of %s: %w", name, ErrStuck)
 }
 
-// marked finds the living processes with a mark.
-func marked(name string) (found []*proc.Handle) {
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		h, err := proc.Open(pid)
+// signalAll sends a signal to the chosen processes and waits for their end, at most for grace. False: there were none.
+func signalAll(ctx context.Context, chosen func(proc.Process) bool, sig unix.Signal, grace time.Duration) bool {
+	found := proc.Select(chosen)
+	var signalled []*proc.Handle
+	for _, p := range found {
+		h, err := proc.Open(p.PID)
 		if err != nil {
-			continue // it has ended
+			continue // it has ended, or the next round finds it
 		}
-		value, _ := proc.Variable(pid, markName)
-		if _, _, its, ok := parseMark(value); !ok || its != name || h.Ended() {
-			h.Close()
-			continue
+		defer h.Close()
+		if p, alive := proc.Find(p.PID); alive && chosen(p) { // another may have got its pid
+			_ = h.Signal(sig) // an error says that it has just ended
+			signalled = append(signalled, h)
 		}
-		found = append(found, h)
 	}
-	return found
+	wait, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	for _, h := range signalled {
+		h.Wait(wait)
+	}
+	return len(found) > 0
 }

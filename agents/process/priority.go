@@ -1,6 +1,7 @@
 package process
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -15,21 +16,21 @@ import (
 const urgentNice = -10
 
 // begin starts a command with the scheduling every other service has, or a higher one: the
-// daemon may run real-time, niced up and spared by the OOM killer, and services must not
+// daemon may run real-time, niced up, without limits and spared by the OOM killer, and services must not
 // inherit that.
 //
 // No thread of a real-time daemon is ever ordinary. Go's runtime waits for a thread that scans a stack or forks by yielding
 // the processor, and a real-time thread yields only to others like it: machines with one processor stood still for a second.
 // So the child is real-time too until its program begins. There it is held until it has been lowered: otherwise it could go before
 // the thread that does that, and what it began meanwhile would stay real-time.
-func (c Command) begin(cmd *exec.Cmd) error {
+func (c Command) begin(ctx context.Context, cmd *exec.Cmd) error {
 	if c.Alike {
 		return cmd.Start()
 	}
 	runtime.LockOSThread() // only the thread that began a held child can let it go
 	defer runtime.UnlockOSThread()
-	mine, err := unix.SchedGetAttr(0, 0)
-	if err != nil || mine.Policy == unix.SCHED_NORMAL {
+	var err error
+	if !privileged() {
 		err = cmd.Start()
 	} else if err = hold(cmd); err != nil {
 		err = startReset(cmd)
@@ -37,11 +38,27 @@ func (c Command) begin(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	prioritize(cmd.Process.Pid, c.Urgent)
+	pid := cmd.Process.Pid
 	if cmd.SysProcAttr.Ptrace {
-		_ = unix.PtraceDetach(cmd.Process.Pid) // an error says that it was killed
+		defer unix.PtraceDetach(pid) // an error says that it was killed
+	} else if c.Service { // the next best thing
+		_ = unix.Kill(pid, unix.SIGSTOP)
+		defer unix.Kill(pid, unix.SIGCONT)
+	}
+	prioritize(pid, c.Urgent)
+	if !c.Urgent {
+		limit(pid)
+	}
+	if c.Service {
+		ScopeOf(ctx).enclose(ctx, pid)
 	}
 	return nil
+}
+
+// privileged tells whether this thread may have something that a child must lose before it begins children of its own.
+func privileged() bool {
+	mine, err := unix.SchedGetAttr(0, 0)
+	return os.Geteuid() == 0 || err == nil && mine.Policy != unix.SCHED_NORMAL
 }
 
 // hold starts a command that waits before its program's first instruction. After an error it can be started in another way.
@@ -93,5 +110,18 @@ func prioritize(pid int, urgent bool) {
 	file := "/proc/" + strconv.Itoa(pid) + "/oom_score_adj"
 	if adj, err := os.ReadFile(file); err == nil && strings.TrimSpace(string(adj)) != "0" {
 		_ = os.WriteFile(file, []byte("0"), 0)
+	}
+}
+
+// ordinaryLimits are what systemd gives a service, for the limits that the daemon's unit lifts.
+var ordinaryLimits = map[int]uint64{unix.RLIMIT_RTPRIO: 0, unix.RLIMIT_MEMLOCK: 8 << 20}
+
+// limit lowers the limits that a child has inherited: they would hold for workers that have given up root, too.
+func limit(pid int) {
+	for resource, most := range ordinaryLimits {
+		var l unix.Rlimit
+		if unix.Getrlimit(resource, &l) == nil && l.Max > most {
+			_ = unix.Prlimit(pid, resource, &unix.Rlimit{Cur: min(l.Cur, most), Max: most}, nil) // an error says that it has ended
+		}
 	}
 }

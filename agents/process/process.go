@@ -1,11 +1,12 @@
 // Package process runs the programs agents are made of: argv without a shell,
 // an explicit environment, a process group of its own, no standard input
-// unless given, bounded output, an ordinary priority unless it is urgent, and at the end of the
+// unless given, bounded output, an ordinary priority and ordinary limits unless it is urgent, and at the end of the
 // context TERM, then KILL for the whole group, then reaping.
 //
 // It owns the child until it has exited. A daemon the child left behind is not
 // its business: it is neither waited for nor killed after the child's exit.
 // If this program is killed before that, the next one finds the child: [Outlived].
+// A service has a [Scope] of its own, by which an agent ends what is left of it.
 package process
 
 import (
@@ -50,6 +51,9 @@ type Command struct {
 	Urgent bool
 	// Alike is for a part of this program's own work: it keeps the priority of this program, from its first thread on.
 	Alike bool
+	// Service is for a program that is the service of a resource, or leaves it behind. Where systemd runs it is in the
+	// resource's [Scope] before its first instruction, so its memory, its limits and its death are its own.
+	Service bool
 	// User is whom it runs as; nil is who runs this program.
 	User *syscall.Credential
 }
@@ -86,7 +90,7 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	if err := errors.Join(stdout.open(&cmd.Stdout), stderr.open(&cmd.Stderr)); err != nil {
 		return Exit{}, fmt.Errorf("run %s: %w", c.Path, err)
 	}
-	err = c.begin(cmd)
+	err = c.begin(ctx, cmd)
 	stdout.start()
 	stderr.start()
 	if err != nil {
@@ -112,7 +116,7 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 func Spawn(ctx context.Context, c Command) (pid int, err error) {
 	cmd := c.cmd(&syscall.SysProcAttr{Setsid: true})
 	cmd.Env = append(slices.Clip(cmd.Env), mark(ctx)...)
-	if err := c.begin(cmd); err != nil { // nil Stdin, Stdout and Stderr are /dev/null
+	if err := c.begin(ctx, cmd); err != nil { // nil Stdin, Stdout and Stderr are /dev/null
 		return 0, fmt.Errorf("start %s: %w", c.Path, err)
 	}
 	go cmd.Wait() // ends with the daemon or with us; its status says nothing a monitor does not

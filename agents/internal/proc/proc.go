@@ -104,11 +104,16 @@ func parseStat(stat string) (p Process, alive bool) {
 }
 
 // Session lists the living processes of a session.
-func Session(sid int) (ps []Process) {
+func Session(sid int) []Process {
+	return Select(func(p Process) bool { return p.Session == sid })
+}
+
+// Select lists the living processes that are chosen.
+func Select(chosen func(Process) bool) (ps []Process) {
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, d := range dirs {
 		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := Find(pid); ok && p.Session == sid {
+		if p, ok := Find(pid); ok && chosen(p) {
 			ps = append(ps, p)
 		}
 	}

@@ -1,0 +1,133 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+)
+
+const (
+	// systemdSocket needs no message bus, which may be gone during a shutdown.
+	systemdSocket = "unix:path=/run/systemd/private"
+	// encloseWithin outlasts a re-execution of systemd on a busy machine.
+	encloseWithin = 20 * time.Second
+	// askWithin bounds one request: a connection that systemd accepted just before it re-executed is never answered.
+	askWithin = 2 * time.Second
+	askAgain  = 20 * time.Millisecond
+)
+
+type logKey struct{}
+
+// WithLog returns a context whose log is told when a service has to run without its scope.
+func WithLog(ctx context.Context, log *slog.Logger) context.Context {
+	return context.WithValue(ctx, logKey{}, log)
+}
+
+// enclose puts a process that is held into the scope. If systemd refuses, or does not answer in half of the time that is left,
+// the service runs without one: that is better than no service.
+func (s Scope) enclose(ctx context.Context, pid int) {
+	if s.name == "" {
+		return
+	}
+	patience := encloseWithin
+	if end, bounded := ctx.Deadline(); bounded {
+		patience = min(patience, time.Until(end)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := s.ask(ctx, pid)
+	for err != nil && !refusal(err) && pause(ctx, askAgain) {
+		err = s.ask(ctx, pid)
+	}
+	if log, ok := ctx.Value(logKey{}).(*slog.Logger); ok && log != nil && err != nil {
+		log.Warn("systemd made no scope: the service runs in the control group of the daemon", "reason", s.name, "err", err)
+	}
+}
+
+// ask asks systemd once, and waits until the process is in the scope.
+func (s Scope) ask(ctx context.Context, pid int) error {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	conn, err := dbus.Dial(systemdSocket, dbus.WithContext(ctx))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.Auth([]dbus.Auth{dbus.AuthExternal("0")}); err != nil {
+		return err
+	}
+	call := func(method string, args ...any) error {
+		return conn.Object("org.freedesktop.systemd1", "/org/freedesktop/systemd1").CallWithContext(ctx, method, 0, args...).Err
+	}
+	// In any other mode the job would wait while the daemon's unit has a stop job, which waits for this operation, and it would
+	// be refused during a shutdown.
+	err = call("org.freedesktop.systemd1.Manager.StartTransientUnit", s.name, "ignore-dependencies", s.properties(pid), []auxiliary{})
+	if errorName(err) == "org.freedesktop.systemd1.UnitExists" { // a service of several programs, or a scope that has just become empty
+		err = call("org.freedesktop.systemd1.Manager.AttachProcessesToUnit", s.name, "", []uint32{uint32(pid)})
+		if err != nil {
+			return errors.New(err.Error()) // no refusal: the scope is about to go
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for !s.Has(pid) {
+		if !pause(ctx, time.Millisecond) {
+			return errors.New("the request was accepted, but the process was not moved")
+		}
+	}
+	// With version 1 of control groups there are several to enter. systemd does one thing at a time.
+	_ = call("org.freedesktop.DBus.Peer.Ping")
+	return nil
+}
+
+type property struct {
+	Name  string
+	Value dbus.Variant
+}
+
+type auxiliary struct {
+	Name       string
+	Properties []property
+}
+
+// properties are those of systemd.scope(5) and systemd.resource-control(5).
+func (s Scope) properties(pid int) []property {
+	before := []string{daemonUnit}
+	if s.owner != "" && s.owner != daemonUnit {
+		before = append(before, s.owner)
+	}
+	return []property{
+		{"Description", dbus.MakeVariant("Service of a Systole resource")},
+		{"PIDs", dbus.MakeVariant([]uint32{uint32(pid)})},
+		// Units stop in the reverse order: the cluster stops its services itself, and systemd then stops the unmanaged ones.
+		{"Before", dbus.MakeVariant(before)},
+		{"After", dbus.MakeVariant([]string{"basic.target", "network.target", "remote-fs.target"})},
+		// Delegation lets further processes join. It also means OOMPolicy=continue, which not every systemd accepts for a scope.
+		{"DelegateControllers", dbus.MakeVariant([]string{})},
+		{"TasksMax", dbus.MakeVariant(uint64(math.MaxUint64))},
+		{"CollectMode", dbus.MakeVariant("inactive-or-failed")},
+	}
+}
+
+// refusal tells an answer of systemd from a broken connection.
+func refusal(err error) bool { return errorName(err) != "" }
+
+func errorName(err error) string {
+	answer, _ := errors.AsType[dbus.Error](err)
+	return answer.Name
+}
+
+// pause waits for a time; false if ctx ended first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,83 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"os"
+	"strings"
+
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// daemonUnit is the unit of the packaged daemon.
+const daemonUnit = "systoled.service"
+
+// Scope is the transient systemd unit for the service of one resource; see [Command.Service]. Its processes are known by
+// their control group, so systemd is asked only to make it: nothing else waits for a job of systemd's.
+//
+// The zero value has no processes. A service may run outside of its scope: an older release started it, or somebody by
+// hand. So an empty scope never proves that a service is stopped.
+type Scope struct {
+	units proc.Units
+	name  string
+	owner string // the unit of this program
+}
+
+// ScopeOf is the scope of the resource whose operation ctx belongs to. It is the zero value outside of an operation of a daemon,
+// without systemd, and for anyone but root.
+func ScopeOf(ctx context.Context) Scope {
+	mark := resources.Mark(ctx)
+	if mark == "" || os.Geteuid() != 0 {
+		return Scope{}
+	}
+	units, booted := proc.Systemd()
+	if !booted {
+		return Scope{}
+	}
+	owner := units.Of(os.Getpid())
+	return Scope{units, scopeName(mark, owner == daemonUnit), owner}
+}
+
+// maxScopeStem leaves room for the rest of a unit's name, which has 255 bytes at most.
+const maxScopeStem = 200
+
+// scopeName is systole-RESOURCE.scope for the machine's own daemon. Others (a demonstration, tests) may have resources of the
+// same name, so their scopes are told apart by a hash of the mark.
+func scopeName(mark string, packaged bool) string {
+	var stem strings.Builder
+	for _, c := range []byte(mark[strings.LastIndexByte(mark, '/')+1:]) {
+		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte(":_.-", c) >= 0 {
+			stem.WriteByte(c)
+		} else {
+			fmt.Fprintf(&stem, `\x%02x`, c)
+		}
+	}
+	if packaged && stem.Len() <= maxScopeStem {
+		return "systole-" + stem.String() + ".scope"
+	}
+	hash := fnv.New64a()
+	hash.Write([]byte(mark))
+	return fmt.Sprintf("systole-%.*s-%016x.scope", maxScopeStem, stem.String(), hash.Sum64())
+}
+
+// Has tells whether a process is in the scope.
+func (s Scope) Has(pid int) bool { return s.name != "" && s.units.Of(pid) == s.name }
+
+// Processes are the living processes of the scope.
+func (s Scope) Processes() []proc.Process {
+	if s.name == "" {
+		return nil
+	}
+	return proc.Select(func(p proc.Process) bool { return s.Has(p.PID) })
+}
+
+// End ends what is left in the scope, with TERM and then KILL; systemd removes the empty scope. An agent calls it at the end
+// of a stop, and before it starts a service anew. Its error is [ErrStuck].
+func (s Scope) End(ctx context.Context) error {
+	if s.name == "" {
+		return nil
+	}
+	return EndAll(ctx, s.name, func(p proc.Process) bool { return s.Has(p.PID) })
+}
