@@ -59,8 +59,11 @@ func (u Units) in(groups string) string {
 		return ""
 	}
 	for name := range strings.SplitSeq(path, "/") {
-		if !strings.HasSuffix(name, ".slice") {
+		if strings.HasSuffix(name, ".service") || strings.HasSuffix(name, ".scope") {
 			return name
+		}
+		if !strings.HasSuffix(name, ".slice") {
+			break
 		}
 	}
 	return ""

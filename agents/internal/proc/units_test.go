@@ -13,6 +13,7 @@ func TestUnits(t *testing.T) {
 		{"in a container", "0::/init.scope\n", "0::/machine.slice/m.scope/system.slice/systole-web.scope\n", "m.scope"},
 		{"the host's names", "0::/lxc/a/init.scope\n", "0::/lxc/a/system.slice/b.service\n", "b.service"},
 		{"another container", "0::/lxc/a/init.scope\n", "0::/lxc/ab/system.slice/b.service\n", ""},
+		{"entered from outside", "0::/init.scope\n", "0::/../../a.scope\n", ""},
 		{"a kernel thread", "0::/init.scope\n", "0::/\n", ""},
 	} {
 		if u, ok := parseUnits(c.first); !ok || u.in(c.process) != c.want {
