@@ -1,6 +1,10 @@
 package status
 
-import "systole/resources"
+import (
+	"strings"
+
+	"systole/resources"
+)
 
 // belief is what the entries read so far say of one resource on one node.
 type belief struct {
@@ -93,7 +97,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.report(r, n, e)
 	}
 	if absent {
-		h.ban(h.Whole(r), n, "probe says it cannot run here")
+		h.ban(h.Whole(r), n, strings.TrimSuffix("probe says it cannot run here: "+e.op.Get("exit-reason"), ": "))
 		b.role = RoleStopped
 		return
 	}
