@@ -7,6 +7,8 @@ package resources
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 )
 
@@ -146,6 +148,18 @@ type Result struct {
 	// Wrong has the names of parameters with values that are not valid. Only native agents fill it in, with
 	// [ErrConfigured].
 	Wrong []string
+}
+
+// Late words the reason of a result that came when its time was over: how long the operation had, the setting that gives it
+// more ("op start timeout="), and what the agent was doing. An answer that is not about the timeout stays as it is.
+func (r Result) Late(had time.Duration, setting string) Result {
+	expired := context.DeadlineExceeded.Error()
+	if r.Status != StatusTimeout && !strings.Contains(r.Reason, expired) {
+		return r
+	}
+	doing := strings.NewReplacer(": "+expired, "", expired, "timed out").Replace(": " + r.Reason)
+	r.Reason = fmt.Sprintf("did not end within %gs (set by %s)%s", had.Seconds(), setting, strings.TrimSuffix(doing, ": "))
+	return r
 }
 
 // Agent runs operations for one type of resource. It must be safe for concurrent use by different resources; the executor

@@ -123,5 +123,9 @@ func (n *Node) fenceHere(ctx context.Context, call fencing.Call) resources.Resul
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
-	return n.cfg.Fencer.Fence(ctx, call)
+	res := n.cfg.Fencer.Fence(ctx, call)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		res = res.Late(call.Timeout, "stonith-timeout, or the device's pcmk_"+call.Action+"_timeout")
+	}
+	return res
 }

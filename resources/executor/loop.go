@@ -249,29 +249,33 @@ func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
 	go func() { ended <- agent.Execute(ctx, op) }() // the code below waits for it, but not for ever
 	select {
 	case res := <-ended:
-		return timedOut(ctx, res, timeout)
+		return timedOut(ctx, res, op, timeout)
 	case <-ctx.Done():
 	}
 	grace := time.NewTimer(hungGrace)
 	defer grace.Stop()
 	select {
 	case res := <-ended:
-		return timedOut(ctx, res, timeout)
+		return timedOut(ctx, res, op, timeout)
 	case <-grace.C:
 		l.log.Error("an agent has not ended although its timeout is over", "rsc", instanceID(op), "op", string(op.Action), "timeout", timeout)
-		return timedOut(ctx, resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}, timeout)
+		return timedOut(ctx, resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}, op, timeout)
 	}
 }
 
 // timedOut changes the result of an agent that took too long into a timeout, unless it has given a clear answer.
-func timedOut(ctx context.Context, res resources.Result, timeout time.Duration) resources.Result {
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) && res.Status != resources.StatusDone {
-		res.Status = resources.StatusTimeout
-		if res.Reason == "" {
-			res.Reason = fmt.Sprintf("did not end within %v", timeout)
-		}
+func timedOut(ctx context.Context, res resources.Result, op resources.Op, timeout time.Duration) resources.Result {
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return res
 	}
-	return res
+	if res.Status != resources.StatusDone {
+		res.Status = resources.StatusTimeout
+	}
+	setting := "op " + string(op.Action)
+	if op.Action == resources.ActionMonitor {
+		setting += fmt.Sprintf(" interval=%gs", op.Interval.Seconds())
+	}
+	return res.Late(timeout, setting+" timeout=")
 }
 
 // watch begins and ends watches, so that those run that should.
