@@ -66,6 +66,12 @@ type ActionSpec struct {
 	Automatic  bool // fence agents: unfencing, run when a node joins
 }
 
+// UnitActions are the actions of every systemd unit. The timeouts outlast systemd's own default of 90 s.
+var UnitActions = []ActionSpec{
+	{Name: "start", Timeout: "100s"}, {Name: "stop", Timeout: "100s"}, {Name: "status", Timeout: "100s"},
+	{Name: "monitor", Timeout: "100s", Interval: "60s"}, {Name: "meta-data", Timeout: "5s"},
+}
+
 // Offers says whether the agent has the action.
 func (m *Metadata) Offers(action string) bool {
 	return slices.ContainsFunc(m.Actions, func(a ActionSpec) bool { return a.Name == action })

@@ -144,10 +144,7 @@ func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 	m := resources.Metadata{
 		Name: strings.TrimSuffix(a.unit, ".service"), Version: "1.0", API: "1.1",
 		Short: "systemd unit " + a.unit, Long: cmp.Or(st.Description, "systemd unit "+a.unit),
-		Actions: []resources.ActionSpec{
-			{Name: "start", Timeout: "100s"}, {Name: "stop", Timeout: "100s"}, {Name: "status", Timeout: "100s"},
-			{Name: "monitor", Timeout: "100s", Interval: "60s"}, {Name: "meta-data", Timeout: "5s"},
-		},
+		Actions: resources.UnitActions,
 	}
 	return m.XML(), nil
 }

@@ -402,15 +402,9 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		advised := map[string]string{}
-		for _, a := range m.Actions {
-			if advised[a.Name] == "" {
-				advised[a.Name] = a.Timeout
-			}
-		}
 		ops := slices.Clone(prim.Child("operations").Children())
 		for i, op := range ops {
-			if t := advised[op.Get("name")]; t != "" {
+			if t := verify.Advised(m, op.Get("name"), op.Get("role"), cib.Written(op, "instance_attributes", "OCF_CHECK_LEVEL")); t != "" {
 				ops[i] = op.With("timeout", t)
 			}
 		}

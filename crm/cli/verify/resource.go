@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
@@ -77,7 +76,7 @@ func (c *checker) primitive(ctx context.Context, e *cib.Element, agents Agents) 
 		return
 	}
 	c.parameters(e, spec, id, m)
-	c.advised(e, m)
+	c.offered(e, id, m)
 }
 
 // unknownNamed is how many unknown parameters of one resource are named: more of them are one mistake, not many.
@@ -175,24 +174,12 @@ func (c *checker) operations(e *cib.Element) {
 	}
 }
 
-// advised compares operations with what the agent advises.
-func (c *checker) advised(e *cib.Element, m *resources.Metadata) {
+// offered warns of operations that the agent does not have. The cluster itself starts and stops a fence device.
+func (c *checker) offered(e *cib.Element, id resources.AgentID, m *resources.Metadata) {
 	for op := range e.Child("operations").Each("op") {
 		name := op.Get("name")
-		if !m.Offers(name) && name != "" {
+		if own := id.Class == resources.ClassStonith && (name == "start" || name == "stop"); !own && !m.Offers(name) && name != "" {
 			c.add(cib.Warning, e.ID(), "op %s: the agent has no such action", name)
-			continue
-		}
-		given, ok := status.Millis(op.Get("timeout"))
-		if !ok || op.Get("timeout") == "" {
-			continue
-		}
-		for _, a := range m.Actions {
-			want, ok := status.Millis(a.Timeout)
-			if a.Name == name && a.Timeout != "" && ok && given < want && (a.Role == "" || strings.EqualFold(a.Role, op.Get("role"))) {
-				c.add(cib.Warning, e.ID(), "op %s: timeout %s is shorter than the %s the agent advises", name, op.Get("timeout"), a.Timeout)
-				break
-			}
 		}
 	}
 }

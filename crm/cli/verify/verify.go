@@ -67,6 +67,9 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	}
 	c.index()
 	c.resources(ctx, agents)
+	if agents != nil {
+		c.found = append(c.found, Timeouts(ctx, root, agents.Metadata)...)
+	}
 	c.constraints()
 	c.cycles()
 	c.apart()

@@ -185,7 +185,8 @@ func (t *translator) pings() {
 		weight = pingWeight
 	}
 	id := t.config.Define(importer.Object{Kind: "primitive", ID: "pingd", Words: []string{"ocf:pacemaker:ping", importer.Break,
-		"params", importer.Set("host_list", strings.Join(t.ping, " ")), fmt.Sprintf("multiplier=%d", weight), "name=pingd", importer.Break, "op monitor", "interval=10s", "timeout=60s"}})
+		"params", importer.Set("host_list", strings.Join(t.ping, " ")), fmt.Sprintf("multiplier=%d", weight), "name=pingd",
+		importer.Break, "op start interval=0 timeout=60s", importer.Break, "op monitor", "interval=10s", "timeout=60s"}})
 	t.config.Define(importer.Object{Kind: "clone", ID: "connected", Words: []string{id}})
 	if !t.ipfail {
 		return

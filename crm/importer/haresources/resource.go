@@ -65,7 +65,7 @@ var agents = map[string]agent{
 	"mysql":      {heartbeat + "mysql", "binary config datadir", true},
 	"mysqld":     {heartbeat + "mysql", "binary config datadir", true},
 	"mariadb":    {heartbeat + "mysql", "binary config datadir", true},
-	"nginx":      {heartbeat + "nginx", "configfile httpd port", false},
+	"nginx":      {heartbeat + "nginx", "configfile httpd port", true},
 	"oracle":     {heartbeat + "oracle", "sid home user", true},
 	"pgsql":      {heartbeat + "pgsql", "pgctl start_opt ctl_opt psql pgdata pgdba pgport pgdb logfile", true},
 	"portblock":  {heartbeat + "portblock", "protocol portno action", false},
@@ -203,6 +203,7 @@ func (p *pack) drbd(disk string) {
 	prim := p.config.Define(importer.Object{Kind: "primitive", ID: "drbd_" + disk, Words: []string{"ocf:linbit:drbd",
 		importer.Break, "params", importer.Set("drbd_resource", disk),
 		importer.Break, "op start interval=0 timeout=240s", importer.Break, "op stop interval=0 timeout=100s",
+		importer.Break, "op promote interval=0 timeout=90s", importer.Break, "op demote interval=0 timeout=90s", importer.Break, "op notify interval=0 timeout=90s",
 		importer.Break, "op monitor role=Promoted interval=20s timeout=20s", importer.Break, "op monitor role=Unpromoted interval=30s timeout=20s"}})
 	clone := p.config.Define(importer.Object{Kind: "clone", ID: "ms_" + prim, Words: []string{prim,
 		"meta", "promotable=true", "notify=true", "clone-max=2", "clone-node-max=1", "promoted-max=1"}})

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/exit"
@@ -28,6 +29,11 @@ var CrmVerify = call.Tool{
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the XML to check")
 		save := fs.StringP("save-xml", "S", "", "write what was checked to this file")
 		return func(r *call.Call, _ []string) error {
+			// Agents are asked only when their advice is shown. Opening them may start the program again, so it comes before any input is read.
+			var agents cli.Agents
+			if r.Verbose > 1 && r.Agents != nil {
+				agents = r.Agents(false)
+			}
 			d.hasText = fs.Changed("xml-text")
 			root, name, err := toVerify(r, *live, d)
 			if err != nil {
@@ -38,7 +44,7 @@ var CrmVerify = call.Tool{
 					return err
 				}
 			}
-			return check(r, root, name)
+			return check(r, root, name, agents)
 		}
 	},
 }.Run
@@ -79,7 +85,7 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 
 // check prints what is wrong. What the document's own vocabulary forbids is
 // always shown; the rest as -V asks for it.
-func check(r *call.Call, root *cib.Element, name string) error {
+func check(r *call.Call, root *cib.Element, name string, agents cli.Agents) error {
 	bad := false
 	said := make(map[string]bool)
 	for _, p := range cib.Validate(root) {
@@ -94,7 +100,11 @@ func check(r *call.Call, root *cib.Element, name string) error {
 	if upgraded, _, err := cib.Upgrade(root); err == nil {
 		root = upgraded
 	}
-	for _, f := range verify.Check(r.Ctx, root, nil) {
+	found := verify.Check(r.Ctx, root, nil)
+	if agents != nil {
+		found = append(found, verify.Timeouts(r.Ctx, root, agents.Metadata)...)
+	}
+	for _, f := range found {
 		text := f.Msg
 		if f.Object != "" {
 			text = f.Object + ": " + text

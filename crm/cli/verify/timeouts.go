@@ -1,0 +1,149 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/fencing"
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// MetadataOf returns the description of an agent.
+type MetadataOf func(context.Context, resources.AgentID) (*resources.Metadata, error)
+
+// Timeouts warns of operations that get less time than their agent advises, once for each primitive. The times are those
+// that the scheduler would give, so defaults, rules, templates and references count. [Check] includes these findings.
+func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (found []Finding) {
+	s := status.Unpack(root.WithChildren(slices.Collect(root.Each("configuration"))...), time.Now())
+	ev, seen := s.Evaluator(), map[string]bool{}
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		if r.Kind != model.Primitive || r.Internal || seen[r.BaseID] {
+			continue
+		}
+		seen[r.BaseID] = true
+		id := resources.AgentID{Class: resources.Class(r.Config.Class), Provider: r.Config.Provider, Type: r.Config.Type}
+		m, err := metadata(ctx, id)
+		switch {
+		case err != nil && id.Class == resources.ClassSystemd: // the unit may be installed on other nodes only
+			m = &resources.Metadata{Actions: resources.UnitActions}
+		case err != nil:
+			continue // Check reports it
+		}
+		limits := operationLimits(ev, r, m)
+		if r.FenceDevice {
+			limits = append(limits, fenceLimits(ev.Params(r.Index, status.NoNode), s.Options.Span("stonith-timeout"), m)...)
+		}
+		var gets, write []string
+		for _, l := range limits {
+			if want, _ := status.Millis(l.advised); l.gets < time.Duration(want)*time.Millisecond {
+				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.gets.Seconds())), append(write, l.setting+l.advised)
+			}
+		}
+		if gets != nil {
+			found = append(found, Finding{Severity: cib.Warning, Object: r.BaseID, Agent: true, Msg: fmt.Sprintf(
+				"timeouts are shorter than the agent advises (%s); add or change: %s", strings.Join(gets, ", "), strings.Join(write, " "))})
+		}
+	}
+	return found
+}
+
+// limit is the time that one action has.
+type limit struct {
+	action  string
+	gets    time.Duration
+	advised string // as the agent writes it; "" if it gives no advice
+	setting string // the crm text that sets the time, up to its value
+}
+
+// operationLimits are those of the operations that the cluster runs for a primitive, and of all others that are configured.
+func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Metadata) (limits []limit) {
+	type key struct {
+		action string
+		millis int64
+	}
+	var keys []key
+	implied := func(runs bool, actions ...string) {
+		for _, a := range actions {
+			if runs {
+				keys = append(keys, key{a, 0})
+			}
+		}
+	}
+	implied(true, "start", "stop")
+	implied(r.Promotable, "promote", "demote")
+	implied(r.Notify && r.Instance != "", "notify")
+	implied(r.AllowMigrate, "migrate_to", "migrate_from")
+	for _, op := range r.Config.Ops {
+		millis, _ := status.Millis(op.Interval)
+		if k := (key{op.Name, millis}); !slices.Contains(keys, k) && status.FindOp(r.Config, op.Name, uint32(millis), false) != nil {
+			keys = append(keys, k)
+		}
+	}
+	// The probe has the timeout of a recurring monitor, if there is one.
+	implied(!slices.ContainsFunc(keys, func(k key) bool { return k.action == "monitor" }), "monitor")
+
+	for _, k := range keys {
+		meta := ev.OpMeta(r.Index, k.action, uint32(k.millis), false)
+		millis, _ := strconv.ParseInt(meta.Values["timeout"], 10, 64)
+		role, level := meta.Values["role"], ev.OpParams(meta.Config, status.NoNode)["OCF_CHECK_LEVEL"]
+		l := limit{k.action, time.Duration(millis) * time.Millisecond, Advised(m, k.action, role, level), "op " + k.action}
+		switch {
+		case k.millis > 0:
+			l.setting += " interval=" + meta.Config.Interval
+		case k.action == "monitor":
+			l.action, l.setting = "probe", "op monitor interval=0"
+		}
+		if role != "" {
+			l.setting += " role=" + role
+		}
+		l.setting += " timeout="
+		limits = append(limits, l)
+	}
+	return limits
+}
+
+// fenceLimits are those of the actions by which a device fences. They are not operations: parameters set their times.
+func fenceLimits(params map[string]string, whole time.Duration, m *resources.Metadata) (limits []limit) {
+	d := fencing.Device{Params: params}
+	for _, action := range []string{"reboot", "off", "on", "list", "status"} {
+		limits = append(limits, limit{action, d.Timeout(action, whole),
+			Advised(m, d.Action(action), "", ""), "params pcmk_" + action + "_timeout="})
+	}
+	return limits
+}
+
+// Advised is the timeout that an agent advises for an action in a role and at an OCF_CHECK_LEVEL; "" if there is none. An agent
+// may list an action several times. The entry that counts is the one for the deepest check within the level, and of those the
+// one for the role.
+func Advised(m *resources.Metadata, action, role, level string) string {
+	depth := func(text string) int { n, _ := strconv.Atoi(text); return n }
+	promoted := func(text string) bool { return status.ParseRole(text) == status.RolePromoted }
+	fit := func(a resources.ActionSpec) []int {
+		byDepth, byRole := depth(a.Depth), 0
+		if byDepth > depth(level) {
+			byDepth = -byDepth
+		}
+		switch {
+		case a.Role == "" && role == "":
+			byRole = 3
+		case a.Role == "":
+			byRole = 1
+		case promoted(a.Role) == promoted(role):
+			byRole = 2
+		}
+		return []int{byDepth, byRole}
+	}
+	entries := slices.DeleteFunc(slices.Clone(m.Actions), func(a resources.ActionSpec) bool { return a.Name != action || a.Timeout == "" })
+	if len(entries) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(entries, func(a, b resources.ActionSpec) int { return slices.Compare(fit(a), fit(b)) }).Timeout
+}
