@@ -94,9 +94,9 @@ func (b *builder) opDefaults(s *scan) (*cib.Element, error) {
 	return b.options(s, "meta_attributes", "op_defaults")
 }
 
-// optionsID returns the id of the set of options that a statement changes. If the statement has a rule and no id, it gets a
-// new set, because otherwise the rule would apply to all options of the usual set. A statement without a rule never
-// changes a set with a rule.
+// optionsID returns the id of the set of options that a statement changes. If the statement has a rule and no id, that is the
+// set with this rule and score, or a new one: the rule must not apply to all options of the usual set. A statement without a rule
+// never changes a set with a rule.
 func (d *Draft) optionsID(s *scan, keyword string) string {
 	if _, value, ok := s.idOption(); ok {
 		return value
@@ -110,6 +110,14 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 	after.label() // the score
 	usual := optionSets[keyword]
 	if after.is("rule") {
+		b := &builder{namer: newNamer(idPool{}, nil), draft: d}
+		if e, err := b.nvsetBody(&scan{words: s.words, pos: s.pos}, cib.New("set", "id", usual)); err == nil {
+			for _, set := range d.section(objects[keyword].section) {
+				if set.Get("score") == e.Get("score") && sameRules(set, e) {
+					return set.ID()
+				}
+			}
+		}
 		return newNamer(d.ids, nil).fresh(usual + "-rule")
 	}
 	o, exists := d.find(usual)
@@ -152,6 +160,13 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	return mergeSet(b.old, e), nil
 }
 
+// sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.
+func sameRules(a, b *cib.Element) bool {
+	return slices.EqualFunc(slices.Collect(a.Each("rule")), slices.Collect(b.Each("rule")), func(x, y *cib.Element) bool {
+		return Equivalent(x.With("id", ""), y.With("id", ""))
+	})
+}
+
 func hasValue(set *cib.Element, name string) bool {
 	return set.IndexFunc(func(nv *cib.Element) bool { return nv.Get("name") == name && nv.Get("value") != "" }) >= 0
 }
@@ -162,14 +177,10 @@ func mergeSet(old, e *cib.Element) *cib.Element {
 		old = old.With("score", v)
 	}
 	children := slices.Clone(old.Children())
-	if e.Child("rule") != nil {
-		children = slices.DeleteFunc(children, func(c *cib.Element) bool { return c.Name() == "rule" })
+	if rules := slices.Collect(e.Each("rule")); rules != nil && !slices.EqualFunc(rules, slices.Collect(old.Each("rule")), Equivalent) {
+		children = append(rules, slices.DeleteFunc(children, func(c *cib.Element) bool { return c.Name() == "rule" })...)
 	}
-	for _, c := range e.Children() {
-		if c.Name() == "rule" {
-			children = slices.Insert(children, 0, c)
-			continue
-		}
+	for c := range e.Each("nvpair") {
 		i := slices.IndexFunc(children, func(o *cib.Element) bool {
 			return o.Name() == "nvpair" && o.Get("name") == c.Get("name") && o.Get("id-ref") == c.Get("id-ref")
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/isotime"
@@ -90,7 +91,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case "xml":
 		return d.defineXML(s, mode)
 	case "monitor":
-		return d.monitor(s)
+		return d.monitor(s, mode)
 	case "user":
 		return errorAt(s.words[0], "user is the old form of access control; define a role, and an acl_target that has it")
 	}
@@ -111,7 +112,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 		return err
 	}
 	if k.keyword == "node" && mode == Create && old.elem != nil {
-		e = addedTo(old.elem, e)
+		e = commented(addedTo(old.elem, withoutComments(e)), s.comments)
 	}
 	d.put(k, old.at, e)
 	return nil
@@ -168,16 +169,12 @@ func (d *Draft) subject(k kind, s Statement) string {
 // build makes the object from the statement. If it replaces an object with the same id, also one that was removed before, equal
 // parts keep their ids.
 func (d *Draft) build(k kind, s Statement, old *cib.Element) (*cib.Element, error) {
-	n := newNamer(d.ids, idsToReuse(k, old))
+	n := newNamer(d.ids, idsToReuse(k, s, old))
 	e, err := k.read(&builder{namer: n, draft: d, old: old}, &scan{words: s.words, pos: 1})
 	if err != nil {
 		return nil, err
 	}
-	var comments []*cib.Element
-	for _, c := range s.comments {
-		comments = append(comments, cib.New("#comment").WithText(c))
-	}
-	e = e.WithChildren(append(comments, e.Children()...)...)
+	e = commented(e, s.comments)
 	like := old
 	if old == nil {
 		like = d.previous[d.subject(k, s)]
@@ -194,14 +191,42 @@ func (d *Draft) build(k kind, s Statement, old *cib.Element) (*cib.Element, erro
 	return e, nil
 }
 
+// commented adds comments to an object, after those at its beginning. A set of options keeps its former comments, so those that
+// it has already are not added again.
+func commented(e *cib.Element, comments []string) *cib.Element {
+	has := map[string]int{}
+	for c := range e.Each("#comment") {
+		has[commentText(c)]++
+	}
+	var missing []*cib.Element
+	for _, text := range comments {
+		c := cib.New("#comment").WithText(text)
+		if has[commentText(c)]--; has[commentText(c)] < 0 {
+			missing = append(missing, c)
+		}
+	}
+	at := 0
+	for at < len(e.Children()) && e.Children()[at].Name() == "#comment" {
+		at++
+	}
+	return e.WithChildren(slices.Insert(slices.Clone(e.Children()), at, missing...)...)
+}
+
 // idsToReuse returns the part of the replaced object whose ids the new object may use again. The members of a container keep
-// their ids. So do the options of a set, because the new ones are added to it.
-func idsToReuse(k kind, old *cib.Element) *cib.Element {
+// their ids. So do the options and rules of a set that the statement does not write again.
+func idsToReuse(k kind, s Statement, old *cib.Element) *cib.Element {
 	switch {
 	case old == nil:
 		return nil
 	case k.isOptions():
-		return cib.New(old.Name(), "id", old.ID())
+		written := map[string]bool{}
+		for _, w := range s.Args() {
+			name, _, _ := strings.Cut(w, "=")
+			written[name] = true
+		}
+		return old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(c *cib.Element) bool {
+			return !(c.Name() == "rule" && written["rule"] || written["$"+c.ID()+":"+c.Get("name")] || written["$"+c.Get("name")])
+		})...)
 	case isContainer(old.Name()):
 		return old.WithChildren(slices.DeleteFunc(slices.Clone(old.Children()), func(c *cib.Element) bool { return cib.IsResource(c.Name()) })...)
 	}

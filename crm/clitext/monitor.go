@@ -10,8 +10,9 @@ import (
 
 // This file carries out the statement monitor, which adds an operation to an existing primitive.
 
-// monitor carries out `monitor RSC[:ROLE] INTERVAL[:TIMEOUT]`: one more monitor operation.
-func (d *Draft) monitor(s Statement) error {
+// monitor carries out `monitor RSC[:ROLE] INTERVAL[:TIMEOUT]`: one more monitor operation. An update gives one that
+// exists the timeout.
+func (d *Draft) monitor(s Statement, mode Mode) error {
 	sc := &scan{words: s.words, pos: 1}
 	w, err := sc.need("the resource")
 	if err != nil {
@@ -32,9 +33,16 @@ func (d *Draft) monitor(s Statement) error {
 		return &missingError{SyntaxError{w.line, w.text, "there is no such primitive; define it first"}}
 	}
 	for op := range rsc.Child("operations").Each("op") {
-		if op.Get("name") == "monitor" && op.Get("role") == roleName(role) && sameInterval(op.Get("interval"), interval) {
+		if op.Get("name") != "monitor" || op.Get("role") != roleName(role) || !sameInterval(op.Get("interval"), interval) {
+			continue
+		}
+		if mode == Create {
 			return errorAt(times, "%s already has a monitor with this interval (%s); change it with edit or set", id, op.ID())
 		}
+		if ops := rsc.Child("operations"); timeout != "" {
+			d.put(o.kind, o.at, replaceChild(rsc, ops, replaceChild(ops, op, op.With("timeout", timeout))))
+		}
+		return nil
 	}
 	n := newNamer(d.ids, nil)
 	op := cib.New("op", "name", "monitor")
