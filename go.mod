@@ -80,4 +80,6 @@ require (
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
+// raft-boltdb v2.3.1 imports go-metrics/compat, which the v0.7.0 that raft v1.8.0 requires no longer has. Remove this when a
+// release of raft-boltdb does without that package.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.6.1

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"systole/agents/process"
 	"systole/crm/clitext"
@@ -35,6 +36,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	}
 	asked := map[string]string{c.ID: c.Recipient} // a webhook's address may be all that protects it
 	maps.Copy(asked, c.Params)
+	var failed error // with secrets in its text
 	r := lend(ctx, c.Alert, asked, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {
 			return resources.Result{Reason: fmt.Sprintf("secret %s is not known on this node: crm resource secret -C set %s %s", strings.Join(missing, ", "), c.Alert, missing[0])}
@@ -46,8 +48,8 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 		if c.Ready() {
 			does = ready[c.Path].deliver
 		}
-		if err := does(ctx, c); err != nil {
-			return resources.Result{Reason: err.Error()}
+		if failed = does(ctx, c); failed != nil {
+			return resources.Result{Reason: failed.Error()}
 		}
 		return resources.Result{}
 	})
@@ -57,7 +59,16 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Errorf("not done within %v: %s", cmp.Or(c.Timeout, DefaultTimeout), r.Reason)
 	}
+	if b, ok := errors.AsType[busyError](failed); ok {
+		return busyError{errors.New(r.Reason), b.wait}
+	}
 	return errors.New(r.Reason)
+}
+
+// busyError is the refusal of a receiver that says when to try again.
+type busyError struct {
+	error
+	wait time.Duration
 }
 
 // agentUser is whom alert agents run as, as they do under Pacemaker, if this program may choose.
@@ -94,7 +105,7 @@ type way struct {
 
 // ready are those for the path of an alert; all other paths are programs.
 var ready = map[string]way{
-	"mail":    {[]string{"from", "password", "server", "tls", "user"}, "an address", validMail, sendMail},
+	"mail":    {[]string{"from", "helo", "password", "server", "tls", "user"}, "an address", validMail, sendMail},
 	"webhook": {[]string{"authorization", "template"}, "a URL", validWebhook, post},
 	"snmp":    {[]string{"community", "inform", "oid"}, "a host that takes notifications", validSNMP, notify},
 	"file":    {nil, "the path of a file", validFile, appendLine},

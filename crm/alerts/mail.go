@@ -14,12 +14,17 @@ import (
 	"net/netip"
 	"net/smtp"
 	"os"
+	"regexp"
+	"strings"
 	"time"
 )
 
 // validMail checks what people write: addresses and the server.
 func validMail(t Target) error {
-	_, _, err := addresses(t)
+	if name := t.Params["helo"]; name != "" && !domain.MatchString(name) {
+		return fmt.Errorf("helo=%q is not a host name; write it like node1.example.org", name)
+	}
+	_, _, err := addresses(t, "localhost")
 	if err == nil {
 		_, _, err = server(t)
 	}
@@ -29,9 +34,39 @@ func validMail(t Target) error {
 	return err
 }
 
-func addresses(t Target) (from, to *mail.Address, err error) {
-	host, _ := os.Hostname()
-	if from, err = mail.ParseAddress(cmp.Or(t.Params["from"], "systole@"+cmp.Or(host, "localhost"))); err != nil {
+// domain is a host name as RFC 5321 has it.
+var domain = regexp.MustCompile(`^[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?(\.[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?)*$`)
+
+// canonicalName asks /etc/hosts and the DNS, as hostname -f does. Tests replace it.
+var canonicalName = net.DefaultResolver.LookupCNAME
+
+// resolveWithin bounds the search for this machine's name: the DNS may be what has just failed.
+const resolveWithin = 2 * time.Second
+
+// names are what this machine calls itself in the default sender and in EHLO: its full name. If it has none, EHLO gets
+// its address (RFC 5321, 4.1.4).
+func names(ctx context.Context, given, host string, own netip.Addr) (sender, ehlo string) {
+	if given != "" {
+		return given, given
+	}
+	name := host
+	if host != "" && !strings.Contains(host, ".") {
+		ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+		defer cancel()
+		name, _ = canonicalName(ctx, host)
+		name = strings.TrimSuffix(name, ".")
+	}
+	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && domain.MatchString(name) {
+		return name, name
+	}
+	if own = own.Unmap().WithZone(""); own.Is6() {
+		return cmp.Or(host, "localhost"), "[IPv6:" + own.String() + "]"
+	}
+	return cmp.Or(host, "localhost"), "[" + own.String() + "]"
+}
+
+func addresses(t Target, host string) (from, to *mail.Address, err error) {
+	if from, err = mail.ParseAddress(cmp.Or(t.Params["from"], "systole@"+host)); err != nil {
 		return nil, nil, fmt.Errorf("from=%q is not a valid mail address: %w", t.Params["from"], err)
 	}
 	if to, err = mail.ParseAddress(t.Recipient); err != nil {
@@ -62,10 +97,6 @@ func hostPort(given, defaultPort string) (host, port string, err error) {
 
 // sendMail hands one mail to the server. A password is never sent in the clear, but to this machine itself.
 func sendMail(ctx context.Context, c Call) error {
-	from, to, err := addresses(c.Target)
-	if err != nil {
-		return err
-	}
 	host, port, err := server(c.Target)
 	if err != nil {
 		return err
@@ -76,8 +107,8 @@ func sendMail(ctx context.Context, c Call) error {
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	secure := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
-	remote, _ := conn.RemoteAddr().(*net.TCPAddr)
-	plain := c.Params["tls"] == "no" || remote != nil && remote.IP.IsLoopback()
+	local := conn.RemoteAddr().(*net.TCPAddr).IP.IsLoopback()
+	plain := c.Params["tls"] == "no" || local
 	if port == "465" && c.Params["tls"] != "no" {
 		conn, plain = tls.Client(conn, secure), true
 	}
@@ -87,10 +118,14 @@ func sendMail(ctx context.Context, c Call) error {
 		return err
 	}
 	defer s.Close()
-	if name, err := os.Hostname(); err == nil {
-		if err := s.Hello(name); err != nil {
-			return err
-		}
+	short, _ := os.Hostname()
+	sender, ehlo := names(ctx, c.Params["helo"], short, conn.LocalAddr().(*net.TCPAddr).AddrPort().Addr())
+	from, to, err := addresses(c.Target, sender)
+	if err != nil {
+		return err
+	}
+	if err := s.Hello(ehlo); err != nil {
+		return err
 	}
 	if offered, _ := s.Extension("STARTTLS"); offered && !plain {
 		if err := s.StartTLS(secure); err != nil {
@@ -98,8 +133,8 @@ func sendMail(ctx context.Context, c Call) error {
 		}
 	}
 	if name := c.Params["user"]; name != "" {
-		if err := s.Auth(smtp.PlainAuth("", name, c.Params["password"], host)); err != nil {
-			return fmt.Errorf("%s does not take user and password: %w", host, err)
+		if err := login(s, local, name, c.Params["password"]); err != nil {
+			return fmt.Errorf("login at %s: %w", host, err)
 		}
 	}
 	if err := s.Mail(from.Address); err != nil {

@@ -140,6 +140,8 @@ func TestCheck(t *testing.T) {
 		{"mail", "root at example", nil, `"root at example" is not a valid mail address`},
 		{"mail", "a@b.c", map[string]string{"from": "x\ny"}, "is not a valid mail address"},
 		{"mail", "a@b.c", map[string]string{"tls": "yes"}, "only tls=no"},
+		{"mail", "a@b.c", map[string]string{"helo": "a.example.org"}, ""},
+		{"mail", "a@b.c", map[string]string{"helo": "a b"}, "is not a host name"},
 		{"webhook", "https://example.org/x", map[string]string{"template": `{"text": "{text}"}`}, ""},
 		{"webhook", "example.org", nil, "not a URL"},
 		{"webhook", "https://example.org/x", map[string]string{"template": `{text}`}, `write it like {"text": "{text}"}`},

@@ -3,6 +3,7 @@ package alerts
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -32,6 +33,8 @@ const (
 	gathering = 10 * time.Second
 	// again is when this program tries once more, while the call has time: the network may be what has just failed.
 	again = 10 * time.Second
+	// maxPutOff bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
+	maxPutOff = 5 * time.Minute
 	// farewell is how long the end of the daemon waits for calls that are being ended.
 	farewell = 2 * time.Second
 )
@@ -234,12 +237,19 @@ func (t *Teller) work(ctx context.Context, l *line) {
 	}
 }
 
+// deliver tries until the call's time is over. A wait that the receiver asks for does not count, up to maxPutOff in all.
 func (t *Teller) deliver(ctx context.Context, c Call) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, DefaultTimeout))
-	defer cancel()
+	end, spare := time.Now().Add(cmp.Or(c.Timeout, DefaultTimeout)), maxPutOff
 	for {
-		err := t.Deliver(ctx, c)
-		if err == nil || !c.Ready() || !pause(ctx, again) {
+		attempt, cancel := context.WithDeadline(ctx, end)
+		err := t.Deliver(attempt, c)
+		cancel()
+		wait := again
+		if b, ok := errors.AsType[busyError](err); ok && spare > 0 {
+			wait = min(max(b.wait, time.Second), spare)
+			end, spare = end.Add(wait), spare-wait
+		}
+		if err == nil || !c.Ready() || !pause(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
 			return err
 		}
 	}

@@ -9,7 +9,9 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
+	"time"
 )
 
 func validWebhook(t Target) error {
@@ -48,11 +50,28 @@ func post(ctx context.Context, c Call) error {
 		return e.Err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode/100 != 2 {
-		text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-		return fmt.Errorf("the server answers %s: %s", answer.Status, OneLine(strings.ToValidUTF8(string(text), "?")))
+	if answer.StatusCode/100 == 2 {
+		return nil
 	}
-	return nil
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	err = fmt.Errorf("the server answers %s: %s", answer.Status, OneLine(strings.ToValidUTF8(string(text), "?")))
+	if wait, told := retryAfter(answer.Header, time.Now()); told && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable) {
+		return busyError{err, wait}
+	}
+	return err
+}
+
+// retryAfter reads the header of that name (RFC 9110, 10.2.3): seconds, or a date on the server's clock.
+func retryAfter(h http.Header, now time.Time) (wait time.Duration, told bool) {
+	value := h.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil || errors.Is(err, strconv.ErrRange) {
+		return time.Duration(seconds) * time.Second, true
+	}
+	at, err := http.ParseTime(value)
+	if there, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = there
+	}
+	return max(at.Sub(now), 0), err == nil
 }
 
 // document is the body: the template's, or all there is to tell under the names of CRM_alert_*.
