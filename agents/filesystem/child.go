@@ -87,18 +87,13 @@ func work(verb string, args []string) error {
 	return fmt.Errorf("%q is not known: the child cannot do it", verb)
 }
 
-// unmount unmounts directories. The first argument has the flags for umount2(2).
+// unmount unmounts a directory. The first argument has the flags for umount2(2).
 func unmount(args []string) error {
 	flags, err := strconv.Atoi(args[0])
 	if err != nil {
 		return err
 	}
-	for _, dir := range args[1:] {
-		if err := unix.Unmount(dir, flags|unix.UMOUNT_NOFOLLOW); err != nil {
-			return fmt.Errorf("unmount %s: %w", dir, err)
-		}
-	}
-	return nil
+	return unix.Unmount(args[len(args)-1], flags|unix.UMOUNT_NOFOLLOW)
 }
 
 // claim tests whether a block device is free: it opens the device exclusively. That fails with EBUSY while the

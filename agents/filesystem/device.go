@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"systole/agents/internal/mounts"
 	"systole/agents/process"
 )
 
@@ -103,44 +102,6 @@ func loopOf(file string) string {
 		}
 	}
 	return ""
-}
-
-// isMine tells whether a mount at the directory is the configured one. Where that
-// cannot be known it says yes: a mount must not be forgotten.
-func (a *Agent) isMine(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (bool, error) {
-	switch c.kind() {
-	case onMemory:
-		return m.Type == c.fstype, nil
-	case onNetwork:
-		return sameExport(c.device, m.Source) && kinds[m.Type] == onNetwork, nil
-	case onTree:
-		return a.isTree(ctx, c, t, m)
-	}
-	d, err := c.find(ctx)
-	switch {
-	case errors.Is(err, errNoDevice):
-		return m.Source == c.device || m.Type == c.fstype, nil
-	case err != nil:
-		return false, err
-	}
-	// btrfs and others have a number of their own instead of their device's.
-	return d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev), nil
-}
-
-// isTree compares what a bind mount shows with the directory it should show.
-func (a *Agent) isTree(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (bool, error) {
-	shows := func(path string) bool {
-		dev, root, ok := t.Target(path)
-		return ok && dev == m.Dev && root == m.Root
-	}
-	if shows(filepath.Clean(c.device)) {
-		return true, nil
-	}
-	real, err := a.try(ctx, "realpath", c.device)
-	if err != nil {
-		return true, nil
-	}
-	return shows(real), nil
 }
 
 // sameExport compares HOST:/PATH as written with what the table of mounts says.

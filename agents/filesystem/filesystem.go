@@ -4,7 +4,7 @@
 // The table of mounts is the only state, so everything is idempotent, adopts what
 // is mounted and survives a restart of the daemon. What touches a file system or
 // a device is done in a child process, which can be left behind when it hangs;
-// nothing else ever blocks. It never unmounts what is not the configured mount, never says stopped while
+// nothing else ever blocks. It unmounts only the configured mount and what is mounted on it, never says stopped while
 // the file system is mounted anywhere in this kernel it can see, and lets go of
 // one lazily only when a server, not this kernel, guards the data.
 package filesystem
@@ -69,47 +69,15 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
-// locate finds the configured mount; false if it is not there. stranger is what is
-// mounted at the directory in its place.
-func (a *Agent) locate(ctx context.Context, c *config) (m mounts.Mount, mine bool, stranger string, err error) {
-	t, err := mounts.Read()
-	if err != nil {
-		return m, false, "", err
-	}
-	m, ok := t.At(c.dir)
-	if !ok && !c.real {
-		real, err := a.try(ctx, "realpath", c.dir)
-		switch {
-		case errors.Is(err, unix.ENOENT):
-			return m, false, "", nil
-		case err != nil:
-			return m, false, "", fmt.Errorf("cannot tell whether %s is mounted: %w", c.dir, err)
-		}
-		c.dir = real
-		m, ok = t.At(real)
-	}
-	c.real = true // the table of mounts has real paths only
-	if !ok {
-		return m, false, "", nil
-	}
-	if mine, err = a.isMine(ctx, *c, t, m); err != nil {
-		return m, false, "", err
-	}
-	if !mine {
-		stranger = fmt.Sprintf("%s (%s)", m.Source, m.Type)
-	}
-	return m, mine, stranger, nil
-}
-
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
-	m, mine, stranger, err := a.locate(ctx, &c)
+	p, err := a.locate(ctx, &c)
 	switch {
 	case err != nil:
 		return err
-	case mine:
-		return c.sound(m)
-	case stranger != "":
-		return fmt.Errorf("%s has %s mounted, not %s: unmount it", c.dir, stranger, c.device)
+	case p.state == seen:
+		return c.sound(p.Mount)
+	case p.state != absent:
+		return fmt.Errorf("%s: unmount it", p.why)
 	}
 	if err := c.unfinished(); err != nil {
 		return err
@@ -212,17 +180,17 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	if err != nil {
 		return fmt.Errorf("mount %s: %w", c.device, err)
 	}
-	m, mine, _, err := a.locate(ctx, &c)
+	p, err := a.locate(ctx, &c)
 	if err != nil {
 		return err
 	}
-	if exit.Code != 0 || !mine {
+	if mine := p.state == seen; exit.Code != 0 || !mine {
 		if mine { // a helper complained of something else, or mount was ended too late
 			_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		}
 		return errors.Join(fmt.Errorf("mount %s on %s: %s%s", c.device, c.dir, complaint(exit.Text()), hint), err)
 	}
-	if err := c.sound(m); err != nil {
+	if err := c.sound(p.Mount); err != nil {
 		_, again := a.try(ctx, "unmount", "0", c.dir)
 		return errors.Join(err, again)
 	}
@@ -260,18 +228,18 @@ func (c config) unfinished() error {
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
-	m, mine, stranger, err := a.locate(ctx, &c)
+	p, err := a.locate(ctx, &c)
 	switch {
 	case err != nil:
 		return err
-	case stranger != "":
-		return ocferr.Errorf(resources.NotRunning, "%s has %s mounted, not %s", c.dir, stranger, c.device)
-	case !mine:
-		return ocferr.Errorf(resources.NotRunning, "nothing is mounted on %s", c.dir)
+	case p.state == absent, p.state == stranger:
+		return ocferr.Errorf(resources.NotRunning, "%s", p.why)
+	case p.state != seen:
+		return errors.New(p.why)
 	case op.IsProbe():
 		return nil
 	}
-	if err := c.sound(m); err != nil {
+	if err := c.sound(p.Mount); err != nil {
 		return err
 	}
 	if op.CheckLevel >= 10 {
@@ -316,17 +284,18 @@ func (a *Agent) validate(ctx context.Context, c config, op resources.Op) error {
 	return nil
 }
 
-// Watch notices that the file system is not mounted any more.
+// Watch notices that the file system is not mounted any more, or is covered.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	c, err := read(op.Params)
+	var p place
 	if err == nil {
-		_, _, _, err = a.locate(ctx, &c) // resolves the directory
+		p, err = a.locate(ctx, &c)
 	}
 	gone := false
 	if err == nil {
 		gone, err = mounts.Gone(ctx, func(t mounts.Table) bool {
-			_, there := t.At(c.dir)
-			return there
+			m, there := t.At(c.dir)
+			return there && m.ID == p.ID
 		})
 	}
 	if err != nil {

@@ -181,9 +181,7 @@ func TestLife(t *testing.T) {
 		w.must(resources.NotRunning, deep)
 		w.must(resources.OK, w.op(resources.ActionStop, params...))
 	}
-	if table, _ := mounts.Read(); len(table.Below(w.dir)) != 0 {
-		t.Errorf("left behind: %+v", table.Below(w.dir))
-	}
+	w.left()
 }
 
 // What is mounted there by somebody else is neither taken for ours nor unmounted.
@@ -276,9 +274,7 @@ func TestStopLadder(t *testing.T) {
 			t.Errorf("still there: %+v", p)
 		}
 	}
-	if table, _ := mounts.Read(); len(table.Below(w.dir)) != 0 {
-		t.Errorf("left behind: %+v", table.Below(w.dir))
-	}
+	w.left()
 }
 
 // On a busy machine the first try may take longer than the ladder has.
@@ -331,7 +327,7 @@ func TestStopFindsItDone(t *testing.T) {
 	}
 	l := New(Config{}).ladder(t.Context(), config{dir: t.TempDir()})
 	for _, flags := range []int{0, unix.MNT_FORCE, unix.MNT_DETACH} {
-		if err := l.unmount(t.Context(), flags); err != nil {
+		if err := l.unmount(t.Context(), mounts.Mount{ID: -1, Point: l.dir}, flags); err != nil {
 			t.Errorf("unmount with flags %d of what is not mounted any more: %v", flags, err)
 		}
 	}

@@ -9,6 +9,7 @@ var Metadata = resources.Metadata{
 	Short: "Mounts a file system",
 	Long: "Mounts a local, network, memory or bind file system. A monitor reads the table of mounts, and so never hangs; " +
 		"with OCF_CHECK_LEVEL 10 it reads from the device or directory, with 20 it writes a file and reads it back. " +
+		"A mount that another one covers has failed. A stop also unmounts what is mounted in it or on top of it, but nothing that it covers. " +
 		"A stop ends the processes in the way, names them, and succeeds only when the file system is not mounted any more.",
 	Parameters: []resources.Parameter{
 		{Name: "device", Type: resources.ParamString, Required: true, Short: "What to mount",

@@ -23,17 +23,19 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	}
 	unmounted := false
 	for {
-		m, mine, _, err := a.locate(ctx, &c)
-		if err != nil {
+		p, err := a.locate(ctx, &c)
+		switch {
+		case err != nil:
 			return err
-		}
-		if !mine { // a stranger's mount is not ours to end
+		case p.state == buried:
+			return fmt.Errorf("%s: unmount that", p.why)
+		case p.state == absent, p.state == stranger: // a stranger's mount is not ours to end
 			if c.kind() == onBlock {
 				return a.released(ctx, c, unmounted)
 			}
 			return nil
 		}
-		if err := a.ladder(ctx, c).climb(ctx, m); err != nil {
+		if err := a.ladder(ctx, c).climb(ctx, p.Mount); err != nil {
 			return err
 		}
 		unmounted = true
@@ -131,7 +133,7 @@ func (a *Agent) ladder(ctx context.Context, c config) ladder {
 func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 	told, killed := map[int]unix.Signal{}, false
 	for {
-		err := l.unmount(ctx, 0)
+		err := l.unmount(ctx, m, 0)
 		if !errors.Is(err, unix.EBUSY) && !errors.Is(err, errHangs) {
 			return err
 		}
@@ -157,38 +159,33 @@ func (l ladder) climb(ctx context.Context, m mounts.Mount) error {
 	}
 }
 
-// unmount unmounts what lies below, then the directory. For a network file system it is
-// given up at the time of force.
-func (l ladder) unmount(ctx context.Context, flags int) error {
-	t, err := mounts.Read()
-	if err != nil {
-		return err
-	}
-	args := []string{"unmount", strconv.Itoa(flags)}
-	for _, b := range t.Below(l.dir) {
-		args = append(args, b.Point)
-	}
+// unmount unmounts what is on a mount, then the mount. It reads the table before each step: an unmount may take others with
+// it, and the same path would then lead to another mount. For a network file system it is given up at the time of force.
+func (l ladder) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 	if l.lazy && flags == 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, latest(l.force, time.Now().Add(busyPoll)))
 		defer cancel()
 	}
-	_, err = l.agent.try(ctx, append(args, l.dir)...)
-	if errors.Is(err, unix.EINVAL) && l.done() {
-		return nil
+	var tried mounts.Mount
+	var failed error
+	for {
+		t, err := mounts.Read()
+		if err != nil {
+			return err
+		}
+		left := t.Unmounts(m)
+		switch cover, covered := t.Cover(m); {
+		case len(left) == 0: // also if an unmount that was given up has come to its end meanwhile
+			return nil
+		case covered:
+			return fmt.Errorf("%s is covered by %s on %s: unmount that", l.dir, cover.Source, cover.Point)
+		case failed != nil && left[0].ID == tried.ID:
+			return failed
+		}
+		tried = left[0]
+		_, failed = l.agent.try(ctx, "unmount", strconv.Itoa(flags), tried.Point)
 	}
-	return err
-}
-
-// done tells whether the directory is not a mount point any more: an unmount that was given
-// up, because the server did not answer, may have come to its end meanwhile.
-func (l ladder) done() bool {
-	t, err := mounts.Read()
-	if err != nil {
-		return false
-	}
-	_, mounted := t.At(l.dir)
-	return !mounted
 }
 
 func latest(a, b time.Time) time.Time {
@@ -204,10 +201,10 @@ func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
 	l.agent.cfg.Log.Warn("server does not answer or users do not end: unmounting by force", "dev", m.Source, "dir", l.dir)
 	first, cancel := context.WithTimeout(ctx, forceGrace)
 	defer cancel()
-	if err := l.unmount(first, unix.MNT_FORCE); err == nil {
+	if err := l.unmount(first, m, unix.MNT_FORCE); err == nil {
 		return nil
 	}
-	return l.unmount(ctx, unix.MNT_DETACH)
+	return l.unmount(ctx, m, unix.MNT_DETACH)
 }
 
 // signal tells processes to end, each once for each signal, and never this one, those it

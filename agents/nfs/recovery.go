@@ -20,22 +20,38 @@ func (a *Server) bound(s server) (ours bool, other string, err error) {
 	if err != nil {
 		return false, "", err
 	}
-	m, ok := t.At(a.paths.lib)
-	if !ok {
-		return s.infodir == "", "", nil
-	}
 	if s.infodir == "" {
-		return true, "", nil // an administrator's own
+		return true, "", nil // a mount there is an administrator's own
 	}
-	infodir := s.infodir
-	if real, err := filepath.EvalSymlinks(infodir); err == nil {
-		infodir = real
-	}
-	dev, root, _ := t.Target(infodir)
-	if m.Dev == dev && m.Root == root {
+	top, mounted := t.At(a.paths.lib)
+	if mounted && t.Binds(top, realPath(s.infodir)) {
 		return true, "", nil
 	}
-	return false, fmt.Sprintf("%s of %s", m.Root, m.Source), nil
+	if _, hidden := a.recovery(t, s); hidden {
+		return false, "", fmt.Errorf("%s is mounted on %s, but another mount covers one of the two", s.infodir, a.paths.lib)
+	}
+	if mounted {
+		other = fmt.Sprintf("%s of %s", top.Root, top.Source)
+	}
+	return false, other, nil
+}
+
+// recovery is the mount of the recovery directory, seen or not.
+func (a *Server) recovery(t mounts.Table, s server) (mounts.Mount, bool) {
+	for _, m := range t {
+		if s.infodir != "" && m.Point == a.paths.lib && t.Bound(m, realPath(s.infodir)) {
+			return m, true
+		}
+	}
+	return mounts.Mount{}, false
+}
+
+// realPath is a path as the table of mounts has it.
+func realPath(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	return path
 }
 
 // recall puts the recovery directory where the server looks for it.
@@ -90,7 +106,7 @@ func (a *Server) furnish(infodir string) error {
 	return nil
 }
 
-// letGo unmounts the recovery directory, and nothing it may have covered.
+// letGo unmounts the recovery directory with what is mounted on it, and nothing that it has covered.
 func (a *Server) letGo(ctx context.Context, s server) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -99,25 +115,23 @@ func (a *Server) letGo(ctx context.Context, s server) error {
 		if err != nil {
 			return err
 		}
-		m, ok := t.At(a.paths.lib)
+		m, ok := a.recovery(t, s)
 		if !ok {
 			return nil
 		}
-		if ours, _, err := a.bound(s); err != nil || !ours {
-			return err
+		if cover, covered := t.Cover(m); covered {
+			return fmt.Errorf("the recovery directory on %s is covered by %s on %s: unmount that", a.paths.lib, cover.Source, cover.Point)
 		}
-		for _, b := range t.Below(a.paths.lib) {
-			if err := unix.Unmount(b.Point, unix.UMOUNT_NOFOLLOW); err != nil {
-				return fmt.Errorf("unmount %s: %w", b.Point, err)
-			}
-		}
-		err = unix.Unmount(a.paths.lib, unix.UMOUNT_NOFOLLOW)
-		if err != nil && !errors.Is(err, unix.EBUSY) {
-			return fmt.Errorf("unmount %s: %w", a.paths.lib, err)
+		next := t.Unmounts(m)[0].Point
+		switch err := unix.Unmount(next, unix.UMOUNT_NOFOLLOW); {
+		case err == nil:
+			continue
+		case !errors.Is(err, unix.EBUSY):
+			return fmt.Errorf("unmount %s: %w", next, err)
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s (%s) is in use: %v", a.paths.lib, m.Root, mounts.Users(a.paths.lib))
+			return fmt.Errorf("%s is in use: %v", next, mounts.Users(next))
 		case <-tick.C:
 		}
 	}

@@ -142,10 +142,13 @@ func (a *Server) up(ctx context.Context, s server) error {
 			return fmt.Errorf("the kernel has no NFS server: %w", err)
 		}
 	}
-	if err := errors.Join(mounted("nfsd", a.paths.nfsd), mounted("rpc_pipefs", s.pipes)); err != nil {
+	if err := mounted("nfsd", a.paths.nfsd); err != nil {
 		return err
 	}
 	if err := a.recall(s); err != nil {
+		return err
+	}
+	if err := mounted("rpc_pipefs", s.pipes); err != nil { // only now: the recovery directory may cover its mount point
 		return err
 	}
 	if s.v3 {

@@ -6,7 +6,6 @@ package mounts
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 // Mount is one line of /proc/PID/mountinfo (proc(5)).
 type Mount struct {
 	ID     int
+	Parent int    // the ID of the mount that this one is mounted on
 	Dev    string // "major:minor" of the file system: one for all mounts of it
 	Root   string // what of the file system is mounted here: "/", or a bind mount's directory
 	Point  string
@@ -24,8 +24,7 @@ type Mount struct {
 	Options, Super []string
 }
 
-// Table is the mounts of this process's namespace, in their order: a later mount
-// covers an earlier one at the same point.
+// Table is the mounts of this process's namespace, covered ones too.
 type Table []Mount
 
 // Read is the table now.
@@ -63,8 +62,12 @@ func parseLine(line string) (Mount, error) {
 	if err != nil {
 		return Mount{}, fmt.Errorf("%q is not a mount ID", f[0])
 	}
+	parent, err := strconv.Atoi(f[1])
+	if err != nil {
+		return Mount{}, fmt.Errorf("%q is not a mount ID", f[1])
+	}
 	return Mount{
-		ID: id, Dev: f[2], Root: Unescape(f[3]), Point: Unescape(f[4]), Options: strings.Split(f[5], ","),
+		ID: id, Parent: parent, Dev: f[2], Root: Unescape(f[3]), Point: Unescape(f[4]), Options: strings.Split(f[5], ","),
 		Type: f[dash+1], Source: Unescape(f[dash+2]), Super: strings.Split(f[dash+3], ","),
 	}, nil
 }
@@ -89,39 +92,6 @@ func Unescape(s string) string {
 	return b.String()
 }
 
-// At is the mount one sees at a directory, if it is a mount point.
-func (t Table) At(dir string) (Mount, bool) {
-	for _, m := range slices.Backward(t) {
-		if m.Point == dir {
-			return m, true
-		}
-	}
-	return Mount{}, false
-}
-
-// Holding is the mount a path lies in.
-func (t Table) Holding(path string) (Mount, bool) {
-	for dir := path; ; dir = filepath.Dir(dir) {
-		if m, ok := t.At(dir); ok {
-			return m, true
-		}
-		if dir == "/" || dir == "." {
-			return Mount{}, false
-		}
-	}
-}
-
-// Below are the mounts under a directory, not at it, in the order in which they
-// can be unmounted.
-func (t Table) Below(dir string) (below []Mount) {
-	for _, m := range slices.Backward(t) {
-		if m.Point != dir && Under(m.Point, dir) {
-			below = append(below, m)
-		}
-	}
-	return below
-}
-
 // Of are all mounts of a file system, by Dev.
 func (t Table) Of(dev string) (of []Mount) {
 	for _, m := range t {
@@ -130,17 +100,6 @@ func (t Table) Of(dev string) (of []Mount) {
 		}
 	}
 	return of
-}
-
-// Target is the file system and the directory in it that a path means: what a
-// bind mount of the path has as Dev and Root.
-func (t Table) Target(path string) (dev, root string, ok bool) {
-	m, ok := t.Holding(path)
-	if !ok {
-		return "", "", false
-	}
-	rest := strings.TrimPrefix(path, strings.TrimSuffix(m.Point, "/"))
-	return m.Dev, filepath.Join(m.Root, rest), true
 }
 
 // ReadOnly tells whether nothing can be written through the mount. An ext4

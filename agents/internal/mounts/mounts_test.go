@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ const example = `22 1 0:20 / / rw,relatime shared:1 - ext4 /dev/root rw,errors=c
 30 22 8:1 /sub /mnt/a\040b ro,nosuid master:2 shared:3 - xfs /dev/sda1 rw
 31 22 0:40 / /srv/www rw - nfs4 host:/export rw,vers=4.2
 32 31 0:41 / /srv/www/cache rw - tmpfs tmpfs rw
-33 22 0:42 / /srv/www rw - tmpfs over ro
+33 31 0:42 / /srv/www rw - tmpfs over ro
 `
 
 func TestTable(t *testing.T) {
@@ -33,18 +34,53 @@ func TestTable(t *testing.T) {
 	if _, ok := table.At("/srv"); ok {
 		t.Error("/srv is a directory")
 	}
-	if below := table.Below("/srv"); len(below) != 3 || below[0].ID != 33 || below[2].ID != 31 {
-		t.Errorf("below /srv: %+v", below)
-	}
-	for path, want := range map[string]string{"/etc/x": "0:20 /etc/x", "/mnt/a b/c": "8:1 /sub/c", "/mnt/a b": "8:1 /sub", "/": "0:20 /"} {
-		if dev, root, ok := table.Target(path); !ok || dev+" "+root != want {
-			t.Errorf("target of %s: %s %s, want %s", path, dev, root, want)
-		}
-	}
-	for _, bad := range []string{"", "x", "a 1 0:1 / / rw - t s o", "1 1 0:1 / / rw t s o", "1 1 0:1 / / rw - t s"} {
+	for _, bad := range []string{"", "x", "a 1 0:1 / / rw - t s o", "1 a 0:1 / / rw - t s o", "1 1 0:1 / / rw t s o", "1 1 0:1 / / rw - t s"} {
 		if _, err := Parse(bad + "\n"); err == nil {
 			t.Errorf("%q was read", bad)
 		}
+	}
+}
+
+// The lines are in no useful order, as after mounts have been moved.
+func TestTree(t *testing.T) {
+	table, err := Parse(`7 5 0:7 / /a/b rw - tmpfs stacked rw
+1 0 0:1 / / rw - ext4 root rw
+2 1 0:2 / /a/b/pipes rw - tmpfs covered rw
+3 1 0:3 / /a/gone rw - tmpfs covered rw
+4 1 0:4 / /a rw - tmpfs a rw
+5 4 0:1 /src /a/b rw - ext4 root rw
+9 5 0:9 / /a/b/x rw - tmpfs nested rw
+6 5 0:6 / /a/b/x/y rw - tmpfs nested rw
+8 1 0:8 / /src rw - tmpfs late rw
+10 1 0:1 /c/d /c rw - ext4 root rw
+11 1 0:11 / / rw - tmpfs unseen rw
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]int{"/": 1, "/etc": 1, "/a": 4, "/a/gone": 4, "/a/b": 7, "/a/b/x": 7, "/a/b/pipes": 7} {
+		if m, _ := table.Holding(path); m.ID != want {
+			t.Errorf("%s is in %d, want %d", path, m.ID, want)
+		}
+	}
+	id := map[int]Mount{}
+	for _, m := range table {
+		id[m.ID] = m
+	}
+	var order []int
+	for _, m := range table.Unmounts(id[5]) {
+		order = append(order, m.ID)
+	}
+	if !slices.Equal(order, []int{7, 9, 6, 5}) {
+		t.Errorf("unmounts: %v", order)
+	}
+	for m, want := range map[int]bool{2: true, 3: true, 4: false, 5: false, 7: false} {
+		if _, got := table.Cover(id[m]); got != want {
+			t.Errorf("%d covered: %v", m, got)
+		}
+	}
+	if table.Binds(id[5], "/src") || !table.Bound(id[5], "/src") || table.Bound(id[5], "/etc") || !table.Binds(id[10], "/c/d") {
+		t.Error("the source of a bind mount is mistaken")
 	}
 }
 
@@ -67,8 +103,10 @@ func FuzzParse(f *testing.F) {
 		if err == nil && len(table) > strings.Count(text, "\n")+1 {
 			t.Errorf("%d mounts of %q", len(table), text)
 		}
-		table.Target("/a/b")
-		table.Below("/")
+		for _, m := range table {
+			table.Cover(m)
+			table.Bound(m, "/a/b")
+		}
 	})
 }
 

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"systole/agents/internal/proc"
 )
 
@@ -30,13 +32,14 @@ func (u User) String() string {
 const maxCommand = 60
 
 // Users are the processes that use something at or below a directory, by what
-// their links in /proc say. Reading those links does not touch the files.
+// their links in /proc say. Reading those links does not touch the files. What has the same
+// path in a covered mount, or in another namespace's own file system, does not count.
 func Users(dir string) (users []User) {
-	sockets := boundSockets(dir)
+	sockets, s := boundSockets(dir), scopeOf(dir)
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, d := range dirs {
 		pid, _ := strconv.Atoi(filepath.Base(d))
-		how := usedBy(d, dir, sockets)
+		how := usedBy(d, dir, sockets, s)
 		if how == "" {
 			continue
 		}
@@ -50,10 +53,10 @@ func Users(dir string) (users []User) {
 
 // usedBy says how a process uses what lies under dir; "" if it does not. What
 // cannot be read (the process has just ended) is not used.
-func usedBy(process, dir string, sockets map[string]bool) string {
+func usedBy(process, dir string, sockets map[string]bool, s scope) string {
 	within := func(link string) bool {
 		target, err := os.Readlink(link)
-		return err == nil && Under(strings.TrimSuffix(target, " (deleted)"), dir)
+		return err == nil && Under(strings.TrimSuffix(target, " (deleted)"), dir) && s.hasLink(process, link)
 	}
 	for _, l := range []struct{ name, how string }{
 		{"cwd", "its working directory"}, {"root", "its root directory"}, {"exe", "its program"},
@@ -67,7 +70,7 @@ func usedBy(process, dir string, sockets map[string]bool) string {
 		target, err := os.Readlink(filepath.Join(process, "fd", f.Name()))
 		switch {
 		case err != nil:
-		case Under(strings.TrimSuffix(target, " (deleted)"), dir):
+		case Under(strings.TrimSuffix(target, " (deleted)"), dir) && s.has(process, filepath.Join(process, "fdinfo", f.Name())):
 			return "an open file: " + target
 		case sockets[target]:
 			return "a socket's name"
@@ -75,11 +78,61 @@ func usedBy(process, dir string, sockets map[string]bool) string {
 	}
 	mapped, _ := os.ReadFile(filepath.Join(process, "maps"))
 	for line := range strings.Lines(string(mapped)) {
-		if path := mappedFile(line); path != "" && Under(path, dir) {
+		addresses, _, _ := strings.Cut(line, " ")
+		if path := mappedFile(line); path != "" && Under(path, dir) && s.hasLink(process, filepath.Join(process, "map_files", addresses)) {
 			return "a mapped file: " + path
 		}
 	}
 	return ""
+}
+
+// scope is the mounts that keep a directory from being unmounted. Where the mount of a file cannot be found out, its path decides.
+type scope struct {
+	all, mounts Table
+	// remote: even a lookup that opens nothing may ask a server there, which may be dead.
+	remote bool
+}
+
+func scopeOf(dir string) (s scope) {
+	s.all, _ = Read()
+	if m, ok := s.all.Holding(dir); ok {
+		s.mounts = s.all.Unmounts(m)
+	}
+	s.remote = slices.ContainsFunc(s.all, func(m Mount) bool {
+		return (m.Type == "nfs" || m.Type == "nfs4" || m.Type == "9p") && (Under(m.Point, dir) || Under(dir, m.Point))
+	})
+	return s
+}
+
+// has tells whether the open file that an fdinfo describes is in the scope. Another namespace has copies of the mounts,
+// with ids of their own, and a busy copy prevents the unmount here.
+func (s scope) has(process, fdinfo string) bool {
+	text, _ := os.ReadFile(fdinfo)
+	_, rest, _ := strings.Cut(string(text), "mnt_id:")
+	var id int
+	if _, err := fmt.Sscan(rest, &id); err != nil || s.mounts == nil {
+		return true
+	}
+	it := func(m Mount) bool { return m.ID == id }
+	if slices.ContainsFunc(s.all, it) {
+		return slices.ContainsFunc(s.mounts, it)
+	}
+	theirs, _ := read(filepath.Join(process, "mountinfo"))
+	i := slices.IndexFunc(theirs, it)
+	return i < 0 || len(s.mounts.Of(theirs[i].Dev)) > 0
+}
+
+// hasLink is the same for a link in /proc.
+func (s scope) hasLink(process, link string) bool {
+	if s.remote {
+		return true
+	}
+	fd, err := unix.Open(link, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return true
+	}
+	defer unix.Close(fd)
+	return s.has(process, "/proc/self/fdinfo/"+strconv.Itoa(fd))
 }
 
 // mappedFile is the path in a line of /proc/PID/maps, "" if it has none.

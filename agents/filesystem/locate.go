@@ -1,0 +1,121 @@
+package filesystem
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/mounts"
+)
+
+// state says what has become of the configured mount. The greatest among the mounts of the directory counts.
+type state int
+
+const (
+	absent   state = iota
+	stranger       // it is not mounted, and something else is
+	buried         // it is mounted, under a mount on a directory above: nothing here can reach it
+	astray         // it is mounted and can be unmounted, but the directory shows other files than it should
+	seen           // it is what the directory shows
+)
+
+// place is the configured mount, if there is one.
+type place struct {
+	mounts.Mount
+	state state
+	why   string // it is not seen
+}
+
+// locate finds the configured mount, and makes c.dir a real path.
+func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
+	t, err := mounts.Read()
+	if err != nil {
+		return place{}, err
+	}
+	found := place{why: "nothing is mounted on " + c.dir}
+	if _, mounted := t.At(c.dir); mounted {
+		c.real = true // the table of mounts has real paths only
+	}
+	if !c.real {
+		switch real, err := a.try(ctx, "realpath", c.dir); {
+		case err == nil:
+			c.dir, c.real = real, true
+		case !errors.Is(err, unix.ENOENT): // a mount point that is covered may seem not to exist
+			return found, fmt.Errorf("cannot tell whether %s is mounted: %w", c.dir, err)
+		}
+	}
+	for _, m := range t {
+		if m.Point != c.dir {
+			continue
+		}
+		p, err := a.judge(ctx, *c, t, m)
+		if err != nil {
+			return found, err
+		}
+		if p.state > found.state {
+			found = p
+		}
+	}
+	return found, nil
+}
+
+// judge says what one mount with the directory's path is to the resource.
+func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mount) (place, error) {
+	top, _ := t.At(c.dir)
+	is, err := a.identify(ctx, c, t, m, m.ID == top.ID)
+	cover, covered := t.Cover(m)
+	switch {
+	case err != nil, is == stranger && m.ID != top.ID:
+		return place{}, err
+	case is == stranger:
+		return place{m, stranger, fmt.Sprintf("%s has %s (%s) mounted, not %s", c.dir, m.Source, m.Type, c.device)}, nil
+	case covered:
+		return place{m, buried, fmt.Sprintf("%s is mounted on %s, but covered by %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
+	case m.ID != top.ID:
+		return place{m, astray, fmt.Sprintf("%s is mounted on %s, but covered by %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
+	case is == astray:
+		return place{m, astray, fmt.Sprintf("%s shows what %s was before something was mounted over it", c.dir, c.device)}, nil
+	}
+	return place{Mount: m, state: seen}, nil
+}
+
+// identify tells the configured mount (seen) from a stranger, and from a bind mount whose source has been covered (astray). Where
+// that cannot be known, the mount on top counts as the configured one: a mount must not be forgotten.
+func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts.Mount, onTop bool) (state, error) {
+	var mine bool
+	switch c.kind() {
+	case onMemory:
+		mine = m.Type == c.fstype && (onTop || m.Source == c.device)
+	case onNetwork:
+		mine = sameExport(c.device, m.Source) && kinds[m.Type] == onNetwork
+	case onTree:
+		source := filepath.Clean(c.device)
+		if mine = t.Binds(m, source); mine {
+			break
+		}
+		real, err := a.try(ctx, "realpath", c.device)
+		if mine = err == nil && t.Binds(m, real); mine {
+			break
+		}
+		if t.Bound(m, source) || err == nil && t.Bound(m, real) {
+			return astray, nil
+		}
+		mine = err != nil && onTop
+	default:
+		switch d, err := c.find(ctx); {
+		case errors.Is(err, errNoDevice):
+			mine = m.Source == c.device || m.Type == c.fstype && onTop
+		case err != nil:
+			return absent, err
+		default: // btrfs and others have a number of their own instead of their device's
+			mine = d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev)
+		}
+	}
+	if mine {
+		return seen, nil
+	}
+	return stranger, nil
+}

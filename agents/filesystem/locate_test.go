@@ -1,0 +1,103 @@
+package filesystem
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/mounts"
+	"systole/agents/internal/nstest"
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// foreign mounts a file system of somebody else.
+func (w world) foreign(name, dir string) {
+	w.Helper()
+	os.MkdirAll(w.dir+dir, 0o755)
+	if err := unix.Mount(name, w.dir+dir, "ramfs", 0, ""); err != nil {
+		w.Fatal(err)
+	}
+}
+
+// left checks the sources of what is mounted in the world, and unmounts it.
+func (w world) left(want ...string) {
+	w.Helper()
+	table, err := mounts.Read()
+	if err != nil {
+		w.Fatal(err)
+	}
+	var got []string
+	for _, m := range slices.Backward(table) {
+		if mounts.Under(m.Point, w.dir) {
+			got = append(got, m.Source)
+			unix.Unmount(m.Point, unix.MNT_DETACH)
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		w.Errorf("mounted: %q, want %q", got, want)
+	}
+}
+
+func TestCoveredStackedAndNested(t *testing.T) {
+	if !nstest.IsolatedRoot(t) {
+		return
+	}
+	w := newWorld(t)
+	params := []string{"device=ours", "directory=" + w.dir + "/a/b", "fstype=tmpfs"}
+	does := func(action resources.Action, code resources.Code) string {
+		t.Helper()
+		return w.must(code, w.op(action, params...)).Reason
+	}
+
+	// What ours covers stays, and so does a process in there.
+	w.foreign("below", "/a/b/pipes")
+	innocent := w.holder(w.dir+"/a/b/pipes", false)
+	does("start", resources.OK)
+	w.foreign("nested", "/a/b/x/y")
+	w.foreign("nested", "/a/b/x")
+	w.holder(w.dir+"/a/b", false)
+	does("monitor", resources.OK)
+	does("stop", resources.OK)
+	if _, alive := proc.Find(innocent.Process.Pid); !alive {
+		t.Error("a process in a covered mount was ended")
+	}
+	w.left("below")
+
+	// With another on top, ours neither works nor is it stopped.
+	does("start", resources.OK)
+	w.foreign("stacked", "/a/b")
+	does("monitor", resources.ErrGeneric)
+	does("start", resources.ErrGeneric)
+	does("stop", resources.OK)
+	w.left()
+
+	// Under a mount on a directory above, it is out of reach.
+	does("start", resources.OK)
+	w.foreign("above", "/a")
+	does("monitor", resources.ErrGeneric)
+	if why := does("stop", resources.ErrGeneric); !strings.Contains(why, "covered by above on "+w.dir+"/a") {
+		t.Error(why)
+	}
+	w.left("above", "ours")
+
+	// A stranger that is out of sight is not in the way.
+	w.foreign("old", "/a/b")
+	w.foreign("above", "/a")
+	does("monitor", resources.NotRunning)
+	does("start", resources.OK)
+	does("stop", resources.OK)
+	w.left("above", "old")
+
+	// A bind mount is ours also when its source is covered.
+	params = []string{"device=" + w.dir + "/src", "directory=" + w.dir + "/a", "fstype=none", "options=bind"}
+	os.Mkdir(w.dir+"/src", 0o755)
+	does("start", resources.OK)
+	w.foreign("late", "/src")
+	does("monitor", resources.ErrGeneric)
+	does("stop", resources.OK)
+	w.left("late")
+}

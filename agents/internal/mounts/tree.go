@@ -1,0 +1,95 @@
+package mounts
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file answers by mount ids. A path does not name a mount: several may have the same mount point, and a mount is
+// covered by any that comes later on its mount point or on a directory above. The order of the table says nothing
+// either, since mounts can be moved.
+
+// Holding is the mount in which a lookup of the path ends.
+func (t Table) Holding(path string) (in Mount, ok bool) {
+	if up := filepath.Dir(path); up != path {
+		in, ok = t.Holding(up)
+	}
+	for range t { // a stack is no higher than the table is long
+		i := slices.IndexFunc(t, func(m Mount) bool { return m.Point == path && (ok && m.on(in) || !ok && t.isRoot(m)) })
+		if i < 0 {
+			break
+		}
+		if in, ok = t[i], true; path == "/" {
+			break // a lookup begins at the root of the process, whatever was mounted on it later
+		}
+	}
+	return in, ok
+}
+
+func (m Mount) on(parent Mount) bool { return m.Parent == parent.ID && m.ID != parent.ID }
+
+// isRoot tells whether the table lacks the mount's parent. In a chroot there may be several such mounts.
+func (t Table) isRoot(m Mount) bool { return !slices.ContainsFunc(t, m.on) }
+
+// At is the mount one sees at a directory, if it is a mount point.
+func (t Table) At(dir string) (Mount, bool) {
+	if m, ok := t.Holding(dir); ok && m.Point == dir {
+		return m, true
+	}
+	return Mount{}, false
+}
+
+// Unmounts are a mount and all that are on it, nested or stacked, in an order in which the mount point of each leads to
+// it when those before it are gone. What the mount covers is not among them. There are none if the mount has gone.
+func (t Table) Unmounts(m Mount) []Mount {
+	if !slices.ContainsFunc(t, func(o Mount) bool { return o.ID == m.ID && o.Dev == m.Dev && o.Point == m.Point }) {
+		return nil // ids are used again
+	}
+	var order []Mount
+	seen := map[int]bool{}
+	var visit func(Mount)
+	visit = func(m Mount) {
+		seen[m.ID] = true
+		children := slices.DeleteFunc(slices.Clone(t), func(c Mount) bool { return !c.on(m) })
+		slices.SortStableFunc(children, func(a, b Mount) int { return len(a.Point) - len(b.Point) }) // /a covers its sibling /a/b
+		for _, c := range children {
+			if !seen[c.ID] {
+				visit(c)
+			}
+		}
+		order = append(order, m)
+	}
+	visit(m)
+	return order
+}
+
+// Cover is a mount that hides m and is not on it, so that no path leads to m until somebody else unmounts it.
+func (t Table) Cover(m Mount) (Mount, bool) {
+	seen, ok := t.without(m).Holding(m.Point)
+	return seen, ok && !m.on(seen)
+}
+
+// without is the table as it would be after an unmount.
+func (t Table) without(m Mount) Table {
+	gone := t.Unmounts(m)
+	return slices.DeleteFunc(slices.Clone(t), func(o Mount) bool {
+		return slices.ContainsFunc(gone, func(g Mount) bool { return g.ID == o.ID })
+	})
+}
+
+// Binds tells whether m is a bind mount of the directory that a path means now, or would mean without m.
+func (t Table) Binds(m Mount, path string) bool {
+	source, ok := t.without(m).Holding(path)
+	return ok && m.binds(source, path)
+}
+
+// Bound tells whether m is a bind mount of the path in any mount, even in one that has been covered since.
+func (t Table) Bound(m Mount, path string) bool {
+	return slices.ContainsFunc(t.without(m), func(source Mount) bool { return m.binds(source, path) })
+}
+
+func (m Mount) binds(source Mount, path string) bool {
+	rest := strings.TrimPrefix(path, strings.TrimSuffix(source.Point, "/"))
+	return Under(path, source.Point) && m.Dev == source.Dev && m.Root == filepath.Join(source.Root, rest)
+}
