@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -195,7 +196,7 @@ func (m mirror) start(ctx context.Context) error {
 		if !s.Up {
 			return fmt.Errorf("%s is not there after it was brought up", m.name)
 		}
-		if !some(s.Theirs, unknown) || s.Alone || time.Now().After(until) || !rest(ctx) {
+		if !s.unseen() || s.Alone || time.Now().After(until) || !rest(ctx) {
 			m.rate(ctx, s)
 			return nil
 		}
@@ -213,7 +214,7 @@ func (m mirror) stop(ctx context.Context) error {
 			return err
 		}
 	}
-	if m.values.Bool("stop_outdates_secondary") && some(s.Peers, primary) {
+	if m.values.Bool("stop_outdates_secondary") && s.peerPromoted() {
 		if err := m.adm(ctx, "outdate", m.name); err != nil {
 			return err
 		}
@@ -236,44 +237,50 @@ func (m mirror) stop(ctx context.Context) error {
 func (m mirror) promote(ctx context.Context) error {
 	for {
 		s, err := m.up(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case s.Promoted():
-			m.rate(ctx, s)
-			return nil
-		case !s.Current() && !some(s.Theirs, upToDate) && !all(s.Disks, consistent):
-			return fmt.Errorf("%s is not promoted: its data here is %s, and the newest is not within reach", m.name, strings.Join(s.Disks, ", "))
 		}
-		refused := m.role(ctx, "primary", m.name, s)
+		if err := s.unfit(); err != nil {
+			return fmt.Errorf("%s is not promoted: %w", m.name, err)
+		}
+		refused := m.role(ctx, primary, m.name, s)
 		if refused == nil {
-			s.Role = primary
-			m.rate(ctx, s)
-			return nil
+			break
 		}
-		if !some(s.Peers, primary) || m.values.Bool("fail_promote_early_if_peer_primary") || !rest(ctx) {
+		if !s.peerPromoted() || m.values.Bool("fail_promote_early_if_peer_primary") || !rest(ctx) {
 			return refused
 		}
 	}
+	s, err := m.up(ctx)
+	if err != nil {
+		return err
+	}
+	m.rate(ctx, s)
+	if err := s.broken(); err != nil {
+		return fmt.Errorf("%s does not work after its promotion: %w", m.name, err)
+	}
+	return nil
 }
 
-// demote asks until nobody uses the device any more: what was unmounted a moment ago may still be looked at.
+// demote asks until nobody uses a device any more: what was unmounted a moment ago may still be looked at.
 func (m mirror) demote(ctx context.Context) error {
+	s, err := m.up(ctx)
+	if err != nil || !s.Promoted() {
+		return err
+	}
 	for {
-		s, err := m.up(ctx)
-		switch {
-		case err != nil:
-			return err
-		case !s.Promoted():
-			return nil
-		}
-		refused := m.role(ctx, "secondary", m.name, s)
-		if refused == nil {
-			m.whole(ctx) // the other side may be promoted next
-			return nil
-		}
-		if !rest(ctx) {
+		refused := m.role(ctx, secondary, m.name, s)
+		if refused != nil && !rest(ctx) {
 			return refused
+		}
+		switch s, err = m.up(ctx); {
+		case err != nil:
+			return cmp.Or(refused, err)
+		case !s.Promoted():
+			m.whole(ctx, s) // the other side may be promoted next
+			return nil
+		case refused == nil:
+			return fmt.Errorf("%s is still primary after its demotion", m.name)
 		}
 	}
 }
@@ -286,13 +293,19 @@ func (m mirror) monitor(ctx context.Context) error {
 	if !m.op.IsProbe() {
 		m.rate(ctx, s)
 	}
-	if s.Promoted() {
-		if !m.op.IsProbe() {
-			m.whole(ctx)
-		}
-		return ocferr.Errorf(resources.RunningPromoted, "")
+	if !s.Promoted() {
+		return nil
 	}
-	return nil
+	if err := s.broken(); err != nil {
+		return ocferr.Errorf(resources.FailedPromoted, "%s is promoted, but %w", m.name, err)
+	}
+	if !m.op.IsProbe() {
+		m.whole(ctx, s)
+	}
+	if slices.Contains(s.Suspended, "user") {
+		return ocferr.Errorf(resources.DegradedPromoted, "the I/O of %s is suspended until somebody runs drbdadm resume-io %[1]s", m.name)
+	}
+	return ocferr.Errorf(resources.RunningPromoted, "")
 }
 
 // settled is the delay of scores that can wait. Each change of one makes the cluster plan anew, and the
@@ -302,7 +315,7 @@ const settled = 10 * time.Second
 // rate tells the cluster how good a promotion here would be.
 func (m mirror) rate(ctx context.Context, s State) {
 	score, delay := m.score(s), time.Duration(0)
-	if m.op.Action != resources.ActionStart && s.Current() && !s.Promoted() && some(s.Theirs, unknown) {
+	if m.op.Action != resources.ActionStart && score > 0 && s.Current() && !s.Promoted() && s.unseen() {
 		delay = settled
 	}
 	if score <= 0 {
@@ -325,33 +338,30 @@ func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
 }
 
 // whole says so if it is so. DRBD itself does only after it has brought a side up to date, and may be cut short.
-func (m mirror) whole(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*tellWithin)
-	defer cancel()
-	s, err := m.state(ctx)
-	if err != nil || !s.Whole() || m.cfg.Whole == nil {
+func (m mirror) whole(ctx context.Context, s State) {
+	if !s.Whole() || m.cfg.Whole == nil {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, 2*tellWithin)
+	defer cancel()
 	if err := m.cfg.Whole(ctx, m.op, m.name); err != nil {
 		m.cfg.Log.Warn("the other side may still be kept from a promotion", "rsc", m.op.Resource, "err", err)
 	}
 }
 
+// score is that of the worst volume.
 func (m mirror) score(s State) int {
-	peer := some(s.Peers, primary)
 	switch hide, _ := resources.ParseBool(m.values.String("remove_master_score_if_peer_primary")); {
-	case hide && peer:
+	case hide && s.peerPromoted(), s.unfit() != nil:
 		return 0
-	case s.Current() && (s.Promoted() || !some(s.Theirs, unknown)):
+	case s.Current() && (s.Promoted() || !s.unseen()):
 		return m.scores[3]
 	case s.Current():
 		return m.scores[2]
-	case some(s.Theirs, upToDate):
+	case s.each(Volume.served):
 		return m.scores[1]
-	case all(s.Disks, consistent):
-		return m.scores[0]
 	}
-	return 0
+	return m.scores[0]
 }
 
 // rest waits a little; false when the time of the operation is over.

@@ -7,7 +7,9 @@ var Metadata = resources.Metadata{
 	Name: "drbd", Version: "1.0", API: "1.1",
 	Short: "Runs a mirrored disk (DRBD), one side of which is promoted",
 	Long: "Brings up a resource of DRBD on both machines and makes one side primary. Use it as a promotable clone. It never forces a promotion: a side whose data may be old stays as it is. " +
-		"That needs fencing in the cluster, and in DRBD's configuration fencing resource-and-stonith with the handlers drbd-fence-peer and drbd-unfence-peer. " +
+		"That needs fencing in the cluster, and in DRBD's configuration fencing resource-and-stonith with the handlers drbd-fence-peer and drbd-unfence-peer (as after-resync-target in DRBD 8.4, as unfence-peer in DRBD 9). " +
+		"All volumes of the resource change their role together, and the worst one decides the promotion score. " +
+		"A side without DRBD's quorum, or whose I/O is suspended for another reason than fencing or drbdadm suspend-io, has no score; if it is promoted, its monitor fails. " +
 		"It needs no notifications. Disable the system's own unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "Name of the resource",
@@ -33,7 +35,7 @@ var Metadata = resources.Metadata{
 		{Name: "ignore_missing_notifications", Type: resources.ParamBoolean, Default: "false", Deprecated: true, Short: "Not used",
 			Long: "Taken for the sake of existing configurations: this agent needs no notifications."},
 		{Name: "unfence_if_all_uptodate", Type: resources.ParamBoolean, Default: "false", Deprecated: true, Short: "Not used",
-			Long: "Taken for the sake of existing configurations: DRBD's handler after-resync-target does it."},
+			Long: "Taken for the sake of existing configurations: the agent and DRBD's handler always do it."},
 		{Name: "unfence_extra_args", Type: resources.ParamString, Deprecated: true, Short: "Not used",
 			Long: "Taken for the sake of existing configurations."},
 	},

@@ -1,72 +1,123 @@
 package drbd
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"regexp"
-	"strconv"
+	"slices"
 	"strings"
-	"time"
-
-	"systole/agents/internal/ocferr"
-	"systole/agents/process"
-	"systole/resources"
 )
 
-// State is what the kernel says of a resource; the words are DRBD's.
+// State is what the kernel says of a resource; the words are DRBD's. What is said of the resource must be true of each volume,
+// and a word that is not known here never counts as good.
 type State struct {
-	Up      bool   // configured in the kernel
-	Role    string // Primary or Secondary
-	Minor   string // of its first device
-	Disks   []string
-	Peers   []string // roles of the other sides; Unknown without a connection
-	Theirs  []string // disks of the other sides, a word for each device and side
-	Alone   bool     // a connection is down and is not tried again
-	Growing bool     // a side is being brought up to date
+	Up        bool     // configured in the kernel
+	Role      string   // Primary or Secondary; in DRBD 8, Primary if any volume is
+	Suspended []string // the reasons why I/O is frozen
+	Failing   bool     // DRBD 9 has been told to fail all I/O
+	Volumes   []Volume
+	Peers     []string // roles of the other sides; Unknown without a connection
+	Alone     bool     // a connection is down and is not tried again
 }
 
-// Promoted tells whether this side may write.
-func (s State) Promoted() bool { return s.Role == primary }
+// Volume is one device of a resource.
+type Volume struct {
+	Minor, Disk string
+	Role        string // its own, in DRBD 8; "" where the resource's counts
+	Quorum      bool   // it has DRBD's quorum, or needs none
+	// Copies are its disks on the other sides. A side that is meant to have none, such as a tie-breaker, is not among them.
+	Copies []Copy
+}
 
-// Current tells whether all data of this side is the newest there is.
-func (s State) Current() bool { return s.Up && all(s.Disks, upToDate) }
-
-// Whole tells whether both sides are connected and have everything.
-func (s State) Whole() bool { return s.Current() && all(s.Theirs, upToDate) && !s.Growing }
+// Copy is a volume on another side.
+type Copy struct{ Disk, Replication string }
 
 // The words that decide something.
 const (
 	primary    = "Primary"
+	secondary  = "Secondary"
 	upToDate   = "UpToDate"
 	consistent = "Consistent"
 	unknown    = "DUnknown"
 )
 
-func all(words []string, one string) bool {
-	for _, w := range words {
-		if w != one {
-			return false
-		}
-	}
-	return len(words) > 0
+// stale are the other states of a disk. In them a volume uses another side's data.
+var stale = []string{consistent, "Outdated", "Inconsistent", "Diskless", "Attaching", "Negotiating", "Detaching", "Failed"}
+
+// Promoted tells whether any volume of this side is primary.
+func (s State) Promoted() bool { return s.Role == primary }
+
+// Current tells whether all data of this side is the newest there is.
+func (s State) Current() bool { return s.each(func(v Volume) bool { return v.Disk == upToDate }) }
+
+// Whole tells whether all sides with disks are connected and have everything.
+func (s State) Whole() bool {
+	return s.Current() && s.each(func(v Volume) bool {
+		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c != Copy{upToDate, "Established"} })
+	})
 }
 
-func some(words []string, one string) bool {
-	for _, w := range words {
-		if w == one {
-			return true
+// Disks names the states of the disks here.
+func (s State) Disks() string {
+	var words []string
+	for _, v := range s.Volumes {
+		words = append(words, v.Disk)
+	}
+	return cmp.Or(strings.Join(words, ", "), "on no volume")
+}
+
+func (s State) each(is func(Volume) bool) bool {
+	return len(s.Volumes) > 0 && !slices.ContainsFunc(s.Volumes, func(v Volume) bool { return !is(v) })
+}
+
+func (v Volume) hasCopy(disk string) bool {
+	return slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Disk == disk })
+}
+
+// served tells whether the newest data is here or within reach.
+func (v Volume) served() bool {
+	return v.Disk == upToDate || slices.Contains(stale, v.Disk) && v.hasCopy(upToDate)
+}
+
+// unseen tells whether nothing is known of some copy.
+func (s State) unseen() bool {
+	return slices.ContainsFunc(s.Volumes, func(v Volume) bool { return v.hasCopy(unknown) })
+}
+
+func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
+
+// unfit says why this side could not write as the primary; nil if DRBD may allow it. Two reasons to freeze I/O are no
+// fault: the wait for the handler fence-peer, which follows each loss of the other side, and an administrator's suspend-io.
+func (s State) unfit() error {
+	switch {
+	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
+		return fmt.Errorf("its data here is %s, and the newest is not within reach", s.Disks())
+	case !s.each(func(v Volume) bool { return v.Quorum }):
+		return errors.New("it does not have DRBD's quorum")
+	case s.Failing:
+		return errors.New("DRBD fails all its I/O (force-io-failures)")
+	case slices.ContainsFunc(s.Suspended, func(why string) bool { return why != "fencing" && why != "user" }):
+		return fmt.Errorf("its I/O is suspended (%s)", strings.Join(s.Suspended, ", "))
+	}
+	return nil
+}
+
+// broken says why a promoted side does not work; nil if it does.
+func (s State) broken() error {
+	for _, v := range s.Volumes {
+		if role := cmp.Or(v.Role, s.Role); role != primary {
+			return fmt.Errorf("its volume /dev/drbd%s is %s", v.Minor, role)
 		}
 	}
-	return false
+	return s.unfit()
 }
 
 // parse reads what `drbdsetup events2 --now` prints, with DRBD 8.4 and 9 alike: a line for each
 // object, `exists KIND key:value …`.
 func parse(out string) (s State, err error) {
 	complete := false
+	var numbers []string // of s.Volumes
+	copies := map[string][]Copy{}
 	for line := range strings.Lines(out) {
 		f := strings.Fields(line)
 		if len(f) < 2 || f[0] != "exists" {
@@ -82,113 +133,30 @@ func parse(out string) (s State, err error) {
 		case "-":
 			complete = true
 		case "resource":
-			s.Up, s.Role = true, has["role"]
-		case "device":
-			if s.Minor == "" {
-				s.Minor = has["minor"]
+			s.Up, s.Role, s.Failing = true, has["role"], cmp.Or(has["force-io-failures"], "no") != "no"
+			if why := cmp.Or(has["suspended"], "no"); why != "no" {
+				s.Suspended = strings.Split(why, ",")
 			}
-			s.Disks = append(s.Disks, has["disk"])
+		case "device":
+			numbers = append(numbers, has["volume"])
+			s.Volumes = append(s.Volumes, Volume{Minor: has["minor"], Disk: has["disk"], Quorum: cmp.Or(has["quorum"], "yes") == "yes"})
 		case "connection":
 			s.Peers = append(s.Peers, has["role"])
 			s.Alone = s.Alone || has["connection"] == "StandAlone"
 		case "peer-device":
-			s.Theirs = append(s.Theirs, has["peer-disk"])
-			r := has["replication"]
-			s.Growing = s.Growing || r != "Established" && r != "Off"
+			if has["peer-client"] != "yes" {
+				copies[has["volume"]] = append(copies[has["volume"]], Copy{has["peer-disk"], has["replication"]})
+			}
 		}
 	}
-	if !complete {
+	for i, n := range numbers {
+		s.Volumes[i].Copies = copies[n]
+	}
+	switch {
+	case !complete:
 		return s, fmt.Errorf("drbdsetup did not tell the whole state: %q", out)
+	case s.Up && s.Role != primary && s.Role != secondary:
+		return s, fmt.Errorf("drbdsetup names the role %q, which is neither Primary nor Secondary", s.Role)
 	}
 	return s, nil
-}
-
-// Tools are DRBD's programs; the zero value is those of the system.
-type Tools struct {
-	Setup, Adm string
-	// Kernel is the file with the version of the kernel's part.
-	Kernel string
-	conf   string
-}
-
-var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
-
-// State asks the kernel. Without DRBD in the kernel nothing is up.
-func (t Tools) State(ctx context.Context, resource string) (State, error) {
-	t = t.system()
-	if _, err := t.version(); errors.Is(err, fs.ErrNotExist) {
-		return State{}, nil
-	}
-	out, err := run(ctx, t.Setup, "events2", "--now", resource)
-	if err != nil {
-		return State{}, err
-	}
-	return parse(out)
-}
-
-// version is that of the kernel's part, such as 8.4.11.
-func (t Tools) version() (string, error) {
-	text, err := os.ReadFile(t.Kernel)
-	if err != nil {
-		return "", err
-	}
-	f := strings.Fields(string(text))
-	if len(f) < 2 || f[0] != "version:" {
-		return "", fmt.Errorf("%s says %.40q: that is not a version of DRBD, such as \"version: 8.4.11\"", t.Kernel, text)
-	}
-	return f[1], nil
-}
-
-// adm has drbdadm do something by the configuration.
-func (t Tools) adm(ctx context.Context, args ...string) error {
-	if t.conf != "" {
-		args = append([]string{"--config-file=" + t.conf}, args...)
-	}
-	_, err := run(ctx, t.Adm, args...)
-	return err
-}
-
-// role asks the kernel for another role, and never forces it: a side without the newest data is not promoted.
-func (t Tools) role(ctx context.Context, to, resource string, s State) error {
-	if v, err := t.version(); err == nil && strings.HasPrefix(v, "8.") {
-		resource = s.Minor // what the programs of that release want
-	}
-	_, err := run(ctx, t.Setup, to, resource)
-	return err
-}
-
-// Notice is how long the kernel may take to see that the other side is gone.
-func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, err error) {
-	out, err := run(ctx, t.system().Setup, "show", "--show-defaults", resource)
-	if err != nil {
-		return 0, err
-	}
-	pings := regexp.MustCompile(`(ping-int|ping-timeout|timeout)\s+(\d+);`)
-	for _, m := range pings.FindAllStringSubmatch(out, -1) {
-		n, _ := strconv.Atoi(m[2]) // digits
-		unit := time.Second / 10
-		if m[1] == "ping-int" {
-			unit = time.Second
-		}
-		d += time.Duration(n) * unit
-	}
-	if d == 0 {
-		return 0, fmt.Errorf("drbdsetup does not tell the ping-int and ping-timeout of %s: %.80q", resource, out)
-	}
-	return d, nil
-}
-
-func run(ctx context.Context, path string, args ...string) (string, error) {
-	exit, err := process.Run(ctx, process.Command{Path: path, Args: args, Env: environment})
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "", ocferr.Errorf(resources.ErrInstalled, "DRBD's programs are missing: install drbd-utils: %w", err)
-	case err != nil:
-		return "", err
-	case exit.Killed:
-		return "", fmt.Errorf("%s %s: no end within the time of the operation", path, strings.Join(args, " "))
-	case exit.Code != 0:
-		return "", fmt.Errorf("%s %s: exit %d: %s", path, strings.Join(args, " "), exit.Code, exit.Text())
-	}
-	return string(exit.Stdout), nil
 }

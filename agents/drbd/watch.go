@@ -48,8 +48,8 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	if s.Up {
 		m.rate(ctx, s)
 	}
-	if s.Promoted() && s.Whole() {
-		m.whole(ctx)
+	if s.Promoted() {
+		m.whole(ctx, s)
 	}
 	for lines.Scan() {
 		if f := strings.Fields(lines.Text()); len(f) > 1 && f[1] != "helper" {

@@ -33,7 +33,7 @@ import (
 var DRBDFencePeer = drbdHandler("drbd-fence-peer", "keep the side of a mirror that is not seen from being promoted (DRBD's handler fence-peer)", mirror.fence, drbd.Tools{}).Run
 
 // DRBDUnfencePeer is drbd-unfence-peer: it gives the hold back.
-var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "let the side of a mirror that has caught up be promoted (DRBD's handler after-resync-target)", afterwards(mirror.unfence, again), drbd.Tools{}).Run
+var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "let the side of a mirror that has caught up be promoted (DRBD's handler after-resync-target, or unfence-peer in DRBD 9)", afterwards(mirror.unfence, again), drbd.Tools{}).Run
 
 func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) call.Tool {
 	return call.Tool{
@@ -105,7 +105,7 @@ func (m mirror) fence(p *program) error {
 		return err
 	}
 	if !disk.Current() {
-		return exit.Errorf(exit.Error, "%s: the data here may be old (%s), so the other side is not kept from being promoted", m.resource, strings.Join(disk.Disks, ", "))
+		return exit.Errorf(exit.Error, "%s: the data here may be old (%s), so the other side is not kept from being promoted", m.resource, disk.Disks())
 	}
 	for {
 		c, err := p.src.Read(p.Ctx)
@@ -140,6 +140,9 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 		}
 	}
 	answer = peerFenced
+	if len(m.peers) == 0 { // nobody is named of whom that could be known
+		answer = peerOutdated
+	}
 	for _, peer := range m.peers {
 		if n, known := s.Node(peer); !known || n.State == nil || !entry.Silent(n.State) {
 			answer = peerOutdated

@@ -6,8 +6,11 @@ resource site {
     meta-disk internal;
     # A side that has lost the other writes nothing until the cluster knows that the other is
     # not promoted before it has caught up. So one that was cut off never holds data that the
-    # other does not know. DRBD 9: /usr/lib/drbd/crm-fence-peer.9.sh and crm-unfence-peer.9.sh,
-    # and fencing in net.
+    # other does not know.
+    # For DRBD 9, move the line "fencing" from disk to net, and write these handlers instead:
+    #     fence-peer "/usr/lib/drbd/crm-fence-peer.9.sh";
+    #     unfence-peer "/usr/lib/drbd/crm-unfence-peer.9.sh";
+    # Do not keep after-resync-target there: it runs when one volume has caught up with one peer.
     handlers {
         fence-peer "/usr/sbin/drbd-fence-peer";
         after-resync-target "/usr/sbin/drbd-unfence-peer";
