@@ -55,6 +55,7 @@ func Child() int {
 	socket := os.NewFile(socketFD, "socket")
 	l, err := net.FileListener(socket)
 	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	socket.Close()

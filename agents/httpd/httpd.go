@@ -2,8 +2,8 @@
 // this program, for demonstrations and for pages that must always be there.
 //
 // The server is a process of its own (this program run again, see [Child]), so
-// it outlives the daemon. It is known by its pid file and by the same file's
-// name in its environment, so no stranger is ever taken for it.
+// it outlives the daemon. It is known by the name of its pid file
+// in its environment, so no stranger is ever taken for it.
 package httpd
 
 import (
@@ -25,6 +25,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/agents/internal/web"
 	"systole/agents/process"
 	"systole/resources"
@@ -128,39 +129,46 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{}
 }
 
-// running is the living server of the pid file.
+// running is the living server, also if its pid file was removed or overwritten.
 func (s server) running() (pid int, ok bool) {
-	pid = proc.ReadPIDFile(s.pidfile)
-	return pid, proc.Began(pid, envPIDFile+"="+s.pidfile)
+	mine := envPIDFile + "=" + s.pidfile
+	if pid = proc.ReadPIDFile(s.pidfile); proc.Began(pid, mine) {
+		return pid, true
+	}
+	named := func(p proc.Process) bool { return p.Name == Metadata.Name }
+	found := proc.Select(func(pid int) bool {
+		return proc.SessionOf(pid) == pid && proc.Is(pid, named) && proc.Beside(pid) && proc.Began(pid, mine)
+	})
+	if len(found) == 0 {
+		return 0, false
+	}
+	return found[0].PID, true
 }
 
+// start does not search the process table, as clients wait. A server that has lost its pid file holds the port, and the start fails.
 func (s server) start(ctx context.Context) error {
-	if _, running := s.running(); !running {
-		if err := s.begin(ctx); err != nil {
+	said, err := process.NewTranscript()
+	if err != nil {
+		return err
+	}
+	defer said.Close()
+	if !proc.Began(proc.ReadPIDFile(s.pidfile), envPIDFile+"="+s.pidfile) {
+		if err := s.begin(ctx, said); err != nil {
 			return err
 		}
 	}
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	return retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		err := s.answers(ctx)
-		if err == nil {
-			return nil
+		if _, running := s.running(); !running { // whoever may have answered
+			return retry.Final(fmt.Errorf("the server (%s) has ended: %s", s.self, cmp.Or(said.Text(), "it said nothing")))
 		}
-		if _, running := s.running(); !running {
-			return fmt.Errorf("the server (%s) ended at once", s.self)
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-tick.C:
-		}
-	}
+		return err
+	})
 }
 
 // begin opens the socket and starts the server's process on it. Until that answers, which takes as long as
 // a big program needs to begin, requests are answered from here: clients wait for nothing.
-func (s server) begin(ctx context.Context) error {
+func (s server) begin(ctx context.Context, said *process.Transcript) error {
 	if err := os.MkdirAll(filepath.Dir(s.pidfile), 0o755); err != nil {
 		return err
 	}
@@ -180,7 +188,7 @@ func (s server) begin(ctx context.Context) error {
 		return err
 	}
 	defer ready.Close()
-	pid, err := process.Spawn(ctx, process.Command{Path: s.self, Env: s.environ(), Files: []*os.File{socket, readyChild}})
+	pid, err := process.Spawn(ctx, process.Command{Path: s.self, Env: s.environ(), Files: []*os.File{socket, readyChild}, Said: said, Service: true})
 	readyChild.Close()
 	if err != nil {
 		return err
@@ -248,6 +256,9 @@ func (s server) stop(ctx context.Context) error {
 		} else if !errors.Is(err, unix.ESRCH) {
 			return err
 		}
+	}
+	if err := process.ScopeOf(ctx).End(ctx); err != nil {
+		return err
 	}
 	if err := os.Remove(s.pidfile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

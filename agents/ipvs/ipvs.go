@@ -430,7 +430,7 @@ func (i instance) ensure(ctx context.Context, again bool) error {
 	if again {
 		env = append(env, envAgain+"=1")
 	}
-	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}})
+	pid, err := process.Spawn(ctx, process.Command{Path: cmp.Or(i.cfg.Self, "/proc/self/exe"), Env: env, Files: []*os.File{file}, Service: true})
 	if err != nil {
 		return err
 	}

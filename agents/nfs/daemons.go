@@ -1,40 +1,78 @@
 package nfs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/daemon"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/agents/process"
 )
 
-// A daemon is known by its name and its network namespace: whoever started it, it is
-// this server's.
+// The kernel has one server in a network namespace. So a daemon is known by its name, its network and its root directory,
+// whoever started it. It is this server's if it also keeps its state where this server has it.
 
-// daemons are the living processes of a name in this network namespace.
-func daemons(name string) (ps []proc.Process) {
-	own, _ := os.Readlink("/proc/self/ns/net")
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		p, ok := proc.Find(pid)
-		if !ok || p.Name != name[:min(len(name), 15)] {
-			continue
-		}
-		if ns, err := os.Readlink(filepath.Join(d, "ns", "net")); err == nil && ns == own {
-			ps = append(ps, p)
+// daemons are the living processes of a name, outside of containers.
+func daemons(name string) []proc.Process {
+	return proc.Select(func(pid int) bool { return proc.Is(pid, named(name)) && proc.Beside(pid) })
+}
+
+func named(name string) func(proc.Process) bool {
+	return func(p proc.Process) bool { return daemon.IsNamed(p, name) }
+}
+
+// serves is an error unless a daemon of the name runs for this server.
+func (a *Server) serves(name string) error {
+	found := daemons(name)
+	if len(found) == 0 {
+		return fmt.Errorf("%s does not run", name)
+	}
+	for _, p := range found {
+		if place := a.astray(p); place != "" {
+			return fmt.Errorf("%s keeps its state in another place than this server (%s), so clients could not reclaim after a failover: "+
+				"disable the unit that started it", proc.Describe(p), place)
 		}
 	}
-	return ps
+	return nil
 }
+
+// astray is the place of a daemon's state if that is not the server's: another, or one that the recovery directory has covered.
+func (a *Server) astray(p proc.Process) string {
+	var links []string
+	switch p.Name {
+	case "nfsdcld":
+		links, _ = filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.PID))
+	case "rpc.statd": // it works in its state directory
+		links = []string{fmt.Sprintf("/proc/%d/cwd", p.PID)}
+	}
+	for _, link := range links {
+		place, _ := os.Readlink(link)
+		want := place
+		if p.Name == "nfsdcld" {
+			if filepath.Base(place) != clientDatabase {
+				continue
+			}
+			want = filepath.Join(a.paths.state("nfsdcld"), clientDatabase)
+		}
+		has, err := os.Stat(link)
+		if there, missing := os.Stat(want); err == nil && (missing != nil || !os.SameFile(has, there)) {
+			return place
+		}
+	}
+	return ""
+}
+
+// clientDatabase is where nfsdcld records who may reclaim.
+const clientDatabase = "main.sqlite"
 
 // spawn starts a daemon that stays in the foreground, unless one is there, and waits
 // until it holds what ready wants open: an early question would get no answer.
@@ -42,41 +80,30 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 	if len(daemons(name)) > 0 {
 		return nil
 	}
-	pid, err := process.Spawn(ctx, process.Command{Path: tool(name), Args: args, Env: environment})
+	said, err := process.NewTranscript()
 	if err != nil {
 		return err
 	}
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		if _, alive := proc.Find(pid); !alive {
-			return fmt.Errorf("%s %s ended at once: its reason is in the system's log", name, strings.Join(args, " "))
-		}
-		if ready(openFiles(pid)) {
+	defer said.Close()
+	pid, err := process.Spawn(ctx, process.Command{Path: tool(name), Args: args, Env: environment, Said: said, Service: true})
+	if err != nil {
+		return err
+	}
+	return retry.Until(ctx, pollInterval, func(context.Context) error {
+		if ready(proc.Files(pid)) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s was started and is not ready", name)
-		case <-tick.C:
+		_, alive := proc.Find(pid)
+		reason := cmp.Or(said.Text(), "its reason is in the system's log")
+		if !alive {
+			return retry.Final(fmt.Errorf("%s %s ended at once: %s", name, strings.Join(args, " "), reason))
 		}
-	}
+		return fmt.Errorf("%s was started and is not ready: %s", name, reason)
+	})
 }
 
 // pollInterval is between two looks at something that comes within milliseconds.
 const pollInterval = 10 * time.Millisecond
-
-// openFiles is what the descriptors of a process are.
-func openFiles(pid int) (files []string) {
-	dir := fmt.Sprintf("/proc/%d/fd", pid)
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		if target, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil {
-			files = append(files, target)
-		}
-	}
-	return files
-}
 
 // holds is ready as soon as a file with such a part in its name is open.
 func holds(part string) func([]string) bool {
@@ -91,10 +118,15 @@ const (
 	killGrace = 2 * time.Second
 )
 
-// end ends the daemons of the names, in order.
-func end(ctx context.Context, names ...string) error {
+// end ends the daemons of the names, in order, and then what is left in the scope. While no server runs, those of other
+// services of the system are in nobody's way, and spareRivals leaves them alone: the NFS client has an rpc.statd too.
+func end(ctx context.Context, spareRivals bool, names ...string) error {
+	scope := process.ScopeOf(ctx)
 	for _, name := range names {
 		for _, p := range daemons(name) {
+			if spareRivals && scope.Rival(p.PID) != "" {
+				continue
+			}
 			h, err := proc.Open(p.PID)
 			if err != nil {
 				continue // gone
@@ -106,5 +138,15 @@ func end(ctx context.Context, names ...string) error {
 			}
 		}
 	}
-	return nil
+	// Other programs may have registered with rpcbind.
+	return process.EndAll(ctx, "the NFS server", func(pid int) bool { return scope.Has(pid) && !proc.Is(pid, named("rpcbind")) })
+}
+
+// ending are the daemons that end with the server, in order.
+func (s server) ending() []string {
+	names := []string{"rpc.mountd", "nfsdcld", "rpc.idmapd"}
+	if s.v3 {
+		names = append(names, "sm-notify", "rpc.statd")
+	}
+	return names
 }

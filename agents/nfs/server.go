@@ -109,8 +109,8 @@ func (a *Server) running(s server) (bool, error) {
 		return false, fmt.Errorf("the server runs without %s: it knows nothing of clients from before a failover", s.infodir)
 	}
 	for _, name := range s.daemons() {
-		if len(daemons(name)) == 0 {
-			return false, fmt.Errorf("%s does not run", name)
+		if err := a.serves(name); err != nil {
+			return false, err
 		}
 	}
 	return true, nil
@@ -157,7 +157,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 		}
 	}
 	if tool("nfsdcld") != "" {
-		if err := spawn(ctx, "nfsdcld", holds("main.sqlite"), "-F", "-p", s.pipes, "-s", a.paths.state("nfsdcld")); err != nil {
+		if err := spawn(ctx, "nfsdcld", holds(clientDatabase), "-F", "-p", s.pipes, "-s", a.paths.state("nfsdcld")); err != nil {
 			return err
 		}
 	}
@@ -197,8 +197,11 @@ func (s server) arguments() (mountd, nfsd []string) {
 func seconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second)) }
 
 func (a *Server) stop(ctx context.Context, s server) error {
-	if _, err := a.running(s); errors.Is(err, errAnother) {
+	switch running, err := a.running(s); {
+	case errors.Is(err, errAnother):
 		return nil
+	case !running && err == nil:
+		return end(ctx, true, s.ending()...)
 	}
 	if err := a.down(ctx, s); err != nil {
 		return err
@@ -224,11 +227,7 @@ func (a *Server) down(ctx context.Context, s server) error {
 			return errors.Join(fmt.Errorf("the server still has %d threads", threads), err)
 		}
 	}
-	names := []string{"rpc.mountd", "nfsdcld", "rpc.idmapd"}
-	if s.v3 {
-		names = append(names, "sm-notify", "rpc.statd")
-	}
-	if err := end(ctx, names...); err != nil {
+	if err := end(ctx, false, s.ending()...); err != nil {
 		return err
 	}
 	if s.infodir == "" {

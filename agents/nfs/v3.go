@@ -42,7 +42,7 @@ func (a *Server) notifyV3(ctx context.Context, s server) error {
 			if err := run(ctx, "sm-notify", args...); err != nil {
 				return err
 			}
-		} else if _, err := process.Spawn(ctx, process.Command{Path: tool("sm-notify"), Args: args, Env: environment}); err != nil {
+		} else if _, err := process.Spawn(ctx, process.Command{Path: tool("sm-notify"), Args: args, Env: environment, Service: true}); err != nil {
 			return err
 		}
 	}

@@ -1,8 +1,8 @@
 // Package nginx is the agent ocf:systole:nginx.
 //
-// The master process named in the pid file is the service. A start succeeds
+// The master process with the configuration file is the service. A start succeeds
 // when it answers; a stop asks it to finish its requests, then to end, then
-// kills its whole session, so that workers of a killed master go too. Watch
+// kills its scope or session, so that workers of a killed master go too. Watch
 // holds a pidfd of the master and notices its death at once. The agent keeps no
 // state: everything is read from the pid file and the process table.
 package nginx
@@ -10,15 +10,13 @@ package nginx
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,22 +43,27 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 // server is one nginx as configured.
 type server struct {
 	program    string
-	named      string // the configuration file as configured
-	configfile string
+	configfile string // "" if it is the program's own, and the program is gone
 	pidfile    string
-	args       []string // for every call of the program
+	log        string
+	options    []string // for every call of the program
 	url, addr  string
 	regex      *regexp.Regexp
 	graceful   time.Duration
 
 	page      string // of check level 20
 	pageRegex *regexp.Regexp
-	tests     testFile // of check level 20, in place of the page
-	external  []string // of check level 30
+	tests     web.TestFile // of check level 20, in place of the page
+	external  []string     // of check level 30
 }
 
 // environment is for what the configuration may run (perl, external programs).
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
+
+// usualLog is the one that distributions build nginx with, and usualFiles are the configuration files.
+const usualLog = "/var/log/nginx/error.log"
+
+var usualFiles = []string{"/etc/nginx/nginx.conf", "/usr/local/nginx/conf/nginx.conf"}
 
 // read works out what is configured.
 func read(ctx context.Context, params map[string]string) (server, error) {
@@ -68,18 +71,19 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	if err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, err)
 	}
-	s := server{program: v.String("httpd"), named: v.String("configfile"), configfile: v.String("configfile"), url: v.String("status10url"), graceful: v.Duration("graceful")}
+	s := server{program: v.String("httpd"), configfile: v.String("configfile"), url: v.String("status10url"), graceful: v.Duration("graceful")}
 	if s.regex, err = regexp.Compile(v.String("status10regex")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("status10regex", "%w", err))
 	}
 	if s.pageRegex, err = regexp.Compile("(?i)" + v.String("test20regex")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test20regex", "%w", err))
 	}
-	if s.page, err = onServer(v.String("test20url"), s.url, v.String("port")); err != nil {
+	if s.page, err = web.OnServer(v.String("test20url"), s.url, v.String("port")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test20url", "%w", err))
 	}
-	s.tests = testFile{path: v.String("test20conffile"), name: v.String("test20name"), base: s.url, port: v.String("port"), client: v.String("testclient")}
-	s.external = options(v.String("external_monitor30_cmd"))
+	s.tests = web.TestFile{Path: v.String("test20conffile"), Name: v.String("test20name"), Base: s.url, Port: v.String("port"), Client: v.String("testclient"),
+		Env: environment, Agent: "nginx", PathParam: "test20conffile", NameParam: "test20name"}
+	s.options, s.external = options(v.String("options")), options(v.String("external_monitor30_cmd"))
 	if port := v.String("port"); port != "" {
 		s.addr = "127.0.0.1:" + port
 		if s.url != "" {
@@ -89,7 +93,6 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	if _, err := os.Stat(s.program); err != nil {
 		return s, ocferr.Errorf(resources.ErrInstalled, "program of nginx: %w", err)
 	}
-	extra := options(v.String("options"))
 	if s.configfile == "" {
 		built, err := s.builtIn(ctx)
 		if err != nil {
@@ -97,12 +100,12 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 		}
 		s.configfile = built.configfile
 	}
-	s.args = append([]string{"-c", s.configfile}, extra...)
 	conf, err := os.ReadFile(s.configfile)
 	if err != nil {
 		return s, ocferr.Errorf(resources.ErrInstalled, "configuration of nginx: %w", err)
 	}
-	s.pidfile = cmp.Or(globalPID(extra), pidDirective(string(conf)))
+	s.pidfile = cmp.Or(globalPID(s.options), directive(string(conf), "pid"))
+	s.log = cmp.Or(directive(string(conf), "error_log"), usualLog)
 	if !filepath.IsAbs(s.pidfile) { // a process each time: name the pid file in the configuration to save it
 		built, err := s.builtIn(ctx)
 		if err != nil {
@@ -119,7 +122,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 func globalPID(args []string) string {
 	for i, a := range args {
 		if a == "-g" && i+1 < len(args) {
-			if pid := pidDirective(args[i+1]); pid != "" {
+			if pid := directive(args[i+1], "pid"); pid != "" {
 				return pid
 			}
 		}
@@ -131,7 +134,7 @@ type builtPaths struct{ prefix, configfile, pidfile string }
 
 // builtIn asks the program for the paths it was built with.
 func (s server) builtIn(ctx context.Context) (builtPaths, error) {
-	exit, err := s.run(ctx, "-V")
+	exit, err := daemon.Run(ctx, process.Command{Path: s.program, Args: []string{"-V"}, Env: environment})
 	if err != nil {
 		return builtPaths{}, err
 	}
@@ -144,50 +147,27 @@ func (s server) builtIn(ctx context.Context) (builtPaths, error) {
 	}, nil
 }
 
-func (s server) run(ctx context.Context, args ...string) (process.Exit, error) {
-	exit, err := process.Run(ctx, process.Command{Path: s.program, Args: args, Env: environment})
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
-		return exit, ocferr.With(resources.ErrInstalled, err)
-	case err != nil:
-		return exit, ocferr.With(resources.ErrGeneric, err)
-	case exit.Code != 0:
-		return exit, ocferr.Errorf(resources.ErrGeneric, "%s %s: exit %d: %s", s.program, strings.Join(args, " "), exit.Code, firstLine(exit.Stderr))
-	}
-	return exit, nil
-}
-
-// firstLine is the first message worth showing: nginx says what is wrong first.
-func firstLine(stderr []byte) string {
-	for line := range strings.Lines(string(stderr)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.Contains(line, "[warn]") && !strings.Contains(line, "[notice]") {
-			return strings.ToValidUTF8(line, "?")
-		}
-	}
-	return "it said nothing"
-}
-
 // Execute runs one operation.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(ctx, op.Params)
-	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.lives()) {
+	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		err = s.start(ctx)
+		err = s.daemon(ctx).Start(ctx, s.launch, s.answers)
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
 		}
-		err = s.daemon().Stop(ctx, unix.SIGQUIT, s.graceful)
+		err = s.daemon(ctx).Stop(ctx, unix.SIGQUIT, s.graceful)
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = s.reload(ctx)
+		err = s.daemon(ctx).Signal(ctx, unix.SIGHUP, s.test)
 	case resources.ActionValidateAll:
-		if err = s.test(ctx); err == nil && s.tests.path != "" {
-			_, err = s.tests.read()
+		if err = s.test(ctx); err == nil && s.tests.Path != "" {
+			err = s.tests.Validate()
 		}
 	default:
 		err = ocferr.Errorf(resources.ErrUnimplemented, "nginx has no action %s", op.Action)
@@ -195,48 +175,69 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
+func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
+
 // test has nginx check its configuration.
 func (s server) test(ctx context.Context) error {
-	_, err := s.run(ctx, append([]string{"-t", "-q"}, s.args...)...)
+	_, err := daemon.Run(ctx, process.Command{Path: s.program, Args: append([]string{"-t", "-q"}, s.args()...), Env: environment})
+	return err
+}
+
+func (s server) launch(ctx context.Context) error {
+	_, err := daemon.Run(ctx, process.Command{Path: s.program, Args: s.args(), Env: environment, Service: true})
 	return err
 }
 
 // daemon is the server's processes.
-func (s server) daemon() daemon.Daemon {
+func (s server) daemon(ctx context.Context) daemon.Daemon {
+	builtIn := sync.OnceValue(func() string {
+		built, _ := s.builtIn(ctx)
+		return built.configfile
+	})
 	return daemon.Daemon{
-		Name: "nginx", PIDFile: s.pidfile,
-		Ours: func(p proc.Process) bool {
+		Name: "nginx", PIDFile: s.pidfile, Log: s.log,
+		Kind: func(p proc.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "nginx: ")
 		},
-		Master: func(p proc.Process) bool {
-			if s.pidfile == "" { // nginx shows how it was started
-				return strings.Contains(p.Command, "master process "+s.program) && strings.Contains(p.Command+" ", s.named+" ")
-			}
-			return strings.Contains(p.Command, "master process")
-		},
+		Master: func(p proc.Process) bool { return strings.Contains(p.Command, masterTitle) },
+		Match:  func(p proc.Process) daemon.Match { return s.match(p.Command, builtIn) },
 	}
 }
 
-// lives tells whether the server runs although its program or configuration is gone.
-func (s server) lives() bool {
-	_, running := s.daemon().Running()
-	return running
+// masterTitle is followed by the command with which the master was started. Workers show nothing.
+const masterTitle = "master process "
+
+// match compares a title with this server; builtIn is the configuration file of the program without -c.
+func (s server) match(title string, builtIn func() string) daemon.Match {
+	if strings.HasSuffix(title, " "+strings.Join(s.args(), " ")) {
+		return daemon.Exact
+	}
+	shown, given := daemon.Option(title, "-c")
+	if _, command, master := strings.Cut(title, masterTitle); master && !given {
+		if program, _, _ := strings.Cut(command, " "); filepath.Base(program) == filepath.Base(s.program) {
+			shown = builtIn()
+		}
+	}
+	if s.configfile == "" {
+		return daemon.MatchFile(shown, usualFiles...)
+	}
+	return daemon.MatchFile(shown, s.configfile)
 }
 
-func (s server) start(ctx context.Context) error {
-	d := s.daemon()
-	if _, running := d.Running(); !running {
-		if err := d.Clear(ctx); err != nil {
-			return err
-		}
-		if _, err := s.run(ctx, s.args...); err != nil {
+// listens is an error if another server would answer in this one's place.
+func (s server) listens(ctx context.Context, master proc.Process) error {
+	for _, addr := range slices.Compact([]string{s.addr, web.Address(s.url)}) {
+		if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
 			return err
 		}
 	}
-	return d.Await(ctx, s.answers)
+	return nil
 }
 
-func (s server) answers(ctx context.Context) error {
+func (s server) answers(ctx context.Context, master proc.Process) error {
+	if err := s.listens(ctx, master); err != nil {
+		return err
+	}
 	if s.addr != "" {
 		if err := web.Connect(ctx, s.addr); err != nil {
 			return err
@@ -249,12 +250,12 @@ func (s server) answers(ctx context.Context) error {
 }
 
 func (s server) monitor(ctx context.Context, level int) error {
-	d := s.daemon()
-	if _, running := d.Running(); !running {
-		if n := len(d.Orphans()); n > 0 {
-			return fmt.Errorf("the master process of nginx is gone, %d of its workers are left", n)
-		}
-		return ocferr.Errorf(resources.NotRunning, "no master process in %s", s.pidfile)
+	master, err := s.daemon(ctx).Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.listens(ctx, master); err != nil {
+		return err
 	}
 	if level >= 10 && s.url != "" {
 		if err := web.Get(ctx, s.url, s.regex); err != nil {
@@ -269,7 +270,7 @@ func (s server) monitor(ctx context.Context, level int) error {
 	if level >= 30 && len(s.external) > 0 {
 		exit, err := process.Run(ctx, process.Command{Path: s.external[0], Args: s.external[1:], Env: environment})
 		if err == nil && exit.Code != 0 {
-			err = fmt.Errorf("%s: exit %d: %s", s.external[0], exit.Code, firstLine(exit.Stderr))
+			err = fmt.Errorf("%s: exit %d: %s", s.external[0], exit.Code, exit.Complaint())
 		}
 		return err
 	}
@@ -279,43 +280,12 @@ func (s server) monitor(ctx context.Context, level int) error {
 // deep asks for what check level 20 asks for.
 func (s server) deep(ctx context.Context) error {
 	switch {
-	case s.tests.path != "":
-		return s.tests.ask(ctx)
+	case s.tests.Path != "":
+		return s.tests.Ask(ctx)
 	case s.page != "":
 		return web.Get(ctx, s.page, s.pageRegex)
 	}
 	return nil
-}
-
-// onServer makes a URL of a page that may be a path on the server that answers
-// at base, or at a port of the local host.
-func onServer(page, base, port string) (string, error) {
-	if page == "" || strings.HasPrefix(page, "http") {
-		return page, nil
-	}
-	if base == "" {
-		base = "http://" + net.JoinHostPort("127.0.0.1", cmp.Or(port, "80")) + "/"
-	}
-	b, err := url.Parse(base)
-	if err != nil {
-		return "", err
-	}
-	p, err := b.Parse("/" + strings.TrimPrefix(page, "/"))
-	if err != nil {
-		return "", err
-	}
-	return p.String(), nil
-}
-
-func (s server) reload(ctx context.Context) error {
-	master, running := s.daemon().Running()
-	if !running {
-		return ocferr.Errorf(resources.NotRunning, "nginx does not run: nothing to reload")
-	}
-	if err := s.test(ctx); err != nil {
-		return err
-	}
-	return unix.Kill(master.PID, unix.SIGHUP)
 }
 
 // Watch notices the end of the master process.
@@ -325,5 +295,5 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 		<-ctx.Done()
 		return false
 	}
-	return s.daemon().Watch(ctx)
+	return s.daemon(ctx).Watch(ctx)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -257,51 +256,6 @@ func (s *site) monitor(level int, want resources.Code, says, what string) {
 	}
 }
 
-func TestParseTests(t *testing.T) {
-	tests, err := parseTests("#\ntest a\nurl /x y\n  match  a  b \nend\ntest\nend")
-	want := []keywords{{"test": "a", "url": "/x y", "match": "a  b"}, {"test": ""}}
-	if err != nil || !slices.EqualFunc(tests, want, maps.Equal) {
-		t.Errorf("%q, %v; want %q", tests, err, want)
-	}
-	for text, says := range map[string]string{
-		"":                             "no test",
-		"# nothing":                    "no test",
-		"url /\ntest a\nend":           "line 1: a test begins",
-		"test a\nurl /":                "test a has no",
-		"test a\nurl /\ntest b\nend":   "line 3",
-		"test a\nurl /\nurl /b\nend":   "line 3",
-		"test a\npass sesame\nend":     "line 2",
-		"test a\nurl /\nend\nsesame b": "line 4",
-	} {
-		tests, err := parseTests(text)
-		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "sesame") {
-			t.Errorf("%q: %q, %v; want %q", text, tests, err, says)
-		}
-	}
-}
-
-func FuzzParseTests(f *testing.F) {
-	f.Add("test a\nurl /\nmatch x\nend")
-	f.Add("# test\ntest a\ntest b")
-	f.Fuzz(func(t *testing.T, text string) {
-		tests, err := parseTests(text)
-		if (err == nil) != (len(tests) > 0) {
-			t.Errorf("%d tests and %v", len(tests), err)
-		}
-	})
-}
-
-func TestOnServer(t *testing.T) {
-	for _, c := range [][4]string{
-		{"", "", "", ""}, {"/a?b", "", "", "http://127.0.0.1:80/a?b"}, {"a", "", "8080", "http://127.0.0.1:8080/a"},
-		{"/a", "https://web.example:444/status", "80", "https://web.example:444/a"}, {"http://x/", "http://y/", "", "http://x/"},
-	} {
-		if got, err := onServer(c[0], c[1], c[2]); got != c[3] || err != nil {
-			t.Errorf("%q on %q, port %q: %q, %v; want %q", c[0], c[1], c[2], got, err, c[3])
-		}
-	}
-}
-
 func TestStopEndsSlowRequests(t *testing.T) {
 	s := newSite(t)
 	s.params["graceful"] = "100ms"
@@ -397,7 +351,7 @@ func TestPIDDirective(t *testing.T) {
 		"pid;":                                                "",
 		"include x; pid '/run/it\\'s';":                       "/run/it's",
 	} {
-		if got := pidDirective(conf); got != want {
+		if got := directive(conf, "pid"); got != want {
 			t.Errorf("pid of %q is %q, want %q", conf, got, want)
 		}
 	}
@@ -413,7 +367,7 @@ func FuzzPIDDirective(f *testing.F) {
 	f.Add("user root; pid /run/nginx.pid; http { server { } }")
 	f.Add("pid '/a\\")
 	f.Fuzz(func(t *testing.T, conf string) {
-		pidDirective(conf)
+		directive(conf, "pid")
 		options(conf)
 	})
 }
@@ -437,4 +391,64 @@ func TestConfigurationGone(t *testing.T) {
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning)
 	s.run(resources.ActionStop, resources.OK)
+}
+
+func (s *site) replace(old, new string) {
+	s.t.Helper()
+	conf, err := os.ReadFile(s.params["configfile"])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.write(strings.Replace(string(conf), old, new, 1))
+}
+
+func (s *site) fails(action resources.Action, says string) {
+	s.t.Helper()
+	if res := s.run(action, resources.ErrGeneric); !strings.Contains(res.Reason, says) || res.Status == resources.StatusTimeout {
+		s.t.Errorf("%s = %+v, want at once and with %q", action, res, says)
+	}
+}
+
+func TestAnotherServer(t *testing.T) {
+	theirs := newSite(t)
+	theirs.run(resources.ActionStart, resources.OK)
+	pid := theirs.pid()
+
+	s := newSite(t)
+	s.replace(s.dir+"/nginx.pid", theirs.dir+"/nginx.pid")
+	s.run(resources.ActionMonitor, resources.NotRunning)
+	s.fails(resources.ActionStart, "another configuration")
+	s.run(resources.ActionReload, resources.NotRunning)
+	s.run(resources.ActionStop, resources.OK)
+
+	s = newSite(t)
+	s.params["status10url"] = theirs.url
+	s.fails(resources.ActionStart, "another server, nginx (process "+strconv.Itoa(pid))
+	s.fails(resources.ActionMonitor, "another server")
+	s.run(resources.ActionStop, resources.OK)
+
+	if got := theirs.page(); got != "it works" || theirs.pid() != pid {
+		t.Errorf("the other server answers %q, and its pid file has %d, not %d", got, theirs.pid(), pid)
+	}
+}
+
+func TestPIDFileOverwritten(t *testing.T) {
+	theirs, s := newSite(t), newSite(t)
+	theirs.run(resources.ActionStart, resources.OK)
+	s.run(resources.ActionStart, resources.OK)
+	if err := os.WriteFile(s.dir+"/nginx.pid", []byte(strconv.Itoa(theirs.pid())), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	s.run(resources.ActionMonitor, resources.OK)
+	s.run(resources.ActionStop, resources.OK)
+	if s.page() == "it works" || theirs.page() != "it works" {
+		t.Errorf("after the stop this server answers %q, the other %q", s.page(), theirs.page())
+	}
+}
+
+// nginx goes into the background before it makes its pid file.
+func TestEndedInTheBackground(t *testing.T) {
+	s := newSite(t)
+	s.replace(s.dir+"/nginx.pid", s.dir+"/missing/nginx.pid")
+	s.fails(resources.ActionStart, "No such file or directory")
 }

@@ -4,10 +4,9 @@ import (
 	"strings"
 )
 
-// pidDirective is the argument of "pid" in the main context of a configuration,
-// "" without one. Included files cannot be followed here; a pid directive in
-// one is seen by nginx -T, which asks for more than reading one file.
-func pidDirective(conf string) string {
+// directive is the first argument of a directive in the main context of a configuration,
+// "" without one. Included files are not followed: the master is found without its pid file, too.
+func directive(conf, name string) string {
 	depth := 0
 	var statement []string
 	for l := (lexer{rest: conf}); ; {
@@ -17,7 +16,7 @@ func pidDirective(conf string) string {
 		}
 		switch {
 		case !quoted && tok == ";":
-			if depth == 0 && len(statement) == 2 && statement[0] == "pid" {
+			if depth == 0 && len(statement) >= 2 && statement[0] == name {
 				return statement[1]
 			}
 			statement = nil

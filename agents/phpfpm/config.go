@@ -8,8 +8,8 @@ import (
 
 // settings are what the agent wants to know of a configuration.
 type settings struct {
-	pidfile string
-	pools   []pool
+	pidfile, log string
+	pools        []pool
 }
 
 // pool is one [section] but the global one.
@@ -79,8 +79,11 @@ func unquote(v string) string {
 
 func (s *settings) set(section, name, value string) {
 	if section == "global" {
-		if name == "pid" {
+		switch name {
+		case "pid":
 			s.pidfile = value
+		case "error_log":
+			s.log = value
 		}
 		return
 	}

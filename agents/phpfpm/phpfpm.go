@@ -1,6 +1,6 @@
 // Package phpfpm is the agent ocf:systole:php-fpm.
 //
-// The master process named in the pid file is the service. A start succeeds
+// The master process with the configuration file is the service. A start succeeds
 // when every pool answers over FastCGI: its ping page, or, without one, any
 // answer at all. The agent keeps no state: everything is read from the
 // configuration, the pid file and the process table.
@@ -10,12 +10,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -44,7 +43,7 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 type server struct {
 	settings
 	program, config string
-	named           string // the configuration file as configured
+	otherPIDFile    string // the configuration's, where the parameter names another
 	options         []string
 	ask             []pool // by every monitor
 	maxQueue        int
@@ -61,14 +60,16 @@ func read(params map[string]string) (server, error) {
 	if err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, err)
 	}
-	s := server{named: v.String("config"), options: strings.Fields(v.String("options")), maxQueue: v.Int("max_listen_queue"), graceful: v.Duration("graceful")}
+	s := server{config: v.String("config"), options: strings.Fields(v.String("options")), maxQueue: v.Int("max_listen_queue"), graceful: v.Duration("graceful")}
 	s.pidfile = v.String("pid")
 	if s.program, err = program(v.String("phpfpm")); err != nil {
 		return s, ocferr.With(resources.ErrInstalled, err)
 	}
-	if s.config, err = config(v.String("config"), s.program); err != nil {
+	file, err := config(s.config, s.program)
+	if err != nil {
 		return s, ocferr.With(resources.ErrInstalled, err)
 	}
+	s.config = file
 	text, err := os.ReadFile(s.config)
 	if err != nil {
 		return s, ocferr.Errorf(resources.ErrInstalled, "configuration of php-fpm: %w", err)
@@ -76,7 +77,9 @@ func read(params map[string]string) (server, error) {
 	if s.settings, err = parseConfig(string(text), s.include); err != nil {
 		return s, ocferr.Errorf(resources.ErrInstalled, "configuration of php-fpm: %w", err)
 	}
-	s.pidfile = cmp.Or(v.String("pid"), s.pidfile)
+	if pid := v.String("pid"); pid != "" && pid != s.pidfile {
+		s.pidfile, s.otherPIDFile = pid, s.pidfile
+	}
 	if !filepath.IsAbs(s.pidfile) {
 		s.pidfile = defaultPIDFile
 	}
@@ -143,12 +146,12 @@ func (s server) include(pattern string) (texts []string, err error) {
 // Execute runs one operation.
 func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	s, err := read(op.Params)
-	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.lives()) {
+	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon().Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		err = s.start(ctx)
+		err = s.daemon().Start(ctx, s.launch, s.answers)
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -157,7 +160,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = s.reload(ctx)
+		err = s.daemon().Reload(ctx, unix.SIGUSR2, s.test, s.answers)
 	case resources.ActionValidateAll:
 		err = s.test(ctx)
 	default:
@@ -169,74 +172,78 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 // daemon is the server's processes.
 func (s server) daemon() daemon.Daemon {
 	return daemon.Daemon{
-		Name: "php-fpm", PIDFile: s.pidfile,
-		Ours: func(p proc.Process) bool {
+		Name: "php-fpm", PIDFile: s.pidfile, Log: s.log, Match: s.match,
+		Kind: func(p proc.Process) bool {
 			return daemon.IsNamed(p, s.program) || strings.HasPrefix(p.Command, "php-fpm: ")
 		},
-		Master: func(p proc.Process) bool {
-			if s.pidfile == "" { // php-fpm shows its configuration
-				return strings.HasPrefix(p.Command, "php-fpm: master process (") && (s.named == "" || strings.Contains(p.Command, "("+s.named+")"))
-			}
-			return strings.HasPrefix(p.Command, "php-fpm: master process")
-		},
+		Master: func(p proc.Process) bool { return strings.HasPrefix(p.Command, masterTitle) },
 	}
 }
 
-// lives tells whether the server runs although its program or configuration is gone.
-func (s server) lives() bool {
-	_, running := s.daemon().Running()
-	return running
+// masterTitle is followed by the configuration file in parentheses. Workers show only their pool.
+const masterTitle = "php-fpm: master process"
+
+// usualFiles are where distributions have the configuration.
+var usualFiles = regexp.MustCompile(`^/etc/(php/[^/]+/fpm/)?php-fpm\.conf$`)
+
+func (s server) match(p proc.Process) daemon.Match {
+	shown, titled := strings.CutPrefix(p.Command, masterTitle+" (")
+	if !titled { // it is about to become a master, or is a worker
+		shown, _ = daemon.Option(p.Command, "--fpm-config")
+	}
+	shown = strings.TrimSuffix(shown, ")")
+	file := s.config
+	if file == "" { // the package is gone
+		file = cmp.Or(usualFiles.FindString(shown), "/etc/php-fpm.conf")
+	}
+	m := daemon.MatchFile(shown, file)
+	if m == daemon.SameFile && proc.ReadPIDFile(s.otherPIDFile) != p.PID { // the title has no options
+		return daemon.Exact
+	}
+	return m
 }
 
-func (s server) run(ctx context.Context, args ...string) error {
-	args = slices.Concat([]string{"--fpm-config", s.config, "--pid", s.pidfile}, s.options, args)
-	exit, err := process.Run(ctx, process.Command{Path: s.program, Args: args, Env: environment})
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
-		return ocferr.With(resources.ErrInstalled, err)
-	case err != nil:
+func (s server) command(arg string) process.Command {
+	return process.Command{Path: s.program, Args: slices.Concat([]string{"--fpm-config", s.config, "--pid", s.pidfile}, s.options, []string{arg}), Env: environment}
+}
+
+// test has php-fpm check its configuration.
+func (s server) test(ctx context.Context) error {
+	_, err := daemon.Run(ctx, s.command("--test"))
+	return err
+}
+
+func (s server) launch(ctx context.Context) error {
+	if err := s.test(ctx); err != nil {
 		return err
-	case exit.Code != 0:
-		return fmt.Errorf("%s: exit %d: %s", s.program, exit.Code, firstLine(exit.Stderr))
+	}
+	for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
+		if err := os.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
+			return fmt.Errorf("directory for php-fpm: %w", err)
+		}
+	}
+	c := s.command("--daemonize")
+	c.Service = true
+	_, err := daemon.Run(ctx, c)
+	return err
+}
+
+// listens is an error if another server would answer in the place of a pool.
+func (s server) listens(ctx context.Context, master proc.Process) error {
+	for _, p := range s.all() {
+		network, addr := fastcgi.Address(p.listen)
+		if err := daemon.Listens(ctx, master, network, addr); err != nil {
+			return fmt.Errorf("pool %s: %w", p.name, err)
+		}
 	}
 	return nil
 }
 
-// firstLine is the first error php-fpm names: what follows are consequences.
-func firstLine(stderr []byte) string {
-	first := ""
-	for line := range strings.Lines(string(stderr)) {
-		line = strings.ToValidUTF8(strings.TrimSpace(line), "?")
-		if strings.Contains(line, "ERROR:") {
-			return line
-		}
-		first = cmp.Or(first, line)
+func (s server) answers(ctx context.Context, master proc.Process) error {
+	if err := s.listens(ctx, master); err != nil {
+		return err
 	}
-	return cmp.Or(first, "it said nothing")
-}
-
-// test has php-fpm check its configuration.
-func (s server) test(ctx context.Context) error { return s.run(ctx, "--test") }
-
-func (s server) start(ctx context.Context) error {
-	d := s.daemon()
-	if _, running := d.Running(); !running {
-		if err := s.test(ctx); err != nil {
-			return err
-		}
-		if err := d.Clear(ctx); err != nil {
-			return err
-		}
-		for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
-			if err := os.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
-				return fmt.Errorf("directory for php-fpm: %w", err)
-			}
-		}
-		if err := s.run(ctx, "--daemonize"); err != nil {
-			return err
-		}
-	}
-	return d.Await(ctx, func(ctx context.Context) error { return ping(ctx, s.all()) })
+	return ping(ctx, s.all())
 }
 
 func (s server) socketDirs() (dirs []string) {
@@ -257,16 +264,21 @@ func (s server) all() []pool {
 }
 
 func (s server) monitor(ctx context.Context, level int) error {
-	d := s.daemon()
-	if _, running := d.Running(); !running {
-		if n := len(d.Orphans()); n > 0 {
-			return fmt.Errorf("the master process of php-fpm is gone, %d of its workers are left", n)
-		}
-		return ocferr.Errorf(resources.NotRunning, "no master process in %s", s.pidfile)
+	master, err := s.daemon().Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.listens(ctx, master); err != nil {
+		return err
 	}
 	if level < 10 {
 		return ping(ctx, s.ask)
 	}
+	return s.thorough(ctx)
+}
+
+// thorough is what monitors of check level 10 ask.
+func (s server) thorough(ctx context.Context) error {
 	if err := ping(ctx, s.all()); err != nil {
 		return err
 	}
@@ -314,31 +326,6 @@ func (s server) queues(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func (s server) reload(ctx context.Context) error {
-	master, running := s.daemon().Running()
-	if !running {
-		return ocferr.Errorf(resources.NotRunning, "php-fpm does not run: nothing to reload")
-	}
-	if err := s.test(ctx); err != nil {
-		return err
-	}
-	before, err := os.Stat(s.pidfile)
-	if err != nil {
-		return fmt.Errorf("reload php-fpm: %w", err)
-	}
-	if err := unix.Kill(master.PID, unix.SIGUSR2); err != nil {
-		return fmt.Errorf("reload php-fpm: %w", err)
-	}
-	// The master begins its program again and writes the pid file again. Until then
-	// the old one may answer, and then for a moment nothing looks like a master.
-	return s.daemon().Await(ctx, func(ctx context.Context) error {
-		if now, err := os.Stat(s.pidfile); err != nil || now.ModTime().Equal(before.ModTime()) {
-			return errors.New("its master process was not replaced")
-		}
-		return ping(ctx, s.all())
-	})
 }
 
 // Watch notices the end of the master process.

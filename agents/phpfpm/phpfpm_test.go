@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"systole/agents/internal/fastcgi"
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/resources"
 )
@@ -122,7 +123,6 @@ func TestLife(t *testing.T) {
 // only when it has a process free, and then there is none.
 func TestQueue(t *testing.T) {
 	s := newSite(t)
-	s.run(resources.ActionStart, resources.OK)
 	socket := filepath.Join(s.dir, "told")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -152,10 +152,13 @@ func TestQueue(t *testing.T) {
 	} {
 		s.params["max_listen_queue"] = c.limit
 		status.Store(c.status)
-		if res := s.monitor(10, c.want); !strings.Contains(res.Reason, c.says) {
-			t.Errorf("limit %s, %s: reason %q does not say %q", c.limit, c.status, res.Reason, c.says)
+		pools, err := read(s.params)
+		if err != nil {
+			t.Fatal(err)
 		}
-		s.monitor(0, resources.OK)
+		if res := ocferr.Result(t.Context(), pools.thorough(t.Context())); res.Code != c.want || !strings.Contains(res.Reason, c.says) {
+			t.Errorf("limit %s, %s: %+v, want %d and %q", c.limit, c.status, res, c.want, c.says)
+		}
 	}
 }
 
@@ -263,4 +266,39 @@ func TestConfigurationGone(t *testing.T) {
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning)
 	s.run(resources.ActionStop, resources.OK)
+}
+
+func TestAnotherServer(t *testing.T) {
+	theirs := newSite(t)
+	theirs.run(resources.ActionStart, resources.OK)
+	begun := theirs.begun()
+	for _, c := range [][3]string{{"pid", theirs.dir + "/pid", "another configuration"}, {"pools", theirs.socket, "another server"}} {
+		s := newSite(t)
+		s.params[c[0]] = c[1]
+		s.monitor(0, resources.NotRunning)
+		if res := s.run(resources.ActionStart, resources.ErrGeneric); !strings.Contains(res.Reason, c[2]) || res.Status == resources.StatusTimeout {
+			t.Errorf("start with %s of another: %+v", c[0], res)
+		}
+		s.run(resources.ActionStop, resources.OK)
+	}
+	theirs.monitor(10, resources.OK)
+	if !theirs.begun().Equal(begun) {
+		t.Error("the other server's pid file was written")
+	}
+}
+
+func TestSocketTakenOver(t *testing.T) {
+	s := newSite(t)
+	s.run(resources.ActionStart, resources.OK)
+	if err := os.Remove(s.socket); err != nil {
+		t.Fatal(err)
+	}
+	l, err := net.Listen("unix", s.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if res := s.monitor(0, resources.ErrGeneric); !strings.Contains(res.Reason, "another server") {
+		t.Errorf("reason %q", res.Reason)
+	}
 }

@@ -24,25 +24,25 @@ func Kill(ctx context.Context) error {
 		return errors.New("no operation is named whose processes are to be killed")
 	}
 	scope := ScopeOf(ctx)
-	return killAll(ctx, name, func(p proc.Process) bool {
-		if scope.Has(p.PID) {
+	return killAll(ctx, name, func(pid int) bool {
+		if scope.Has(pid) {
 			return true
 		}
-		value, _ := proc.Variable(p.PID, markName)
+		value, _ := proc.Variable(pid, markName)
 		_, _, its, ok := parseMark(value)
 		return ok && its == name
 	})
 }
 
 // EndAll ends the processes that are chosen, with TERM and then KILL. The name is for its error, which is [ErrStuck].
-func EndAll(ctx context.Context, name string, chosen func(proc.Process) bool) error {
+func EndAll(ctx context.Context, name string, chosen func(pid int) bool) error {
 	if !signalAll(ctx, chosen, unix.SIGTERM, TermGrace) {
 		return nil
 	}
 	return killAll(ctx, name, chosen)
 }
 
-func killAll(ctx context.Context, name string, chosen func(proc.Process) bool) error {
+func killAll(ctx context.Context, name string, chosen func(pid int) bool) error {
 	for range killRounds {
 		if !signalAll(ctx, chosen, unix.SIGKILL, killGrace) {
 			return nil
@@ -52,7 +52,7 @@ func killAll(ctx context.Context, name string, chosen func(proc.Process) bool) e
 }
 
 // signalAll sends a signal to the chosen processes and waits for their end, at most for grace. False: there were none.
-func signalAll(ctx context.Context, chosen func(proc.Process) bool, sig unix.Signal, grace time.Duration) bool {
+func signalAll(ctx context.Context, chosen func(pid int) bool, sig unix.Signal, grace time.Duration) bool {
 	found := proc.Select(chosen)
 	var signalled []*proc.Handle
 	for _, p := range found {
@@ -61,7 +61,7 @@ func signalAll(ctx context.Context, chosen func(proc.Process) bool, sig unix.Sig
 			continue // it has ended, or the next round finds it
 		}
 		defer h.Close()
-		if p, alive := proc.Find(p.PID); alive && chosen(p) { // another may have got its pid
+		if chosen(p.PID) { // another may have got its pid
 			_ = h.Signal(sig) // an error says that it has just ended
 			signalled = append(signalled, h)
 		}

@@ -47,6 +47,8 @@ type Command struct {
 	Dir   string     // "" is the root directory
 	Stdin []byte     // nil is an empty one
 	Files []*os.File // inherited as descriptors 3, 4, …
+	// Said keeps the beginning of what a program of [Spawn] writes; nil drops it.
+	Said *Transcript
 	// Urgent is for what others wait for to be safe: it goes before whatever keeps the machine busy.
 	Urgent bool
 	// Alike is for a part of this program's own work: it keeps the priority of this program, from its first thread on.
@@ -110,12 +112,15 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	return exit, err
 }
 
-// Spawn starts a daemon in a session of its own, with no input and output, and
+// Spawn starts a daemon in a session of its own, with no input, and
 // returns its pid. It outlives this program; while this program lives it is reaped. It carries the
 // mark of ctx for [Kill]; the end of ctx means nothing to it.
 func Spawn(ctx context.Context, c Command) (pid int, err error) {
 	cmd := c.cmd(&syscall.SysProcAttr{Setsid: true})
 	cmd.Env = append(slices.Clip(cmd.Env), mark(ctx)...)
+	if c.Said != nil {
+		cmd.Stdout, cmd.Stderr = c.Said.file, c.Said.file
+	}
 	if err := c.begin(ctx, cmd); err != nil { // nil Stdin, Stdout and Stderr are /dev/null
 		return 0, fmt.Errorf("start %s: %w", c.Path, err)
 	}

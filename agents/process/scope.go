@@ -65,19 +65,18 @@ func scopeName(mark string, packaged bool) string {
 // Has tells whether a process is in the scope.
 func (s Scope) Has(pid int) bool { return s.name != "" && s.units.Of(pid) == s.name }
 
-// Processes are the living processes of the scope.
-func (s Scope) Processes() []proc.Process {
-	if s.name == "" {
-		return nil
+// Rival is the unit that a process belongs to, if that is a service of the system or of another resource; else "".
+func (s Scope) Rival(pid int) string {
+	unit := s.units.Of(pid)
+	if unit != s.name && unit != s.owner && (strings.HasSuffix(unit, ".service") || strings.HasPrefix(unit, "systole-")) {
+		return unit
 	}
-	return proc.Select(func(p proc.Process) bool { return s.Has(p.PID) })
+	return ""
 }
+
+// Processes are the living processes of the scope.
+func (s Scope) Processes() []proc.Process { return proc.Select(s.Has) }
 
 // End ends what is left in the scope, with TERM and then KILL; systemd removes the empty scope. An agent calls it at the end
 // of a stop, and before it starts a service anew. Its error is [ErrStuck].
-func (s Scope) End(ctx context.Context) error {
-	if s.name == "" {
-		return nil
-	}
-	return EndAll(ctx, s.name, func(p proc.Process) bool { return s.Has(p.PID) })
-}
+func (s Scope) End(ctx context.Context) error { return EndAll(ctx, s.name, s.Has) }

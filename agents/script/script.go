@@ -188,7 +188,7 @@ func run(ctx context.Context, op resources.Op, line string) error {
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-margin))
 		defer cancel()
 	}
-	exit, err := process.Run(ctx, process.Command{Path: words[0], Args: words[1:], Env: []string{
+	exit, err := process.Run(ctx, process.Command{Path: words[0], Args: words[1:], Service: op.Action == resources.ActionStart, Env: []string{
 		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
 		"OCF_RESOURCE_INSTANCE=" + instance(op), "SYSTOLE_NODE=" + op.Node,
 	}})

@@ -2,17 +2,23 @@ package wordpress
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"systole/agents/internal/fastcgi"
+	"systole/agents/internal/retry"
+	"systole/agents/internal/web"
 )
 
 // page is one answer.
@@ -37,8 +43,11 @@ func (s site) renders(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if login.status != http.StatusOK || !bytes.Contains(login.body, []byte(`id="loginform"`)) {
+	if !login.isLogin() {
 		return fmt.Errorf("the login page does not render: status %d%s", login.status, said(login))
+	}
+	if host := login.formHost(); host != "" && !strings.EqualFold(host, s.url.Hostname()) {
+		return retry.Final(fmt.Errorf("%s answers with the login page of another site, %s: %s", cmp.Or(s.fpm, s.address), host, s.remedy()))
 	}
 	if s.post == "" {
 		return nil
@@ -54,6 +63,63 @@ func (s site) renders(ctx context.Context) error {
 		return fmt.Errorf("post %s renders and does not match %q", s.post, s.postRegex)
 	}
 	return nil
+}
+
+func (p page) isLogin() bool {
+	return p.status == http.StatusOK && bytes.Contains(p.body, []byte(`id="loginform"`))
+}
+
+var formAction = regexp.MustCompile(`id="loginform"[^>]* action="([^"]*)"`)
+
+// formHost is the site that the login form is sent to. WordPress takes it from WP_SITEURL, whatever the request says.
+func (p page) formHost() string {
+	if m := formAction.FindSubmatch(p.body); m != nil {
+		if u, err := url.Parse(string(m[1])); err == nil {
+			return u.Hostname()
+		}
+	}
+	return ""
+}
+
+func (s site) remedy() string {
+	return fmt.Sprintf("is it another server, or does the WordPress in %s not read %s?", s.docroot, s.config)
+}
+
+// glanceWithin bounds a question that only a working site has to answer.
+const glanceWithin = 2 * time.Second
+
+// unserved is asked while the instance is not active, when its configuration refuses every page. A server on this machine that
+// shows the login page all the same has another copy of the site, unless it passes requests on to the PHP of other nodes.
+func (s site) unserved(ctx context.Context) error {
+	network, addr := "tcp", s.address
+	if s.fpm != "" {
+		network, addr = fastcgi.Address(s.fpm)
+	}
+	if network == "tcp" && len(web.Local(ctx, addr)) == 0 {
+		return nil
+	}
+	glance, cancel := context.WithTimeout(ctx, glanceWithin)
+	defer cancel()
+	if login, err := s.fetch(glance, "/wp-login.php"); err != nil || !login.isLogin() || s.fpm == "" && s.showsUploads(ctx) {
+		return nil
+	}
+	return fmt.Errorf("%s shows a WordPress before this one is started: %s", addr, s.remedy())
+}
+
+// showsUploads tells whether the web server has this site's uploads.
+func (s site) showsUploads(ctx context.Context) bool {
+	uid, gid, err := s.ids()
+	if err != nil {
+		return false
+	}
+	token := rand.Text()
+	file := filepath.Join(s.uploads, "systole-"+token+".txt")
+	defer as(uid, gid, func() error { return os.Remove(file) })
+	if as(uid, gid, func() error { return os.WriteFile(file, []byte(token), 0o644) }) != nil {
+		return false
+	}
+	p, err := s.fetch(ctx, "/wp-content/uploads/"+filepath.Base(file))
+	return err == nil && string(p.body) == token
 }
 
 // said is what WordPress itself says of its most frequent faults.

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -153,6 +154,11 @@ func (s site) start(ctx context.Context) error {
 	if _, err := s.version(); err != nil {
 		return err
 	}
+	if !s.active() {
+		if err := s.unserved(ctx); err != nil {
+			return err
+		}
+	}
 	if err := s.configure(); err != nil {
 		return err
 	}
@@ -177,22 +183,19 @@ func (s site) ready(ctx context.Context) error {
 	return await(ctx, s.renders)
 }
 
-const pollInterval = 250 * time.Millisecond
+const (
+	pollInterval = 250 * time.Millisecond
+	// margin is left of an operation's time when a wait ends, so that the result is a failure with its reason and not a timeout.
+	margin = 500 * time.Millisecond
+)
 
 func await(ctx context.Context, f func(context.Context) error) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		err := f(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-tick.C:
-		}
+	if end, ok := ctx.Deadline(); ok && time.Until(end) > 2*margin {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-margin))
+		defer cancel()
 	}
+	return retry.Until(ctx, pollInterval, f)
 }
 
 func (s site) stop() error {

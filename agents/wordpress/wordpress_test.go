@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -194,11 +195,24 @@ func (w *world) agent(node string) (Agent, *cluster) {
 	return New(Config{RunDir: filepath.Join(w.dir, "run-"+node), Cluster: c}), c
 }
 
+// refusedLogin is a start that fails with the database's reason, and not for its timeout.
+func (w *world) refusedLogin(a Agent) {
+	params := maps.Clone(w.params)
+	params["db_password"] = "wrong"
+	ctx, cancel := context.WithTimeout(w.t.Context(), glanceWithin+4*margin)
+	defer cancel()
+	res := a.Execute(ctx, resources.Op{Resource: "site", Action: resources.ActionStart, Params: params})
+	if res.Code != resources.ErrGeneric || !strings.Contains(res.Reason, "Access denied") {
+		w.t.Errorf("start with a wrong password: %+v", res)
+	}
+}
+
 func TestSite(t *testing.T) {
 	w := newWorld(t)
 	a, c := w.agent("a")
 	w.do(a, resources.ActionMonitor, 0, resources.NotRunning)
 	w.do(a, resources.ActionStop, 0, resources.OK)
+	w.refusedLogin(a)
 	w.do(a, resources.ActionStart, 0, resources.OK)
 	w.do(a, resources.ActionStart, 0, resources.OK)
 	w.do(a, resources.ActionMonitor, 0, resources.OK)

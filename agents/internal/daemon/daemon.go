@@ -1,5 +1,8 @@
 // Package daemon knows servers that put themselves into the background: a master
 // process that writes a pid file and leads a session of workers.
+//
+// A server is known by its configuration file, whoever started it. The pid file only says where to look first: another
+// server may use the same one, overwrite it or remove it. Such a server is never signalled, and its pid file stays.
 package daemon
 
 import (
@@ -10,24 +13,29 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/process"
+	"systole/resources"
 )
 
 // Daemon is one such server. Everything about it is read from the pid file and
 // the process table; there is no state.
 type Daemon struct {
 	Name string // in messages
-	// PIDFile may be "", when the file that names it is missing: then the process table
-	// alone tells, and Master must know this master from that of another server.
+	// PIDFile is "" when the file that names it cannot be read.
 	PIDFile string
-	// Ours tells its processes from a stranger that got a pid of one after a
-	// crash; Master tells the master from its workers.
-	Ours, Master func(proc.Process) bool
+	// Log is where the server says why it has ended; "" if that is not known.
+	Log string
+	// Kind tells the processes of this program from a stranger that got the pid of one after a
+	// crash; Master tells a master from workers.
+	Kind, Master func(proc.Process) bool
+	// Match compares what a process shows of its configuration with this server's.
+	Match func(proc.Process) Match
 }
 
 // IsNamed tells whether a process has a program's name (comm has 15 bytes).
@@ -37,43 +45,70 @@ func IsNamed(p proc.Process, program string) bool {
 }
 
 // Running is the living master.
-func (d Daemon) Running() (proc.Process, bool) {
-	if d.PIDFile == "" {
-		return d.search()
+func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
+	if p, ok := d.named(); ok && d.Match(p) != Foreign {
+		return p, true
 	}
-	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))
-	return p, ok && d.Ours(p) && d.Master(p)
-}
-
-// search looks for the master in the process table. What has another root directory is
-// in a container, which this node has nothing to do with.
-func (d Daemon) search() (proc.Process, bool) {
-	own, err := os.Stat("/")
-	if err != nil {
+	least, scope := Exact, process.ScopeOf(ctx)
+	if d.PIDFile == "" {
+		least = SameFile
+	}
+	master := func(p proc.Process) bool { return d.Kind(p) && d.Master(p) && d.Match(p) >= least }
+	found := proc.Select(func(pid int) bool {
+		return proc.SessionOf(pid) == pid && proc.Is(pid, master) && proc.Beside(pid) && (d.PIDFile == "" || scope.Rival(pid) == "")
+	})
+	if len(found) == 0 {
 		return proc.Process{}, false
 	}
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(dir))
-		p, ok := proc.Find(pid)
-		if !ok || !d.Ours(p) || !d.Master(p) {
-			continue
-		}
-		if root, err := os.Stat(filepath.Join(dir, "root")); err == nil && os.SameFile(root, own) {
-			return p, true
-		}
-	}
-	return proc.Process{}, false
+	return found[0], true
 }
 
-// Orphans are the workers of a master that was killed: it led a session of its
-// own, so they are found by the dead master's pid.
-func (d Daemon) Orphans() (ps []proc.Process) {
-	pid := proc.ReadPIDFile(d.PIDFile)
-	if pid == 0 {
-		return nil
+// named is the master in the pid file, of this server or another.
+func (d Daemon) named() (proc.Process, bool) {
+	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))
+	return p, ok && d.Kind(p) && d.Master(p)
+}
+
+// taken is an error if the pid file is another server's.
+func (d Daemon) taken() error {
+	if p, ok := d.named(); ok && d.Match(p) == Foreign {
+		return fmt.Errorf("the pid file %s belongs to %s, which runs with another configuration: stop and disable that server, or give this one a pid file of its own",
+			d.PIDFile, proc.Describe(p))
 	}
-	return slices.DeleteFunc(proc.Session(pid), func(p proc.Process) bool { return !d.Ours(p) || p.PID == pid })
+	return nil
+}
+
+// left chooses what is left of a server without its master: all that is in its scope, and, where it has none, the workers in the
+// session that the master led.
+func (d Daemon) left(ctx context.Context, session int) func(pid int) bool {
+	scope := process.ScopeOf(ctx)
+	if _, alive := proc.Find(session); alive {
+		session = 0 // that pid is another's
+	}
+	worker := func(p proc.Process) bool { return d.Kind(p) && d.Match(p) != Foreign }
+	return func(pid int) bool {
+		return scope.Has(pid) || session != 0 && proc.SessionOf(pid) == session && proc.Is(pid, worker) && scope.Rival(pid) == ""
+	}
+}
+
+// Monitor returns the living master. Its error has the code NotRunning if nothing at all is left of the server.
+func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
+	if master, running := d.Running(ctx); running {
+		return master, nil
+	}
+	if n := len(proc.Select(d.left(ctx, proc.ReadPIDFile(d.PIDFile)))); n > 0 {
+		return proc.Process{}, fmt.Errorf("the master process of %s is gone, %d of its workers are left", d.Name, n)
+	}
+	if err := d.taken(); err != nil {
+		return proc.Process{}, ocferr.With(resources.NotRunning, err)
+	}
+	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process in %s", d.PIDFile)
+}
+
+// Present tells whether anything of the server lives, perhaps although its program or configuration is gone.
+func (d Daemon) Present(ctx context.Context) bool {
+	_, err := d.Monitor(ctx)
+	return !ocferr.Is(err, resources.NotRunning)
 }
 
 // How long a stop waits after TERM and after KILL.
@@ -86,7 +121,9 @@ const (
 // graceful (not at all when that is 0), then to end, then kills it, and ends
 // what it left behind.
 func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Duration) error {
-	if master, running := d.Running(); running {
+	session := proc.ReadPIDFile(d.PIDFile)
+	if master, running := d.Running(ctx); running {
+		session = master.PID
 		h, err := proc.Open(master.PID)
 		if err != nil && !errors.Is(err, unix.ESRCH) {
 			return err
@@ -100,25 +137,22 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 			h.End(ctx, ladder...)
 		}
 	}
-	return d.Clear(ctx)
+	if err := d.clear(ctx, session); err != nil {
+		return err
+	}
+	if p, running := d.Running(ctx); running {
+		return fmt.Errorf("%s (%d) does not end", d.Name, p.PID)
+	}
+	return nil
 }
 
-// Clear ends what a killed master left behind, and removes its pid file so that
-// it cannot point at a stranger later.
-func (d Daemon) Clear(ctx context.Context) error {
-	for _, p := range d.Orphans() {
-		h, err := proc.Open(p.PID)
-		if err != nil {
-			continue // gone
-		}
-		ended := h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace / 10}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
-		h.Close()
-		if !ended {
-			return fmt.Errorf("worker %d of a dead %s does not end", p.PID, d.Name)
-		}
+// clear ends what a master left behind, and removes its pid file so that it cannot point at a stranger later.
+func (d Daemon) clear(ctx context.Context, session int) error {
+	if err := process.EndAll(ctx, d.Name, d.left(ctx, session)); err != nil {
+		return err
 	}
-	if p, running := d.Running(); running {
-		return fmt.Errorf("%s (%d) does not end", d.Name, p.PID)
+	if _, inUse := d.named(); inUse {
+		return nil
 	}
 	if err := os.Remove(d.PIDFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("stale pid file: %w", err)
@@ -128,7 +162,7 @@ func (d Daemon) Clear(ctx context.Context) error {
 
 // Watch waits for the end of the master: true if it ended before ctx did.
 func (d Daemon) Watch(ctx context.Context) bool {
-	master, running := d.Running()
+	master, running := d.Running(ctx)
 	if !running {
 		return ctx.Err() == nil
 	}
@@ -138,26 +172,4 @@ func (d Daemon) Watch(ctx context.Context) bool {
 	}
 	defer h.Close()
 	return h.Wait(ctx)
-}
-
-const pollInterval = 2 * time.Millisecond
-
-// Await waits until answers says so, as long as ctx allows.
-func (d Daemon) Await(ctx context.Context, answers func(context.Context) error) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		err := fmt.Errorf("no master process in %s", d.PIDFile)
-		if _, running := d.Running(); running {
-			err = answers(ctx)
-		}
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s was started and does not answer: %w", d.Name, err)
-		case <-tick.C:
-		}
-	}
 }

@@ -103,21 +103,74 @@ func parseStat(stat string) (p Process, alive bool) {
 	return p, true
 }
 
-// Session lists the living processes of a session.
-func Session(sid int) []Process {
-	return Select(func(p Process) bool { return p.Session == sid })
-}
-
-// Select lists the living processes that are chosen.
-func Select(chosen func(Process) bool) (ps []Process) {
+// Select lists the living processes that are chosen. Reading all of them would cost a failover some milliseconds, so they are
+// chosen by their pid.
+func Select(chosen func(pid int) bool) (ps []Process) {
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := Find(pid); ok && chosen(p) {
-			ps = append(ps, p)
+		if pid, _ := strconv.Atoi(filepath.Base(d)); chosen(pid) {
+			if p, ok := Find(pid); ok {
+				ps = append(ps, p)
+			}
 		}
 	}
 	return ps
+}
+
+// Is tells whether a process lives and is of a kind.
+func Is(pid int, kind func(Process) bool) bool {
+	p, alive := Find(pid)
+	return alive && kind(p)
+}
+
+// SessionOf is the session of a process; -1 if there is no such process.
+func SessionOf(pid int) int {
+	session, err := unix.Getsid(pid)
+	if err != nil {
+		return -1
+	}
+	return session
+}
+
+// Session lists the living processes of a session.
+func Session(sid int) []Process {
+	return Select(func(pid int) bool { return SessionOf(pid) == sid })
+}
+
+// Beside tells whether a process has the root directory and the network of this one. Others are in a container, which this node
+// has nothing to do with.
+func Beside(pid int) bool {
+	for _, part := range []string{"root", "ns/net"} {
+		own, err := os.Stat("/proc/self/" + part)
+		if err != nil {
+			continue // a kernel without such namespaces
+		}
+		if its, err := os.Stat(fmt.Sprintf("/proc/%d/%s", pid, part)); err != nil || !os.SameFile(own, its) {
+			return false
+		}
+	}
+	return true
+}
+
+// Files is what the descriptors of a process are: paths, or names such as socket:[INODE].
+func Files(pid int) (files []string) {
+	dir := fmt.Sprintf("/proc/%d/fd", pid)
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if target, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil {
+			files = append(files, target)
+		}
+	}
+	return files
+}
+
+// Describe names a process in a message, with the service that it is part of. Its arguments may hold secrets, and are left out.
+func Describe(p Process) string {
+	units, _ := Systemd()
+	if unit := units.Of(p.PID); unit != "" {
+		return fmt.Sprintf("%s (process %d, in %s)", p.Name, p.PID, unit)
+	}
+	return fmt.Sprintf("%s (process %d)", p.Name, p.PID)
 }
 
 // ReadPIDFile is the pid in a file; 0 when there is no file or no pid in it.

@@ -2,14 +2,20 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -47,6 +53,9 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	page = req.URL.Redacted()
 	req.Close = true
 	t := &http.Transport{DisableKeepAlives: true}
+	if host := req.URL.Hostname(); host == "localhost" || net.ParseIP(host).IsLoopback() {
+		t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // no certificate has this name, and nobody is in between
+	}
 	defer t.CloseIdleConnections()
 	resp, err := t.RoundTrip(req)
 	if err != nil {
@@ -72,4 +81,77 @@ func HostPort(page, port string) string {
 		return net.JoinHostPort(u.Hostname(), port)
 	}
 	return net.JoinHostPort("127.0.0.1", port)
+}
+
+// Address is the host and port at which a page is asked for; "" if it is no URL.
+func Address(page string) string {
+	u, err := url.Parse(page)
+	if err != nil || u.Hostname() == "" {
+		return ""
+	}
+	return HostPort(page, cmp.Or(u.Port(), map[string]string{"https": "443"}[u.Scheme], "80"))
+}
+
+// resolveWithin keeps a monitor from waiting for a name server.
+const resolveWithin = time.Second
+
+// Local are the addresses of this machine that a host and port stand for.
+func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
+	host, port, _ := net.SplitHostPort(addr)
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	defer cancel()
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for _, ip := range ips {
+		if ip = ip.Unmap().WithZone(""); ip.IsLoopback() || assigned(ip) {
+			local = append(local, netip.AddrPortFrom(ip, uint16(number)))
+		}
+	}
+	return local
+}
+
+func assigned(ip netip.Addr) bool {
+	all, _ := net.InterfaceAddrs()
+	return slices.ContainsFunc(all, func(a net.Addr) bool {
+		n, ok := a.(*net.IPNet)
+		return ok && n.IP.Equal(ip.AsSlice())
+	})
+}
+
+// Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do, also
+// the complaint of a port that speaks TLS.
+func Alive(ctx context.Context, addr string) error {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	t := &http.Transport{DisableKeepAlives: true}
+	defer t.CloseIdleConnections()
+	req := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: addr, Opaque: "*"}, Header: http.Header{}}
+	resp, err := t.RoundTrip(req.WithContext(ctx))
+	if err != nil {
+		return fmt.Errorf("ask %s: %w", addr, err)
+	}
+	return resp.Body.Close()
+}
+
+// OnServer makes a URL of a page that may be a path on the server that answers
+// at base, or at a port of the local host.
+func OnServer(page, base, port string) (string, error) {
+	if page == "" || strings.HasPrefix(page, "http") {
+		return page, nil
+	}
+	if base == "" {
+		base = "http://" + net.JoinHostPort("127.0.0.1", cmp.Or(port, "80")) + "/"
+	}
+	b, err := url.Parse(base)
+	if err != nil {
+		return "", err
+	}
+	p, err := b.Parse("/" + strings.TrimPrefix(page, "/"))
+	if err != nil {
+		return "", err
+	}
+	return p.String(), nil
 }

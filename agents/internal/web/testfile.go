@@ -1,4 +1,4 @@
-package nginx
+package web
 
 import (
 	"cmp"
@@ -14,18 +14,20 @@ import (
 	"strings"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/web"
 	"systole/agents/process"
 	"systole/resources"
 )
 
-// testFile is where the test of check level 20 is written when there is more to
+// TestFile is where the test of a thorough monitor is written when there is more to
 // it than a page and what it must contain. It is read when it is needed: a
-// mistake in it keeps nginx from being found good, never from being stopped.
-type testFile struct {
-	path, name string // without a name, the first test
-	base, port string // of the server, for a path in place of a URL
-	client     string // whose options a test has that names no client
+// mistake in it keeps the server from being found good, never from being stopped.
+type TestFile struct {
+	Path, Name string   // without a name, the first test
+	Base, Port string   // of the server, for a path in place of a URL
+	Client     string   // whose options a test has that names no client
+	Env        []string // of a client
+	// Agent, PathParam and NameParam are for messages.
+	Agent, PathParam, NameParam string
 }
 
 // pageTest is one test, ready to be made.
@@ -35,21 +37,27 @@ type pageTest struct {
 	client []string // program and options; none: this agent asks by itself
 }
 
-// ask makes the test.
-func (f testFile) ask(ctx context.Context) error {
+// Validate tells whether the test can be made.
+func (f TestFile) Validate() error {
+	_, err := f.read()
+	return err
+}
+
+// Ask makes the test.
+func (f TestFile) Ask(ctx context.Context) error {
 	t, err := f.read()
 	if err != nil {
 		return err
 	}
 	if len(t.client) == 0 {
-		return web.Get(ctx, t.page, t.match)
+		return Get(ctx, t.page, t.match)
 	}
-	exit, err := process.Run(ctx, process.Command{Path: t.client[0], Args: append(slices.Clone(t.client[1:]), t.page), Env: environment})
+	exit, err := process.Run(ctx, process.Command{Path: t.client[0], Args: append(slices.Clone(t.client[1:]), t.page), Env: f.Env})
 	switch {
 	case err != nil:
 		return err
 	case exit.Code != 0:
-		return fmt.Errorf("get %s with %s: exit %d: %s", t.page, t.client[0], exit.Code, firstLine(exit.Stderr))
+		return fmt.Errorf("get %s with %s: exit %d: %s", t.page, t.client[0], exit.Code, exit.Complaint())
 	case !t.match.Match(exit.Stdout):
 		return fmt.Errorf("get %s with %s: the answer does not match %q", t.page, t.client[0], t.match)
 	}
@@ -57,36 +65,36 @@ func (f testFile) ask(ctx context.Context) error {
 }
 
 // read finds the test in the file.
-func (f testFile) read() (pageTest, error) {
-	text, err := os.ReadFile(f.path)
+func (f TestFile) read() (pageTest, error) {
+	text, err := os.ReadFile(f.Path)
 	if err != nil {
-		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter test20conffile of nginx: %w: every node needs the file", err)
+		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w: every node needs the file", f.PathParam, f.Agent, err)
 	}
 	tests, err := parseTests(string(text))
 	if err != nil {
-		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s: %w", f.path, err)
+		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s: %w", f.Path, err)
 	}
-	i := slices.IndexFunc(tests, func(t keywords) bool { return f.name == "" || t["test"] == f.name })
+	i := slices.IndexFunc(tests, func(t keywords) bool { return f.Name == "" || t["test"] == f.Name })
 	if i < 0 {
-		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s has no test %q: correct test20name, or write the test", f.path, f.name)
+		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s has no test %q: correct %s, or write the test", f.Path, f.Name, f.NameParam)
 	}
 	t, err := f.prepare(tests[i])
 	if err != nil && !ocferr.Is(err, resources.ErrInstalled) {
-		err = ocferr.Errorf(resources.ErrConfigured, "%s: test %s: %w", f.path, tests[i]["test"], err)
+		err = ocferr.Errorf(resources.ErrConfigured, "%s: test %s: %w", f.Path, tests[i]["test"], err)
 	}
 	return t, err
 }
 
 // prepare makes a test of what is written. The agent asks by itself, unless
 // the client is one it cannot stand for, or has options.
-func (f testFile) prepare(k keywords) (t pageTest, err error) {
+func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	if k["url"] == "" {
 		return t, errors.New("it has no url")
 	}
 	if t.match, err = regexp.Compile("(?i)" + k["match"]); err != nil {
 		return t, fmt.Errorf("match: %w", err)
 	}
-	page, err := onServer(k["url"], f.base, f.port)
+	page, err := OnServer(k["url"], f.Base, f.Port)
 	if err != nil {
 		return t, errors.New("its url cannot be read")
 	}
@@ -98,7 +106,7 @@ func (f testFile) prepare(k keywords) (t pageTest, err error) {
 		u.User = url.UserPassword(k["user"], k["password"])
 	}
 	t.page = u.String()
-	client := cmp.Or(k["client"], f.client, "curl")
+	client := cmp.Or(k["client"], f.Client, "curl")
 	toDump, known := dumping[filepath.Base(client)]
 	if known && k["client_opts"] == "" {
 		return t, nil
@@ -111,7 +119,7 @@ func (f testFile) prepare(k keywords) (t pageTest, err error) {
 		return t, fmt.Errorf("client_opts: %w", err)
 	}
 	if client, err = exec.LookPath(client); err != nil {
-		return t, ocferr.Errorf(resources.ErrInstalled, "client of test %s of nginx: %w", k["test"], err)
+		return t, ocferr.Errorf(resources.ErrInstalled, "client of test %s of %s: %w", k["test"], f.Agent, err)
 	}
 	t.client = slices.Concat([]string{client}, toDump, opts)
 	return t, nil

@@ -1,0 +1,145 @@
+package daemon
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+	"systole/agents/internal/web"
+)
+
+// Listens is an error if another program than this master would answer at an address of "tcp" or "unix". A master holds all
+// listening sockets of its server. Where nobody listens, or on another machine, there is nothing to tell.
+func Listens(ctx context.Context, master proc.Process, network, addr string) error {
+	var sockets []string
+	if network == "unix" {
+		sockets = unixListeners(ctx, addr)
+	} else {
+		for _, local := range web.Local(ctx, addr) {
+			sockets = append(sockets, reached(tcpListeners(), local)...)
+		}
+	}
+	held := proc.Files(master.PID)
+	sockets = slices.DeleteFunc(sockets, func(s string) bool { return slices.Contains(held, s) })
+	if len(sockets) == 0 || len(held) == 0 { // it has just ended
+		return nil
+	}
+	others := proc.Select(func(pid int) bool {
+		return proc.SessionOf(pid) != master.PID && slices.ContainsFunc(proc.Files(pid), func(f string) bool { return slices.Contains(sockets, f) })
+	})
+	if len(others) == 0 {
+		return nil // workers of before a reload
+	}
+	return retry.Final(fmt.Errorf("another server, %s, listens at %s: stop and disable that server, or correct the address", proc.Describe(others[0]), addr))
+}
+
+// listener is a listening TCP socket; its name is that of its descriptors in /proc.
+type listener struct {
+	addr netip.AddrPort
+	name string
+}
+
+func tcpListeners() (all []listener) {
+	for _, table := range []string{"/proc/self/net/tcp", "/proc/self/net/tcp6"} {
+		if f, err := os.Open(table); err == nil {
+			all = append(all, parseTCP(f)...)
+			f.Close()
+		}
+	}
+	return all
+}
+
+// parseTCP reads a table of proc_net(5). Listening sockets come first, so the connections of a busy server are not read.
+func parseTCP(table io.Reader) (all []listener) {
+	const address, state, inode, listening = 1, 3, 9, "0A"
+	lines := bufio.NewScanner(table)
+	for lines.Scan(); lines.Scan(); { // after the heading
+		f := strings.Fields(lines.Text())
+		if len(f) <= inode || f[state] != listening {
+			break
+		}
+		host, port, _ := strings.Cut(f[address], ":")
+		words, _ := hex.DecodeString(host)
+		var raw []byte
+		for ; len(words) >= 4; words = words[4:] {
+			raw = binary.NativeEndian.AppendUint32(raw, binary.BigEndian.Uint32(words))
+		}
+		number, err := strconv.ParseUint(port, 16, 16)
+		if ip, ok := netip.AddrFromSlice(raw); ok && err == nil {
+			all = append(all, listener{netip.AddrPortFrom(ip.Unmap(), uint16(number)), "socket:[" + f[inode] + "]"})
+		}
+	}
+	return all
+}
+
+// reached are the sockets that may get a connection: the kernel prefers the very address to a wildcard.
+func reached(all []listener, to netip.AddrPort) (names []string) {
+	preferred := []netip.Addr{to.Addr(), netip.IPv4Unspecified(), netip.IPv6Unspecified()}
+	if to.Addr().Is6() {
+		preferred = slices.Delete(preferred, 1, 2)
+	}
+	for _, ip := range preferred {
+		for _, l := range all {
+			if l.addr == netip.AddrPortFrom(ip, to.Port()) {
+				names = append(names, l.name)
+			}
+		}
+		if names != nil {
+			break
+		}
+	}
+	return names
+}
+
+// unixListeners are the sockets that may get a connection to a path. A socket keeps its name when another takes its file, so
+// among several, that of the process counts which the kernel names as the peer.
+func unixListeners(ctx context.Context, path string) []string {
+	table, _ := os.ReadFile("/proc/self/net/unix")
+	names := parseUnix(string(table), func(bound string) bool { return samePath(bound, path) })
+	if len(names) < 2 {
+		return names
+	}
+	held := proc.Files(peer(ctx, path))
+	return slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(held, name) })
+}
+
+// parseUnix finds listening sockets by their path in the table of proc_net(5).
+func parseUnix(table string, chosen func(path string) bool) (names []string) {
+	const flags, inode, path, listening = 3, 6, 7, "00010000"
+	for line := range strings.Lines(table) {
+		if f := strings.Fields(line); len(f) > path && f[flags] == listening && chosen(strings.Join(f[path:], " ")) {
+			names = append(names, "socket:["+f[inode]+"]")
+		}
+	}
+	return names
+}
+
+// peer is the process that began to listen at a path; 0 if nobody answers.
+func peer(ctx context.Context, path string) (pid int) {
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+	if err != nil {
+		return 0
+	}
+	defer conn.Close()
+	if raw, err := conn.(*net.UnixConn).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
+				pid = int(cred.Pid)
+			}
+		})
+	}
+	return pid
+}

@@ -1,0 +1,140 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Check asks a server with this master whether it works.
+type Check func(ctx context.Context, master proc.Process) error
+
+// Start has launch run the server's program, unless the server runs, and waits until it works.
+func (d Daemon) Start(ctx context.Context, launch func(context.Context) error, works Check) error {
+	from := d.logged()
+	if _, running := d.Running(ctx); !running {
+		if err := d.taken(); err != nil {
+			return err
+		}
+		if err := d.clear(ctx, proc.ReadPIDFile(d.PIDFile)); err != nil {
+			return err
+		}
+		if err := launch(ctx); err != nil {
+			return d.explain(err, from)
+		}
+	}
+	return d.explain(d.await(ctx, works), from)
+}
+
+// Reload sends a signal at which the master writes its pid file again, and waits until it has done so and works. Until then
+// the workers of before may answer.
+func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.Context) error, works Check) error {
+	from := d.logged()
+	before, _ := os.Stat(d.PIDFile)
+	if err := d.Signal(ctx, sig, test); err != nil {
+		return err
+	}
+	return d.explain(d.await(ctx, func(ctx context.Context, master proc.Process) error {
+		if now, err := os.Stat(d.PIDFile); before != nil && (err != nil || now.ModTime().Equal(before.ModTime())) {
+			return errors.New("it has not read its configuration again")
+		}
+		return works(ctx, master)
+	}), from)
+}
+
+// Signal tells the master to read its configuration again, if that passes the test.
+func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.Context) error) error {
+	master, running := d.Running(ctx)
+	if !running {
+		return ocferr.Errorf(resources.NotRunning, "%s does not run: nothing to reload", d.Name)
+	}
+	h, err := proc.Open(master.PID)
+	if err != nil {
+		return fmt.Errorf("reload %s: %w", d.Name, err)
+	}
+	defer h.Close()
+	if err := test(ctx); err != nil {
+		return err
+	}
+	return h.Signal(sig)
+}
+
+const (
+	pollInterval = 50 * time.Millisecond
+	// goneAfter is how often in a row a server must be missed. One look may miss a process that forks and exits, or begins a program.
+	goneAfter = 6
+)
+
+// await waits until the server works, has ended, or ctx is done.
+func (d Daemon) await(ctx context.Context, works Check) error {
+	missed, begun := 0, func(p proc.Process) bool { return d.Kind(p) && d.Match(p) >= SameFile }
+	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
+		if master, running := d.Running(ctx); running {
+			missed = 0
+			if err := works(ctx, master); err != nil {
+				return fmt.Errorf("%s was started and does not answer: %w", d.Name, err)
+			}
+			return nil
+		}
+		if len(proc.Select(func(pid int) bool { return proc.Is(pid, begun) && proc.Beside(pid) })) > 0 {
+			missed = 0 // it is on its way into the background
+		} else if missed++; missed >= goneAfter {
+			return retry.Final(fmt.Errorf("%s was started and has ended", d.Name))
+		}
+		return fmt.Errorf("%s was started and has no master process in %s", d.Name, d.PIDFile)
+	})
+}
+
+// logged is the size of the log.
+func (d Daemon) logged() int64 {
+	if info, err := os.Stat(d.Log); err == nil {
+		return info.Size()
+	}
+	return 0
+}
+
+// maxLogged bounds how much of a log is searched for a reason.
+const maxLogged = 64 << 10
+
+// explain adds to an error what the server has complained of in its log since that had a size.
+func (d Daemon) explain(err error, from int64) error {
+	if err == nil || d.logged() <= from { // a device or a pipe has no size
+		return err
+	}
+	f, openErr := os.Open(d.Log)
+	if openErr != nil {
+		return err
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.NewSectionReader(f, from, maxLogged))
+	line, found := process.Gravest(string(text))
+	if _, message, _ := strings.Cut(line, ": "); !found || message != "" && strings.Contains(err.Error(), message) {
+		return err
+	}
+	return fmt.Errorf("%w; %s says: %s", err, d.Log, line)
+}
+
+// Run runs the program of a server to its end: to start it, or to ask it something. A failure has the program's own reason.
+func Run(ctx context.Context, c process.Command) (process.Exit, error) {
+	exit, err := process.Run(ctx, c)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+		return exit, ocferr.With(resources.ErrInstalled, err)
+	case err == nil && exit.Code != 0:
+		return exit, fmt.Errorf("%s: exit %d: %s", c.Path, exit.Code, exit.Complaint())
+	}
+	return exit, err
+}

@@ -1,0 +1,45 @@
+// Package retry waits for a server to work, and keeps the reason why it does not.
+package retry
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// final is an error that no waiting mends.
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
+
+// Final marks an error at which [Until] gives up at once.
+func Final(err error) error { return final{err} }
+
+// firstPause is short because most servers are ready within milliseconds.
+const firstPause = 2 * time.Millisecond
+
+// Until tries until it succeeds or ctx is done, with pauses that grow up to a limit. Its error is that of the last attempt that
+// came to an end by itself: the one that ctx has cut off only says that the time is over.
+func Until(ctx context.Context, longestPause time.Duration, try func(context.Context) error) error {
+	var last error
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		err := try(ctx)
+		if _, hopeless := errors.AsType[final](err); hopeless || err == nil {
+			return err
+		}
+		if last == nil || !over(ctx) {
+			last = err
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-time.After(pause):
+		}
+	}
+}
+
+// over also reads the clock: a connection's deadline may fire before that of its context.
+func over(ctx context.Context) bool {
+	end, bounded := ctx.Deadline()
+	return ctx.Err() != nil || bounded && !time.Now().Before(end)
+}

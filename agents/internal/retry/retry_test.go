@@ -1,0 +1,39 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestTheTimeoutDoesNotHideTheReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		denied := errors.New("access denied")
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		err := Until(ctx, time.Millisecond, func(ctx context.Context) error {
+			select {
+			case <-time.After(3 * time.Second):
+				return denied
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+		if !errors.Is(err, denied) {
+			t.Errorf("got %v, want %v", err, denied)
+		}
+	})
+}
+
+func TestFinalEndsTheWait(t *testing.T) {
+	tries, ended := 0, errors.New("ended")
+	err := Until(t.Context(), time.Millisecond, func(context.Context) error {
+		tries++
+		return map[int]error{1: errors.New("not yet"), 2: Final(ended)}[tries]
+	})
+	if !errors.Is(err, ended) {
+		t.Errorf("got %v after %d tries, want %v", err, tries, ended)
+	}
+}
