@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"systole/agents/apache"
 	"systole/agents/drbd"
 	"systole/agents/dummy"
 	"systole/agents/filesystem"
@@ -42,6 +43,7 @@ func natives(cfg Config) map[string]resources.Agent {
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
+		"apache":     apache.Agent{Lease: cfg.Lease},
 		"drbd":       drbd.New(drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Log: cfg.Log}),
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -46,6 +47,7 @@ func TestOCFTester(t *testing.T) {
 		{"httpd", []string{"ip=127.0.0.1", "port=" + freePort(t)}},
 		{"Filesystem", []string{"device=scratch", "directory=" + filepath.Join(dir, "mnt"), "fstype=tmpfs"}},
 		{"nginx", []string{"configfile=" + nginxConf(t, dir)}},
+		{"apache", []string{"configfile=" + apacheConf(t, dir)}},
 		{"mysql", mysqlParams(t)},
 		{"php-fpm", []string{"config=" + fpmConf(t, dir)}},
 	} {
@@ -57,8 +59,8 @@ func TestOCFTester(t *testing.T) {
 			t.Log("exportfs is not installed: not tested")
 			continue
 		}
-		if c.agent == "nginx" && c.params[0] == "configfile=" {
-			t.Log("nginx is not installed: not tested")
+		if slices.Contains(c.params, "configfile=") {
+			t.Log(c.agent + " is not installed: not tested")
 			continue
 		}
 		args := []string{"-n", "t"}
@@ -155,6 +157,20 @@ func nginxConf(t *testing.T, dir string) string {
 	}
 	path := filepath.Join(dir, "nginx.conf")
 	conf := fmt.Sprintf("pid %[1]s/nginx.pid; error_log %[1]s/error.log; events {} http { access_log off; server { listen 127.0.0.1:%[2]s; } }", dir, freePort(t))
+	if err := os.WriteFile(path, []byte(conf), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// apacheConf writes a configuration, "" where Debian's Apache is not installed.
+func apacheConf(t *testing.T, dir string) string {
+	t.Helper()
+	if _, err := os.Stat("/usr/sbin/apache2"); err != nil {
+		return ""
+	}
+	path := filepath.Join(dir, "apache.conf")
+	conf := fmt.Sprintf("Include mods-available/mpm_event.load\nUser nobody\nGroup nogroup\nPidFile %[1]s/apache.pid\nErrorLog %[1]s/apache.log\nListen 127.0.0.1:%[2]s\n", dir, freePort(t))
 	if err := os.WriteFile(path, []byte(conf), 0o644); err != nil {
 		t.Fatal(err)
 	}

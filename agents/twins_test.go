@@ -14,7 +14,7 @@ import (
 func TestTwinsTakeTheirParameters(t *testing.T) {
 	const root = "/usr/lib/ocf"
 	r := scripts(t)
-	for _, name := range []string{"heartbeat/Filesystem", "heartbeat/IPsrcaddr", "heartbeat/Route", "heartbeat/exportfs", "heartbeat/mysql", "heartbeat/nfsserver", "heartbeat/nginx", "linbit/drbd"} {
+	for _, name := range []string{"heartbeat/Filesystem", "heartbeat/IPsrcaddr", "heartbeat/Route", "heartbeat/apache", "heartbeat/exportfs", "heartbeat/mysql", "heartbeat/nfsserver", "heartbeat/nginx", "linbit/drbd"} {
 		script := filepath.Join(root, "resource.d", name)
 		if _, err := os.Stat(script); err != nil {
 			t.Skip("needs the heartbeat agents (packages resource-agents, drbd-utils): ", err)

@@ -85,8 +85,8 @@ END
 
 func apache() variant {
 	v := sharedDisk()
-	v.name, v.title, v.config = "apache", "shared disk, ocf:heartbeat:apache with mod_php", "apache.crm"
-	v.detect, v.web = detectAmongPrograms/2, "apache2" // one script only
+	v.name, v.title, v.config = "apache", "shared disk, Apache with mod_php", "apache.crm"
+	v.detect, v.web = detectAmongPrograms/2, "apache2"
 	v.further = []string{"With Apache and mod_php (all three, before step 5)"}
 	return v
 }

@@ -1,0 +1,197 @@
+// Package apache is the agent ocf:systole:apache.
+//
+// The master process with the configuration file is the service. A start succeeds when it answers at a socket of its own; a
+// stop asks it to finish its requests, then to end, and then ends what is left of it. The agent keeps no state: everything
+// is read from the configuration, the pid file and the process table.
+package apache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/daemon"
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/proc"
+	"systole/agents/internal/web"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Agent has no state and is safe for concurrent use.
+type Agent struct {
+	// Lease is this node's right to serve; nil means always. A stop after its
+	// end does not wait for requests.
+	Lease resources.Lease
+}
+
+// MetaData is the OCF document.
+func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
+
+// The signals of "Stopping and Restarting Apache HTTP Server".
+const (
+	gracefulStop    = unix.SIGWINCH
+	gracefulRestart = unix.SIGUSR1
+)
+
+// Execute runs one operation.
+func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	s, err := read(ctx, op.Params)
+	d := s.daemon()
+	switch {
+	case err == nil:
+	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx):
+		return ocferr.Absent(op, err)
+	case op.Action == resources.ActionMonitor || op.Action == "status": // it runs without its files, and where to ask is not known
+		_, err = d.Monitor(ctx)
+		return ocferr.Result(ctx, err)
+	case op.Action != resources.ActionStop:
+		return ocferr.Result(ctx, err)
+	}
+	switch op.Action {
+	case resources.ActionStart:
+		err = d.Start(ctx, s.launch, s.answers)
+	case resources.ActionStop:
+		if a.Lease != nil && a.Lease.Remaining() <= 0 {
+			s.graceful = 0
+		}
+		err = d.Stop(ctx, gracefulStop, s.graceful)
+	case resources.ActionMonitor, "status":
+		err = s.monitor(ctx, op.CheckLevel)
+	case resources.ActionReload:
+		err = d.Reload(ctx, gracefulRestart, s.test, s.answers)
+	case resources.ActionValidateAll:
+		if err = s.test(ctx); err == nil && s.tests.Path != "" {
+			err = s.tests.Validate()
+		}
+	default:
+		err = ocferr.Errorf(resources.ErrUnimplemented, "apache has no action %s", op.Action)
+	}
+	return ocferr.Result(ctx, err)
+}
+
+// daemon is the server's processes. Workers look like their master.
+func (s server) daemon() daemon.Daemon {
+	kind := func(p proc.Process) bool {
+		return daemon.IsNamed(p, s.program) || slices.ContainsFunc(layouts, func(l layout) bool { return strings.HasPrefix(p.Command, l.program+" ") })
+	}
+	return daemon.Daemon{
+		Name: "apache", PIDFile: s.pidfile, Log: s.path(s.log), Kind: kind,
+		Master: func(p proc.Process) bool {
+			parent, _ := proc.Find(p.Parent)
+			return p.Session == p.PID || !kind(parent)
+		},
+		Match: func(p proc.Process) daemon.Match { return s.match(p.Command) },
+	}
+}
+
+// match compares a command line with this server's.
+func (s server) match(command string) daemon.Match {
+	program, args, _ := strings.Cut(command, " ")
+	if args == strings.Join(s.args(), " ") {
+		return daemon.Exact
+	}
+	shown, given := daemon.Option(command, "-f")
+	for _, l := range layouts {
+		if !given && (program == l.program || program == filepath.Base(l.program)) { // as the distribution starts it
+			root, _ := daemon.Option(command, "-d")
+			root, _, _ = strings.Cut(root, " -")
+			shown = filepath.Join(cmp.Or(root, l.root), l.configfile)
+		}
+	}
+	return daemon.MatchFile(shown, s.configfile)
+}
+
+func (s server) args() []string { return append(slices.Clone(s.options), "-f", s.configfile) }
+
+// test has Apache check its configuration.
+func (s server) test(ctx context.Context) error {
+	return s.run(ctx, process.Command{Args: append(s.args(), "-t")})
+}
+
+func (s server) launch(ctx context.Context) error {
+	return s.run(ctx, process.Command{Args: s.args(), Service: true})
+}
+
+func (s server) run(ctx context.Context, c process.Command) error {
+	if err := s.makeDirectories(); err != nil {
+		return fmt.Errorf("directory for apache: %w", err)
+	}
+	c.Path, c.Env = s.program, s.env
+	_, err := daemon.Run(ctx, c)
+	return err
+}
+
+// makeDirectories makes those that are gone after a boot, as all of /run. Workers write to Debian's directory for locks.
+func (s server) makeDirectories() error {
+	for _, dir := range []string{filepath.Dir(s.pidfile), s.path(s.runtimeDir)} {
+		if dir != "" && !strings.Contains(dir, "${") { // Apache names a variable that is missing
+			if err := os.MkdirAll(dir, 0o755); err != nil {
+				return err
+			}
+		}
+	}
+	locks := s.variable("APACHE_LOCK_DIR")
+	owner, err := user.Lookup(s.variable("APACHE_RUN_USER"))
+	if err != nil || locks == "" || exists(locks) || s.runtimeDir != s.variable("APACHE_RUN_DIR") {
+		return nil
+	}
+	uid, _ := strconv.Atoi(owner.Uid)
+	return errors.Join(os.MkdirAll(locks, 0o755), os.Lchown(locks, uid, -1))
+}
+
+func (s server) variable(name string) string {
+	for _, v := range s.env {
+		if value, ok := strings.CutPrefix(v, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// answers is what the start and every monitor ask.
+func (s server) answers(ctx context.Context, master proc.Process) error {
+	addr := web.Address(cmp.Or(s.status, s.url))
+	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
+		return err
+	}
+	if s.status == "" {
+		return web.Alive(ctx, addr)
+	}
+	return web.Get(ctx, s.status, s.regex)
+}
+
+func (s server) monitor(ctx context.Context, level int) error {
+	master, err := s.daemon().Monitor(ctx)
+	if err == nil {
+		err = s.answers(ctx, master)
+	}
+	switch {
+	case err != nil || level < 10:
+		return err
+	case s.tests.Path != "":
+		return s.tests.Ask(ctx)
+	case s.page != "":
+		return web.Get(ctx, s.page, s.regex10)
+	}
+	return nil
+}
+
+// Watch notices the end of the master process.
+func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
+	s, err := read(ctx, op.Params)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	return s.daemon().Watch(ctx)
+}

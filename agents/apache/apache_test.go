@@ -1,0 +1,271 @@
+package apache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// site is a real Apache in a directory of the test, laid out as Debian does it.
+type site struct {
+	t         *testing.T
+	dir, addr string
+	params    map[string]string
+}
+
+// patience bounds what a busy machine may take for something that is to happen.
+const patience = 30 * time.Second
+
+const config = `IncludeOptional mods-available/mpm_prefork.load
+Include mods-available/authz_core.load
+Include mods-available/status.load
+DefaultRuntimeDir ${RUN}
+PidFile ${RUN}/pid
+ErrorLog ${DIR}/log
+DocumentRoot ${DIR}
+User nobody
+Group nogroup
+Include ${DIR}/conf.d
+<IfDefine STATUS>
+<Location /state>
+SetHandler server-status
+</Location>
+</IfDefine>
+`
+
+func newSite(t *testing.T) *site {
+	t.Helper()
+	if !exists("/usr/sbin/apache2") {
+		t.Skip("needs the package apache2")
+	}
+	t.Parallel()
+	return another(t)
+}
+
+func another(t *testing.T) *site {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	dir, err := os.MkdirTemp("", "apache") // t.TempDir is closed to the workers
+	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	s := &site{t, dir, l.Addr().String(), map[string]string{"configfile": dir + "/apache.conf", "envfiles": dir + "/envvars"}}
+	s.write("apache.conf", config)
+	s.write("envvars", "DIR=$APACHE_CONFDIR\nexport RUN=$DIR/run\necho a remark\n")
+	s.write("conf.d/ports", "Listen "+s.addr)
+	s.write("page", "it works")
+	t.Cleanup(func() { s.run(resources.ActionStop, resources.OK, "") })
+	return s
+}
+
+func (s *site) write(name, text string) {
+	s.t.Helper()
+	path := filepath.Join(s.dir, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) run(action resources.Action, want resources.Code, says string) {
+	s.t.Helper()
+	s.execute(resources.Op{Action: action, Params: s.params}, want, says)
+}
+
+func (s *site) execute(op resources.Op, want resources.Code, says string) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if res := (Agent{}).Execute(ctx, op); res.Code != want || !strings.Contains(res.Reason, says) || res.Status == resources.StatusTimeout {
+		s.t.Errorf("%s with %v = %+v, want %d and %q", op.Action, op.Params, res, want, says)
+	}
+}
+
+var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
+func (s *site) get(path string) string {
+	resp, err := client.Get("http://" + s.addr + path)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	b, _ := io.ReadAll(resp.Body)
+	return string(b)
+}
+
+func (s *site) pid() int { return proc.ReadPIDFile(s.dir + "/run/pid") }
+
+func TestLife(t *testing.T) {
+	s := newSite(t)
+	s.run(resources.ActionValidateAll, resources.OK, "")
+	s.run(resources.ActionMonitor, resources.NotRunning, "")
+	s.run(resources.ActionStop, resources.OK, "")
+	s.run(resources.ActionStart, resources.OK, "")
+	pid := s.pid()
+	s.run(resources.ActionStart, resources.OK, "")
+	s.write("conf.d/more", "Nonsense")
+	s.run(resources.ActionReload, resources.ErrGeneric, "Invalid command 'Nonsense'")
+	s.write("conf.d/more", "ErrorDocument 404 \"not here\"")
+	s.run(resources.ActionReload, resources.OK, "")
+	if got := s.get("/missing"); got != "not here" || s.pid() != pid {
+		t.Errorf("after the reload: page %q, master %d, was %d", got, s.pid(), pid)
+	}
+	s.run(resources.ActionMonitor, resources.OK, "")
+	s.run(resources.ActionStop, resources.OK, "")
+	if left := proc.Session(pid); len(left) > 0 {
+		t.Errorf("left: %+v", left)
+	}
+	s.run(resources.ActionMonitor, resources.NotRunning, "")
+	s.run("promote", resources.ErrUnimplemented, "")
+}
+
+func TestMonitors(t *testing.T) {
+	s := newSite(t)
+	s.run(resources.ActionStart, resources.OK, "")
+	s.write("tests", "test a\nurl /page\nmatch works\nend\ntest b\nurl /page\nmatch fails\nend")
+	for _, c := range []struct {
+		params map[string]string
+		level  int
+		want   resources.Code
+		says   string
+	}{
+		{map[string]string{"testregex": "apache server STATUS"}, 0, resources.OK, ""},
+		{map[string]string{"testregex": "nonsense"}, 0, resources.ErrGeneric, "/state: the answer does not match"},
+		{map[string]string{"statusurl": "http://" + s.addr + "/page", "testregex": "^it works$"}, 0, resources.OK, ""},
+		{map[string]string{"statusurl": "/missing"}, 0, resources.ErrGeneric, "404"},
+		{map[string]string{"port": "1"}, 0, resources.ErrGeneric, "127.0.0.1:1"},
+		{map[string]string{"testurl": "missing"}, 0, resources.OK, ""},
+		{map[string]string{"testurl": "missing"}, 10, resources.ErrGeneric, "404"},
+		{map[string]string{"testurl": "page", "testregex10": "fails"}, 10, resources.ErrGeneric, "does not match"},
+		{map[string]string{"testconffile": s.dir + "/tests", "client": "wget"}, 10, resources.OK, ""},
+		{map[string]string{"testconffile": s.dir + "/tests", "testname": "b"}, 10, resources.ErrGeneric, "does not match"},
+	} {
+		maps.Copy(c.params, s.params)
+		s.execute(resources.Op{Action: resources.ActionMonitor, CheckLevel: c.level, Params: c.params}, c.want, c.says)
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	for _, c := range [][2]string{
+		{"testregex", "("}, {"testregex10", "a"}, {"testname", "a"}, {"client", "lynx"}, {"port", "70000"}, {"configfile", "a.conf"}, {"statusurl", "http://"},
+		{"httpd", "/usr/sbin/apachectl"}, {"options", "-D FOREGROUND"}, {"options", "-f /a"}, {"options", "'"},
+	} {
+		res := Agent{}.Execute(t.Context(), resources.Op{Action: resources.ActionValidateAll, Params: map[string]string{c[0]: c[1]}})
+		if res.Code != resources.ErrConfigured || !slices.Equal(res.Wrong, c[:1]) {
+			t.Errorf("%s=%s: %+v", c[0], c[1], res)
+		}
+	}
+}
+
+func TestStopLetsARequestFinish(t *testing.T) {
+	s := newSite(t)
+	s.params["graceful"] = "20s"
+	const size = 64 << 20 // more than sockets buffer
+	if err := os.Truncate(s.dir+"/page", size); err != nil {
+		t.Fatal(err)
+	}
+	s.run(resources.ActionStart, resources.OK, "")
+	resp, err := client.Get("http://" + s.addr + "/page")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		s.run(resources.ActionStop, resources.OK, "")
+	}()
+	for end := time.Now().Add(patience); s.pid() != 0 && time.Now().Before(end); { // the master removes it when it begins to stop
+	}
+	if n, err := io.Copy(io.Discard, resp.Body); n != size {
+		t.Errorf("got %d bytes of %d: %v", n, size, err)
+	}
+	resp.Body.Close()
+	<-stopped
+}
+
+func TestKilledMaster(t *testing.T) {
+	s := newSite(t)
+	s.run(resources.ActionStart, resources.OK, "")
+	pid := s.pid()
+	if pid == 0 {
+		t.Fatal("no pid file")
+	}
+	noticed := make(chan bool)
+	go func() { noticed <- Agent{}.Watch(t.Context(), resources.Op{Params: s.params}) }()
+	syscall.Kill(pid, syscall.SIGKILL)
+	if !<-noticed {
+		t.Error("not noticed")
+	}
+	s.run(resources.ActionMonitor, resources.ErrGeneric, "workers are left") // and they answer
+	s.run(resources.ActionStart, resources.OK, "")
+	if left := proc.Session(pid); len(left) > 0 {
+		t.Errorf("left: %+v", left)
+	}
+}
+
+func TestAnotherServer(t *testing.T) {
+	theirs := newSite(t)
+	theirs.run(resources.ActionStart, resources.OK, "")
+	pid := theirs.pid()
+	for _, c := range [][3]string{
+		{"conf.d/more", "PidFile " + theirs.dir + "/run/pid", fmt.Sprintf("belongs to apache2 (process %d", pid)},
+		{"conf.d/ports", "Listen " + theirs.addr, "Address already in use"},
+	} {
+		s := another(t)
+		s.write(c[0], c[1])
+		s.run(resources.ActionMonitor, resources.NotRunning, "")
+		s.run(resources.ActionStart, resources.ErrGeneric, c[2])
+		s.run(resources.ActionStop, resources.OK, "")
+	}
+	s := another(t)
+	s.params["statusurl"] = "http://" + theirs.addr + "/page"
+	s.run(resources.ActionStart, resources.ErrGeneric, "another server")
+	s.run(resources.ActionMonitor, resources.ErrGeneric, "another server")
+	s.run(resources.ActionStop, resources.OK, "")
+	if got := theirs.get("/page"); got != "it works" || theirs.pid() != pid {
+		t.Errorf("the other server answers %q, and its pid file has %d, not %d", got, theirs.pid(), pid)
+	}
+}
+
+// Apache goes into the background before it makes its pid file.
+func TestEndedInTheBackground(t *testing.T) {
+	s := newSite(t)
+	s.write("conf.d/more", "PidFile /proc/pid")
+	s.run(resources.ActionStart, resources.ErrGeneric, "could not create /proc/pid")
+}
+
+func TestFilesGone(t *testing.T) {
+	s := newSite(t)
+	s.run(resources.ActionStart, resources.OK, "")
+	pid := s.pid()
+	for _, name := range []string{"run/pid", "envvars", "apache.conf"} {
+		if err := os.Remove(filepath.Join(s.dir, name)); err != nil {
+			t.Fatal(err)
+		}
+		s.run(resources.ActionMonitor, resources.OK, "")
+	}
+	s.run(resources.ActionStop, resources.OK, "")
+	if left := proc.Session(pid); len(left) > 0 {
+		t.Errorf("left: %+v", left)
+	}
+	s.run(resources.ActionMonitor, resources.NotRunning, "")
+	s.run(resources.ActionStart, resources.ErrInstalled, "apache.conf")
+}

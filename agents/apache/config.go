@@ -1,0 +1,222 @@
+package apache
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// settings are what the agent wants to know of a configuration. Paths are as written.
+type settings struct {
+	root, pidfile, log, runtimeDir string
+	listens                        []listen
+	statusPath                     string // of mod_status
+}
+
+// path is a file of the configuration; relative names begin at ServerRoot.
+func (s settings) path(name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(s.root, name)
+}
+
+// listen is one Listen directive; host is "" for all addresses.
+type listen struct {
+	host, port string
+	tls        bool
+}
+
+// parser follows a configuration as Apache does. What Apache would refuse is its own business: it tests the configuration itself.
+type parser struct {
+	settings
+	open      func(pattern string) (texts []string) // of the files that Include names
+	variables map[string]string                     // of the environment and of Define
+	defined   map[string]bool                       // for IfDefine
+	modules   map[string]bool                       // status for mod_status.c and status_module
+	sections  []section                             // that are open, the innermost last
+	included  int
+}
+
+type section struct {
+	name, argument string
+	skipped        bool
+}
+
+// Bounds of a configuration, against a file that includes itself. Hosting companies have a file for each site.
+const (
+	maxIncluded = 50_000
+	maxDepth    = 32
+)
+
+// parseConfig reads the text of a configuration file, with the options and the environment that the server is started with.
+func parseConfig(text, root string, options, env []string, open func(string) []string) (settings, error) {
+	p := parser{settings: settings{root: root}, open: open, variables: map[string]string{}, defined: map[string]bool{}, modules: map[string]bool{}}
+	for _, builtIn := range []string{"core", "so", "http", "http_core", "unixd", "log_config", "version"} {
+		p.modules[builtIn] = true
+	}
+	for _, v := range env {
+		name, value, _ := strings.Cut(v, "=")
+		p.variables[name] = value
+	}
+	for _, name := range values(options, "-D") {
+		p.defined[name] = true
+	}
+	for _, dir := range values(options, "-d") {
+		p.root = dir
+	}
+	err := p.read(strings.Join(slices.Concat(values(options, "-C"), []string{text}, values(options, "-c")), "\n"), 0)
+	return p.settings, err
+}
+
+// values are those of an option, written as -D NAME or as -DNAME.
+func values(options []string, name string) (found []string) {
+	for i, o := range options {
+		if value, ok := strings.CutPrefix(o, name); ok && value != "" {
+			found = append(found, value)
+		} else if ok && i+1 < len(options) {
+			found = append(found, options[i+1])
+		}
+	}
+	return found
+}
+
+var (
+	variable  = regexp.MustCompile(`\$\{[^}]+\}`)
+	word      = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|'[^']*'|\S+`)
+	continued = strings.NewReplacer("\\\r\n", "", "\\\n", "")
+)
+
+func (p *parser) read(text string, depth int) error {
+	for line := range strings.Lines(continued.Replace(text)) {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		if line[0] == '<' {
+			line = strings.TrimSuffix(line, ">")
+		}
+		w := append(p.words(line), "", "", "")
+		switch name := strings.ToLower(w[0]); {
+		case strings.HasPrefix(name, "</"):
+			p.sections = p.sections[:max(0, len(p.sections)-1)]
+		case strings.HasPrefix(name, "<"):
+			p.sections = append(p.sections, section{name[1:], w[1], p.skipping() || !p.holds(name[1:], w[1])})
+		case p.skipping():
+		case name == "include" || name == "includeoptional":
+			for _, text := range p.open(p.path(w[1])) {
+				if p.included++; p.included > maxIncluded || depth >= maxDepth {
+					return fmt.Errorf("there is no end to Include %s: does a file include itself?", w[1])
+				}
+				if err := p.read(text, depth+1); err != nil {
+					return err
+				}
+			}
+		default:
+			p.set(name, w[1], w[2])
+		}
+	}
+	return nil
+}
+
+// words cuts a line, with its variables replaced and without quotes.
+func (p *parser) words(line string) []string {
+	words := word.FindAllString(variable.ReplaceAllStringFunc(line, func(v string) string {
+		if value, ok := p.variables[v[2:len(v)-1]]; ok {
+			return value
+		}
+		return v
+	}), 3)
+	for i, w := range words {
+		if len(w) > 1 && (w[0] == '"' || w[0] == '\'') && w[len(w)-1] == w[0] {
+			words[i] = w[1 : len(w)-1]
+		}
+	}
+	return words
+}
+
+func (p *parser) skipping() bool { return len(p.sections) > 0 && p.sections[len(p.sections)-1].skipped }
+
+// holds tells whether a section counts. Conditions that only Apache can judge are taken to hold.
+func (p *parser) holds(section, argument string) bool {
+	name, negated := strings.CutPrefix(argument, "!")
+	switch section {
+	case "ifdefine":
+		return p.defined[name] != negated
+	case "ifmodule":
+		return p.modules[module(name)] != negated
+	}
+	return section != "macro"
+}
+
+// module is what the two names of a module have in common.
+func module(name string) string {
+	for _, affix := range []string{"mod_", "mpm_"} {
+		name = strings.TrimPrefix(name, affix)
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(name, ".c"), "_module")
+}
+
+// within is the argument of an open section.
+func (p *parser) within(name string) (argument string, ok bool) {
+	if i := slices.IndexFunc(p.sections, func(s section) bool { return s.name == name }); i >= 0 {
+		return p.sections[i].argument, true
+	}
+	return "", false
+}
+
+func (p *parser) set(directive, first, second string) {
+	switch directive {
+	case "define":
+		if p.defined[first] = true; second != "" {
+			p.variables[first] = second
+		}
+	case "undefine":
+		delete(p.defined, first)
+	case "loadmodule":
+		p.modules[module(first)] = true
+	case "serverroot":
+		p.root = first
+	case "pidfile":
+		p.pidfile = first
+	case "defaultruntimedir":
+		p.runtimeDir = first
+	case "errorlog":
+		if _, virtual := p.within("virtualhost"); !virtual {
+			p.log = first
+		}
+	case "listen":
+		host, port, err := net.SplitHostPort(first)
+		if err != nil {
+			host, port = "", first
+		}
+		p.listens = append(p.listens, listen{strings.TrimPrefix(host, "*"), port, strings.EqualFold(second, "https") || second == "" && port == "443"})
+	case "sethandler":
+		if path, ok := p.within("location"); ok && strings.EqualFold(first, "server-status") {
+			p.statusPath = cmp.Or(p.statusPath, path)
+		}
+	}
+}
+
+// base is the URL at which the server is asked: the first Listen, or that with a port.
+func (s settings) base(port string, ipv6 bool) string {
+	l := listen{port: cmp.Or(port, "80")}
+	if i := slices.IndexFunc(s.listens, func(l listen) bool { return port == "" || l.port == port }); i >= 0 {
+		l = s.listens[i]
+	}
+	switch {
+	case l.host == "::" || l.host == "" && ipv6:
+		l.host = "::1"
+	case l.host == "" || l.host == "0.0.0.0":
+		l.host = "127.0.0.1"
+	}
+	scheme := "http"
+	if l.tls {
+		scheme = "https"
+	}
+	return scheme + "://" + net.JoinHostPort(l.host, l.port) + "/"
+}

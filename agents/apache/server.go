@@ -1,0 +1,198 @@
+package apache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/daemon"
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/web"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// server is one Apache as configured.
+type server struct {
+	settings
+	program, configfile string
+	options, env        []string
+	graceful            time.Duration
+
+	url            string // of the server itself
+	status, page   string // of every monitor, and of check level 10; either may be ""
+	regex, regex10 *regexp.Regexp
+	tests          web.TestFile // of check level 10, in place of the page
+}
+
+// layout is where a distribution has Apache, and the paths that it was built with.
+type layout struct{ program, root, configfile, pidfile string }
+
+var layouts = []layout{
+	{"/usr/sbin/apache2", "/etc/apache2", "apache2.conf", "/run/apache2.pid"},
+	{"/usr/sbin/httpd", "/etc/httpd", "conf/httpd.conf", "/run/httpd/httpd.pid"},
+}
+
+// layoutOf goes by the program's name; without one, by what is installed.
+func layoutOf(program string) layout {
+	for _, l := range layouts {
+		if program == "" && exists(l.program) || filepath.Base(program) == filepath.Base(l.program) {
+			return l
+		}
+	}
+	if exists(layouts[1].root) {
+		return layouts[1]
+	}
+	return layouts[0]
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+const debianEnvironment = "/etc/apache2/envvars"
+
+var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C"}
+
+// read works out what is configured. After an error with the code ErrInstalled the server's processes can still be found.
+func read(ctx context.Context, params map[string]string) (server, error) {
+	v, err := Metadata.Resolve(params)
+	if err != nil {
+		return server{}, ocferr.With(resources.ErrConfigured, err)
+	}
+	s, err := fromValues(v)
+	if err != nil {
+		return server{}, ocferr.With(resources.ErrConfigured, err)
+	}
+	envfiles := strings.Fields(v.String("envfiles"))
+	if given, ok := params["envfiles"]; ok && given == "" || v.String("envfiles") == debianEnvironment && !exists(debianEnvironment) {
+		envfiles = nil
+	}
+	if err := s.readFiles(ctx, envfiles); err != nil {
+		return s, ocferr.With(resources.ErrInstalled, err)
+	}
+	s.url = s.base(v.String("port"), v.Bool("use_ipv6"))
+	s.tests.Base = s.url
+	if s.status == "" && v.String("testregex") != "" {
+		if s.status = s.statusPath; s.status == "" {
+			return s, ocferr.Errorf(resources.ErrInstalled, "%s has no \"SetHandler server-status\" whose page could match testregex: set statusurl", s.configfile)
+		}
+	}
+	s.status, err = web.OnServer(s.status, s.url, "")
+	if err == nil {
+		s.page, err = web.OnServer(s.page, s.url, "")
+	}
+	if err != nil {
+		return s, ocferr.Errorf(resources.ErrInstalled, "%s: Listen: %w", s.configfile, err)
+	}
+	return s, nil
+}
+
+// fromValues is what the parameters alone say.
+func fromValues(v resources.Values) (server, error) {
+	s := server{program: v.String("httpd"), status: v.String("statusurl"), page: v.String("testurl"), graceful: v.Duration("graceful"), env: environment}
+	if s.program == layouts[1].program && !exists(s.program) { // the default of the well-known agent, also on Debian
+		s.program = ""
+	}
+	l := layoutOf(s.program)
+	s.program, s.configfile = cmp.Or(s.program, l.program), cmp.Or(v.String("configfile"), filepath.Join(l.root, l.configfile))
+	s.tests = web.TestFile{Path: v.String("testconffile"), Name: v.String("testname"), Client: v.String("client"),
+		Env: environment, Agent: "apache", PathParam: "testconffile", NameParam: "testname"}
+
+	var errs []error
+	refuse := func(wrong bool, name, format string, args ...any) {
+		if wrong {
+			errs = append(errs, Metadata.Wrong(name, format, args...))
+		}
+	}
+	var err error
+	s.regex, err = regexp.Compile("(?im)" + v.String("testregex"))
+	refuse(err != nil, "testregex", "%v", err)
+	s.regex10, err = regexp.Compile("(?im)" + v.String("testregex10"))
+	refuse(err != nil, "testregex10", "%v", err)
+	s.options, err = process.Words(v.String("options"))
+	refuse(err != nil, "options", "%v", err)
+	refuse(len(values(s.options, "-f")) > 0, "options", "name the configuration with configfile, not with -f")
+	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),
+		"options", "the agent starts the server in the background: leave out -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS")
+	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
+	for _, name := range []string{"statusurl", "testurl"} {
+		page, err := web.OnServer(v.String(name), "", "")
+		refuse(err != nil || page != "" && web.Address(page) == "", name, "write a URL or a path, such as http://127.0.0.1/server-status")
+	}
+	refuse(!filepath.IsAbs(s.configfile), "configfile", "name the file by its whole path")
+	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "name the server's own program by its whole path, such as %s", l.program)
+	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
+	refuse(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")
+	refuse(s.tests.Name != "" && s.tests.Path == "", "testname", "it needs testconffile")
+	refuse(v.String("testregex10") != "" && s.page == "", "testregex10", "it needs testurl")
+	return s, errors.Join(errs...)
+}
+
+func staysInForeground(define string) bool {
+	return define == "FOREGROUND" || define == "NO_DETACH" || define == "ONE_PROCESS"
+}
+
+// readFiles reads the environment and the configuration.
+func (s *server) readFiles(ctx context.Context, envfiles []string) error {
+	if _, err := os.Stat(s.program); err != nil {
+		return fmt.Errorf("program of apache: %w", err)
+	}
+	text, err := os.ReadFile(s.configfile)
+	if err != nil {
+		return fmt.Errorf("configuration of apache: %w", err)
+	}
+	if s.env, err = source(ctx, envfiles, filepath.Dir(s.configfile)); err != nil {
+		return fmt.Errorf("parameter envfiles of apache: %w", err)
+	}
+	l := layoutOf(s.program)
+	found, err := parseConfig(string(text), l.root, s.options, s.env, include)
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.configfile, err)
+	}
+	s.settings = found
+	s.pidfile = s.path(cmp.Or(s.pidfile, l.pidfile))
+	return nil
+}
+
+// source is the environment after a shell has read the files. Debian's goes by the directory of the configuration.
+func source(ctx context.Context, files []string, confDir string) ([]string, error) {
+	if len(files) == 0 {
+		return environment, nil
+	}
+	for _, f := range files {
+		if _, err := os.Stat(f); err != nil {
+			return nil, err
+		}
+	}
+	const script = `set -a; for file do . "$file" >&2; done; unset file; exec /usr/bin/env -0`
+	exit, err := daemon.Run(ctx, process.Command{Path: "/bin/sh", Args: append([]string{"-c", script, "sh"}, files...), Env: append([]string{"APACHE_CONFDIR=" + confDir}, environment...)})
+	return strings.FieldsFunc(string(exit.Stdout), func(r rune) bool { return r == 0 }), err
+}
+
+// include gives the texts of the files that a pattern names, and of all files below a directory.
+func include(pattern string) (texts []string) {
+	names, _ := filepath.Glob(pattern)
+	for _, name := range names {
+		if exists(name + "/") {
+			name += "/" // so that a link to a directory is followed
+		}
+		_ = filepath.WalkDir(name, func(path string, _ fs.DirEntry, _ error) error {
+			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+				text, _ := os.ReadFile(path) // Apache says what it cannot read
+				texts = append(texts, string(text))
+			}
+			return nil
+		})
+	}
+	return texts
+}
