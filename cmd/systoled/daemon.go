@@ -178,7 +178,12 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if err := d.openAgents(late, d.dir.Members); err != nil {
 		return err
 	}
-
+	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
+		d.log.Warn("the secrets stay sealed with a former key", "err", err)
+	}
+	if err := d.restoreEvents(); err != nil {
+		return err
+	}
 	first, err := d.firstCIB()
 	if err != nil {
 		return err
@@ -204,7 +209,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Right:  d.right(),
 		Alerts: tell,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
-		Events: events.File(filepath.Join(d.dir.StorePath(), "events")),
+		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
 		Watchdog: d.watchdogTime(),
 		Metrics:  metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
@@ -231,6 +236,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	}
 	d.admin = cluster.NewServer(cluster.ServerOptions{
 		Dir: d.dir, Host: d.node.Host(), Reload: d.reload, Log: d.log.With("part", "cluster"), Peers: d.peerClient(), Secrets: d.vault.Export,
+		SyncSecrets: d.secrets.Sync, Events: d.node.Backend().Events,
 	})
 	lvs := doctor.NewServer(doctor.ServerOptions{Node: d.id.Node, Members: d.members, Peers: d.peerClient()})
 	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: func(id resources.AgentID) bool {
@@ -254,7 +260,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) err
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Log: d.log.With("part", "agents"),
 	})
-	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.Credentials().Keys)
+	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())
 	if err != nil {
 		return err
 	}
@@ -327,7 +333,7 @@ func (d *daemon) opinions() map[string]string {
 
 // reload hands new credentials to everything that uses them.
 func (d *daemon) reload(c transport.Credentials) error {
-	return errors.Join(d.fabric.Reload(c), d.gossip.SetKeys(c.Keys), d.vault.Rekey(c.Keys))
+	return errors.Join(d.fabric.Reload(c), d.gossip.SetKeys(c.Keys), d.vault.Rekey(c.Keys), d.dir.Reseal(d.vault.Rekey))
 }
 
 func (d *daemon) firstCIB() (*cib.CIB, error) {
@@ -336,6 +342,15 @@ func (d *daemon) firstCIB() (*cib.CIB, error) {
 		return nil, err
 	}
 	return cib.ParseCIB(doc)
+}
+
+// restoreEvents begins the history of a restored cluster with that of its backup.
+func (d *daemon) restoreEvents() error {
+	earlier, err := d.dir.FirstEvents()
+	if len(earlier) == 0 {
+		return err
+	}
+	return events.File(d.dir.EventsPath()).Replace(earlier)
 }
 
 // peers are the nodes this one was told of when it joined, or knew last.

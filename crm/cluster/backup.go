@@ -19,7 +19,7 @@ import (
 	"systole/crm/transport"
 )
 
-// A backup holds what cannot be made again: the CIB, and the agents' secrets, sealed
+// A backup holds what cannot be made again: the CIB, the events, and the secrets and console accounts, sealed
 // with a passphrase. Certificates and keys are not in it. A cluster that is restored gets new ones,
 // so that no node of the old cluster, should one turn up, is believed by the new.
 
@@ -31,6 +31,8 @@ type manifest struct {
 	Made    time.Time `json:"made"`
 	// Nodes are all nodes and where they were reached; earlier releases did not write it.
 	Nodes map[string]string `json:"nodes,omitempty"`
+	// Events are the history of events; earlier releases did not write it.
+	Events []api.HistoryEvent `json:"events,omitempty"`
 }
 
 const (
@@ -69,8 +71,14 @@ func (s *Server) backup(ctx context.Context, r backupRequest) (backupReply, erro
 	for _, m := range members {
 		nodes[m.Name] = m.Addr
 	}
+	var events []api.HistoryEvent
+	if s.o.Events != nil {
+		if events, err = s.o.Events(ctx, api.EventQuery{}); err != nil {
+			return backupReply{}, err
+		}
+	}
 	id := s.o.Dir.Identity()
-	b, err := archive(manifest{backupFormat, id.Cluster, id.Node, s.o.Now().UTC().Truncate(time.Second), nodes}, xml, secrets)
+	b, err := archive(manifest{backupFormat, id.Cluster, id.Node, s.o.Now().UTC().Truncate(time.Second), nodes, events}, xml, secrets)
 	return backupReply{b, count}, err
 }
 
@@ -188,15 +196,17 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	doc, others := alone(doc, o.Node)
 	report, err := begin(InitOptions{
 		Dir: o.Dir, Cluster: m.Cluster, Node: o.Node, Addr: o.Addr, User: o.User, Now: o.Now,
-	}, doc.AppendXML(nil), "restore")
+	}, doc.AppendXML(nil), "restore", func(d *Dir, t Trust) error {
+		if err := d.writeJSON(fileFirstEvents, beforeTheLog(m.Events)); err != nil || secrets == nil {
+			return err
+		}
+		return o.KeepSecrets(secrets, [][]byte{t.Keys[0]})
+	})
 	if err != nil {
 		return report, err
 	}
 	if secrets != nil {
-		if err := o.keepSecrets(secrets); err != nil {
-			return report, fmt.Errorf("the cluster is made, and its secrets could not be written: empty %s and restore again: %w", o.Dir, err)
-		}
-		report.Done = append(report.Done, "The secrets of the resources are back.")
+		report.Done = append(report.Done, "The secrets of the resources and the accounts of the console are back.")
 	} else if strings.Contains(doc.String(), `value="lrm://"`) {
 		report.Done = append(report.Done, "Some parameters are secrets that are not restored: set them again with cibsecret.")
 	}
@@ -232,12 +242,12 @@ func oldClusterIsGone(ctx context.Context, nodes map[string]string, self string)
 	return nil
 }
 
-func (o RestoreOptions) keepSecrets(plain Secret) error {
-	d, err := OpenDir(o.Dir)
-	if err != nil {
-		return err
+// beforeTheLog gives events the ids of the first entry of a new log, which has none of its own: it is raft's configuration.
+func beforeTheLog(events []api.HistoryEvent) []api.HistoryEvent {
+	for i := range events {
+		events[i].ID = fmt.Sprintf("1.%d", i)
 	}
-	return o.KeepSecrets(plain, d.Credentials().Keys)
+	return events
 }
 
 // alone is a CIB for a cluster of one node: the others are left out and named.

@@ -30,11 +30,11 @@ func Init(o InitOptions) (Report, error) {
 	if err := CheckName(o.Cluster); err != nil {
 		return Report{}, refuse(api.CodeUsage, "cluster name: %v", err)
 	}
-	return begin(o, firstCIB(o.Cluster, o.Node), "init")
+	return begin(o, firstCIB(o.Cluster, o.Node), "init", func(*Dir, Trust) error { return nil })
 }
 
-// begin makes the files of a cluster of one node that starts from a CIB.
-func begin(o InitOptions, cib []byte, action string) (Report, error) {
+// begin makes the files of a cluster of one node that starts from a CIB. furnish adds to them before the node is in the cluster.
+func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) error) (Report, error) {
 	if err := checkNode(o.Node, o.Addr); err != nil {
 		return Report{}, err
 	}
@@ -68,6 +68,9 @@ func begin(o InitOptions, cib []byte, action string) (Report, error) {
 		return Report{}, err
 	}
 	if err := d.write(fileFirstCIB, cib); err != nil {
+		return Report{}, err
+	}
+	if err := furnish(d, trust); err != nil {
 		return Report{}, err
 	}
 	id := Identity{
@@ -133,10 +136,7 @@ func makeDir(path string) (*Dir, error) {
 	if err := os.RemoveAll(d.StorePath()); err != nil {
 		return nil, fmt.Errorf("clear away the store of the cluster this node left: %w", err)
 	}
-	if err := os.Remove(d.file(fileLeft)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	return d, nil
+	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLeft) // also of a restore that was cut short
 }
 
 func checkNode(name, addr string) error {

@@ -22,16 +22,19 @@ import (
 
 // Files in a cluster directory. Each is replaced as a whole.
 const (
-	fileIdentity = "identity.json"
-	fileTrust    = "trust.json"
-	fileNode     = "node.pem"    // certificate and key, so that they always agree
-	fileCAKey    = "ca.key"      // on voters
-	fileTokens   = "tokens.json" // on nodes that issued some
-	fileIssued   = "issued.json" // names of all certificates
-	fileFirstCIB = "first-cib.xml"
-	fileMembers  = "members.json"
-	fileLeft     = "left"
-	fileAudit    = "audit.log" // appended to
+	fileIdentity    = "identity.json"
+	fileTrust       = "trust.json"
+	fileNode        = "node.pem"    // certificate and key, so that they always agree
+	fileCAKey       = "ca.key"      // on voters
+	fileTokens      = "tokens.json" // on nodes that issued some
+	fileIssued      = "issued.json" // names of all certificates
+	fileFirstCIB    = "first-cib.xml"
+	fileFirstEvents = "first-events.json"
+	fileFormer      = "former-keys.json" // until the secrets are sealed with the present key
+	dirSecrets      = "secrets"
+	fileMembers     = "members.json"
+	fileLeft        = "left"
+	fileAudit       = "audit.log" // appended to
 )
 
 // ErrNoCluster is a directory without a cluster.
@@ -59,6 +62,7 @@ type Dir struct {
 	mu       sync.Mutex // guards the rest, and the order of writes
 	identity Identity
 	trust    Trust
+	former   []Secret // keys that the trust has dropped; see former.go
 	cert     tls.Certificate
 	ca       *authority // nil where the CA key is not
 	tokens   []issued
@@ -81,6 +85,7 @@ func OpenDir(path string) (*Dir, error) {
 	}
 	steps := []func() error{
 		d.readIdentity, d.readTrust, d.readCertificate, d.readCAKey,
+		func() error { return d.readJSON(fileFormer, &d.former) },
 		func() error { return d.readJSON(fileTokens, &d.tokens) },
 		func() error { return d.readJSON(fileMembers, &d.members) },
 		func() error { return d.readJSON(fileIssued, &d.certs) },
@@ -98,6 +103,12 @@ func (d *Dir) Path() string { return d.path }
 
 // StorePath is where the raft store of this node lives.
 func (d *Dir) StorePath() string { return d.file("raft") }
+
+// EventsPath is the file with this node's history of events.
+func (d *Dir) EventsPath() string { return filepath.Join(d.StorePath(), "events") }
+
+// SecretsPath is where the cluster directory at path has the secrets (crm/secret).
+func SecretsPath(path string) string { return filepath.Join(path, dirSecrets) }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 

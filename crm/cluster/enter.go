@@ -123,6 +123,9 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	if len(members) < 2 {
 		return Report{}, refuse(api.CodeUnsafe, "node %s is the last one of cluster %s: to end the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())
 	}
+	if err := s.o.SyncSecrets(ctx); err != nil {
+		return Report{}, refuse(api.CodeTemporary, "node %s stays, for it may have the only copy of a secret: %v", self.Node, err)
+	}
 	stay, err := s.o.Host.Drain(ctx)
 	if err != nil {
 		return Report{}, err
@@ -211,6 +214,9 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		case m.Online && !r.Force:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or force this: its resources are moved away and its daemon ends", r.Node)
 		}
+		if m.Online { // it may have the only copy of a secret; if it does not answer, it goes all the same
+			_ = s.o.SyncSecrets(ctx)
+		}
 		release, err := s.o.Host.Silence(ctx, r.Node)
 		if err != nil {
 			return Report{}, err
@@ -248,7 +254,7 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	s.o.Log.Info("node removed", "node", node)
 	done := []string{"Node " + node + " is out of the cluster and its certificate is refused."}
 	for _, l := range late {
-		done = append(done, "Node "+l.node+" does not answer; it learns of it when it is back.")
+		done = append(done, "Node "+l.node+" does not answer; if it is still a member, it learns of this when it is back.")
 	}
 	return Report{Done: done}, nil
 }

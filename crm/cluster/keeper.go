@@ -25,6 +25,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if sentence := transport.Expiry(s.o.Dir.Certificate(), s.o.Now()); sentence != "" {
 		s.o.Log.Warn("own certificate", "reason", sentence)
 	}
+	s.knock(ctx)
 	said := ""
 	for interval := firstInterval; ; interval = min(2*interval, keepInterval) {
 		if err := s.keep(ctx); err == nil {

@@ -23,10 +23,9 @@ type RecoverOptions struct {
 	// Lost names every other voter, by hand: each is declared gone for ever.
 	Lost []string
 	// Servers are the raft servers of the stopped store (store.Configuration);
-	// Rebuild makes it one of this node alone and names the nodes it dropped
-	// (store.Recover).
+	// Rebuild makes it one of this node alone (store.Recover).
 	Servers func() ([]Member, error)
-	Rebuild func() (dropped []string, err error)
+	Rebuild func() error
 	User    string // who does it, for the audit record
 	Now     time.Time
 }
@@ -52,6 +51,9 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	if !ok {
 		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not have it as a server: recover on another node", d.Identity().Node)
 	}
+	if len(others) == 1 { // a recovery may have been cut short after the store was rebuilt: then the directory still knows them
+		others = d.Members()
+	}
 	others = slices.DeleteFunc(slices.Clone(others), func(m Member) bool { return m.Name == self.Name })
 	if err := namedLost(others, o.Lost); err != nil {
 		return Report{}, err
@@ -64,9 +66,12 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	if err := d.audit(Audit{o.Now.UTC(), o.User, "recover", "node " + d.Identity().Node + " alone; declared lost: " + lost}); err != nil {
 		return Report{}, err
 	}
-	dropped, err := o.Rebuild()
-	if err != nil {
+	if err := o.Rebuild(); err != nil {
 		return Report{}, err
+	}
+	var dropped []string
+	for _, m := range others {
+		dropped = append(dropped, m.Name)
 	}
 	if _, err := d.adopt(d.Trust().alone(dropped, o.Now)); err != nil {
 		return Report{}, err

@@ -173,10 +173,10 @@ func TestRecover(t *testing.T) {
 	try := func(lost ...string) error {
 		_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: lost, User: "tester", Now: w.now(),
 			Servers: func() ([]Member, error) { return servers, nil },
-			Rebuild: func() ([]string, error) {
+			Rebuild: func() error {
 				rebuilt++
 				servers = servers[:1]
-				return []string{"n2", "n3"}, nil
+				return nil
 			}})
 		return err
 	}
@@ -223,7 +223,7 @@ func TestRecoverReportsAFailedRebuild(t *testing.T) {
 	c.stop()
 	boom := errors.New("store is locked")
 	servers := func() ([]Member, error) { return w.list(), nil }
-	_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: []string{"n2"}, Now: w.now(), Servers: servers, Rebuild: func() ([]string, error) { return nil, boom }})
+	_, err := Recover(t.Context(), RecoverOptions{Dir: a.dir.Path(), Lost: []string{"n2"}, Now: w.now(), Servers: servers, Rebuild: func() error { return boom }})
 	if !errors.Is(err, boom) {
 		t.Errorf("got %v", err)
 	}

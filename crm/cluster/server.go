@@ -25,6 +25,10 @@ type ServerOptions struct {
 	Peers *http.Client
 	// Secrets are what a backup has to keep beside the CIB, and how many; nil for none.
 	Secrets func() (plain Secret, count int, err error)
+	// SyncSecrets exchanges secrets with all other nodes, and fails if none has taken this node's; may be nil.
+	SyncSecrets func(context.Context) error
+	// Events are the history for a backup; may be nil.
+	Events func(context.Context, api.EventQuery) ([]api.HistoryEvent, error)
 	// Now is the wall clock; nil means time.Now.
 	Now func() time.Time
 	Log *slog.Logger
@@ -36,6 +40,7 @@ type Server struct {
 	o         ServerOptions
 	changing  sync.Mutex  // one change of the cluster's trust at a time; handlers that find it taken refuse
 	removed   atomic.Bool // the other nodes refuse this one
+	disowned  atomic.Bool // one of them has gone on without this one; see disowned.go
 	reloading sync.Mutex  // keeps Reload calls in the order of what they hand over
 }
 
@@ -43,6 +48,9 @@ type Server struct {
 func NewServer(o ServerOptions) *Server {
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.SyncSecrets == nil {
+		o.SyncSecrets = func(context.Context) error { return nil }
 	}
 	return &Server{o: o}
 }
@@ -173,7 +181,7 @@ func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here 
 func (s *Server) reload() error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
-	return s.o.Reload(s.o.Dir.Credentials())
+	return s.o.Reload(s.credentials())
 }
 
 // record writes the audit line of a wish; who wished it is in the context.

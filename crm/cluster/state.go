@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -80,6 +79,15 @@ func (d *Dir) FirstCIB() ([]byte, error) {
 	return d.read(fileFirstCIB, true)
 }
 
+// FirstEvents are the events that a restored cluster begins with, nil for others.
+func (d *Dir) FirstEvents() (events []api.HistoryEvent, err error) {
+	if !d.Identity().Bootstrap {
+		return nil, nil
+	}
+	err = d.readJSON(fileFirstEvents, &events)
+	return events, err
+}
+
 // Bootstrapped is called once the first CIB is committed: from now on this is a
 // node like any other.
 func (d *Dir) Bootstrapped() error {
@@ -94,7 +102,7 @@ func (d *Dir) Bootstrapped() error {
 		return err
 	}
 	d.identity = next
-	return os.Remove(d.file(fileFirstCIB))
+	return d.remove(fileFirstCIB, fileFirstEvents)
 }
 
 // Members are the other nodes and this one, as known when last written. They
@@ -132,6 +140,9 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	}
 	if !t.newerThan(d.trust) {
 		return false, nil
+	}
+	if err := d.keepFormer(t); err != nil {
+		return false, err
 	}
 	if err := d.write(fileTrust, t.encode()); err != nil {
 		return false, err
@@ -237,11 +248,14 @@ func (d *Dir) retire(cause string) error {
 	if err := d.write(fileLeft, []byte(cause)); err != nil {
 		return err
 	}
+	return d.remove(fileIdentity, fileNode, fileCAKey, fileTrust, fileFormer, fileTokens, fileMembers, fileIssued, fileFirstCIB, fileFirstEvents, dirSecrets)
+}
+
+// remove deletes those of the files that are there, durably.
+func (d *Dir) remove(names ...string) error {
 	var errs []error
-	for _, name := range []string{fileIdentity, fileNode, fileCAKey, fileTrust, fileTokens, fileMembers, fileIssued, fileFirstCIB} {
-		if err := os.Remove(d.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
+	for _, name := range names {
+		errs = append(errs, os.RemoveAll(d.file(name)))
 	}
 	return errors.Join(append(errs, d.sync())...)
 }

@@ -46,7 +46,7 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	id, trust := s.o.Dir.Identity(), s.o.Dir.Trust()
 	issuer, ca := s.o.Dir.issuer()
 	dc, _ := s.o.Host.DC()
-	removed := s.removed.Load()
+	removed := s.removed.Load() || s.disowned.Load()
 	if dc == "" && s.seeForItself(ctx, members) {
 		removed = true
 	}

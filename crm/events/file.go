@@ -55,8 +55,11 @@ func (f File) Append(events []api.HistoryEvent) error {
 	return errors.Join(err, w.Close())
 }
 
-// Replace writes the file anew.
+// Replace writes the file anew, and syncs it.
 func (f File) Replace(events []api.HistoryEvent) error {
+	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
+		return err
+	}
 	return renameio.WriteFile(string(f), lines(events), 0o600)
 }
 

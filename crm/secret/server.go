@@ -2,6 +2,7 @@ package secret
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -64,9 +65,9 @@ const (
 	peerTimeout = 5 * time.Second
 )
 
-// others are the nodes that keep secrets: a witness runs nothing.
+// others are all other nodes. A witness keeps the secrets too: it may be the survivor.
 func (s *Server) others() []cluster.Member {
-	return slices.DeleteFunc(slices.Clone(s.o.Members()), func(m cluster.Member) bool { return m.Name == s.o.Node || m.Witness })
+	return slices.DeleteFunc(slices.Clone(s.o.Members()), func(m cluster.Member) bool { return m.Name == s.o.Node })
 }
 
 // each calls f for every other node, at once, and waits.
@@ -187,6 +188,15 @@ func (s *Server) here(_ context.Context, k Key) (Value, error) {
 func (s *Server) sync(ctx context.Context, _ struct{}) (Spread, error) {
 	s.pull(ctx)
 	return Spread{s.push(ctx, s.o.Vault.snapshot().list())}, nil
+}
+
+// Sync exchanges secrets with all other nodes. It fails if this node has some, and no other has taken them.
+func (s *Server) Sync(ctx context.Context) error {
+	spread, err := s.sync(ctx, struct{}{})
+	if len(s.o.Vault.snapshot()) > 0 && len(spread.Late) == len(s.others()) {
+		return errors.New("no other node has taken the secrets; try again when one is online")
+	}
+	return err
 }
 
 func notSet(k Key) error {

@@ -120,10 +120,21 @@ func (v *Vault) write(all set) error {
 	if err == nil {
 		err = renameio.WriteFile(v.path, b, 0o600)
 	}
+	if err == nil {
+		err = syncDir(filepath.Dir(v.path)) // else a power cut could bring back a file whose key is gone
+	}
 	if err != nil {
 		return fmt.Errorf("secrets: %w", err)
 	}
 	return nil
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // Rekey uses new cluster keys: the file is sealed anew with the first of them.
@@ -161,7 +172,7 @@ func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 }
 
 // Dir is where a cluster directory has its vault.
-func Dir(clusterDir string) string { return filepath.Join(clusterDir, "secrets") }
+func Dir(clusterDir string) string { return cluster.SecretsPath(clusterDir) }
 
 func (v *Vault) snapshot() set {
 	v.mu.Lock()

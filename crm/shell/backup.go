@@ -37,9 +37,13 @@ func clusterBackup(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	if left > 0 {
-		c.warn("%d secrets of resources are not in %s: to have them in it, sealed, name a file with a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
+		c.warn("%d secrets of resources and accounts of the console are not in %s: to have them in it, sealed, name a file with a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
-	c.info("%s holds the configuration; keep it where only root can read it", c.args[0])
+	if key != nil {
+		c.info("%s holds the configuration, the events, and all secrets and console accounts, sealed with the passphrase; keep it and the passphrase apart, where only root can read them", c.args[0])
+		return nil
+	}
+	c.info("%s holds the configuration and the events; keep it where only root can read it", c.args[0])
 	return nil
 }
 
@@ -147,6 +151,6 @@ func clusterRecover(ctx context.Context, c *call) error {
 	return c.said(cluster.Recover(ctx, cluster.RecoverOptions{
 		Dir: cfg.ClusterDir, Lost: lost, User: who(), Now: c.now(),
 		Servers: func() ([]cluster.Member, error) { return servers(dir.StorePath(), id) },
-		Rebuild: func() ([]string, error) { return rebuild(dir.StorePath(), id) },
+		Rebuild: func() error { return rebuild(dir) },
 	}))
 }

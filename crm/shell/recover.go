@@ -1,7 +1,11 @@
 package shell
 
 import (
+	"log/slog"
+
+	"systole/crm/api"
 	"systole/crm/cluster"
+	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -28,15 +32,19 @@ func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// rebuild makes the closed store of this node a cluster of itself alone, and
-// names the nodes that no longer count.
-func rebuild(path string, id cluster.Identity) (dropped []string, err error) {
-	r, err := store.Recover(stopped(path, id))
-	if err != nil {
-		return nil, err
+// rebuild makes the closed store one of this node alone. That replaces the log by a snapshot, so the events in it are written
+// down now: a power cut may have taken the last ones from their file.
+func rebuild(dir *cluster.Dir) error {
+	file := events.File(dir.EventsPath())
+	recorder := events.NewRecorder(file, slog.New(slog.DiscardHandler))
+	cfg := stopped(dir.StorePath(), dir.Identity())
+	cfg.Applied = func(a store.Applied) {
+		recorder.See(events.Applied(a))
+		recorder.CatchUp()
 	}
-	for _, s := range r.Dropped {
-		dropped = append(dropped, s.Node)
+	if _, err := store.Recover(cfg); err != nil {
+		return err
 	}
-	return dropped, nil
+	all, _ := recorder.List(api.EventQuery{}, nil)
+	return file.Replace(all)
 }

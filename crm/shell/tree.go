@@ -208,7 +208,7 @@ func clusterCommands() []*command {
 		{name: "timing", short: "Show derived and measured times", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write an archive for restore", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,
-			long: "It holds the configuration. With --key-file it also holds the secrets of resources, sealed with the passphrase or key in that file, which restore asks for."},
+			long: "It holds the configuration and the events. With --key-file it also holds the secrets of resources and the accounts of the console, sealed with the passphrase or key in that file, which restore asks for."},
 		{name: "restore", args: "FILE", short: "Begin a cluster from a backup", min: 1, max: 1, flags: restoreFlags, run: clusterRestore},
 		{name: "recover", args: "--lost NODE…", short: "Go on alone after a majority is gone for ever", flags: recoverFlags, run: clusterRecover,
 			example: "crm cluster recover --lost b --lost c"},

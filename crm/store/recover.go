@@ -49,6 +49,9 @@ func Recover(cfg Config) (Recovery, error) {
 	}
 	var entryErr error
 	m := newMachine(func(err error) { entryErr = err })
+	if cfg.Applied != nil { // the last chance to see these entries: a snapshot takes their place
+		m.applied = cfg.Applied
+	}
 	self := raft.Server{ID: id, Address: addr}
 	if err := raft.RecoverCluster(rc, m, d, d, f.snaps, trans, raft.Configuration{Servers: []raft.Server{self}}); err != nil {
 		return Recovery{}, fmt.Errorf("recover: %w", err)

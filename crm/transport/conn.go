@@ -112,7 +112,7 @@ func (v verdict) err() error {
 	case refusedCluster:
 		return fmt.Errorf("the peer refuses this node: %w", ErrWrongCluster)
 	case refusedRevoked:
-		return fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
+		return ErrDisowned
 	case refusedBusy:
 		return errors.New("the peer does not accept connections of this kind now: it may still be starting")
 	}

@@ -31,6 +31,8 @@ var (
 	ErrWrongCluster = errors.New("the certificate belongs to another cluster: check the address, or join this node to the right one")
 	// ErrRevoked means that the node of the certificate was removed from the cluster.
 	ErrRevoked = errors.New("the node was removed from the cluster; join it again with a new token")
+	// ErrDisowned is the [ErrRevoked] of a peer, about this node.
+	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("another node answers at this address")
 )

@@ -178,11 +178,16 @@ func TestLifeOfACluster(t *testing.T) {
 	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 	l.dieAndReturn(a, b)
 	l.crm(a, "configure", "property", "stonith-enabled=false")
+	l.leaveKeepsakes(b)
 	l.rekey(a, b, c)
+	l.rekeyWithout(c, a)
 	l.refusedReloads(b)
 	l.leaveAndReturn(a, c)
 	backup := filepath.Join(a.Dir, "backup")
-	l.crm(a, "cluster", "backup", backup)
+	l.must(os.WriteFile(backup+".key", []byte("correct horse"), 0o600))
+	if out, err := l.sh(a, "crm cluster backup --key-file "+backup+".key "+backup+" 2>&1"); err != nil || !strings.Contains(out, "secrets") {
+		t.Errorf("backup: %v, %q", err, out)
+	}
 	l.loseAndRecover(a, b, c)
 	l.restore(c, backup)
 }
@@ -223,6 +228,18 @@ func (l *life) rekey(a, b, c *netlab.Node) {
 	}
 }
 
+// rekeyWithout replaces the key twice while a node is away. Its next daemon must still open the secrets.
+func (l *life) rekeyWithout(away, other *netlab.Node) {
+	l.must(l.c.SignalDaemon(away, syscall.SIGTERM))
+	l.ended(away)
+	l.crm(other, "-F", "cluster", "rotate-keys")
+	l.crm(other, "-F", "cluster", "rotate-keys")
+	l.must(l.c.StartDaemon(away))
+	l.await(away, "it is back with the new key", func(s status) bool { return s.online() == "a b c" })
+	l.must(l.c.Reload(l.Context(), away))
+	l.hasKeepsakes(away, "four rotations")
+}
+
 // leaveAndReturn lets a node leave in good order and join again.
 func (l *life) leaveAndReturn(a, c *netlab.Node) {
 	l.crm(c, "-F", "cluster", "leave")
@@ -234,6 +251,7 @@ func (l *life) leaveAndReturn(a, c *netlab.Node) {
 	l.refused(102, "is it running?", c, "cluster", "status")
 	l.join(c, a)
 	l.await(a, "c is back", func(s status) bool { return s.online() == "a b c" })
+	l.hasKeepsakes(c, "leave and join")
 }
 
 // loseAndRecover ends two of three nodes for good and goes on with one.
@@ -255,11 +273,13 @@ func (l *life) loseAndRecover(a, b, c *netlab.Node) {
 	l.aloneAtOnce(a)
 	l.refused(107, "--lost c", a, "cluster", "recover", "--yes", "--lost", "b")
 	l.refused(105, "x is not another voter", a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c", "--lost", "x")
+	l.must(os.Truncate(filepath.Join(a.Dir, "cluster", "raft", "events"), 0)) // the file is not synced: a power cut may do that
 	l.crm(a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c")
 	if err := l.c.StartDaemon(a); err != nil {
 		l.Fatal(err)
 	}
 	l.await(a, "a alone decides", func(s status) bool { return s.DC == "a" && s.Quorum && s.online() == "a" })
+	l.hasKeepsakes(a, "the recovery")
 
 	// If b comes back with its old files, the others refuse it. After these were deleted, it can join.
 	if err := l.c.Boot(b); err != nil {
@@ -287,12 +307,13 @@ func (l *life) restore(n *netlab.Node, backup string) {
 		l.Fatal(err)
 	}
 	l.forget(n)
-	l.refused(107, "still has nodes that answer", n, "cluster", "restore", backup, "--bind", n.Addr.String())
-	l.crm(n, "-F", "cluster", "restore", backup, "--bind", n.Addr.String())
+	l.refused(107, "still has nodes that answer", n, "cluster", "restore", backup, "--key-file", backup+".key", "--bind", n.Addr.String())
+	l.crm(n, "-F", "cluster", "restore", backup, "--key-file", backup+".key", "--bind", n.Addr.String())
 	if err := l.c.StartDaemon(n); err != nil {
 		l.Fatal(err)
 	}
 	l.await(n, "the restored cluster decides", func(s status) bool { return s.DC == n.Name && s.online() == n.Name && len(s.Nodes) == 1 })
+	l.hasKeepsakes(n, "the restore")
 	if out := l.crm(n, "configure", "show"); !strings.Contains(out, "stonith-enabled=false") {
 		l.Errorf("the restored configuration:\n%s", out)
 	}

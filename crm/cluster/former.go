@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+)
+
+// The secrets are sealed with a cluster key, and are in another file than the trust: the two cannot change in one step. So a key
+// that a new trust drops is written down first, and deleted only when the secrets are sealed again. It opens the secrets, and nothing else.
+
+// keepFormer writes down the keys that the next trust lacks. The caller holds the lock.
+func (d *Dir) keepFormer(next Trust) error {
+	former := slices.Clone(d.former)
+	for _, k := range d.trust.Keys {
+		if !slices.ContainsFunc(slices.Concat(next.Keys, former), func(kept Secret) bool { return bytes.Equal(kept, k) }) {
+			former = append(former, k)
+		}
+	}
+	if len(former) == len(d.former) {
+		return nil
+	}
+	if err := d.writeJSON(fileFormer, former); err != nil {
+		return err
+	}
+	d.former = former
+	return nil
+}
+
+// VaultKeys are all keys that the secrets may be sealed with, the present one first.
+func (d *Dir) VaultKeys() (keys [][]byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, k := range slices.Concat(d.trust.Keys, d.former) {
+		keys = append(keys, k)
+	}
+	return keys
+}
+
+// Reseal has rekey seal the secrets with the present key, durably, and then deletes the former keys. It does nothing
+// while there are none.
+func (d *Dir) Reseal(rekey func(keys [][]byte) error) error {
+	keys := d.Credentials().Keys
+	d.mu.Lock()
+	due := len(d.former) > 0
+	d.mu.Unlock()
+	if !due {
+		return nil
+	}
+	if err := rekey(keys); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !bytes.Equal(keys[0], d.trust.Keys[0]) {
+		return nil // whoever has brought another trust meanwhile calls Reseal too
+	}
+	d.former = nil
+	return d.remove(fileFormer)
+}
