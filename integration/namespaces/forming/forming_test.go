@@ -17,7 +17,13 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-func TestMain(m *testing.M) { stage.Main(m) }
+func TestMain(m *testing.M) {
+	if err := buildReleases(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	stage.Main(m)
+}
 
 const (
 	// patience is how long to wait for something on a busy machine.
@@ -161,21 +167,27 @@ func (l *life) forget(n *netlab.Node) {
 	}
 }
 
-func TestLifeOfACluster(t *testing.T) {
+// begin forms a cluster in which each node has its own programs.
+func begin(t *testing.T, o stage.Options) *life {
 	dir, err := os.MkdirTemp("/tmp", "f") // the path must be short, because it has sockets
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cluster, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), Own: true, DetectWithin: calm})
+	o.Dir, o.Own = dir, true
+	cluster, err := stage.Start(t.Context(), o)
 	if cluster != nil {
 		t.Cleanup(cluster.Lab.Close)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &life{t, cluster}
-	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
+	return &life{t, cluster}
+}
+
+func TestLifeOfACluster(t *testing.T) {
+	l := begin(t, stage.Options{Bin: stage.Bin(), DetectWithin: calm})
+	a, b, c := l.c.Nodes[0], l.c.Nodes[1], l.c.Nodes[2]
 	l.dieAndReturn(a, b)
 	l.crm(a, "configure", "property", "stonith-enabled=false")
 	l.leaveKeepsakes(b)

@@ -1,69 +1,184 @@
 package forming
 
 import (
+	"context"
+	"crypto/sha256"
+	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
 
-// released is the environment variable with the directory of the older release's programs.
-const released = "SYSTOLE_RELEASED"
+// releases are the commits that people run. reloads says that it has "systoled --reload"; the unit of an earlier one sends SIGHUP.
+var releases = []struct {
+	commit  string
+	reloads bool
+}{{"fe024cc", false}, {"0d195e4", true}}
+
+// upgradeEnv switches the upgrade test on.
+const upgradeEnv = "SYSTOLE_UPGRADE"
 
 // unhurried is the detect-within: long enough for a busy machine, and shorter than the outage of a service that moves.
 const unhurried = 2 * time.Second
 
-// All nodes are upgraded at the same moment. No node may be lost or fenced, and the page must stay where it is.
-func TestAllAtOnce(t *testing.T) {
-	old := os.Getenv(released)
-	if old == "" {
-		t.Skipf("%s names no released build", released)
+// buildReleases builds what the upgrade test needs, and makes sure that a test that was asked for is not skipped.
+func buildReleases() error {
+	if os.Getenv(upgradeEnv) != "1" || netlab.Inside() {
+		return nil
 	}
-	dir, err := os.MkdirTemp("/tmp", "u") // the path must be short, because it has sockets
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	c, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: old, Own: true, DetectWithin: unhurried})
-	if c != nil {
-		t.Cleanup(c.Lab.Close)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Configure(t.Context(), c.GroupText()); err != nil {
-		t.Fatal(err)
-	}
-	go c.Wire.Run(t.Context())
-	go c.Client.Run(t.Context())
-	start := time.Now()
-	if !c.Client.Await(t.Context(), start, time.Minute, func(string) bool { return true }) {
-		t.Fatal("the page is not served")
-	}
-	before, _ := c.Client.Last()
-
-	since := time.Now()
-	done := make(chan error)
-	for _, n := range c.Nodes {
-		go func() { done <- c.Upgrade(t.Context(), n, stage.Bin()) }()
-	}
-	for range c.Nodes {
-		if err := <-done; err != nil {
-			t.Error(err)
+	stage.Required = true
+	for _, r := range releases {
+		if _, err := stage.Released(r.commit); err != nil {
+			return err
 		}
 	}
-	if err := c.AwaitOnline(t.Context()); err != nil {
-		t.Fatal(err)
+	return nil
+}
+
+// All nodes are upgraded at the same moment, and then go back one after the other, while clients ask for the page and the
+// configuration is changed. No node may be lost, the page must stay where it is, and no acknowledged change may be missing.
+func TestAllAtOnce(t *testing.T) {
+	if os.Getenv(upgradeEnv) != "1" {
+		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	if after, _ := c.Client.Last(); after.Body != before.Body || c.Client.Outage(since) >= unhurried {
-		t.Errorf("served by %s after %s, with an outage of %v", after.Body, before.Body, c.Client.Outage(since))
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			old, err := stage.Released(r.commit)
+			if err != nil {
+				t.Fatal(err)
+			}
+			l := begin(t, stage.Options{Bin: old, DetectWithin: unhurried})
+			l.servePage()
+			l.underLoad("the upgrade", stage.Bin(), func() {
+				var all sync.WaitGroup
+				for _, n := range l.c.Nodes {
+					all.Go(func() {
+						if err := l.c.Upgrade(t.Context(), n, stage.Bin()); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				all.Wait()
+			})
+			l.underLoad("going back", old, func() {
+				for _, n := range l.c.Nodes {
+					l.goBack(n, old, r.reloads)
+				}
+			})
+		})
 	}
-	if lost := c.CountSince(since, "node lost")[0]; lost > 0 {
-		t.Errorf("%d nodes were lost", lost)
+}
+
+// servePage starts the page. The web server's directory is a secret, so that it starts only where that is known.
+func (l *life) servePage() {
+	l.must(l.c.Configure(l.Context(), l.c.GroupText()))
+	l.crm(l.c.Nodes[0], "resource", "secret", "stash", "www", "root")
+	l.crm(l.c.Nodes[0], "-w", "resource", "start", stage.Group)
+	go l.c.Wire.Run(l.Context())
+	go l.c.Client.Run(l.Context())
+	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(string) bool { return true }) {
+		l.Fatalf("the page is not served\n%s", l.logs())
 	}
-	if v := c.Wire.Violations(); len(v) > 0 {
-		t.Errorf("two owners: %s", strings.Join(v, "; "))
+}
+
+// goBack installs an earlier release on a node, and reloads as that one's unit does.
+func (l *life) goBack(n *netlab.Node, old string, reloads bool) {
+	if reloads {
+		l.must(l.c.Upgrade(l.Context(), n, old))
+		return
+	}
+	since := time.Now()
+	l.must(l.c.Install(n, old))
+	l.must(l.c.SignalDaemon(n, syscall.SIGHUP))
+	l.await(n, "the earlier release runs", func(s status) bool {
+		return s.Quorum && s.online() == "a b c" && l.c.CountSince(since, "node started")[0] > 0
+	})
+}
+
+// underLoad checks that clients and administrators lose nothing while change puts the programs of bin in place.
+func (l *life) underLoad(what, bin string, change func()) {
+	before, _ := l.c.Client.Last()
+	since := time.Now()
+	writing, stop := context.WithCancel(l.Context())
+	defer stop()
+	written := make(chan []string, 1)
+	go func() { written <- l.write(writing) }()
+	change()
+	l.await(l.c.Nodes[0], "all are online after "+what, func(s status) bool { return s.online() == "a b c" })
+	time.Sleep(2 * unhurried) // a lease that is not renewed ends in this time, and a deputy that was left behind would act
+	stop()
+	acknowledged := <-written
+
+	after, _ := l.c.Client.Last()
+	outage := l.c.Client.Outage(since)
+	l.Logf("%s: %v, longest outage %v, %d acknowledged changes", what, time.Since(since).Round(time.Second), outage, len(acknowledged))
+	if after.Body != before.Body || outage >= unhurried {
+		l.Errorf("%s: served by %s after %s, with an outage of %v", what, after.Body, before.Body, outage)
+	}
+	harm := []string{"node lost", "stopping by policy", "resource stopped", "secrets lost on this node"}
+	for i, count := range l.c.CountSince(since, harm...) {
+		if count > 0 {
+			l.Errorf("%s: %d times %q", what, count, harm[i])
+		}
+	}
+	if len(acknowledged) < len(l.c.Nodes) {
+		l.Errorf("%s: only %d changes were acknowledged", what, len(acknowledged))
+	}
+	for _, n := range l.c.Nodes {
+		l.runs(n, bin)
+		shown := l.crm(n, "configure", "show")
+		for _, name := range acknowledged {
+			if !strings.Contains(shown, name+"=") {
+				l.Errorf("%s: node %s lacks the acknowledged attribute %s", what, n.Name, name)
+			}
+		}
+	}
+	l.movePage(before.Body)
+	if v := l.c.Wire.Violations(); len(v) > 0 {
+		l.Errorf("%s: two owners: %s", what, strings.Join(v, "; "))
+	}
+	if l.Failed() {
+		l.Fatal(l.logs())
+	}
+}
+
+// write sets new attributes through each node in turn until ctx is done. It returns the names of those that were acknowledged.
+func (l *life) write(ctx context.Context) (acknowledged []string) {
+	for i := 0; ctx.Err() == nil; i++ {
+		name := fmt.Sprint("written-", time.Now().UnixMicro())
+		if _, err := l.c.Crm(l.Context(), l.c.Nodes[i%len(l.c.Nodes)], "node", "attribute", "a", "set", name, "1"); err == nil {
+			acknowledged = append(acknowledged, name)
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return acknowledged
+}
+
+// runs checks that a node's daemon is the program in bin.
+func (l *life) runs(n *netlab.Node, bin string) {
+	program, err := os.ReadFile(filepath.Join(bin, "systoled"))
+	l.must(err)
+	sum, err := l.sh(n, fmt.Sprintf("sha256sum /proc/%d/exe", l.c.DaemonPID(n)))
+	if !strings.HasPrefix(sum, fmt.Sprintf("%x", sha256.Sum256(program))) {
+		l.Errorf("node %s does not run the program in %s: %q, %v", n.Name, bin, sum, err)
+	}
+}
+
+// movePage has another node serve the page, which takes the secret.
+func (l *life) movePage(from string) {
+	to := l.c.Nodes[0]
+	if strings.TrimSpace(from) == to.Name {
+		to = l.c.Nodes[1]
+	}
+	l.crm(to, "-w", "resource", "move", stage.Group, to.Name)
+	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(body string) bool { return strings.TrimSpace(body) == to.Name }) {
+		l.Errorf("node %s does not serve the page", to.Name)
 	}
 }

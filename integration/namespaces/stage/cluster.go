@@ -88,7 +88,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		}
 		c.Nodes = append(c.Nodes, n)
 		if o.Own {
-			if err := c.install(n, o.Bin); err != nil {
+			if err := c.Install(n, o.Bin); err != nil {
 				return nil, err
 			}
 		}

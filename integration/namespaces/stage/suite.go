@@ -16,6 +16,9 @@ const binEnv = "SYSTOLE_STAGE_BIN"
 // is, and runs the tests inside. It does not return.
 func Main(m interface{ Run() int }) { os.Exit(suite(m.Run)) }
 
+// Required makes [Main] fail on a machine where it would skip the tests.
+var Required bool
+
 // Bin returns the directory with the built programs.
 func Bin() string { return os.Getenv(binEnv) }
 
@@ -39,6 +42,10 @@ func suite(run func() int) int {
 			return 1
 		}
 		os.Setenv(binEnv, bin)
+	}
+	if Required { // only set outside the lab
+		code, _ := netlab.Enter(false)
+		return code
 	}
 	return netlab.Suite(run)
 }

@@ -18,9 +18,9 @@ func (c *Cluster) bin(n *netlab.Node) string {
 	return c.o.Bin
 }
 
-// install replaces the node's programs with those in a directory, as a package manager does. Running processes go on
+// Install replaces the node's programs with those in a directory, as a package manager does. Running processes go on
 // with the old ones.
-func (c *Cluster) install(n *netlab.Node, from string) error {
+func (c *Cluster) Install(n *netlab.Node, from string) error {
 	if err := os.MkdirAll(c.bin(n), 0o755); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (c *Cluster) install(n *netlab.Node, from string) error {
 // Upgrade installs other programs on a node and then does the same as "systemctl reload systoled". Several nodes may be
 // upgraded at the same time.
 func (c *Cluster) Upgrade(ctx context.Context, n *netlab.Node, from string) error {
-	if err := c.install(n, from); err != nil {
+	if err := c.Install(n, from); err != nil {
 		return err
 	}
 	return c.Reload(ctx, n)
@@ -51,9 +51,7 @@ func (c *Cluster) Upgrade(ctx context.Context, n *netlab.Node, from string) erro
 
 // Reload does the same as "systemctl reload systoled".
 func (c *Cluster) Reload(ctx context.Context, n *netlab.Node) error {
-	c.mu.Lock()
-	pid := strconv.Itoa(c.daemons[n.Name])
-	c.mu.Unlock()
+	pid := strconv.Itoa(c.DaemonPID(n))
 	if _, err := c.Tool(ctx, n, "systoled", "--reload", pid); err != nil {
 		return err
 	}
@@ -63,4 +61,11 @@ func (c *Cluster) Reload(ctx context.Context, n *netlab.Node) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.StartDaemon(n) // as systemd does with Restart=always
+}
+
+// DaemonPID returns the process id of a node's systoled, as that node sees it.
+func (c *Cluster) DaemonPID(n *netlab.Node) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.daemons[n.Name]
 }

@@ -1,0 +1,42 @@
+package stage
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
+// them in the user's cache. The first call must come outside the lab, where Go's module cache is.
+func Released(commit string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	cache = filepath.Join(cache, "systole", "released")
+	bin := filepath.Join(cache, commit)
+	if _, err := os.Stat(bin); err == nil {
+		return bin, nil
+	}
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return "", err
+	}
+	source, err := os.MkdirTemp(cache, "building")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	build := exec.Command("sh", "-ec", `
+		git -C "$(git rev-parse --show-toplevel)" archive -o "$2/source.tar" "$1"
+		cd "$2"
+		tar xf source.tar
+		CGO_ENABLED=0 go build -buildvcs=false -o built/ ./cmd/systoled ./cmd/crm`, "sh", commit, source)
+	if out, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build release %s, which needs the whole history (git fetch --unshallow): %w\n%s", commit, err, out)
+	}
+	if err := os.Rename(filepath.Join(source, "built"), bin); err != nil && !os.IsExist(err) { // another test may have been faster
+		return "", err
+	}
+	return bin, nil
+}
