@@ -345,6 +345,8 @@ type TimingInequality struct {
 	Text    string `json:"text"`
 	Holds   bool   `json:"holds"`
 	Warning bool   `json:"warning,omitempty"` // the cluster is safe, but slower or weaker than it should be
+	// Remedy says what makes a broken rule hold, if Text does not.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // Change is one configuration change in the history, newest first.

@@ -19,6 +19,7 @@ type Measured struct {
 	Voters   int           // voters of the raft configuration
 	Watchdog time.Duration // the stonith-watchdog-timeout that is in force, 0 without one
 	Stops    time.Duration // the longest sum of stop time-outs that may run one after the other, if nothing faster silences the node
+	Fencing  bool          // the cluster fences, so no give-up bound is relied on
 	Pausable bool          // some voter may be suspended or paused, such as a virtual machine, and there is no fencing
 	Waiver   bool          // the administrator has accepted that in writing
 }
@@ -55,11 +56,13 @@ func Check(t Timing, m Measured) []Violation {
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
 		warn("I7", "a lost DC is replaced later than it should be (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
-	atLeast("I8", "the give-up bound must outlast whatever silences a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
+	if !m.Fencing {
+		atLeast("I8", "the give-up bound must outlast whatever silences a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
+	}
 	atLeast("I9", "the disk must write much faster than the time after which it counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
 	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
 	if m.Voters > 0 && m.Voters%2 == 0 {
-		warn("I11", "%d voters survive no more losses than %d: add one voter, or a witness", m.Voters, m.Voters-1)
+		warn("I11", "with %d voters the cluster stops when it loses %d, and with %d only when it loses %d: add one voter, or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
 	}
 	if m.Pausable && !m.Waiver {
 		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or set the dated waiver"})

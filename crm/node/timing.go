@@ -89,7 +89,7 @@ func (n *Node) measured() lease.Measured {
 	r, w, pause := n.meter.rtt.quantile(0.99), n.meter.lag.quantile(0.999), n.meter.pauses.quantile(1)
 	n.meter.mu.Unlock()
 	s := n.store.Stats()
-	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax}
+	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
 	for _, v := range n.store.Servers() {
 		if v.Voter {
 			m.Voters++
@@ -109,7 +109,7 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", b.n.giveUp()),
+			value("stall-bound", t.Stall), value("give-up", b.n.giveUp()), value("give-up of addresses", t.GiveUp),
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),
@@ -124,47 +124,73 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 	}
 	for _, name := range []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14"} {
 		v, bad := broken[name]
-		out.Inequalities = append(out.Inequalities, api.TimingInequality{Name: name, Text: v.Text, Holds: !bad, Warning: v.Warning})
+		i := api.TimingInequality{Name: name, Text: v.Text, Holds: !bad, Warning: v.Warning}
+		if bad {
+			i.Remedy = remedy(t, m, name)
+		}
+		out.Inequalities = append(out.Inequalities, i)
 	}
 	return out, nil
 }
 
-// smallest returns the smallest detect-within, in steps of 10 ms, that is safe with these measurements; 0 if none is.
+// Two rules have nothing to do with detect-within.
+const (
+	ruleGiveUp = "I8"
+	ruleVoters = "I11"
+)
+
+// smallest returns the smallest detect-within that is safe with these measurements; 0 if none is.
 func smallest(m lease.Measured) time.Duration {
-	for d := lease.MinDetectWithin; d <= 5*time.Second; d += 10 * time.Millisecond {
+	return firstWithout(lease.MinDetectWithin, m, func(v lease.Violation) bool { return !v.Warning })
+}
+
+// firstWithout returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
+func firstWithout(from time.Duration, m lease.Measured, matters func(lease.Violation) bool) time.Duration {
+	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
 		t, err := lease.Derive(d)
 		if err != nil {
-			continue
+			return 0
 		}
-		if !slices.ContainsFunc(lease.Check(t.Fit(m), m), func(v lease.Violation) bool { return !v.Warning }) {
+		if !slices.ContainsFunc(lease.Check(t, m), func(v lease.Violation) bool { return v.Name != ruleGiveUp && v.Name != ruleVoters && matters(v) }) {
 			return d
 		}
 	}
-	return 0
 }
 
-// timingWarnings returns sentences about a machine that is too slow for its detect-within, and about the number of voters.
+// remedy says what makes a broken rule hold. A detect-within is named only if it is safe, and this rule holds with it.
+func remedy(t lease.Timing, m lease.Measured, rule string) string {
+	switch rule {
+	case ruleVoters:
+		return ""
+	case ruleGiveUp:
+		return "configure fencing, or find out why programs wake up late here; no detect-within changes this"
+	}
+	if d := firstWithout(t.DetectWithin, m, func(v lease.Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
+		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
+	}
+	return "find out what keeps this machine busy; no detect-within is enough"
+}
+
+// timingWarnings returns sentences about a machine that is too slow, and about the number of voters.
 func timingWarnings(t lease.Timing, m lease.Measured) []string {
+	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 	var out []string
-	danger := ""
+	danger, rule := "", ""
 	for _, v := range lease.Check(t, m) {
 		switch {
-		case v.Name == "I11":
+		case v.Name == ruleVoters:
 			out = append(out, v.Text)
+		case v.Name == ruleGiveUp:
+			out = append(out, fmt.Sprintf("Programs on this machine wake up %v late, so after its loss an address may answer on two nodes for a moment. To fix that, %s.", ms(m.WakeLag), remedy(t, m, v.Name)))
 		case !v.Warning:
-			danger = "Healthy nodes may be taken for lost."
+			danger, rule = "Healthy nodes may be taken for lost.", v.Name
 		case danger == "":
-			danger = "When the DC is lost, services of healthy nodes may stop for a moment."
+			danger, rule = "When the DC is lost, services of healthy nodes may stop for a moment.", v.Name
 		}
 	}
 	if danger == "" {
 		return out
 	}
-	remedy := "Find out what keeps it busy"
-	if least := smallest(m); least > t.DetectWithin {
-		remedy = fmt.Sprintf("Set detect-within to %v on all nodes, or find out what keeps it busy", least)
-	}
-	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
-	return append(out, fmt.Sprintf("This machine is slow for detect-within = %v: its disk writes in %v, programs wake up %v late, and the DC answers in %v. %s %s; crm cluster timing tells more.",
-		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, remedy))
+	return append(out, fmt.Sprintf("This machine is slow for detect-within = %v: its disk writes in %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; crm cluster timing tells more.",
+		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, remedy(t, m, rule)))
 }

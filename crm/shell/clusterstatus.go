@@ -136,26 +136,26 @@ func tellTiming(c *call, t api.Timing) error {
 		c.io.Printf("  %-24s %s\n", v.Name, ms(v.Value))
 	}
 	c.io.Printf("\nInequalities:\n")
-	broken := false
+	var broken []string
 	for _, i := range t.Inequalities {
 		mark := "holds"
 		switch {
 		case !i.Holds && i.Warning:
 			mark = "WARN"
 		case !i.Holds:
-			mark, broken = "BROKEN", true
+			mark, broken = "BROKEN", append(broken, strings.TrimSuffix(i.Name+": "+i.Remedy, ": "))
 		}
 		c.io.Printf("  %-4s %-6s %s\n", i.Name, mark, i.Text)
+		if i.Warning && i.Remedy != "" {
+			c.io.Printf("%14sTo fix that, %s.\n", "", i.Remedy)
+		}
 	}
 	c.io.Printf("\n%s\n", t.Realtime)
 	if t.Smallest > 0 {
 		c.io.Printf("Smallest detect-within these measurements allow: %s\n", ms(t.Smallest))
 	}
-	switch {
-	case broken && t.Smallest == 0:
-		return exit.Errorf(exit.Config, "this machine is too slow for any detect-within that helps; find out what keeps it busy")
-	case broken:
-		return exit.Errorf(exit.Config, "detect-within is too small for what was measured; set it to %s or more", ms(t.Smallest))
+	if len(broken) > 0 {
+		return exit.Errorf(exit.Config, "these measurements break rules:\n  %s", strings.Join(broken, "\n  "))
 	}
 	return nil
 }
