@@ -27,7 +27,8 @@ func (n *Node) doubtful(target string) bool {
 	}
 	c := n.CIB()
 	for _, other := range nodeNames(c) {
-		if other == target || other == n.cfg.Name || controller.Gone(c, other) {
+		// The silence of a former DC counts from the election, so it may be as short as that of a node that is well.
+		if other == target || other == n.cfg.Name || controller.Gone(c, other) || !n.silentFor(other, n.cfg.Timing.DetectWithin/2) {
 			continue
 		}
 		if apart := n.silence(other) - since; apart.Abs() < n.cfg.Timing.DetectWithin/2 {
