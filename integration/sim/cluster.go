@@ -92,6 +92,12 @@ func Run(o Options) Report {
 	c.finish(ctx)
 	cancel()
 	wg.Wait()
+	c.close()
+	return Report{Nodes: len(c.names), Fencing: c.fencing, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+}
+
+// close ends all machines for good.
+func (c *cluster) close() {
 	for _, m := range c.machines {
 		m.mu.Lock()
 		m.over = true
@@ -100,7 +106,6 @@ func Run(o Options) Report {
 		m.relieve()
 		m.guard.timer.Stop()
 	}
-	return Report{Nodes: len(c.names), Fencing: c.fencing, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
 }
 
 func newCluster(o Options) *cluster {

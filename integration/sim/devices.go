@@ -15,6 +15,9 @@ type deviceFaults struct {
 	late  time.Duration // how long after the power cut the device answers
 }
 
+// deviceTime is how long a perfect device takes.
+const deviceTime = 100 * time.Millisecond
+
 // fencer calls the fencing devices for a machine.
 type fencer struct{ w *world }
 
@@ -36,7 +39,7 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	w.mu.Lock()
 	faults := w.fence
 	failed := w.rng.Float64() < faults.fails
-	took := 100*time.Millisecond + time.Duration(w.rng.Int64N(int64(faults.slow)+1))
+	took := deviceTime + time.Duration(w.rng.Int64N(int64(faults.slow)+1))
 	target := w.machines[c.Target]
 	w.mu.Unlock()
 	select {

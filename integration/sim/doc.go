@@ -28,6 +28,8 @@
 // Then all faults end, the administrator puts the configuration in order, and the cluster
 // must serve everything again and come to rest.
 //
+// outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
+//
 // make sim runs 300 seeds. make sim-mutants breaks rules of the product on purpose (build
 // tag mutants) and checks that the simulation notices each break.
 package sim
