@@ -1,98 +1,177 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
-	"github.com/coreos/go-systemd/v22/dbus"
+	sd "github.com/coreos/go-systemd/v22/dbus"
+	"github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
 )
+
+// This file is the real [Bus]. It relies on no signal and on no connection: systemd drops both when it
+// executes itself again, as each of its upgrades makes it do.
 
 // ErrNoSystemd: this machine was not booted with systemd (sd_booted(3)).
 var ErrNoSystemd = errors.New("no systemd runs on this node")
 
+// Names of org.freedesktop.systemd1(5).
+const (
+	service     = "org.freedesktop.systemd1"
+	managerPath = "/org/freedesktop/systemd1"
+	manager     = service + ".Manager."
+)
+
+// systemBus connects when it is first used. One goroutine uses it.
 type systemBus struct{ conn *dbus.Conn }
 
-func dialSystem(ctx context.Context) (Bus, error) {
+func dialSystem(context.Context) (Bus, error) {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return nil, ErrNoSystemd
 	}
-	conn, err := dbus.NewWithContext(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("connect to systemd: %w", err)
+	return &systemBus{}, nil
+}
+
+func (b *systemBus) Close() {
+	if b.conn != nil {
+		b.conn.Close()
+		b.conn = nil
 	}
-	return systemBus{conn}, nil
 }
 
-func (b systemBus) Close() { b.conn.Close() }
-
-func (b systemBus) Start(ctx context.Context, unit string) error {
-	result := make(chan string, 1)
-	_, err := b.conn.StartUnitContext(ctx, unit, "replace", result)
-	return job(ctx, "start", unit, result, err)
+// connect uses the system bus, or systemd's own socket on a machine without one.
+func connect(ctx context.Context) (*dbus.Conn, error) {
+	if conn, err := dbus.ConnectSystemBus(dbus.WithContext(ctx)); err == nil || os.Geteuid() != 0 {
+		return conn, err
+	}
+	conn, err := dbus.Dial("unix:path=/run/systemd/private", dbus.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.Auth([]dbus.Auth{dbus.AuthExternal("0")}); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
-func (b systemBus) Stop(ctx context.Context, unit string) error {
-	result := make(chan string, 1)
-	_, err := b.conn.StopUnitContext(ctx, unit, "replace", result)
-	return job(ctx, "stop", unit, result, err)
+// call calls a method until systemd answers or ctx ends, so the method must be harmless to repeat.
+func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method string, args []any, answer ...any) (err error) {
+	var silence error
+	for range polls(ctx) {
+		if b.conn == nil {
+			b.conn, err = connect(ctx)
+		}
+		if b.conn != nil {
+			call := b.conn.Object(service, path).CallWithContext(ctx, method, 0, args...)
+			if err = call.Err; err == nil {
+				return call.Store(answer...)
+			}
+		}
+		if refusal(err) {
+			return err
+		}
+		silence = cmp.Or(silence, err)
+		b.Close()
+	}
+	return fmt.Errorf("systemd does not answer: %w", cmp.Or(silence, context.Cause(ctx)))
 }
 
-func (b systemBus) Kill(ctx context.Context, unit string) error {
-	if err := b.conn.KillUnitWithTarget(ctx, unit, dbus.All, int32(unix.SIGKILL)); err != nil {
+// absences are the errors with which the bus answers for a systemd that is not there at the moment.
+var absences = []string{"NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "Timeout", "TimedOut", "LimitsExceeded", "Spawn"}
+
+// refusal says whether an error is systemd's own answer.
+func refusal(err error) bool {
+	e, ok := errors.AsType[dbus.Error](err)
+	kind, _, _ := strings.Cut(strings.TrimPrefix(e.Name, "org.freedesktop.DBus.Error."), ".")
+	return ok && !slices.Contains(absences, kind)
+}
+
+func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
+	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit"}[verb]
+	if err := b.call(ctx, managerPath, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
+		return fmt.Errorf("%s unit %s: %w", verb, unit, err)
+	}
+	return nil
+}
+
+func (b *systemBus) Ahead(ctx context.Context, job uint32) ([]Job, error) {
+	var listed []struct {
+		ID                uint32
+		Unit, Type, State string
+		Path, UnitPath    dbus.ObjectPath
+	}
+	err := b.call(ctx, managerPath, manager+"GetJobBefore", []any{job}, &listed)
+	if e, ok := errors.AsType[dbus.Error](err); ok && e.Name == service+".NoSuchJob" {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("what job %d waits for: %w", job, err)
+	}
+	jobs := make([]Job, len(listed))
+	for i, j := range listed {
+		jobs[i] = Job{j.ID, j.Unit}
+	}
+	return jobs, nil
+}
+
+func (b *systemBus) Kill(ctx context.Context, unit string) error {
+	if err := b.call(ctx, managerPath, manager+"KillUnit", []any{unit, "all", int32(unix.SIGKILL)}); err != nil {
 		return fmt.Errorf("kill the processes of unit %s: %w", unit, err)
 	}
 	return nil
 }
 
-// job waits for the result of a job.
-func job(ctx context.Context, verb, unit string, result <-chan string, err error) error {
-	if err != nil {
-		return fmt.Errorf("%s unit %s: %w", verb, unit, err)
-	}
-	select {
-	case r := <-result:
-		if r == "done" || r == "skipped" {
-			return nil
-		}
-		return fmt.Errorf("%s unit %s: the job ended with %q; see systemctl status %s", verb, unit, r, unit)
-	case <-ctx.Done():
-		return fmt.Errorf("%s unit %s: %w", verb, unit, context.Cause(ctx))
-	}
-}
-
-func (b systemBus) State(ctx context.Context, unit string) (State, error) {
-	p, err := b.conn.GetUnitPropertiesContext(ctx, unit)
-	if err != nil {
+func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
+	// One call for the properties of all interfaces, so that they are those of one moment.
+	var p map[string]dbus.Variant
+	path := dbus.ObjectPath(managerPath + "/unit/" + sd.PathBusEscape(unit))
+	if err := b.call(ctx, path, "org.freedesktop.DBus.Properties.GetAll", []any{""}, &p); err != nil {
 		return State{}, fmt.Errorf("state of unit %s: %w", unit, err)
 	}
-	st := State{}
-	st.Load, _ = p["LoadState"].(string)
-	st.Active, _ = p["ActiveState"].(string)
-	st.Description, _ = p["Description"].(string)
+	st := State{
+		Load: property[string](p, "LoadState"), Active: property[string](p, "ActiveState"), Description: property[string](p, "Description"),
+		File: property[string](p, "UnitFileState"), DropIns: property[[]string](p, "DropInPaths"),
+		Result: property[string](p, "Result"), MainPID: int(property[uint32](p, "MainPID")),
+		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
+	}
 	if st.Load == "" || st.Active == "" {
 		return State{}, fmt.Errorf("state of unit %s: systemd's answer has none", unit)
 	}
-	if s, err := b.conn.GetUnitTypePropertiesContext(ctx, unit, "Service"); err == nil { // other units have no process
-		if pid, ok := s["MainPID"].(uint32); ok {
-			st.MainPID = int(pid)
+	if job := property[[]any](p, "Job"); len(job) > 0 {
+		st.Job, _ = job[0].(uint32)
+	}
+	if st.Active == "failed" && st.Result == "timeout" && property[string](p, "KillMode") != "process" {
+		var left [][]any
+		if err := b.call(ctx, managerPath, manager+"GetUnitProcesses", []any{unit}, &left); err != nil {
+			return State{}, fmt.Errorf("processes of unit %s: %w", unit, err)
 		}
+		st.Abandoned = len(left)
 	}
 	return st, nil
 }
 
-func (b systemBus) Reload(ctx context.Context) error {
-	if err := b.conn.ReloadContext(ctx); err != nil {
+// property is the zero value where a unit of this type has no such property.
+func property[T any](all map[string]dbus.Variant, name string) T {
+	value, _ := all[name].Value().(T)
+	return value
+}
+
+func (b *systemBus) Reload(ctx context.Context) error {
+	if err := b.call(ctx, managerPath, manager+"Reload", nil); err != nil {
 		return fmt.Errorf("have systemd read its files again: %w", err)
 	}
 	return nil
 }
 
-func (b systemBus) UnitFiles(ctx context.Context) ([]string, error) {
-	files, err := b.conn.ListUnitFilesContext(ctx)
-	if err != nil {
+func (b *systemBus) UnitFiles(ctx context.Context) ([]string, error) {
+	var files []struct{ Path, State string }
+	if err := b.call(ctx, managerPath, manager+"ListUnitFiles", nil, &files); err != nil {
 		return nil, fmt.Errorf("list unit files: %w", err)
 	}
 	names := make([]string, len(files))

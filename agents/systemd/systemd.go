@@ -2,40 +2,30 @@
 //
 // A unit that is a resource gets a drop-in below /run/systemd/system while it
 // is active: systemd must not restart it by itself, and at shutdown it must
-// stop after the cluster daemon, which stops it in its own order. Nothing else
-// is kept; the state of the unit is the state of the resource.
+// leave it to the cluster daemon, which stops it in its own order. Nothing else
+// is kept; the state of the unit is the state of the resource. A systemd that
+// does not answer is asked again until the operation's time is over.
 package systemd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"systole/agents/internal/proc"
 	"systole/resources"
 )
 
-// State is what systemd says of a unit.
-type State struct {
-	Load        string // "loaded", "not-found", "masked"…
-	Active      string // "active", "reloading", "activating", "deactivating", "inactive", "failed"
-	MainPID     int
-	Description string
-}
-
 // Bus is the part of systemd's D-Bus interface this package needs.
 type Bus interface {
-	// Start and Stop queue a job (mode replace) and wait for its result.
-	Start(ctx context.Context, unit string) error
-	Stop(ctx context.Context, unit string) error
+	// Queue asks for a job and does not wait for it.
+	Queue(ctx context.Context, verb Verb, unit string, order Order) error
+	// Ahead lists the jobs that a job waits for; none if it runs or has ended.
+	Ahead(ctx context.Context, job uint32) ([]Job, error)
 	// Kill sends KILL to all processes of a unit.
 	Kill(ctx context.Context, unit string) error
 	// State of a unit, loading it if need be; an unknown unit is not an error.
@@ -88,9 +78,7 @@ func (c Config) dial(ctx context.Context) (Bus, error) {
 	return dialSystem(ctx)
 }
 
-func (c Config) dropIn(unit string) string {
-	return filepath.Join(cmp.Or(c.RunDir, "/run/systemd/system"), unit+".d", "50-systole.conf")
-}
+func (c Config) daemon() string { return cmp.Or(c.Daemon, "systoled.service") }
 
 // Types are the services and other units installed, without ".service", sorted.
 // Templates are named "name@", ready for an instance to be added.
@@ -122,10 +110,8 @@ func (a *Agent) Installed(ctx context.Context) (bool, error) {
 	}
 	defer bus.Close()
 	st, err := bus.State(ctx, a.unit)
-	return err == nil && st.Load != notFound, err
+	return err == nil && !st.missing(), err
 }
-
-const notFound = "not-found"
 
 // MetaData is made from the unit's description.
 func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
@@ -138,8 +124,8 @@ func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if st.Load == notFound {
-		return nil, fmt.Errorf("unit %s is not installed", a.unit)
+	if st.missing() {
+		return nil, a.notInstalled()
 	}
 	m := resources.Metadata{
 		Name: strings.TrimSuffix(a.unit, ".service"), Version: "1.0", API: "1.1",
@@ -162,7 +148,9 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStop:
 		err = a.stop(ctx, bus)
 	case resources.ActionMonitor, "status":
-		return a.monitor(ctx, bus)
+		return a.monitor(ctx, bus, op)
+	case resources.ActionValidateAll:
+		err = a.validate(ctx, bus)
 	default:
 		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("units have no action %s", op.Action)}
 	}
@@ -173,6 +161,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 var errNotInstalled = errors.New("is not installed")
+
+func (a *Agent) notInstalled() error { return fmt.Errorf("unit %s %w", a.unit, errNotInstalled) }
 
 func failure(ctx context.Context, err error) resources.Result {
 	res := resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
@@ -185,44 +175,44 @@ func failure(ctx context.Context, err error) resources.Result {
 	return res
 }
 
+// validate says what a commit should warn of. A unit that is missing is reported like any missing agent.
+func (a *Agent) validate(ctx context.Context, bus Bus) error {
+	st, err := bus.State(ctx, a.unit)
+	if st.File == "enabled" {
+		return fmt.Errorf("unit %[1]s is enabled, so systemd also starts it where the cluster does not: run \"systemctl disable %[1]s\" on all nodes", a.unit)
+	}
+	return err
+}
+
 func (a *Agent) start(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
 	if err != nil {
 		return err
 	}
-	if st.Load == notFound {
-		return fmt.Errorf("unit %s %w", a.unit, errNotInstalled)
+	if st.missing() {
+		return a.notInstalled()
 	}
-	if err := a.writeDropIn(ctx, bus); err != nil {
+	if err := a.claim(ctx, bus, st); err != nil {
 		return err
 	}
-	if err := bus.Start(ctx, a.unit); err != nil {
+	if st, err = a.carryOut(ctx, bus, Start); err != nil || st.phase() == running {
 		return err
 	}
-	st, err = a.settled(ctx, bus)
-	if err == nil && !running(st) {
-		err = fmt.Errorf("unit %s is %s after its start", a.unit, st.Active)
-	}
-	return err
+	return fmt.Errorf("unit %s is %s after its start: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
 }
 
 func (a *Agent) stop(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
+	if err == nil && !st.missing() {
+		st, err = a.carryOut(ctx, bus, Stop)
+	}
 	if err != nil {
 		return err
 	}
-	if st.Load != notFound {
-		if err := bus.Stop(ctx, a.unit); err != nil {
-			return err
-		}
-		if st, err = a.settled(ctx, bus); err != nil {
-			return err
-		}
-		if running(st) {
-			return fmt.Errorf("unit %s is %s after its stop", a.unit, st.Active)
-		}
+	if st.phase() != stopped {
+		return fmt.Errorf("unit %s is %s after its stop", a.unit, st)
 	}
-	return a.removeDropIn(ctx, bus)
+	return a.release(ctx, bus)
 }
 
 // Kill ends the unit's processes by force; a stop that waits for them then ends.
@@ -235,7 +225,7 @@ func (a *Agent) Kill(ctx context.Context) error {
 	return bus.Kill(ctx, a.unit)
 }
 
-func (a *Agent) monitor(ctx context.Context, bus Bus) resources.Result {
+func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources.Result {
 	st, err := a.settled(ctx, bus)
 	switch {
 	case err != nil:
@@ -244,65 +234,25 @@ func (a *Agent) monitor(ctx context.Context, bus Bus) resources.Result {
 			res.Status = resources.StatusError
 		}
 		return res
-	case st.Load == notFound:
-		return failure(ctx, fmt.Errorf("unit %s %w", a.unit, errNotInstalled))
-	case running(st):
-		return resources.Result{}
+	case st.missing():
+		return failure(ctx, a.notInstalled())
+	case st.phase() == stopped:
+		return resources.Result{Code: resources.NotRunning, Reason: fmt.Sprintf("unit %s is %s", a.unit, st)}
+	case op.Interval > 0 && st.Load == "loaded":
+		// A unit that the cluster found running has had no start. If this fails the service still runs, and the next monitor tries again.
+		_ = a.claim(ctx, bus, st)
 	}
-	return resources.Result{Code: resources.NotRunning, Reason: fmt.Sprintf("unit %s is %s", a.unit, st.Active)}
+	return resources.Result{}
 }
-
-func running(st State) bool { return st.Active == "active" || st.Active == "reloading" }
-
-const pollInterval = 50 * time.Millisecond
 
 // settled waits while the unit is between two states.
-func (a *Agent) settled(ctx context.Context, bus Bus) (State, error) {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		st, err := bus.State(ctx, a.unit)
-		if err != nil || (st.Active != "activating" && st.Active != "deactivating") {
+func (a *Agent) settled(ctx context.Context, bus Bus) (st State, err error) {
+	for range polls(ctx) {
+		if st, err = bus.State(ctx, a.unit); err != nil || st.phase() != changing {
 			return st, err
 		}
-		select {
-		case <-ctx.Done():
-			return st, fmt.Errorf("unit %s is still %s: %w", a.unit, st.Active, context.Cause(ctx))
-		case <-tick.C:
-		}
 	}
-}
-
-// writeDropIn marks the unit as the cluster's. An unchanged one costs no reload.
-func (a *Agent) writeDropIn(ctx context.Context, bus Bus) error {
-	text := fmt.Sprintf("# Written by Systole while the unit is a cluster resource.\n[Unit]\nBefore=%s\n", cmp.Or(a.cfg.Daemon, "systoled.service"))
-	if filepath.Ext(a.unit) == ".service" {
-		text += "\n[Service]\nRestart=no\n"
-	}
-	path := a.cfg.dropIn(a.unit)
-	if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, []byte(text)) {
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		return err
-	}
-	return bus.Reload(ctx)
-}
-
-func (a *Agent) removeDropIn(ctx context.Context, bus Bus) error {
-	path := a.cfg.dropIn(a.unit)
-	err := os.Remove(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	_ = os.Remove(filepath.Dir(path)) // others may have drop-ins there
-	return bus.Reload(ctx)
+	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
 }
 
 // Watch notices the end of a service's main process.
@@ -314,7 +264,7 @@ func (a *Agent) Watch(ctx context.Context, _ resources.Op) bool {
 	}
 	st, err := bus.State(ctx, a.unit)
 	bus.Close()
-	if err == nil && !running(st) {
+	if err == nil && st.phase() != running {
 		return ctx.Err() == nil
 	}
 	if err != nil || st.MainPID == 0 {

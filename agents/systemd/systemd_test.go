@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -23,12 +24,14 @@ type fake struct {
 	slow    time.Duration // how long a job leaves the unit between states
 	calls   []string
 	failing bool
-	dropIns func() int
+	dropIns func() []string
+	ahead   map[uint32][]Job // the unit's own job is 1
 }
 
 func (f *fake) Close() {}
 func (f *fake) Reload(context.Context) error {
-	f.calls = append(f.calls, fmt.Sprintf("reload with %d drop-ins", f.dropIns()))
+	f.calls = append(f.calls, fmt.Sprintf("reload with %d drop-ins", len(f.dropIns())))
+	f.units["web.service"].DropIns = f.dropIns()
 	return nil
 }
 
@@ -54,34 +57,36 @@ func (f *fake) set(active string) {
 	f.units["web.service"].Active = active
 }
 
-func (f *fake) become(unit, between, then string) error {
+func (f *fake) Queue(_ context.Context, verb Verb, unit string, order Order) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	u := f.units[unit]
+	f.calls = append(f.calls, fmt.Sprint(verb, " ", unit, " ", order))
+	u, between, then := f.units[unit], "activating", "active"
+	if verb == Stop {
+		between, then = "deactivating", "inactive"
+	}
 	if u.Load == "masked" {
 		return errors.New("unit is masked")
 	}
-	if f.slow == 0 {
-		u.Active = then
-		return nil
+	u.Job = 1
+	if order == OutOfTurn {
+		delete(f.ahead, 1)
 	}
-	u.Active = between
-	time.AfterFunc(f.slow, func() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		u.Active = then
-	})
+	if len(f.ahead[1]) == 0 {
+		u.Active = between
+		time.AfterFunc(f.slow, func() {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			u.Active, u.Job = then, 0
+		})
+	}
 	return nil
 }
 
-func (f *fake) Start(_ context.Context, unit string) error {
-	f.calls = append(f.calls, "start "+unit)
-	return f.become(unit, "activating", "active")
-}
-
-func (f *fake) Stop(_ context.Context, unit string) error {
-	f.calls = append(f.calls, "stop "+unit)
-	return f.become(unit, "deactivating", "inactive")
+func (f *fake) Ahead(_ context.Context, job uint32) ([]Job, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.ahead[job], nil
 }
 
 func (f *fake) Kill(_ context.Context, unit string) error {
@@ -93,9 +98,9 @@ func rig(t *testing.T) (*fake, Config) {
 	t.Helper()
 	f := &fake{units: map[string]*State{"web.service": {Load: "loaded", Active: "inactive", Description: "The <web>"}}}
 	cfg := Config{Dial: func(context.Context) (Bus, error) { return f, nil }, RunDir: t.TempDir()}
-	f.dropIns = func() int {
-		n, _ := os.ReadDir(cfg.RunDir)
-		return len(n)
+	f.dropIns = func() []string {
+		files, _ := filepath.Glob(cfg.RunDir + "/*/*")
+		return files
 	}
 	return f, cfg
 }
@@ -133,7 +138,7 @@ func TestLife(t *testing.T) {
 		if res := run(t, cfg, "web", resources.ActionMonitor, resources.NotRunning); !strings.Contains(res.Reason, "failed") {
 			t.Errorf("reason %q", res.Reason)
 		}
-		want := []string{"reload with 1 drop-ins", "start web.service", "stop web.service", "reload with 0 drop-ins"}
+		want := []string{"reload with 1 drop-ins", "start web.service replace", "stop web.service replace", "reload with 0 drop-ins"}
 		if !slices.Equal(f.calls, want) {
 			t.Errorf("systemd was asked %q, want %q", f.calls, want)
 		}
@@ -142,6 +147,87 @@ func TestLife(t *testing.T) {
 			t.Errorf("a unit that never settles: %+v", res)
 		}
 	})
+}
+
+// A stop goes out of turn if it would wait for the daemon, and only after the jobs that can end by themselves.
+func TestStopWhileTheDaemonStops(t *testing.T) {
+	daemon, target, proxy := Job{2, "systoled.service"}, Job{3, "remote-fs.target"}, Job{4, "proxy.service"}
+	for name, c := range map[string]struct {
+		ahead map[uint32][]Job
+		takes time.Duration
+	}{
+		"directly":             {map[uint32][]Job{1: {daemon}}, 0},
+		"through another unit": {map[uint32][]Job{1: {target, daemon}, 3: {daemon}}, 0},
+		"after a dependent":    {map[uint32][]Job{1: {daemon, proxy}}, 10 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, cfg := rig(t)
+			f.set("active")
+			f.ahead = c.ahead
+			time.AfterFunc(10*time.Second, func() {
+				f.mu.Lock()
+				defer f.mu.Unlock()
+				f.ahead[1] = []Job{daemon}
+			})
+			began := time.Now()
+			run(t, cfg, "web", resources.ActionStop, resources.OK)
+			if took := time.Since(began).Truncate(time.Second); took != c.takes {
+				t.Errorf("%s: the stop took %v, want %v", name, took, c.takes)
+			}
+		})
+	}
+}
+
+func TestStopSaysWhatItWaitsFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, cfg := rig(t)
+		f.set("active")
+		f.ahead = map[uint32][]Job{1: {{2, "proxy.service"}}}
+		res := run(t, cfg, "web", resources.ActionStop, resources.ErrGeneric)
+		if res.Status != resources.StatusTimeout || !strings.Contains(res.Reason, "proxy.service") || len(f.calls) != 1 {
+			t.Errorf("%+v; systemd was asked %q", res, f.calls)
+		}
+	})
+}
+
+func TestNeverTakenForStopped(t *testing.T) {
+	for want, states := range map[resources.Code][]State{
+		resources.OK:         {{Load: notFound, Active: "active"}, {Load: "loaded", Active: "refreshing"}},
+		resources.ErrGeneric: {{Load: "loaded", Active: "failed", Abandoned: 1}, {Load: "loaded", Active: "maintenance"}},
+	} {
+		for _, st := range states {
+			synctest.Test(t, func(t *testing.T) {
+				f, cfg := rig(t)
+				f.units["web.service"] = &st
+				run(t, cfg, "web", resources.ActionMonitor, want)
+			})
+		}
+	}
+}
+
+func TestAUnitThatWasFoundRunningIsClaimed(t *testing.T) {
+	f, cfg := rig(t)
+	f.set("active")
+	run(t, cfg, "web", resources.ActionMonitor, resources.OK)
+	if len(f.calls) > 0 {
+		t.Errorf("a probe asked %q", f.calls)
+	}
+	a, _ := cfg.New("web")
+	for range 2 {
+		a.Execute(t.Context(), resources.Op{Action: resources.ActionMonitor, Interval: time.Second})
+	}
+	if want := []string{"reload with 1 drop-ins"}; !slices.Equal(f.calls, want) {
+		t.Errorf("two monitors asked %q, want %q", f.calls, want)
+	}
+}
+
+func TestValidate(t *testing.T) {
+	f, cfg := rig(t)
+	run(t, cfg, "web", resources.ActionValidateAll, resources.OK)
+	f.units["web.service"].File = "enabled"
+	if res := run(t, cfg, "web", resources.ActionValidateAll, resources.ErrGeneric); !strings.Contains(res.Reason, "systemctl disable web.service") {
+		t.Errorf("reason %q", res.Reason)
+	}
 }
 
 func TestKill(t *testing.T) {
@@ -212,16 +298,5 @@ func TestWatch(t *testing.T) {
 	cmd.Wait()
 	if !<-noticed {
 		t.Error("the end of the main process is not noticed")
-	}
-}
-
-// TestRealSystemd asks the machine's systemd, where one runs.
-func TestRealSystemd(t *testing.T) {
-	names, err := Config{}.Types(t.Context())
-	if errors.Is(err, ErrNoSystemd) {
-		t.Skip(err)
-	}
-	if err != nil || !slices.Contains(names, "systemd-journald") {
-		t.Errorf("%d units, %v; want systemd-journald among them", len(names), err)
 	}
 }

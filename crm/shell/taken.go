@@ -34,7 +34,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 	for _, p := range verify.Primitives(after) {
 		old, there := known[p.ID]
 		same := there && old.Agent == p.Agent && maps.Equal(old.Params, p.Params) && maps.Equal(old.Meta, p.Meta)
-		if same || p.Varies || p.Agent.Class != resources.ClassOCF { // the other classes have no such question
+		if same || p.Varies || p.Agent.Class != resources.ClassOCF && p.Agent.Class != resources.ClassSystemd { // the other classes have no such question
 			continue
 		}
 		agents[p.ID] = p.Agent

@@ -1,0 +1,118 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+)
+
+// This file waits for systemd's jobs. It must never wait for one that waits for the cluster daemon.
+//
+// When the daemon's unit is stopped, the daemon stops its resources first, while systemd holds back the stop of every unit
+// that is ordered before the daemon: through the drop-in, or through other units, such as a mount before remote-fs.target.
+// The cluster has an order of its own, so such a job is told to ignore systemd's.
+
+// Verb is the type of a job.
+type Verb string
+
+// The jobs that the agent asks for.
+const (
+	Start Verb = "start"
+	Stop  Verb = "stop"
+)
+
+// Order says whether a job waits for others. The values are job modes of systemctl(1).
+type Order string
+
+// A job that is queued again with OutOfTurn stays the same job; the jobs that it has pulled in stay too.
+const (
+	InTurn    Order = "replace"
+	OutOfTurn Order = "ignore-dependencies"
+)
+
+// Job is a job in systemd's queue.
+type Job struct {
+	ID   uint32
+	Unit string
+}
+
+// carryOut queues a job, and returns the state in which it leaves the unit.
+func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err error) {
+	if err := bus.Queue(ctx, verb, a.unit, InTurn); err != nil {
+		return st, err
+	}
+	var ahead []Job
+	for range polls(ctx) {
+		now, err := bus.State(ctx, a.unit)
+		if err == nil && now.Job == 0 && now.phase() != changing {
+			return now, nil
+		}
+		if err == nil {
+			st = now
+			ahead, err = a.unblock(ctx, bus, verb, st.Job)
+		}
+		if err != nil && (ctx.Err() == nil || st.Active == "") {
+			return st, err
+		}
+	}
+	if len(ahead) > 0 {
+		return st, fmt.Errorf("the %s of unit %s waits for unit %s", verb, a.unit, ahead[0].Unit)
+	}
+	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
+}
+
+// unblock lets a job go out of turn once nothing is ahead of it but jobs that wait for the daemon. It returns the jobs
+// that are ahead.
+func (a *Agent) unblock(ctx context.Context, bus Bus, verb Verb, job uint32) ([]Job, error) {
+	if job == 0 {
+		return nil, nil
+	}
+	ahead, err := bus.Ahead(ctx, job)
+	if err != nil || len(ahead) == 0 {
+		return nil, err
+	}
+	for _, j := range ahead {
+		if held, err := a.heldByDaemon(ctx, bus, j, map[Job]bool{}); err != nil || !held {
+			return []Job{j}, err
+		}
+	}
+	return ahead, bus.Queue(ctx, verb, a.unit, OutOfTurn)
+}
+
+// heldByDaemon says whether a job is the daemon's, or waits for it through any number of others.
+func (a *Agent) heldByDaemon(ctx context.Context, bus Bus, job Job, seen map[Job]bool) (bool, error) {
+	if job.Unit == a.cfg.daemon() {
+		return true, nil
+	}
+	if seen[job] {
+		return false, nil
+	}
+	seen[job] = true
+	ahead, err := bus.Ahead(ctx, job.ID)
+	for _, j := range ahead {
+		if held, err := a.heldByDaemon(ctx, bus, j, seen); err != nil || held {
+			return held, err
+		}
+	}
+	return false, err
+}
+
+// Most jobs take milliseconds and some take minutes, so the pause between two questions grows.
+const (
+	firstPause   = 2 * time.Millisecond
+	longestPause = 100 * time.Millisecond
+)
+
+// polls yields at once, and then after each pause until ctx ends.
+func polls(ctx context.Context) iter.Seq[struct{}] {
+	return func(yield func(struct{}) bool) {
+		for pause := firstPause; yield(struct{}{}); pause = min(pause*3/2, longestPause) {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
+			}
+		}
+	}
+}

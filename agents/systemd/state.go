@@ -1,0 +1,76 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"time"
+
+	"systole/agents/process"
+)
+
+// State is what systemd says of a unit.
+type State struct {
+	Load        string // "loaded", "not-found", "masked"…
+	Active      string // "active", "reloading", "activating", "deactivating", "inactive", "failed"…
+	File        string // "enabled", "disabled", "static"…
+	Result      string // of its last run: "success", "exit-code", "timeout", "oom-kill"…
+	Invocation  string // the journal's name for its last run
+	Job         uint32 // 0 if it has none
+	MainPID     int
+	Abandoned   int // processes that were still there when systemd gave up waiting for them (SendSIGKILL=no)
+	DropIns     []string
+	Description string
+}
+
+const notFound = "not-found"
+
+// phase is what a state means for the resource.
+type phase int
+
+const (
+	changing phase = iota // also every state that a later systemd may add
+	running
+	stopped
+)
+
+func (st State) phase() phase {
+	switch {
+	case st.Active == "active", st.Active == "reloading", st.Active == "refreshing":
+		return running
+	case st.Active == "inactive", st.Active == "failed" && st.Abandoned == 0:
+		return stopped
+	}
+	return changing
+}
+
+// missing says whether there is no such unit. One whose file was removed while it runs is not missing.
+func (st State) missing() bool { return st.Load == notFound && st.phase() == stopped }
+
+// String continues "unit X is".
+func (st State) String() string {
+	switch {
+	case st.Abandoned > 0:
+		return fmt.Sprintf("running: systemd gave up stopping it and left %d of its processes", st.Abandoned)
+	case st.Active == "failed" && st.Result != "":
+		return "failed (" + st.Result + ")"
+	}
+	return st.Active
+}
+
+// journalPatience bounds lastWords, which only improves a message.
+const journalPatience = time.Second
+
+// lastWords returns the end of what the programs of a unit's last run have logged, or "".
+func (st State) lastWords(ctx context.Context) string {
+	journalctl, err := exec.LookPath("journalctl")
+	if err != nil || st.Invocation == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, journalPatience)
+	defer cancel()
+	_, _ = process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--sync"}}) // without it the last lines may be missing
+	exit, _ := process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--quiet", "--lines=3", "--output=cat", "_SYSTEMD_INVOCATION_ID=" + st.Invocation}})
+	return strings.ReplaceAll(strings.TrimSpace(strings.ToValidUTF8(string(exit.Stdout), "?")), "\n", "; ")
+}
