@@ -14,7 +14,7 @@ trap 'rm -rf "$work"' EXIT
 cp -a "$tree/." "$work/"
 "$here/complete.sh" "$work"
 install -d "$work/DEBIAN"
-echo /etc/systole/systole.conf >"$work/DEBIAN/conffiles"
+(cd "$work" && find etc -type f | sort | sed 's,^,/,') >"$work/DEBIAN/conffiles"
 
 # Every name that other packages may have too, and where theirs goes.
 files=$(cd "$work" && find usr/sbin usr/lib/pacemaker usr/share/pacemaker usr/share/man/man8 usr/share/bash-completion/completions/crm \

@@ -46,10 +46,9 @@ rm -r "$work/tree/lib"
 		%triggerpostun -- ipvsadm
 		[ -e /usr/sbin/ipvsadm ] || [ ! -e /usr/sbin/crm ] || ln -sf crm /usr/sbin/ipvsadm
 		%files
-		%config(noreplace) /etc/systole/systole.conf
 	SPEC
 	(cd "$work/tree" && find . -type d -path '*/systole*' | sed 's,^\.,%dir ,')
-	(cd "$work/tree" && find . ! -type d ! -path ./etc/systole/systole.conf | sed -E 's,^\.(.*)$,"\1",')
+	(cd "$work/tree" && find . ! -type d | sed -E 's,^\.(.*)$,"\1",; s,^"/etc/,%config(noreplace) &,')
 } >"$work/systole.spec"
 rpmbuild -bb --quiet --buildroot "$work/root" --define "_topdir $work" --define "_rpmdir $out" \
 	--define '_rpmfilename %{name}-%{version}-%{release}.%{arch}.rpm' --define 'debug_package %{nil}' --define '__os_install_post %{nil}' \
