@@ -9,7 +9,8 @@
 # The lab passes settings on the kernel's command line, which become environment
 # variables: LAB_NODE is the node's name, LAB_SHARE the directory of this computer
 # that the node sees as /lab, LAB_NETS the addresses of eth0, eth1 ..., LAB_DISK
-# the block device, LAB_MODULES the kernel modules to load.
+# the block device, LAB_MODULES the kernel modules to load, LAB_ROOT the directory
+# of a system to run in place of this computer's.
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 mount -n -t proc proc /proc
 release=$(uname -r)
@@ -27,7 +28,7 @@ mkdir -p .disk/srv
 mount -n --bind .disk/srv srv
 for dir in usr etc var opt root home; do
 	mkdir -p $dir .disk/upper/$dir .disk/overlay/$dir
-	mount -n -t overlay overlay -o lowerdir=/$dir,upperdir=$root/.disk/upper/$dir,workdir=$root/.disk/overlay/$dir $root/$dir ||
+	mount -n -t overlay overlay -o lowerdir=$LAB_ROOT/$dir,upperdir=$root/.disk/upper/$dir,workdir=$root/.disk/overlay/$dir $root/$dir ||
 		echo "lab: no overlay on /$dir"
 done
 mount -n --move /proc proc

@@ -23,6 +23,13 @@ ln -sf /lab/guest /usr/sbin/fence_lab
 for process in /proc/[0-9]*; do
 	{ read -r name <$process/comm; } 2>/dev/null && [ "$name" = ksoftirqd/0 ] && chrt -f -p 1 ${process#/proc/}
 done
+if [ -n "$LAB_ROOT" ]; then
+	# The guest program is a unit that outlives all others, and no login prompt takes its console.
+	printf '[Unit]\nDefaultDependencies=no\n[Service]\nExecStart=/lab/guest /dev/tty1\n' >/etc/systemd/system/lab-guest.service
+	ln -sf ../lab-guest.service /etc/systemd/system/multi-user.target.wants/
+	ln -sf /dev/null /etc/systemd/system/getty.target
+	exec /lib/systemd/systemd
+fi
 /lab/guest /dev/tty1 &
 # The first process must wait for orphaned processes, or they remain as zombies.
 while :; do wait; sleep 1; done

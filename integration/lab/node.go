@@ -41,6 +41,9 @@ type Node struct {
 	// Disks are more disks, /dev/ubdb and so on. Each is a file outside the node. With the same file, two nodes
 	// share a disk; they must use O_DIRECT.
 	Disks []string
+	// Root is the directory of a Debian to boot with systemd. Without it the node has the programs of this computer, and
+	// no service manager.
+	Root string
 
 	lab    *Lab
 	number int
@@ -245,7 +248,7 @@ func (n *Node) words() []string {
 	}
 	words = append(words, n.Kernel...)
 	return append(words,
-		"LAB_NODE="+n.Name, "LAB_SHARE="+n.lab.share,
+		"LAB_NODE="+n.Name, "LAB_SHARE="+n.lab.share, "LAB_ROOT="+n.Root,
 		"LAB_NETS="+strings.Join(nets, ","), "LAB_MODULES="+strings.Join(n.Modules, ","))
 }
 

@@ -14,10 +14,10 @@ import (
 const buildWithin = 8 * time.Minute
 
 // Play tests the first variant. The suite lamp calls it if this computer is too small for six machines.
-func Play(t *testing.T, l *lab.Lab) { tell(t, l, variants[0]) }
+func Play(t *testing.T, l *lab.Lab) { tell(t, l, variants[0], (*site).play) }
 
-// tell sets up a site and tests it with all faults.
-func tell(t *testing.T, l *lab.Lab, v variant) {
+// tell sets up a site and plays faults on it.
+func tell(t *testing.T, l *lab.Lab, v variant, play func(*site, *story.Story)) {
 	t.Helper()
 	s, err := newSite(l, v)
 	if err != nil {
@@ -29,7 +29,7 @@ func tell(t *testing.T, l *lab.Lab, v variant) {
 		t.Fatal("the site: ", err)
 	}
 	told := story.Begin(t, s.Site)
-	s.play(told)
+	play(s, told)
 	told.End()
 }
 
