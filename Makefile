@@ -35,6 +35,7 @@ TIME       ?= 60s
 FUZZTIME   ?= 30s
 CHECKS     ?= 10000
 LABTIME    ?= 20m
+DEBIAN     ?= bookworm
 CASES      ?= ../shared/scheduler-cases
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
@@ -63,6 +64,7 @@ install: build ## install into DESTDIR with PREFIX (default /usr), with the syst
 	install -D -m 644 conf/systemd/systoled.service $(DESTDIR)/lib/systemd/system/systoled.service
 	install -D -m 644 conf/systemd/systole.sysusers $(DESTDIR)/usr/lib/sysusers.d/systole.conf
 	install -D -m 644 conf/systemd/systole.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/systole.conf
+	install -D -m 644 conf/systemd/needrestart.conf $(DESTDIR)/etc/needrestart/conf.d/systole.conf
 	install -D -m 644 conf/schema/systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/systole.rng
 	@for v in 1 2 3 4 5 6 7 8 9 10; do ln -sfn systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/pacemaker-3.$$v.rng; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/man/man8
@@ -110,8 +112,17 @@ check: ## formatting, vet, staticcheck, tidy modules
 test: build ## unit, golden, property, fuzz-seed, script and namespace tests
 	go test $(TESTFLAGS) ./...
 
-race: ## the same under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race ./crm/... ./resources/... ./agents/...
+race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
+	CGO_ENABLED=1 go test -race -timeout 30m $(or $(PKG),./crm/... ./resources/... ./agents/...)
+
+long: ## the agents' tests with real servers that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
+	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $$(git grep -l SYSTOLE_LONG -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
+
+upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
+	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -run AllAtOnce ./integration/namespaces/forming
+
+verify-all: ## all that .ci/run proves, and then the long suites (root)
+	.ci/run all
 
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
 	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 30m -run 'TestSim$$' -v ./integration/sim
@@ -125,7 +136,12 @@ chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= 
 lab: build ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
-		go test -count=1 -timeout $(LABTIME) -p 1 -v $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
+		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
+
+systemd: package ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
+	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)); \
+	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+		$(MAKE) --no-print-directory lab RUN=systemd
 
 lab-full: ## every suite of the lab with every variant of the site, and all tables at the end (RUN=three for one suite; 45 minutes; root)
 	@mkdir -p build; status=0; \
@@ -190,4 +206,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
