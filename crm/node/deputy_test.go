@@ -122,3 +122,16 @@ func TestDeputyOfTheOnlyNode(t *testing.T) {
 		}
 	})
 }
+
+// After a reload back to a release without deputies, the new daemon may have saved its lease before the deputy of the old one looks.
+func TestDeputyLeavesALivingDaemonAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := growSlow(t, 3)
+		if err := StandIn(t.Context(), n.cfg, 0); err != nil {
+			t.Fatal(err)
+		}
+		if stops := c.world.count("stop db " + n.name); stops > 0 {
+			t.Errorf("db was stopped %d times", stops)
+		}
+	})
+}

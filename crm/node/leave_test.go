@@ -16,13 +16,13 @@ func (c *testCluster) allBut(n *testNode, do func(*testNode)) {
 	}
 }
 
-// leavesWithin has a node leave, and checks how long that takes.
+// leavesWithin has a node leave and its daemon end, and checks how long that takes.
 func (n *testNode) leavesWithin(most time.Duration) {
 	t, began := n.c.t, time.Now()
-	if err := n.Leave(t.Context()); err != nil || time.Since(began) > most {
+	err := n.Leave(t.Context())
+	if n.halt(); err != nil || time.Since(began) > most {
 		t.Errorf("%s left after %v, want %v at most; error %v", n.name, time.Since(began), most, err)
 	}
-	n.halt()
 }
 
 // A node that leaves waits for no DC that is gone.

@@ -35,19 +35,21 @@ func (n *Node) Restart(ctx context.Context, pause time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, restartPatience, fmt.Errorf("waited for %v", restartPatience))
 	defer cancel()
 	for n.Remaining() <= pause-pause/8 {
-		if n.nothingToLose() {
+		switch votes, own := n.votes(); {
+		case n.nothingToLose():
 			n.log.Info("restarting without a restart grant: no DC answers this node")
 			return nil
-		}
-		if votes, own := n.votes(); votes == 2 && own && n.Remaining() > 0 { // there is no quorum without it
-			n.Stay()
-			return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
-		} else if n.store.DC().Active || votes == 2 && own { // the DC cannot grant itself a restart, and its own request would keep the others waiting
+		case votes == 2 && own: // there is no quorum without it
+			if n.Remaining() > 0 {
+				n.Stay()
+				return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
+			}
+		case n.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			n.Stay()
 			if n.othersStay() {
 				n.handOver(ctx)
 			}
-		} else if n.restart.Swap(int64(pause)) != int64(pause) {
+		case n.restart.Swap(int64(pause)) != int64(pause):
 			nudge(n.hurry)
 		}
 		if !sleep(ctx, n.cfg.Timing.Beat/2) {

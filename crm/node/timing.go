@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/controller"
 	"systole/crm/lease"
+	"systole/crm/store"
 )
 
 // This file measures this machine and its network, for "crm cluster timing" and for warnings.
@@ -90,8 +93,9 @@ func (n *Node) measured() lease.Measured {
 	n.meter.mu.Unlock()
 	s := n.store.Stats()
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
-	for _, v := range n.store.Servers() {
-		if v.Voter {
+	m.Voters, _ = n.votes()
+	for _, v := range n.store.Servers() { // a node that has just joined gets its vote in a moment
+		if !v.Voter && m.Voters < cmp.Or(n.cfg.Voters, store.DefaultVoters) && controller.Online(n.CIB(), v.Node) {
 			m.Voters++
 		}
 	}

@@ -190,8 +190,9 @@ func (s *Store) Run(ctx context.Context) error {
 	cancel()
 	stopped := make(chan struct{})
 	go func() {
-		s.raft.Shutdown().Error() // closes the gate too
-		s.gate.Close()
+		shutdown := s.raft.Shutdown()
+		s.gate.Close() // first, or raft would wait for the answers of nodes that are gone
+		shutdown.Error()
 		wg.Wait()
 		s.files.close()
 		close(stopped)

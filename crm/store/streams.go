@@ -43,7 +43,7 @@ type streams struct {
 	ready   chan net.Conn
 
 	mu   sync.Mutex
-	open map[net.Conn]streamPeer // accepted streams; raft's transport does not close them
+	open map[net.Conn]streamPeer // raft's transport closes only those that are idle and that it has dialled
 	done chan struct{}
 	once sync.Once
 	wg   sync.WaitGroup
@@ -70,16 +70,9 @@ func (s *streams) serve() {
 		if err != nil {
 			return // the fabric was closed
 		}
-		c = &accepted{Conn: c, of: s}
-		s.mu.Lock()
-		if isDone(s.done) {
-			s.mu.Unlock()
-			c.Close()
+		if _, err := s.track(c, func(c net.Conn) { s.wg.Go(func() { s.sort(c) }) }); err != nil {
 			return
 		}
-		s.open[c] = streamPeer{}
-		s.wg.Go(func() { s.sort(c) })
-		s.mu.Unlock()
 	}
 }
 
@@ -182,7 +175,25 @@ func (s *streams) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, e
 		case <-stop:
 		}
 	}()
-	return s.dial(ctx, a, purposeRaft)
+	c, err := s.dial(ctx, a, purposeRaft)
+	if err != nil {
+		return nil, err
+	}
+	return s.track(c, func(net.Conn) {})
+}
+
+// track notes a stream for Close, and calls begin with it unless Close was first.
+func (s *streams) track(c net.Conn, begin func(net.Conn)) (net.Conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isDone(s.done) {
+		c.Close()
+		return nil, net.ErrClosed
+	}
+	c = &tracked{Conn: c, of: s}
+	s.open[c] = streamPeer{}
+	begin(c)
+	return c, nil
 }
 
 // Accept implements raft.StreamLayer.
@@ -195,7 +206,7 @@ func (s *streams) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements raft.StreamLayer. It ends the accepted streams too.
+// Close implements raft.StreamLayer. It ends all streams.
 func (s *streams) Close() error {
 	s.once.Do(func() {
 		close(s.done)
@@ -220,13 +231,13 @@ type fabricAddr string
 func (a fabricAddr) Network() string { return "fabric" }
 func (a fabricAddr) String() string  { return string(a) }
 
-// accepted is a stream that removes itself from streams.open when it is closed.
-type accepted struct {
+// tracked is a stream that removes itself from streams.open when it is closed.
+type tracked struct {
 	net.Conn
 	of *streams
 }
 
-func (a *accepted) Close() error {
+func (a *tracked) Close() error {
 	a.of.mu.Lock()
 	delete(a.of.open, net.Conn(a))
 	a.of.mu.Unlock()
@@ -234,7 +245,7 @@ func (a *accepted) Close() error {
 }
 
 // PeerName is the verified name of the other end.
-func (a *accepted) PeerName() string { return transport.PeerName(a.Conn) }
+func (a *tracked) PeerName() string { return transport.PeerName(a.Conn) }
 
 func isDone(c <-chan struct{}) bool {
 	select {

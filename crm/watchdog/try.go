@@ -11,13 +11,15 @@ import (
 )
 
 // Try says why [Open] would fail, and leaves the device disarmed. It does not open a watchdog that might refuse to be disarmed
-// (nowayout): the kernel's description of it must do.
+// (nowayout): it is enough then that the kernel knows it and nobody has it open.
 func Try(path string, timeout time.Duration) error {
-	if dir := described(path); dir != "" && attribute(dir, "nowayout") != "0" {
-		if attribute(dir, "state") == "active" {
-			return fmt.Errorf("watchdog %s: %w: another program feeds it, such as systemd with RuntimeWatchdogSec", path, unix.EBUSY)
+	if dir := described(path); dir != "" {
+		if pid := holder(path); pid != "" {
+			return fmt.Errorf("watchdog %s: %w: process %s has it open (systemd does with RuntimeWatchdogSec)", path, unix.EBUSY, pid)
 		}
-		return nil
+		if nowayout, _ := os.ReadFile(filepath.Join(dir, "nowayout")); string(nowayout) != "0\n" { // not every kernel says
+			return nil
+		}
 	}
 	d, err := Open(path, timeout)
 	if err != nil {
@@ -50,7 +52,13 @@ func described(path string) string {
 	return dir
 }
 
-func attribute(dir, name string) string {
-	text, _ := os.ReadFile(filepath.Join(dir, name)) // not every kernel has them
-	return strings.TrimSpace(string(text))
+// holder returns the id of a process that has the watchdog open, "" for none.
+func holder(path string) string {
+	files, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	for _, file := range files {
+		if target, _ := os.Readlink(file); strings.HasPrefix(target, "/dev/watchdog") && Same(target, path) {
+			return strings.Split(file, "/")[2]
+		}
+	}
+	return ""
 }
