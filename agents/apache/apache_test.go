@@ -2,12 +2,15 @@ package apache
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -165,8 +168,8 @@ func TestMonitors(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for _, c := range [][2]string{
-		{"testregex", "("}, {"testregex10", "a"}, {"testname", "a"}, {"client", "lynx"}, {"port", "70000"}, {"configfile", "a.conf"}, {"statusurl", "http://"},
-		{"httpd", "/usr/sbin/apachectl"}, {"options", "-D FOREGROUND"}, {"options", "-f /a"}, {"options", "'"},
+		{"testregex", "("}, {"testregex10", "a"}, {"testname", "a"}, {"client", "lynx"}, {"port", "70000"}, {"statusurl", "http://"},
+		{"httpd", "/usr/sbin/apachectl"}, {"options", "-D FOREGROUND"}, {"options", "'"},
 	} {
 		res := Agent{}.Execute(t.Context(), resources.Op{Action: resources.ActionValidateAll, Params: map[string]string{c[0]: c[1]}})
 		if res.Code != resources.ErrConfigured || !slices.Equal(res.Wrong, c[:1]) {
@@ -268,4 +271,35 @@ func TestFilesGone(t *testing.T) {
 	}
 	s.run(resources.ActionMonitor, resources.NotRunning, "")
 	s.run(resources.ActionStart, resources.ErrInstalled, "apache.conf")
+}
+
+func TestWhichConfiguration(t *testing.T) {
+	for want, params := range map[string]map[string]string{
+		"/etc/apache2/a.conf":        {"httpd": "/opt/apache2", "configfile": "a.conf"},
+		"/srv/b.conf":                {"options": "-f /srv/b.conf"},
+		"/srv/c/apache2.conf":        {"httpd": "/opt/apache2", "options": "-d /srv/c"},
+		"/etc/httpd/conf/httpd.conf": {"httpd": "/opt/httpd"},
+	} {
+		if s, _ := read(t.Context(), params); s.configfile != want {
+			t.Errorf("%v: %s, want %s", params, s.configfile, want)
+		}
+	}
+}
+
+func TestOnlyTLS(t *testing.T) {
+	s := newSite(t)
+	borrowed := httptest.NewTLSServer(nil)
+	borrowed.Close()
+	cert := borrowed.TLS.Certificates[0]
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.write("pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}))+string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	s.write("conf.d/ports", "Include mods-available/ssl.load\nListen "+s.addr+" https\nSSLEngine on\nSSLCertificateFile ${DIR}/missing")
+	s.run(resources.ActionStart, resources.ErrGeneric, "missing' does not exist")
+	s.write("conf.d/ports", "Include mods-available/ssl.load\nListen "+s.addr+" https\nSSLEngine on\nSSLCertificateFile ${DIR}/pem")
+	s.run(resources.ActionStart, resources.OK, "")
+	s.params["testregex"] = "Server Status"
+	s.run(resources.ActionMonitor, resources.OK, "")
 }

@@ -10,7 +10,7 @@ var Metadata = resources.Metadata{
 		"and lets requests finish at stop. The server is known by its configuration file: one with another file is never taken for it, and never stopped.",
 	Parameters: []resources.Parameter{
 		{Name: "configfile", Type: resources.ParamString, Unique: true, Short: "Configuration file",
-			Long: "The configuration file, by its whole path; left out, the distribution's: /etc/apache2/apache2.conf or /etc/httpd/conf/httpd.conf."},
+			Long: "The configuration file; left out, the distribution's: /etc/apache2/apache2.conf or /etc/httpd/conf/httpd.conf."},
 		{Name: "httpd", Type: resources.ParamString, Short: "Program",
 			Long: "The server's program, not apachectl; left out, /usr/sbin/apache2 or /usr/sbin/httpd."},
 		{Name: "port", Type: resources.ParamInteger, Short: "Port that must answer",

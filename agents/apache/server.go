@@ -104,7 +104,7 @@ func fromValues(v resources.Values) (server, error) {
 		s.program = ""
 	}
 	l := layoutOf(s.program)
-	s.program, s.configfile = cmp.Or(s.program, l.program), cmp.Or(v.String("configfile"), filepath.Join(l.root, l.configfile))
+	s.program = cmp.Or(s.program, l.program)
 	s.tests = web.TestFile{Path: v.String("testconffile"), Name: v.String("testname"), Client: v.String("client"),
 		Env: environment, Agent: "apache", PathParam: "testconffile", NameParam: "testname"}
 
@@ -121,7 +121,11 @@ func fromValues(v resources.Values) (server, error) {
 	refuse(err != nil, "testregex10", "%v", err)
 	s.options, err = process.Words(v.String("options"))
 	refuse(err != nil, "options", "%v", err)
-	refuse(len(values(s.options, "-f")) > 0, "options", "name the configuration with configfile, not with -f")
+	// Neither a relative name nor -f is refused: a stop goes by the other parameters then, and would find the distribution's server.
+	named := values(s.options, "-f")
+	refuse(len(named) > 0 && v.String("configfile") != "", "options", "configfile names the configuration: leave out -f")
+	root := append([]string{l.root}, values(s.options, "-d")...)
+	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
 	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),
 		"options", "the agent starts the server in the background: leave out -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
@@ -129,7 +133,6 @@ func fromValues(v resources.Values) (server, error) {
 		page, err := web.OnServer(v.String(name), "", "")
 		refuse(err != nil || page != "" && web.Address(page) == "", name, "write a URL or a path, such as http://127.0.0.1/server-status")
 	}
-	refuse(!filepath.IsAbs(s.configfile), "configfile", "name the file by its whole path")
 	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "name the server's own program by its whole path, such as %s", l.program)
 	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
 	refuse(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")

@@ -1,43 +1,6 @@
 package process
 
-import (
-	"bytes"
-	"errors"
-	"fmt"
-	"io"
-	"os"
-	"strings"
-
-	"golang.org/x/sys/unix"
-)
-
-// Transcript is the first output of a daemon, which says why it ended at once. It is a file in memory that cannot grow: unlike a pipe it
-// needs no reader, so the daemon outlives this program.
-type Transcript struct{ file *os.File }
-
-// NewTranscript makes an empty one.
-func NewTranscript() (*Transcript, error) {
-	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
-	if err != nil {
-		return nil, fmt.Errorf("file for a program's output: %w", err)
-	}
-	file := os.NewFile(uintptr(fd), "output")
-	err = file.Truncate(MaxStderr)
-	if _, sealed := unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW); err != nil || sealed != nil {
-		file.Close()
-		return nil, fmt.Errorf("file for a program's output: %w", errors.Join(err, sealed))
-	}
-	return &Transcript{file}, nil
-}
-
-// Close releases it; the daemon may go on writing.
-func (t *Transcript) Close() { t.file.Close() }
-
-// Text is the end of what was written, in one line.
-func (t *Transcript) Text() string {
-	said, _ := io.ReadAll(io.NewSectionReader(t.file, 0, MaxStderr))
-	return strings.ReplaceAll(Exit{Stderr: bytes.TrimRight(said, "\x00")}.Text(), "\n", "; ")
-}
+import "strings"
 
 // Complaint is the line of the standard error that says why a program failed.
 func (e Exit) Complaint() string {

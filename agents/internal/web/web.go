@@ -121,19 +121,26 @@ func assigned(ip netip.Addr) bool {
 	})
 }
 
-// Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do, also
-// the complaint of a port that speaks TLS.
+// Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do. A port
+// that speaks TLS hangs up on that question; it answers HEAD with a complaint, which needs no certificate of either side.
 func Alive(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	t := &http.Transport{DisableKeepAlives: true}
 	defer t.CloseIdleConnections()
-	req := &http.Request{Method: http.MethodOptions, URL: &url.URL{Scheme: "http", Host: addr, Opaque: "*"}, Header: http.Header{}}
-	resp, err := t.RoundTrip(req.WithContext(ctx))
-	if err != nil {
-		return fmt.Errorf("ask %s: %w", addr, err)
+	ask := func(method, target string) error {
+		req := &http.Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}, Header: http.Header{}}
+		resp, err := t.RoundTrip(req.WithContext(ctx))
+		if err != nil {
+			return fmt.Errorf("ask %s: %w", addr, err)
+		}
+		return resp.Body.Close()
 	}
-	return resp.Body.Close()
+	err := ask(http.MethodOptions, "*")
+	if err != nil && ask(http.MethodHead, "/") == nil {
+		return nil
+	}
+	return err
 }
 
 // OnServer makes a URL of a page that may be a path on the server that answers
