@@ -407,7 +407,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 			return
 		}
 	case mon != nil:
-		if mon.reported && (unleased || mon.last.Code == res.Code && mon.last.Status == res.Status && !renews) {
+		if mon.reported && (unleased || alike(mon.last, res) && !renews) {
 			return
 		}
 		mon.reported, mon.last, mon.since = true, res, now
@@ -415,6 +415,12 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	j.res.last, j.res.unvouched = res, false
 	m.touch(j.res)
 	m.report(rep)
+}
+
+// alike says whether a monitor has found the same again. The reason is all that the status shows of a degraded resource.
+func alike(a, b resources.Result) bool {
+	degraded := a.Code == resources.Degraded || a.Code == resources.DegradedPromoted
+	return a.Code == b.Code && a.Status == b.Status && (!degraded || a.Reason == b.Reason)
 }
 
 func (m *machine) report(r Report) {
