@@ -15,7 +15,10 @@ import (
 // demote ends writing: that must succeed, with or without a cluster that
 // listens. Then it says good-bye, if it can; without it this stays the last
 // primary on record, which is the safe side.
-func (r *replica) demote(ctx context.Context) error {
+func (r *replica) demote(ctx context.Context) (err error) {
+	if r.dialect, err = r.monitor(ctx, 0); err != nil {
+		return err
+	}
 	c := r.local()
 	defer c.Close()
 	if err := r.closeWrites(ctx, c); err != nil {
@@ -44,7 +47,7 @@ func (r *replica) farewell(ctx context.Context, c *session) error {
 		if err := r.keep(ctx, Note{Role: RoleDemoted, Term: own.Term, Nonce: own.Nonce, At: self.Applied, State: own.State}); err != nil {
 			return err
 		}
-		if err := c.exec(ctx, "SET GLOBAL rpl_semi_sync_master_enabled=OFF"); err != nil {
+		if err := c.turn(ctx, waits, false); err != nil {
 			return err
 		}
 		return r.cluster.ScoreLater(ctx, r.op, scoreIn, soon) // it was the last primary

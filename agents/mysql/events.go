@@ -3,9 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"os"
-	"os/exec"
-	"slices"
 	"strings"
 )
 
@@ -13,38 +10,21 @@ import (
 // them parked (DISABLE ON SLAVE), and so they must be on a former primary, or it would write what
 // nobody else has; the new primary is to run them instead.
 
-// schedulesEvents tells whether the server is configured to run events. A clone's instances start without them: those of a former
-// primary would write at once.
-func (s server) schedulesEvents(ctx context.Context) (on bool, err error) {
-	args := append([]string{"--print-defaults"}, s.args...)
-	if _, err := os.Stat(s.config); err == nil {
-		args = append([]string{"--defaults-file=" + s.config}, args...)
-	}
-	printed, err := exec.CommandContext(ctx, s.program, args...).Output()
-	for _, word := range strings.Fields(string(printed)) { // the last one counts
-		name, value, _ := strings.Cut(strings.ReplaceAll(word, "_", "-"), "=")
-		if name == "--event-scheduler" {
-			on = slices.Contains([]string{"", "1", "ON", "TRUE"}, strings.ToUpper(value))
-		}
-	}
-	return on, err
-}
-
 // parkEvents makes this server's events those of a replica, on this server alone.
 func (c *session) parkEvents(ctx context.Context) error {
 	if err := c.exec(ctx, "SET SESSION sql_log_bin=0"); err != nil {
 		return err
 	}
-	return errors.Join(c.alterEvents(ctx, "ENABLED", "DISABLE ON SLAVE"), c.exec(ctx, "SET SESSION sql_log_bin=1"))
+	return errors.Join(c.alterEvents(ctx, "ENABLED", parkEvent[c.dialect]), c.exec(ctx, "SET SESSION sql_log_bin=1"))
 }
 
 // runEvents makes the parked ones run here; replicas park them again as they hear of it.
 func (c *session) runEvents(ctx context.Context) error {
-	return c.alterEvents(ctx, "SLAVESIDE_DISABLED", "ENABLE")
+	return c.alterEvents(ctx, parkedEvent[c.dialect], "ENABLE")
 }
 
 func (c *session) alterEvents(ctx context.Context, status, to string) error {
-	events, err := c.rows(ctx, "SELECT event_schema AS db, event_name AS name, definer FROM information_schema.events WHERE status="+quote(status))
+	events, err := c.rows(ctx, "SELECT event_schema AS db, event_name AS name, definer AS definer FROM information_schema.events WHERE status="+quote(status))
 	if err != nil {
 		return err
 	}

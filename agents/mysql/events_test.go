@@ -22,7 +22,9 @@ func schedulingPair(t *testing.T) (c *clone, a, b *machine) {
 }
 
 // Events run as their definers, whom read_only may not bind: they run on the primary alone, wherever that is.
-func TestEventsFollowThePrimary(t *testing.T) {
+func TestEventsFollowThePrimary(t *testing.T) { both(t, testEventsFollowThePrimary) }
+
+func testEventsFollowThePrimary(t *testing.T) {
 	c, a, b := schedulingPair(t)
 	a.exec("CREATE DATABASE `shop``s`")
 	a.exec("CREATE TABLE `shop``s`.t (n INT PRIMARY KEY AUTO_INCREMENT, server BIGINT)")
@@ -40,7 +42,7 @@ func TestEventsFollowThePrimary(t *testing.T) {
 		if got := primary.word(status); !strings.HasPrefix(got, "ENABLED,") {
 			t.Errorf("on the primary %s: %s", primary.op.Node, got)
 		}
-		if got := replica.word(status); strings.Contains(got, "ENABLED,") && !strings.HasPrefix(got, "SLAVESIDE_DISABLED,") {
+		if got := replica.word(status); strings.Contains(got, "ENABLED,") && !strings.HasPrefix(got, parkedEvent[replica.dialect]+",") {
 			t.Errorf("on the replica %s: %s", replica.op.Node, got)
 		}
 	}
@@ -48,9 +50,10 @@ func TestEventsFollowThePrimary(t *testing.T) {
 	made := a.word(body)
 
 	a.do(resources.ActionDemote, resources.OK)
-	at := a.word("SELECT @@gtid_binlog_pos")
+	position := phrase{"SELECT @@gtid_binlog_pos", "SELECT @@gtid_executed"}[a.dialect]
+	at := a.word(position)
 	a.awaitWord("SELECT NOW() >= '"+a.word("SELECT NOW() + INTERVAL 3 SECOND")+"'", "1") // two more would have run
-	if now := a.word("SELECT @@gtid_binlog_pos"); now != at {
+	if now := a.word(position); now != at {
 		t.Errorf("after its demotion a went on from %s to %s", at, now)
 	}
 	b.do(resources.ActionPromote, resources.OK)

@@ -18,28 +18,37 @@ type GTID struct {
 // String is domain-server-number.
 func (g GTID) String() string { return fmt.Sprintf("%d-%d-%d", g.Domain, g.Server, g.Seq) }
 
-// Position is how far a server's history reaches: the last transaction of each
-// domain. With gtid_strict_mode, numbers only rise, so it stands for all before.
-type Position map[uint32]GTID
+// Position is how far a server's history reaches; the zero value is the beginning. Of MariaDB it is the last transaction
+// of each domain: with gtid_strict_mode, numbers only rise, so it stands for all before. Of MySQL it is the set of all transactions.
+type Position struct {
+	domains map[uint32]GTID
+	set     gtidSet
+}
 
 // maxDomains bounds a position; a cluster of this agent uses one domain.
 const maxDomains = 1024
 
-// ParsePosition reads MariaDB's list, "0-1-42,1-1-7"; "" is the beginning.
-func ParsePosition(s string) (Position, error) {
-	p := Position{}
+// ParsePosition reads MariaDB's list, "0-1-42,1-1-7", or MySQL's set; "" is the beginning.
+func ParsePosition(s string) (p Position, err error) {
 	if s = strings.TrimSpace(s); s == "" {
 		return p, nil
 	}
+	if strings.Contains(s, ":") {
+		if p.set, err = parseSet(s); err != nil {
+			return Position{}, fmt.Errorf("position %q: %w", s, err)
+		}
+		return p, nil
+	}
+	p.domains = map[uint32]GTID{}
 	for item := range strings.SplitSeq(s, ",") {
 		g, err := parseGTID(strings.TrimSpace(item))
 		if err != nil {
-			return nil, fmt.Errorf("position %q: %w", s, err)
+			return Position{}, fmt.Errorf("position %q: %w", s, err)
 		}
-		if _, twice := p[g.Domain]; twice || len(p) >= maxDomains {
-			return nil, fmt.Errorf("position %q: domain %d is there twice, or there are too many", s, g.Domain)
+		if _, twice := p.domains[g.Domain]; twice || len(p.domains) >= maxDomains {
+			return Position{}, fmt.Errorf("position %q: domain %d is there twice, or there are too many", s, g.Domain)
 		}
-		p[g.Domain] = g
+		p.domains[g.Domain] = g
 	}
 	return p, nil
 }
@@ -58,11 +67,11 @@ func parseGTID(s string) (GTID, error) {
 	return GTID{uint32(domain), uint32(server), seq}, nil
 }
 
-// String is MariaDB's list, domains in order.
+// String is the server's own text, in order and without blanks.
 func (p Position) String() string {
-	var items []string
-	for _, d := range slices.Sorted(maps.Keys(p)) {
-		items = append(items, p[d].String())
+	items := p.set.items()
+	for _, d := range slices.Sorted(maps.Keys(p.domains)) {
+		items = append(items, p.domains[d].String())
 	}
 	return strings.Join(items, ",")
 }
@@ -71,34 +80,33 @@ func (p Position) String() string {
 // reaches q holds, if one of them is a part of the other. Two that end with the
 // same number from different servers are not parts of each other.
 func (p Position) Covers(q Position) bool {
-	for d, g := range q {
-		have, ok := p[d]
+	for d, g := range q.domains {
+		have, ok := p.domains[d]
 		if !ok || have.Seq < g.Seq || (have.Seq == g.Seq && have.Server != g.Server) {
 			return false
 		}
 	}
-	return true
+	return p.set.covers(q.set)
 }
 
-// Beyond tells whether p reaches further than q in each domain of q.
+// Beyond tells whether a replica that has received p has all of q, and whole. MariaDB must reach further in each domain, as
+// its last transaction may have arrived in part; MySQL counts only whole ones.
 func (p Position) Beyond(q Position) bool {
-	for d, g := range q {
-		if p[d].Seq <= g.Seq {
+	for d, g := range q.domains {
+		if p.domains[d].Seq <= g.Seq {
 			return false
 		}
 	}
-	return true
+	return p.set.covers(q.set)
 }
 
-// Union is the further of both in each domain.
+// Union is all that either holds.
 func (p Position) Union(q Position) Position {
-	u := maps.Clone(p)
-	if u == nil {
-		u = Position{}
-	}
-	for d, g := range q {
-		if g.Seq > u[d].Seq {
-			u[d] = g
+	u := Position{map[uint32]GTID{}, p.set.union(q.set)}
+	maps.Copy(u.domains, p.domains)
+	for d, g := range q.domains {
+		if g.Seq > u.domains[d].Seq {
+			u.domains[d] = g
 		}
 	}
 	return u

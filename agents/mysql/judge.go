@@ -166,14 +166,13 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	}
 	var in []string
 	for _, m := range last.With {
-		n := f.Notes[m.Node]
-		if n.Role != RoleReplica || !last.Is(n.Term, n.Nonce) || n.Gen != m.Gen {
-			continue // it has confirmed nothing as this member yet
-		}
-		if n.State != StateIn || !present(m.Node) {
+		switch state := last.stateOf(m, f.Notes); {
+		case state == "":
+		case state != StateIn || !present(m.Node):
 			return "", fmt.Errorf("%s may have confirmed transactions of the last primary, %s, and does not hold them here now", m.Node, node)
+		default:
+			in = append(in, m.Node)
 		}
-		in = append(in, m.Node)
 	}
 	if len(in) == 0 {
 		return "", fmt.Errorf("no replica had caught up with the last primary, %s, which is not here", node)

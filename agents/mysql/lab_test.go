@@ -94,39 +94,81 @@ func (g *registry) Kept(context.Context, resources.Op) (map[string]map[string]st
 
 func (g *registry) Active(context.Context, resources.Op) ([]string, error) { return g.active, nil }
 
-// template is a data directory as it is made, once for all tests.
-var template struct {
-	once sync.Once
-	dir  string
-	err  error
+// product is a kind of server, with a data directory as it is made, once for all tests.
+type product struct {
+	dialect dialect
+	options string // that make it small
+
+	once     sync.Once
+	template string
+	err      error
+}
+
+var products = [...]*product{
+	{dialect: mariaDB, options: "--innodb-buffer-pool-size=8M --innodb-log-file-size=8M --innodb-fast-shutdown=1"},
+	{dialect: mySQL, options: "--innodb-buffer-pool-size=16M --innodb-redo-log-capacity=8M --mysqlx=OFF --performance-schema=OFF --skip-name-resolve"},
 }
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if template.dir != "" {
-		os.RemoveAll(template.dir)
+	for _, p := range products {
+		os.RemoveAll(p.template)
 	}
 	os.Exit(code)
 }
 
-func makeTemplate() {
-	if template.dir, template.err = os.MkdirTemp("", "my-template"); template.err != nil {
+// long skips a test that takes too long for make test.
+func long(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+}
+
+// both runs a story with each kind of server. MySQL is slow to start, so its part is a long test.
+func both(t *testing.T, story func(*testing.T)) {
+	for _, name := range productName {
+		t.Run(name, story)
+	}
+}
+
+// productOf is the kind of server that a test is named for, and its program; it is skipped where there is none.
+func productOf(t *testing.T) (*product, string) {
+	t.Helper()
+	if !strings.Contains(t.Name(), "MySQL") {
+		i := slices.IndexFunc(programs[:2], exists)
+		if i < 0 {
+			t.Skip("needs mariadb-server")
+		}
+		return products[mariaDB], programs[i]
+	}
+	long(t)
+	prefix := os.Getenv("SYSTOLE_MYSQL")
+	if prefix == "" {
+		t.Skip("needs MySQL 8.4 or later: set SYSTOLE_MYSQL to the directory that has bin/mysqld")
+	}
+	return products[mySQL], filepath.Join(prefix, "bin/mysqld")
+}
+
+func (p *product) makeTemplate(binary string) {
+	if p.template, p.err = os.MkdirTemp("", "my-template"); p.err != nil {
 		return
 	}
-	s, err := read(resources.Op{Params: map[string]string{"datadir": template.dir, "user": "root", "group": "root"}})
-	if err == nil {
-		err = s.install(context.Background(), ids{0, 0})
+	s, err := read(resources.Op{Params: map[string]string{"binary": binary, "config": "/dev/null", "datadir": p.template, "user": "root", "additional_parameters": p.options}})
+	if p.err = err; err == nil {
+		p.err = s.install(context.Background(), ids{0, 0})
 	}
-	template.err = err
+	os.Remove(filepath.Join(p.template, "auto.cnf")) // MySQL's uuid
 }
 
 // machine is a real server of the test, in a directory of its own.
 type machine struct {
-	t      *testing.T
-	agent  Agent
-	op     resources.Op
-	params map[string]string
-	dir    string
+	t       *testing.T
+	agent   Agent
+	op      resources.Op
+	params  map[string]string
+	dir     string
+	dialect dialect
 }
 
 // socketDir is a directory with a short name: socket paths are bounded.
@@ -143,24 +185,21 @@ func socketDir(t *testing.T) string {
 // newMachine makes an empty database; it is skipped where there is no server.
 func newMachine(t *testing.T, node string) *machine {
 	t.Helper()
-	if _, err := program(""); err != nil {
-		t.Skip("needs mariadb-server: ", err)
-	}
+	p, binary := productOf(t)
 	if os.Getuid() != 0 {
 		t.Skip("needs root: the server of this test runs as root, and its root user comes by the socket")
 	}
 	dir := socketDir(t)
-	m := &machine{t: t, dir: dir, params: map[string]string{
-		"config": "/nonexistent", "datadir": filepath.Join(dir, "data"), "user": "root", "group": "root",
+	m := &machine{t: t, dir: dir, dialect: p.dialect, params: map[string]string{
+		"binary": binary, "config": phrase{"/nonexistent", "/dev/null"}[p.dialect], "datadir": filepath.Join(dir, "data"), "user": "root", "group": "root",
 		"log": filepath.Join(dir, "error.log"), "pid": filepath.Join(dir, "pid"), "socket": filepath.Join(dir, "sock"),
-		"additional_parameters": "--tmpdir=" + dir + " --skip-networking --innodb-buffer-pool-size=8M --innodb-log-file-size=8M --innodb-fast-shutdown=1",
+		"additional_parameters": "--tmpdir=" + dir + " --skip-networking " + p.options,
 	}}
 	m.op = resources.Op{Resource: "db", Instance: "db", Node: node, Timeout: time.Minute, Interval: time.Second}
-	template.once.Do(makeTemplate)
-	if template.err != nil {
-		t.Fatal(template.err)
+	if p.once.Do(func() { p.makeTemplate(binary) }); p.err != nil {
+		t.Fatal(p.err)
 	}
-	if out, err := exec.Command("cp", "-a", "--sparse=always", template.dir, m.params["datadir"]).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", "-a", "--sparse=always", p.template, m.params["datadir"]).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Cleanup(m.kill)
@@ -201,6 +240,18 @@ func (m *machine) do(action resources.Action, want resources.Code) resources.Res
 	return res
 }
 
+// says is do, with a look at the reason.
+func (m *machine) says(action resources.Action, want resources.Code, words ...string) resources.Result {
+	m.t.Helper()
+	res := m.do(action, want)
+	for _, w := range words {
+		if !strings.Contains(res.Reason, w) {
+			m.t.Errorf("%s of %s says %q, and not %q", action, m.op.Node, res.Reason, w)
+		}
+	}
+	return res
+}
+
 // probe is a monitor without an interval.
 func (m *machine) probe(want resources.Code) {
 	m.t.Helper()
@@ -216,6 +267,7 @@ func (m *machine) session() *session {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+	s.dialect = m.dialect
 	c := s.local()
 	m.t.Cleanup(c.Close)
 	return c
@@ -235,6 +287,12 @@ func (m *machine) exec(statement string) {
 	}
 }
 
+// stopReplica stops one thread of replication, or with "" both.
+func (m *machine) stopReplica(thread string) {
+	m.t.Helper()
+	m.exec(stopReplica[m.dialect] + " " + thread)
+}
+
 func (m *machine) word(query string) string {
 	m.t.Helper()
 	var s sql.NullString
@@ -244,7 +302,9 @@ func (m *machine) word(query string) string {
 	return s.String
 }
 
-func TestStandalone(t *testing.T) {
+func TestStandalone(t *testing.T) { both(t, testStandalone) }
+
+func testStandalone(t *testing.T) {
 	m := newMachine(t, "a")
 	m.probe(resources.NotRunning)
 	m.do(resources.ActionStop, resources.OK)
@@ -354,7 +414,7 @@ func newClone(t *testing.T, nodes ...string) *clone {
 	for i, node := range nodes {
 		m := newMachine(t, node)
 		addr := fmt.Sprintf("127.0.%d.%d", os.Getpid()%250+1, i+1)
-		m.params["additional_parameters"] = strings.Replace(m.params["additional_parameters"], "--skip-networking", "--bind-address="+addr+" --port=33306 --slave-net-timeout=2", 1)
+		m.params["additional_parameters"] = strings.Replace(m.params["additional_parameters"], "--skip-networking", "--bind-address="+addr+" --port=33306", 1)
 		m.params["replication_port"] = "33306"
 		m.params["replication_passwd"] = "it's a \\secret"
 		m.op.Meta = map[string]string{"promoted_max": "1"}
@@ -395,7 +455,7 @@ func (c *clone) running(nodes ...string) {
 // settle runs the monitors of the nodes until cond holds.
 func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 	c.t.Helper()
-	for range 100 {
+	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(time.Millisecond) {
 		if cond() {
 			return
 		}
@@ -426,7 +486,9 @@ func (c *clone) protected(replica string) func() bool {
 	}
 }
 
-func TestFailover(t *testing.T) {
+func TestFailover(t *testing.T) { both(t, testFailover) }
+
+func testFailover(t *testing.T) {
 	c := newClone(t, "a", "b")
 	a, b := c.machines["a"], c.machines["b"]
 	c.running("a", "b")
@@ -439,6 +501,7 @@ func TestFailover(t *testing.T) {
 	a.exec("INSERT INTO shop.t VALUES (1)")
 	c.settle("b holds everything", c.protected("b"), "a", "b")
 	a.exec("INSERT INTO shop.t VALUES (2)") // waits for b
+	a.do(resources.ActionMonitor, resources.RunningPromoted)
 	if _, err := b.db().Exec("SET SESSION sql_log_bin=0; INSERT INTO shop.t VALUES (9)"); err == nil {
 		t.Error("a replica takes two statements")
 	}
@@ -509,7 +572,9 @@ func TestNotifications(t *testing.T) {
 }
 
 // A former primary that wrote something nobody else has is kept out, and says so.
-func TestDivergedPrimaryIsKeptOut(t *testing.T) {
+func TestDivergedPrimaryIsKeptOut(t *testing.T) { both(t, testDivergedPrimaryIsKeptOut) }
+
+func testDivergedPrimaryIsKeptOut(t *testing.T) {
 	c := newClone(t, "a", "b")
 	a, b := c.machines["a"], c.machines["b"]
 	for _, m := range c.machines {
@@ -521,7 +586,7 @@ func TestDivergedPrimaryIsKeptOut(t *testing.T) {
 	a.do(resources.ActionPromote, resources.OK)
 	a.shop()
 	c.settle("b follows", func() bool { return b.has("shop.t") }, "b")
-	b.exec("STOP SLAVE") // the network between them breaks
+	b.stopReplica("") // the network between them breaks
 	a.exec("INSERT INTO shop.t VALUES (1)")
 	a.kill()
 
@@ -550,7 +615,9 @@ func TestDivergedPrimaryIsKeptOut(t *testing.T) {
 }
 
 // The one that is promoted need not be the most advanced: it fetches the rest first.
-func TestPromotionCatchesUpFirst(t *testing.T) {
+func TestPromotionCatchesUpFirst(t *testing.T) { both(t, testPromotionCatchesUpFirst) }
+
+func testPromotionCatchesUpFirst(t *testing.T) {
 	c := newClone(t, "a", "b", "d")
 	a, b, d := c.machines["a"], c.machines["b"], c.machines["d"]
 	c.running("a", "b", "d")
@@ -560,7 +627,7 @@ func TestPromotionCatchesUpFirst(t *testing.T) {
 	a.do(resources.ActionPromote, resources.OK)
 	a.shop()
 	c.settle("both hold everything", func() bool { return c.protected("b")() && c.protected("d")() }, "a", "b", "d")
-	b.exec("STOP SLAVE")
+	b.stopReplica("")
 	a.exec("INSERT INTO shop.t VALUES (1)") // confirmed by d
 	a.kill()
 	c.running("b", "d")
@@ -613,24 +680,28 @@ func TestReplicaWithDamagedRelayLogFollows(t *testing.T) {
 }
 
 // A replica that is cut off resigns before commits stop waiting for it.
-func TestCutOffReplicaResigns(t *testing.T) {
+func TestCutOffReplicaResigns(t *testing.T) { both(t, testCutOffReplicaResigns) }
+
+func testCutOffReplicaResigns(t *testing.T) {
 	c, a, b := newPair(t)
-	b.exec("STOP SLAVE IO_THREAD")
+	b.stopReplica("IO_THREAD")
 	c.settle("a sees it", func() bool { m, _ := c.note("a").Member("b"); return m.Leaving }, "a")
-	if got := a.word("SELECT @@global.rpl_semi_sync_master_enabled"); got != "1" {
+	if got := a.word("SELECT @@global." + waits[a.dialect]); got != "1" {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
 	b.do(resources.ActionMonitor, resources.OK)
 	if n := c.note("b"); n.State != StateOut {
 		t.Errorf("note of b: %v", n)
 	}
-	a.do(resources.ActionMonitor, resources.RunningPromoted)
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 	a.exec("CREATE DATABASE shop") // alone
 	c.settle("b is back", c.protected("b"), "a", "b")
 }
 
 // A node without quorum stops writing and stops its server, whoever listens.
-func TestWithoutDC(t *testing.T) {
+func TestWithoutDC(t *testing.T) { both(t, testWithoutDC) }
+
+func testWithoutDC(t *testing.T) {
 	c := newClone(t, "a")
 	a := c.machines["a"]
 	c.running("a")

@@ -1,7 +1,10 @@
 package mysql
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 )
 
 // Sight is what the primary sees when it looks after its members.
@@ -12,6 +15,10 @@ type Sight struct {
 	Confirming int
 	// Waiting says that commits wait for a confirmation (semi-sync is on).
 	Waiting bool
+	// Stalled says that commits have waited for some time, and none was confirmed. Then no connection counts.
+	Stalled bool
+	// Unsound says why a commit may return although no member has it.
+	Unsound error
 	// Stopped are the nodes where the cluster says that no instance runs.
 	Stopped []string
 	Notes   map[string]Note
@@ -32,14 +39,17 @@ type Plan struct {
 // primary is alone before a commit stops waiting.
 func PlanMembers(note Note, s Sight) Plan {
 	p := Plan{Note: note, Wait: s.Waiting}
-	p.Note.With = slices.Clone(note.With)
-
-	gone := func(m Member) bool {
-		n := s.Notes[m.Node]
-		resigned := n.Role == RoleReplica && note.Is(n.Term, n.Nonce) && n.Gen == m.Gen && n.State == StateOut
-		return resigned || slices.Contains(s.Stopped, m.Node)
+	if s.Unsound != nil { // the record must prove nothing
+		p.Note.With, p.Wait = nil, false
+		return p
 	}
-	stays := slices.DeleteFunc(slices.Clone(note.With), gone)
+	if s.Stalled {
+		s.Connected, s.Confirming = nil, 0
+	}
+	p.Note.With = slices.Clone(note.With)
+	stays := slices.DeleteFunc(slices.Clone(note.With), func(m Member) bool {
+		return note.stateOf(m, s.Notes) == StateOut || slices.Contains(s.Stopped, m.Node)
+	})
 	connected := slices.ContainsFunc(stays, func(m Member) bool { return slices.Contains(s.Connected, m.Node) })
 	cutOff := s.Waiting && (s.Confirming == 0 || !connected) // then commits wait, maybe for ever
 	switch {
@@ -48,10 +58,11 @@ func PlanMembers(note Note, s Sight) Plan {
 	case len(stays) < len(note.With) && !cutOff:
 		p.Note.With, p.Probe = stays, true
 		return p
-	case len(stays) > 0 && cutOff:
-		for i := range p.Note.With {
-			p.Note.With[i].Leaving = true
-		}
+	}
+	for i := range p.Note.With {
+		p.Note.With[i].Leaving = cutOff
+	}
+	if len(stays) > 0 && cutOff {
 		return p
 	}
 	for _, node := range s.Connected {
@@ -60,8 +71,59 @@ func PlanMembers(note Note, s Sight) Plan {
 			p.Note.With = append(p.Note.With, Member{Node: node, Gen: p.Note.Gen})
 		}
 	}
-	p.Wait = len(p.Note.With) > 0 && s.Confirming > 0
+	// The server also counts connections that have died, so a member must have said that it confirms.
+	begun := slices.ContainsFunc(stays, func(m Member) bool { return note.stateOf(m, s.Notes) != "" })
+	p.Wait = len(stays) > 0 && s.Waiting || begun && s.Confirming > 0
 	return p
+}
+
+// Exposure says why, with the plan carried out, commits wait or no replica could take over; nil if one could.
+func (p Plan) Exposure(s Sight) error {
+	var leaving, behind, in []string
+	for _, m := range p.Note.With {
+		switch state := p.Note.stateOf(m, s.Notes); {
+		case m.Leaving:
+			leaving = append(leaving, m.Node)
+		case state == StateIn:
+			in = append(in, m.Node)
+		case state != "":
+			behind = append(behind, m.Node)
+		}
+	}
+	const risk = "no replica can take over without loss: "
+	switch {
+	case s.Unsound != nil:
+		return fmt.Errorf(risk+"%w", s.Unsound)
+	case len(leaving) > 0:
+		return fmt.Errorf("commits wait: no confirmation arrives from %s; check the network between the servers", strings.Join(leaving, " or "))
+	case len(behind) > 0:
+		return fmt.Errorf(risk+"%s has not caught up yet", strings.Join(behind, " and "))
+	case len(in) == 0:
+		return errors.New(risk + "none confirms the writes of this primary")
+	}
+	return nil
+}
+
+// outsiders says so if a replica that is no instance of the clone confirms transactions: the server takes the word of any one.
+// hosts are the names of all replicas that it has, also of dead ones. It does not say which of them confirm, only how many.
+func outsiders(note Note, s Sight, hosts []string) error {
+	var names []string
+	own := 0 // the most that can be instances
+	for i, host := range hosts {
+		m, _ := note.Member(host)
+		state := note.stateOf(m, s.Notes)
+		switch _, known := s.Notes[host]; {
+		case !known:
+			names = append(names, host)
+		case state == StateAcking, state == StateIn, !slices.Contains(s.Connected, host), slices.Contains(hosts[:i], host):
+			own++
+		}
+	}
+	if len(names) == 0 || s.Confirming <= own {
+		return nil
+	}
+	slices.Sort(names)
+	return fmt.Errorf("a replica outside the cluster %q confirms transactions; switch semi-synchronous replication off there", names)
 }
 
 // Duty is what a replica does about its membership.

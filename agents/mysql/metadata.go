@@ -8,8 +8,11 @@ var Metadata = resources.Metadata{
 	Name: "mysql", Version: "1.0", API: "1.0",
 	Short: "Manages a MariaDB or MySQL server",
 	Long: "Runs one server: starts it and waits until it answers, watches its process, asks it with a real query, and shuts it down cleanly. " +
-		"As a promotable clone (with notify=true) of MariaDB it also manages replication by GTID: only an instance that is shown to hold everything " +
-		"confirmed to clients is promoted, and a former primary with data of its own is kept out.",
+		"Start and monitor prove that the server has the configured data directory and configuration file; another server is never stopped. " +
+		"Disable the distribution's units, including mariadb.socket. " +
+		"As a promotable clone (with notify=true and a monitor for each role) of MariaDB 10.5.9 or MySQL 8.4 and later it also manages replication by GTID: " +
+		"only an instance that is shown to hold everything confirmed to clients is promoted, a former primary with data of its own is kept out, " +
+		"and an instance is degraded while a failover would not work.",
 	Parameters: []resources.Parameter{
 		{Name: "binary", Type: resources.ParamString, Short: "Server program",
 			Long: "The server program; left out, the first of /usr/sbin/mariadbd, /usr/libexec/mariadbd, /usr/sbin/mysqld and /usr/libexec/mysqld there is."},
@@ -28,11 +31,11 @@ var Metadata = resources.Metadata{
 			Long: "The database user the agent comes as, through the socket; as a promotable clone it needs all privileges."},
 		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of test_user; none with authentication by socket."},
 		{Name: "enable_creation", Type: resources.ParamBoolean, Default: "false", Short: "Create an empty database",
-			Long: "Whether to create the system tables if the data directory is empty."},
-		{Name: "additional_parameters", Type: resources.ParamString, Short: "Further options of the server", Long: "Further options of the server, separated by blanks; quotes keep blanks. They outweigh the agent's."},
+			Long: "Whether to create the system tables if the data directory is empty, with config and additional_parameters. MySQL's root then has no password."},
+		{Name: "additional_parameters", Type: resources.ParamString, Short: "Further options of the server", Long: "Further options of the server, separated by blanks; quotes keep blanks. They outweigh the agent's, but a promotable clone refuses those with which confirmed transactions could be lost."},
 		{Name: "replication_user", Type: resources.ParamString, Default: "repl", Short: "Replication user",
 			Long: "The user replicas come as. The agent creates it on every instance and keeps its password."},
-		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "The password of replication_user."},
+		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "The password of replication_user; with MySQL 32 bytes at most."},
 		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Port of the instances", Long: "The TCP port the instances answer each other on."},
 		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Replicate by TLS", Long: "Whether replicas insist on TLS."},
 		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA of the primary", Long: "CA certificate the primary's must be signed by."},

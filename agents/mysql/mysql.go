@@ -1,11 +1,12 @@
 // Package mysql is the agent ocf:systole:mysql for MariaDB and MySQL.
 //
-// The server named in the pid file, or started with it, is the service; the
-// agent keeps no state of its own beside it. Alone it starts, asks, watches
+// The server with the configured data directory that is named in the pid file, or
+// was started with it, is the service (identity.go). Alone it starts, asks, watches
 // and stops the server. As a promotable clone it also keeps replication by
 // GTID (replica.go), by decisions that are functions of values: who may be
 // promoted and who may follow (judge.go), and whose confirmation counts
-// (members.go). DESIGN.md says which facts prove what.
+// (members.go). What differs between MariaDB and MySQL is in dialect.go.
+// DESIGN.md says which facts prove what.
 package mysql
 
 import (
@@ -15,14 +16,11 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/internal/proc"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -73,7 +71,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStop:
 		err = s.stop(ctx, stopGrace(op))
 	case resources.ActionMonitor, "status":
-		err = s.monitor(ctx, op.CheckLevel)
+		_, err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionValidateAll, resources.ActionNotify:
 	default:
 		err = ocferr.Errorf(resources.ErrUnimplemented, "mysql has no action %s outside of a promotable clone", op.Action)
@@ -100,6 +98,7 @@ type server struct {
 	user, group                                    string
 	args                                           []string // the user's own, last
 	clone                                          []string // of a promotable clone
+	dialect                                        dialect  // once it is found out
 	create                                         bool
 	account                                        account
 	table                                          string
@@ -107,9 +106,6 @@ type server struct {
 
 // account is how to come to a server.
 type account struct{ user, password string }
-
-// programs are where distributions have the server.
-var programs = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
 
 // read works out what is configured.
 func read(op resources.Op) (server, error) {
@@ -131,9 +127,6 @@ func read(op resources.Op) (server, error) {
 	if !tableName.MatchString(s.table) {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test_table", "%q is not a table; write it like mysql.user", s.table))
 	}
-	if promotable(op) {
-		s.clone = cloneOptions(cmp.Or(op.Node, op.Meta["on_node"]))
-	}
 	s.program, err = program(v.String("binary"))
 	return s, err
 }
@@ -142,35 +135,6 @@ func read(op resources.Op) (server, error) {
 func (s server) lives() bool {
 	_, running := s.running()
 	return running
-}
-
-// program is the server itself, also where its watching script is named.
-func program(configured string) (string, error) {
-	candidates := programs
-	switch filepath.Base(configured) {
-	case ".", "mysqld_safe", "mariadbd-safe":
-	default:
-		candidates = []string{configured}
-	}
-	i := slices.IndexFunc(candidates, func(p string) bool { _, err := os.Stat(p); return err == nil })
-	if i < 0 {
-		return "", ocferr.Errorf(resources.ErrInstalled, "no server program: none of %q exists; install mariadb-server or set binary", candidates)
-	}
-	return candidates[i], nil
-}
-
-// cloneOptions are what replication needs of every instance, whatever its
-// configuration file says. It begins read-only and confirms nothing for others.
-func cloneOptions(node string) []string {
-	return []string{
-		"--report-host=" + node,
-		"--log-bin=mysql-bin", "--relay-log=relay-bin", "--log-slave-updates=ON", "--gtid-strict-mode=ON",
-		"--sync-binlog=1", "--innodb-flush-log-at-trx-commit=1", // what is confirmed survives a power cut
-		"--read-only=ON", "--skip-slave-start",
-		"--rpl-semi-sync-master-enabled=OFF", "--rpl-semi-sync-slave-enabled=OFF",
-		"--rpl-semi-sync-master-wait-point=AFTER_SYNC", // nobody reads what no replica has
-		"--rpl-semi-sync-master-wait-no-slave=ON", "--rpl-semi-sync-master-timeout=4294967295",
-	}
 }
 
 // serverID is a number, never 0, for a node's server that starts with a note of a term. Two of one
@@ -183,25 +147,6 @@ func serverID(node string, term uint64) uint32 {
 		fmt.Fprint(h, " ", term)
 	}
 	return max(h.Sum32(), 1)
-}
-
-// Watch notices the end of the server.
-func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
-	s, err := read(op)
-	if err != nil {
-		<-ctx.Done()
-		return false
-	}
-	p, running := s.running()
-	if !running {
-		return ctx.Err() == nil
-	}
-	h, err := proc.Open(p.PID)
-	if err != nil {
-		return ctx.Err() == nil
-	}
-	defer h.Close()
-	return h.Wait(ctx)
 }
 
 // replica puts together what a promotable clone's operations need.

@@ -79,6 +79,14 @@ func (n Note) Member(node string) (Member, bool) {
 	return n.With[i], true
 }
 
+// stateOf is what a replica has put on record as a member of this primary; "" while it has confirmed nothing as that member.
+func (n Note) stateOf(m Member, notes map[string]Note) State {
+	if its := notes[m.Node]; its.Role == RoleReplica && n.Is(its.Term, its.Nonce) && its.Gen == m.Gen {
+		return its.State
+	}
+	return ""
+}
+
 // String is the note as the CIB keeps it.
 func (n Note) String() string {
 	var b strings.Builder

@@ -1,27 +1,73 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
 
 // How an instance becomes the primary, and only after it is shown to hold everything.
 
-// promote makes this instance the primary, after it is shown to hold everything.
-func (r *replica) promote(ctx context.Context) error {
+// promoteOrWait puts a promotion off that has to wait for a backlog, or cannot ask the only copy. To the cluster it was then never
+// begun. The instance is no candidate until a monitor, which says why, gives it a score again.
+func (r *replica) promoteOrWait(ctx context.Context) resources.Result {
+	err := r.promote(ctx)
+	if !errors.Is(err, errLater) {
+		return ocferr.Result(ctx, err)
+	}
+	r.log.Warn("not promoted yet", "reason", err.Error())
+	if err := r.cluster.Score(ctx, r.op, -1); err != nil {
+		r.log.Info("promotion score not removed", "err", err)
+	}
+	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
+}
+
+// errLater marks a promotion that has changed nothing and is to be tried again.
+var errLater = errors.New("not promoted yet")
+
+// takeOverWithin is how long a promotion waits for a backlog while no primary runs, before the status says why.
+const takeOverWithin = 5 * time.Second
+
+// ready is the part of a promotion that a backlog must outlive.
+func (r *replica) ready(ctx context.Context) (self Instance, err error) {
+	ctx, cancel := context.WithTimeout(ctx, remaining(ctx)*2/3)
+	defer cancel()
+	if r.dialect, err = r.monitor(ctx, 0); err != nil {
+		return self, err
+	}
+	notes, _, err := r.notes(ctx)
+	if err != nil {
+		return self, err
+	}
+	within := remaining(ctx) / 2
+	if _, last, _ := Latest(notes); last.Role != RoleDemoted { // else the cluster would give the role back, and take it again
+		within = min(within, takeOverWithin)
+	}
 	c := r.local()
 	defer c.Close()
-	notes, kept, err := r.notes(ctx)
+	return r.drain(ctx, c, within)
+}
+
+// promote makes this instance the primary, after it is shown to hold everything.
+func (r *replica) promote(ctx context.Context) error {
+	self, err := r.ready(ctx)
+	if errors.Is(err, errBacklog) || err != nil && r.lives() && r.onlyCopy(ctx) {
+		return fmt.Errorf("%w: %w", errLater, err)
+	}
 	if err != nil {
 		return err
 	}
-	self, err := r.drain(ctx, c)
+	c := r.local()
+	defer c.Close()
+	notes, kept, err := r.notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -33,7 +79,7 @@ func (r *replica) promote(ctx context.Context) error {
 			return err
 		}
 	}
-	self.Received = nil
+	self.Received = Position{}
 	peers, err := r.peersOf(ctx)
 	if err != nil {
 		return err
@@ -48,10 +94,10 @@ func (r *replica) promote(ctx context.Context) error {
 		if err := r.fetch(ctx, notes[r.op.Node], instances[i], kept); err != nil {
 			return fmt.Errorf("not promoted: %s holds more, and cannot be followed: %w", v.Source, err)
 		}
-		if err := c.reach(ctx, v.Target, remaining(ctx)/2); err != nil {
-			return fmt.Errorf("not promoted: %s holds more: %w", v.Source, err)
+		if done, err := c.reach(ctx, v.Target, remaining(ctx)/3); !done {
+			return fmt.Errorf("%w: %s holds more: %w", errLater, v.Source, cmp.Or(err, r.unblock(ctx, c), errBacklog))
 		}
-		if _, err = r.drain(ctx, c); err != nil {
+		if _, err = r.drain(ctx, c, remaining(ctx)/2); err != nil {
 			return err
 		}
 	}
@@ -70,13 +116,14 @@ func (r *replica) askPeers(ctx context.Context, silent []string, kept map[string
 	defer cancel()
 	tick := time.NewTicker(askAgain)
 	defer tick.Stop()
+	said := map[string]error{}
 	for {
 		silent = slices.DeleteFunc(silent, func(node string) bool {
 			i, err := r.askNode(wait, node, kept)
-			if err == nil {
+			if said[node] = ocferr.Last(wait, said[node], err); err == nil {
 				out = append(out, i)
 			} else if wait.Err() != nil {
-				r.log.Warn("instance does not answer", "peer", node, "err", err)
+				r.log.Warn("instance does not answer", "peer", node, "err", said[node])
 			}
 			return err == nil
 		})
@@ -100,49 +147,12 @@ func remaining(ctx context.Context) time.Duration {
 	return resources.DefaultTimeout
 }
 
-// drain stops fetching and applies what was received. What is still Received then is lost:
-// the server begins anew when nobody fetches.
-//
-// The thread that fetches takes leave of its source over a connection of its own. STOP SLAVE
-// waits for that, for seconds if the source has lost its power; after a KILL nobody does.
-func (r *replica) drain(ctx context.Context, c *session) (Instance, error) {
-	now, err := c.replication(ctx)
-	if err != nil {
-		return Instance{}, err
-	}
-	if now.fetching && !now.applying { // somebody has stopped it
-		if err := c.exec(ctx, "START SLAVE SQL_THREAD"); err != nil {
-			return Instance{}, err
-		}
-		now.applying = true
-	}
-	fetcher, err := c.rows(ctx, "SELECT id FROM information_schema.processlist WHERE command='Slave_IO'")
-	if err != nil {
-		return Instance{}, err
-	}
-	for _, thread := range fetcher {
-		_ = c.exec(ctx, "KILL "+thread["id"]) // it may just have ended
-	}
-	end, err := c.replication(ctx)
-	if err != nil {
-		return Instance{}, err
-	}
-	if now.applying {
-		if err := c.reach(ctx, end.received, remaining(ctx)/2); err != nil {
-			return Instance{}, err
-		}
-	}
-	self, err := c.instance(ctx, r.op.Node)
-	self.Received = end.received
-	return self, err
-}
-
 // ascend makes a judged instance the primary. Its row comes first: a crash
 // between row and record leaves a row that nobody else has, on this node alone;
 // the other way round there would be a term of which nobody could say whether
 // something was written in it.
 func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
-	if err := c.exec(ctx, "STOP SLAVE SQL_THREAD"); err != nil {
+	if err := c.exec(ctx, stopReplica[c.dialect]+" SQL_THREAD"); err != nil {
 		return err
 	}
 	self, err := c.instance(ctx, r.op.Node)
@@ -163,9 +173,10 @@ func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
 			return err
 		}
 	}
-	err = c.exec(ctx,
-		"SET GLOBAL rpl_semi_sync_master_enabled=OFF", "SET GLOBAL rpl_semi_sync_slave_enabled=OFF",
-		fmt.Sprintf("INSERT INTO %s VALUES (%d, %s, %s, %s)", termTable, note.Term, quote(r.op.Node), quote(note.Nonce), quote(note.At.String())))
+	if err := errors.Join(c.turn(ctx, waits, false), c.turn(ctx, confirms, false)); err != nil {
+		return err
+	}
+	err = c.exec(ctx, fmt.Sprintf("INSERT INTO %s VALUES (%d, %s, %s, %s)", termTable, note.Term, quote(r.op.Node), quote(note.Nonce), quote(note.At.String())))
 	if err != nil {
 		return err
 	}

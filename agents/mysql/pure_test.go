@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -14,6 +15,8 @@ func pos(t *testing.T, s string) Position {
 	return p
 }
 
+const uuidA, uuidB = "3e11fa47-71ca-11e1-9e33-c80aa9429562", "4d22fa47-71ca-11e1-9e33-c80aa9429562"
+
 func TestPosition(t *testing.T) {
 	for _, c := range []struct {
 		a, b            string
@@ -26,13 +29,18 @@ func TestPosition(t *testing.T) {
 		{"0-1-5", "0-2-5", false, false, "0-1-5"}, // one number of two servers
 		{"0-1-5,1-1-1", "0-1-5", true, false, "0-1-5,1-1-1"},
 		{"0-1-5,1-1-1", "0-1-4,1-1-2", false, false, "0-1-5,1-1-2"},
+		{uuidA + ":1-5", "", true, false, uuidA + ":1-5"},
+		{uuidA + ":1-5", uuidA + ":2:4-5", true, false, uuidA + ":1-5"},
+		{uuidA + ":1-2:4-9", uuidA + ":1-3", false, false, uuidA + ":1-9"}, // a gap
+		{uuidB + ":1,\n" + strings.ToUpper(uuidA) + ":1-5", uuidA + ":1-6", false, false, uuidA + ":1-6," + uuidB + ":1"},
+		{uuidA + ":1-5:night:1-2", uuidA + ":1-5", true, false, uuidA + ":1-5," + uuidA + ":night:1-2"},
 	} {
 		a, b := pos(t, c.a), pos(t, c.b)
 		if a.Covers(b) != c.covers || b.Covers(a) != c.covers2 || a.Union(b).String() != c.union {
 			t.Errorf("%q and %q: covers %t, covered %t, union %q", a, b, a.Covers(b), b.Covers(a), a.Union(b))
 		}
 	}
-	for _, bad := range []string{"0-1", "0-1-x", "a", "0-1-2,0-1-3", "4294967296-1-1", "0-1-2,"} {
+	for _, bad := range []string{"0-1", "0-1-x", "a", "0-1-2,0-1-3", "4294967296-1-1", "0-1-2,", "x:1", uuidA + ":", uuidA + ":0", uuidA + ":5-4", uuidA + ":1:tag", uuidA + ":1,0-1-2"} {
 		if p, err := ParsePosition(bad); err == nil {
 			t.Errorf("%q was read as %v", bad, p)
 		}
@@ -42,6 +50,7 @@ func TestPosition(t *testing.T) {
 func FuzzPosition(f *testing.F) {
 	f.Add("0-1-42,1-7-3")
 	f.Add(" 0-1-1 , 2-2-2")
+	f.Add(uuidA + ":1-5:7:tag:1,\n" + uuidB + ":3")
 	f.Fuzz(func(t *testing.T, s string) {
 		p, err := ParsePosition(s)
 		if err != nil {
@@ -178,6 +187,7 @@ func TestPlanMembers(t *testing.T) {
 		}
 		return n
 	}
+	acking := map[string]Note{"b": {Role: RoleReplica, Term: 1, Nonce: "x", Gen: 3, State: StateAcking}}
 	out := Note{Role: RoleReplica, Term: 1, Nonce: "x", Gen: 1, State: StateOut}
 	for _, c := range []struct {
 		name  string
@@ -189,7 +199,12 @@ func TestPlanMembers(t *testing.T) {
 	}{
 		{"alone", "", Sight{}, "", false, false},
 		{"a replica comes", "", Sight{Connected: []string{"b"}}, "b:3", false, false},
-		{"and confirms", "b:3", Sight{Connected: []string{"b"}, Confirming: 1}, "b:3", false, true},
+		{"and confirms", "b:3", Sight{Connected: []string{"b"}, Confirming: 1, Notes: acking}, "b:3", false, true},
+		{"a dead connection confirms", "b:3", Sight{Connected: []string{"b"}, Confirming: 1}, "b:3", false, false},
+		{"its packets are lost", "b:3", Sight{Connected: []string{"b"}, Confirming: 1, Waiting: true, Stalled: true}, "b:3:leaving", false, true},
+		{"it was only slow", "b:3:leaving", Sight{Connected: []string{"b"}, Confirming: 1, Waiting: true}, "b:3", false, true},
+		{"it has resigned, and seems connected", "b:1:leaving", Sight{Connected: []string{"b"}, Confirming: 1, Waiting: true, Stalled: true, Notes: map[string]Note{"b": out}}, "", false, false},
+		{"another may confirm", "b:3", Sight{Connected: []string{"b"}, Confirming: 2, Waiting: true, Notes: acking, Unsound: errors.New("so")}, "", false, false},
 		{"all is well", "b:3", Sight{Connected: []string{"b"}, Confirming: 1, Waiting: true}, "b:3", false, true},
 		{"the only one is cut off", "b:3", Sight{Waiting: true}, "b:3:leaving", false, true},
 		{"the only one has stopped", "b:1", Sight{Waiting: true, Stopped: []string{"b"}}, "", false, false},
@@ -228,6 +243,28 @@ func TestBeyond(t *testing.T) {
 	for text, want := range map[string]bool{"": false, "0-1-41": false, "0-1-42": false, "0-1-43": true} {
 		if p, err := ParsePosition(text); err != nil || p.Beyond(target) != want {
 			t.Errorf("%q beyond 0-1-42: %t, %v, want %t", text, !want, err, want)
+		}
+	}
+}
+
+func TestOutsiders(t *testing.T) {
+	note := Note{Role: RolePrimary, Term: 1, Nonce: "x", With: []Member{{Node: "b", Gen: 1}}}
+	notes := map[string]Note{"a": note, "b": {Role: RoleReplica, Term: 1, Nonce: "x", Gen: 1, State: StateIn}, "c": {Role: RoleReplica, State: StateOut}}
+	for _, c := range []struct {
+		name, hosts, connected string
+		confirming             int
+		want                   bool
+	}{
+		{"a member", "b", "b", 1, false},
+		{"a dead instance is still counted", "b c", "b", 2, false},
+		{"a backup that only fetches", "b backup", "b", 1, false},
+		{"and a dead instance", "b c backup", "b", 2, false},
+		{"a backup that confirms", "b backup", "b", 2, true},
+		{"beside an instance that does not", "c backup", "c", 1, true},
+	} {
+		s := Sight{Notes: notes, Connected: strings.Fields(c.connected), Confirming: c.confirming}
+		if err := outsiders(note, s, strings.Fields(c.hosts)); (err != nil) != c.want {
+			t.Errorf("%s: %v", c.name, err)
 		}
 	}
 }

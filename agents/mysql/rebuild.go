@@ -15,9 +15,8 @@ import (
 
 // fencedOut says why this instance is kept out, and which commands rebuild it.
 func (r *replica) fencedOut(why error, primary string) error {
-	return ocferr.With(resources.ErrPerm, fmt.Errorf("%w; to rebuild it, run on %s: mv %[3]s %[3]s.old; mkdir %[3]s; "+
-		"ssh %[4]s mariadb-backup --backup --socket=%[5]s --stream=mbstream | mbstream -x -C %[3]s; mariadb-backup --prepare --target-dir=%[3]s; "+
-		"chown -R %[6]s:%[7]s %[3]s; crm resource cleanup %[8]s", why, r.op.Node, r.datadir, primary, r.socket, r.user, r.group, r.name()))
+	return ocferr.Errorf(resources.ErrPerm, "%w; to rebuild it, run on %s: mv %[3]s %[3]s.old; %s; chown -R %s:%s %[3]s; crm resource cleanup %[7]s",
+		why, r.op.Node, r.datadir, fmt.Sprintf(rebuild[r.dialect], r.datadir, primary, r.socket), r.user, r.group, r.name())
 }
 
 // placeCopy tells a server that begins with a copy made by mariadb-backup where that ends. The copy
@@ -25,7 +24,7 @@ func (r *replica) fencedOut(why error, primary string) error {
 // server it was made of had been as a replica.
 func (r *replica) placeCopy(ctx context.Context) error {
 	files, err := filepath.Glob(filepath.Join(r.datadir, "*_binlog_info"))
-	if err != nil || len(files) == 0 {
+	if err != nil || len(files) == 0 || r.dialect != mariaDB {
 		return err
 	}
 	c := r.local()

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,11 +33,6 @@ type replica struct {
 }
 
 func (r *replica) execute(ctx context.Context) resources.Result {
-	if r.op.Action == resources.ActionPromote || r.op.Action == resources.ActionDemote {
-		if _, running := r.running(); !running {
-			return resources.Result{Code: resources.NotRunning, Reason: "no server process in " + r.pidfile}
-		}
-	}
 	var err error
 	switch r.op.Action {
 	case resources.ActionStart:
@@ -46,12 +42,13 @@ func (r *replica) execute(ctx context.Context) resources.Result {
 	case resources.ActionMonitor, "status":
 		return r.watchOver(ctx)
 	case resources.ActionPromote:
-		err = r.promote(ctx)
+		return r.promoteOrWait(ctx)
 	case resources.ActionDemote:
 		err = r.demote(ctx)
 	case resources.ActionNotify:
 		err = r.notified(ctx)
 	case resources.ActionValidateAll:
+		_, err = r.vet(ctx)
 	default:
 		err = r.unknown()
 	}
@@ -91,20 +88,16 @@ func (r *replica) keep(ctx context.Context, n Note) error {
 	return r.cluster.Keep(ctx, r.op, r.lineageAttr(), n.String())
 }
 
-// begin starts the instance read-only. What it had received and not applied is
-// lost with a restart, so its word does not count any more: that goes on record first.
+// begin starts the instance read-only.
 func (r *replica) begin(ctx context.Context) error {
-	notes, _, err := r.notes(ctx)
+	if r.peer.password == "" {
+		return ocferr.Errorf(resources.ErrConfigured, "parameter replication_passwd of mysql is required in a promotable clone: set it (crm resource secret set)")
+	}
+	set, err := r.vet(ctx)
 	if err != nil {
 		return err
 	}
-	if _, running := r.running(); !running {
-		if err := r.resign(ctx, notes); err != nil {
-			return err
-		}
-	}
-	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
-	if err := r.recover(ctx, MayCut(r.op.Node, notes)); err != nil {
+	if err := r.launch(ctx, set); err != nil {
 		return err
 	}
 	if err := r.prepareAccount(ctx); err != nil {
@@ -113,7 +106,7 @@ func (r *replica) begin(ctx context.Context) error {
 	if err := r.placeCopy(ctx); err != nil {
 		return err
 	}
-	if err := r.parkOldEvents(ctx); err != nil {
+	if err := r.beReplica(ctx, set); err != nil {
 		return err
 	}
 	err = r.follow(ctx)
@@ -124,6 +117,32 @@ func (r *replica) begin(ctx context.Context) error {
 		r.log.Info("not following yet", "reason", err.Error())
 	}
 	return r.score(ctx)
+}
+
+// launch starts the server, unless it runs. What it had received and not applied is lost with a restart, so its word does not
+// count any more: that goes on record first. It stands only if the last stop left no backlog.
+func (r *replica) launch(ctx context.Context, set settings) error {
+	notes, _, err := r.notes(ctx)
+	if err != nil {
+		return err
+	}
+	was, drained := r.wasDrained()
+	if r.lives() {
+		return r.start(ctx)
+	}
+	if !drained {
+		if err := r.resign(ctx, notes); err != nil {
+			return err
+		}
+	}
+	r.clone = append(r.clone, fmt.Sprintf("--server-id=%d", serverID(r.op.Node, notes[r.op.Node].Term)))
+	if err := r.recover(ctx, set, notes); err != nil || !drained {
+		return err
+	}
+	if self, err := r.askNode(ctx, r.op.Node, nil); err != nil || !self.Applied.Covers(was) { // older data was put back
+		return errors.Join(err, r.resign(ctx, notes))
+	}
+	return nil
 }
 
 // resign puts on record that what this instance confirmed as a replica may be lost.
@@ -138,10 +157,11 @@ func (r *replica) resign(ctx context.Context, notes map[string]Note) error {
 }
 
 // recover starts the server. If it may cut, it leaves out what it had not yet committed
-// when it died. It refuses that, and does not start, if such a transaction is followed by
-// a statement that cannot be undone: then all stays.
-func (r *replica) recover(ctx context.Context, cut bool) error {
-	if cut {
+// when it died. That is refused if such a transaction is followed by a statement that cannot be undone: then all stays.
+func (r *replica) recover(ctx context.Context, set settings, notes map[string]Note) error {
+	switch {
+	case !MayCut(r.op.Node, notes):
+	case r.dialect == mariaDB:
 		s := r.server
 		s.clone = append(slices.Clone(s.clone), "--init-rpl-role=SLAVE")
 		err := s.start(ctx)
@@ -149,6 +169,13 @@ func (r *replica) recover(ctx context.Context, cut bool) error {
 			return err
 		}
 		r.log.Info("started again, with all that its log has", "reason", err)
+	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
+		_, last, _ := Latest(notes)
+		if saved, err := r.cutLog(set, last.At.set); err != nil {
+			r.log.Info("started with all that its log has", "reason", err)
+		} else if saved != "" {
+			r.log.Info("transactions that nobody confirmed are left out", "file", saved)
+		}
 	}
 	return r.start(ctx)
 }
@@ -161,11 +188,7 @@ const soon = 100 * time.Millisecond
 
 // end stops the server. The stop does not fail when the cluster cannot be told to remove the promotion score.
 func (r *replica) end(ctx context.Context) error {
-	grace := stopGrace(r.op)
-	if r.owesConfirmation(ctx) {
-		grace = 0 // as after a power cut: the log has it, the tables have not
-	}
-	if err := r.stop(ctx, grace); err != nil {
+	if err := r.stop(ctx, r.windUp(ctx)); err != nil {
 		return err
 	}
 	if r.cluster != nil {
@@ -178,15 +201,27 @@ func (r *replica) end(ctx context.Context) error {
 	return nil
 }
 
-// owesConfirmation says whether a commit may still wait for a replica. A server that ends in order lets it through, and then has
-// what the next primary lacks.
-func (r *replica) owesConfirmation(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+// windUp prepares a stop, and says how long the server then has to end in order. It has no time if a commit may still wait
+// for a replica: it would let that through, and have what the next primary lacks. As after a power cut, the log then has it and the tables have not.
+func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
+	until := time.Now().Add(stopGrace(r.op))
+	quick, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	var err error
+	if r.dialect, err = r.monitor(quick, 0); err != nil { // with too many waiting clients it answers nobody
+		return 0
+	}
 	c := r.local()
 	defer c.Close()
-	waiting, err := c.status(ctx, "Rpl_semi_sync_master_wait_sessions")
-	return err != nil || waiting != "" && waiting != "0" // with too many waiting clients it answers nobody
+	if err := r.saveBacklog(ctx, c, time.Until(until)*3/4); err != nil {
+		r.log.Warn("stopped, although transactions that it alone has received may be lost", "err", err)
+	}
+	quick, cancel = context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if now, err := c.commits(quick); err != nil || now.waiting > 0 {
+		return 0
+	}
+	return time.Until(until)
 }
 
 // prepareAccount makes the replication user on this server alone: every
@@ -194,16 +229,6 @@ func (r *replica) owesConfirmation(ctx context.Context) bool {
 func (r *replica) prepareAccount(ctx context.Context) error {
 	c := r.local()
 	defer c.Close()
-	version, err := c.word(ctx, "SELECT VERSION()")
-	if err != nil {
-		return err
-	}
-	if !strings.Contains(version, "MariaDB") {
-		return ocferr.Errorf(resources.ErrConfigured, "replication of %s is not managed: use MariaDB, or run it as an ordinary resource", version)
-	}
-	if r.peer.password == "" {
-		return ocferr.Errorf(resources.ErrConfigured, "parameter replication_passwd of mysql is required in a promotable clone: set it (crm resource secret set)")
-	}
 	if err := c.admitAgent(ctx); err != nil {
 		return err
 	}
@@ -211,13 +236,13 @@ func (r *replica) prepareAccount(ctx context.Context) error {
 	return c.exec(ctx, "SET SESSION sql_log_bin=0",
 		"CREATE USER IF NOT EXISTS "+who,
 		"ALTER USER "+who+" IDENTIFIED BY "+quote(r.peer.password),
-		"GRANT REPLICATION SLAVE, SLAVE MONITOR ON *.* TO "+who,
+		"GRANT "+privileges[c.dialect]+" ON *.* TO "+who,
 		"GRANT SELECT ON systole.* TO "+who,
 		"SET SESSION sql_log_bin=1")
 }
 
-// parkOldEvents is for a primary that died, and starts as a replica.
-func (r *replica) parkOldEvents(ctx context.Context) error {
+// beReplica parks the events of a primary that died, before the scheduler runs, and closes the server to writers again.
+func (r *replica) beReplica(ctx context.Context, set settings) error {
 	c := r.local()
 	defer c.Close()
 	now, err := c.word(ctx, "SELECT @@global.read_only")
@@ -227,11 +252,12 @@ func (r *replica) parkOldEvents(ctx context.Context) error {
 	if err := r.park(ctx, c); err != nil {
 		return err
 	}
-	on, err := r.schedulesEvents(ctx)
-	if err != nil || !on {
-		return err
+	if spelled(cmp.Or(set["event-scheduler"], eventScheduler[c.dialect])) == "ON" {
+		if err := c.exec(ctx, "SET GLOBAL event_scheduler=ON"); err != nil {
+			return err
+		}
 	}
-	return c.exec(ctx, "SET GLOBAL event_scheduler=ON")
+	return c.refuseWrites(ctx)
 }
 
 // park parks events. One that cannot be altered keeps nobody from a demotion; only locks are waited for.
@@ -248,7 +274,7 @@ func (r *replica) park(ctx context.Context, c *session) error {
 func (r *replica) askNode(ctx context.Context, node string, kept map[string]map[string]string) (Instance, error) {
 	c := r.local()
 	if node != r.op.Node {
-		c = open("tcp", r.address(node, kept), r.peer, r.tls)
+		c = r.remote(r.address(node, kept))
 	}
 	defer c.Close()
 	return c.instance(ctx, node)
@@ -270,7 +296,7 @@ func (r *replica) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if now.source == r.address(node, kept) && (now.fetching && now.applying || now.fetchErrno == lostPlace) {
+	if now.source == r.address(node, kept) && (now.fetching && now.applying || now.refused) {
 		return nil // also where it is refused: asking again would make the server forget that
 	}
 	active, err := r.cluster.Active(ctx, r.op)
@@ -287,12 +313,7 @@ func (r *replica) follow(ctx context.Context) error {
 	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
 		return fmt.Errorf("the server on %s is not the primary now", node)
 	}
-	self, err := r.askNode(ctx, r.op.Node, nil)
-	if err != nil {
-		return err
-	}
-	own := notes[r.op.Node]
-	if last.Is(own.Term, own.Nonce) && (now.fetching || !self.Applied.Covers(now.received)) { // what is not applied is thrown away
+	if own := notes[r.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
 		if err := r.resign(ctx, notes); err != nil {
 			return err
 		}
@@ -320,14 +341,24 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 	if err != nil {
 		return ocferr.Errorf(resources.ErrConfigured, "address of %s: %w", from.Node, err)
 	}
-	if err := c.admitAgent(ctx); err != nil { // its place is kept in a table
-		return err
-	}
 	// What was fetched before is thrown away in any case, and after a power cut its files may be
 	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
 	// A primary that was demoted while it was cut off still waits for replicas, also with what it fetches.
-	if err := c.exec(ctx, "STOP SLAVE", "RESET SLAVE", "SET GLOBAL rpl_semi_sync_master_enabled=OFF",
-		"SET GLOBAL gtid_slave_pos="+quote(self.Applied.String()), r.changeMaster(host, port), "START SLAVE"); err != nil {
+	if err := c.exec(ctx, stopReplica[c.dialect], resetReplica[c.dialect], "SET GLOBAL "+waits[c.dialect]+"=OFF"); err != nil {
+		return err
+	}
+	if c.dialect == mariaDB { // it keeps its place as a replica in a table of its own
+		if err := c.admitAgent(ctx); err != nil {
+			return err
+		}
+		if self, err = c.instance(ctx, r.op.Node); err != nil { // it has gone on until it was stopped
+			return err
+		}
+		if err := c.exec(ctx, "SET GLOBAL gtid_slave_pos="+quote(self.Applied.String())); err != nil {
+			return err
+		}
+	}
+	if err := c.exec(ctx, r.changeMaster(host, port), startReplica[c.dialect]); err != nil {
 		return err
 	}
 	r.log.Info("following", "primary", from.Node, "from", self.Applied.String())
@@ -336,15 +367,14 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 
 // changeMaster is the statement that says where to fetch from, and how.
 func (r *replica) changeMaster(host, port string) string {
-	change := fmt.Sprintf("CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%s, MASTER_USER=%s, MASTER_PASSWORD=%s, MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2",
-		quote(host), port, quote(r.peer.user), quote(r.peer.password))
+	change := fmt.Sprintf(changeSource[r.dialect], quote(host), port, quote(r.peer.user), quote(r.peer.password))
 	if !r.tls.require {
 		return change
 	}
-	change += ", MASTER_SSL=1"
+	change += ", " + sourceTLS[r.dialect] + "=1"
 	for _, file := range []struct{ name, path string }{{"CA", r.tls.ca}, {"CERT", r.tls.cert}, {"KEY", r.tls.key}} {
 		if file.path != "" {
-			change += ", MASTER_SSL_" + file.name + "=" + quote(file.path)
+			change += ", " + sourceTLS[r.dialect] + "_" + file.name + "=" + quote(file.path)
 		}
 	}
 	return change
@@ -386,41 +416,47 @@ func (r *replica) notified(ctx context.Context) error {
 	if _, running := r.running(); !running {
 		return nil
 	}
-	if res := r.watchOver(ctx); res.Code != resources.OK && res.Code != resources.RunningPromoted {
+	if res := r.watchOver(ctx); !slices.Contains([]resources.Code{resources.OK, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted}, res.Code) {
 		r.log.Info("after "+r.op.Meta["notify_operation"]+" of another instance", "reason", res.Reason)
 	}
 	return nil // the cluster ignores it, and a monitor follows
 }
 
-// watchOver is the monitor: it looks, and does what is due.
+// watchOver is the monitor. A server that may have the only copy of something does not fail while its process lives.
 func (r *replica) watchOver(ctx context.Context) resources.Result {
-	if err := r.monitor(ctx, r.op.CheckLevel); err != nil {
-		return ocferr.Result(ctx, err)
+	sooner, cancel := context.WithTimeout(ctx, remaining(ctx)*3/4)
+	defer cancel()
+	primary, err := r.examine(sooner)
+	switch {
+	case primary && err != nil:
+		return resources.Result{Code: resources.DegradedPromoted, Reason: err.Error()}
+	case primary:
+		return resources.Result{Code: resources.RunningPromoted}
+	case err == nil, ocferr.Is(err, resources.Degraded):
+		return ocferr.Result(context.WithoutCancel(ctx), err)
+	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
+		return resources.Result{Code: resources.Degraded, Reason: "not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
+	}
+	return ocferr.Result(sooner, err)
+}
+
+// examine looks, and does what is due. The error of a server that serves as primary is no failure.
+func (r *replica) examine(ctx context.Context) (primary bool, err error) {
+	if r.dialect, err = r.monitor(ctx, r.op.CheckLevel); err != nil {
+		return false, err
 	}
 	c := r.local()
 	defer c.Close()
 	self, err := c.instance(ctx, r.op.Node)
-	if err != nil {
-		return ocferr.Result(ctx, err)
+	switch {
+	case err != nil:
+		return false, err
+	case r.op.IsProbe():
+		return !self.ReadOnly, nil
+	case self.ReadOnly:
+		return false, r.serve(ctx, c)
 	}
-	if r.op.IsProbe() {
-		if !self.ReadOnly {
-			return resources.Result{Code: resources.RunningPromoted}
-		}
-		return resources.Result{}
-	}
-	notes, kept, err := r.notes(ctx)
-	if err != nil {
-		return ocferr.Result(ctx, err)
-	}
-	if !self.ReadOnly {
-		res := resources.Result{Code: resources.RunningPromoted}
-		if err := r.tend(ctx, c, notes); err != nil {
-			res.Reason = err.Error()
-		}
-		return res
-	}
-	return ocferr.Result(ctx, r.serve(ctx, c, notes, kept))
+	return true, r.tend(ctx, c)
 }
 
 // score sets the promotion score that fits the instance now.

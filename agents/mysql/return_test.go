@@ -17,7 +17,7 @@ func (m *machine) commit(statement string) <-chan error {
 	m.t.Helper()
 	c, told := m.session(), make(chan error, 1)
 	go func() { told <- c.exec(context.Background(), statement) }()
-	m.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'Waiting for semi-sync ACK from slave'", "1")
+	m.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
 	return told
 }
 
@@ -46,6 +46,10 @@ func TestCrowdedPrimaryDropsWhatNobodyConfirmed(t *testing.T) {
 
 // One that had nothing under way when it was demoted goes on, and follows.
 func TestPrimaryDemotedWhileCutOffFollows(t *testing.T) {
+	both(t, testPrimaryDemotedWhileCutOffFollows)
+}
+
+func testPrimaryDemotedWhileCutOffFollows(t *testing.T) {
 	c, a, b := newPair(t)
 	a.cutOff(resources.OK)
 	c.running("b")
@@ -59,7 +63,9 @@ func TestPrimaryDemotedWhileCutOffFollows(t *testing.T) {
 }
 
 // Where a replica confirms, only those who hold locks are ended.
-func TestDemotionEndsWhoHoldsLocks(t *testing.T) {
+func TestDemotionEndsWhoHoldsLocks(t *testing.T) { both(t, testDemotionEndsWhoHoldsLocks) }
+
+func testDemotionEndsWhoHoldsLocks(t *testing.T) {
 	_, a, _ := newPair(t)
 	a.shop()
 	if err := a.session().exec(t.Context(), "LOCK TABLE shop.t WRITE"); err != nil {
@@ -79,10 +85,14 @@ func (m *machine) cutOff(want resources.Code) {
 }
 
 func testReturn(t *testing.T, end func(primary *machine)) {
+	both(t, func(t *testing.T) { returnStory(t, end) })
+}
+
+func returnStory(t *testing.T, end func(primary *machine)) {
 	c, a, b := newPair(t)
 	a.shop()
 	a.exec("INSERT INTO shop.t VALUES (1)")
-	b.exec("STOP SLAVE IO_THREAD")
+	b.stopReplica("IO_THREAD")
 	told := a.commit("INSERT INTO shop.t VALUES (2)")
 	end(a)
 	if err := <-told; err == nil {
@@ -106,7 +116,7 @@ func testReturn(t *testing.T, end func(primary *machine)) {
 func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	c, a, b := newPair(t)
 	a.shop()
-	b.exec("STOP SLAVE IO_THREAD")
+	b.stopReplica("IO_THREAD")
 	a.commit("INSERT INTO shop.t VALUES (1)")
 	other := a.session()
 	go other.exec(context.Background(), "CREATE TABLE shop.u (n INT)")
@@ -121,8 +131,10 @@ func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	a.probe(resources.NotRunning)
 
 	a.copyOf(b)
+	c.running("b")
 	b.do(resources.ActionStart, resources.OK)
 	b.do(resources.ActionPromote, resources.OK)
+	c.running("a", "b")
 	b.exec("INSERT INTO shop.t VALUES (2)")
 	a.do(resources.ActionStart, resources.OK)
 	c.settle("a holds everything", c.protected("a"), "b", "a")
@@ -157,6 +169,10 @@ func (m *machine) copyOf(other *machine) {
 // What was confirmed while the primary was alone is as much in doubt after its death, and
 // is never cut: neither when it returns first, nor after others went on without it.
 func TestFormerPrimaryKeepsWhatItConfirmedAlone(t *testing.T) {
+	both(t, testFormerPrimaryKeepsWhatItConfirmedAlone)
+}
+
+func testFormerPrimaryKeepsWhatItConfirmedAlone(t *testing.T) {
 	for name, accepted := range map[string]bool{"it is back first": false, "others went on without it": true} {
 		t.Run(name, func(t *testing.T) {
 			c, a, b := newPair(t)
@@ -187,7 +203,9 @@ func TestFormerPrimaryKeepsWhatItConfirmedAlone(t *testing.T) {
 }
 
 // A primary that lost its power answers nothing, and refuses no connection: nobody waits for it.
-func TestPromotionDoesNotWaitForTheDead(t *testing.T) {
+func TestPromotionDoesNotWaitForTheDead(t *testing.T) { both(t, testPromotionDoesNotWaitForTheDead) }
+
+func testPromotionDoesNotWaitForTheDead(t *testing.T) {
 	c, a, b := newPair(t)
 	a.exec("CREATE DATABASE shop")
 	a.hang()
@@ -200,7 +218,7 @@ func TestPromotionDoesNotWaitForTheDead(t *testing.T) {
 	}
 	b.exec("CREATE DATABASE alone")
 	b.await("it forgets whom it followed", func(ctx context.Context, s *session) (bool, error) {
-		b.do(resources.ActionMonitor, resources.RunningPromoted)
+		b.do(resources.ActionMonitor, resources.DegradedPromoted)
 		now, err := s.replication(ctx)
 		return !now.configured, err
 	})
@@ -208,8 +226,12 @@ func TestPromotionDoesNotWaitForTheDead(t *testing.T) {
 
 // What a replica has confirmed and not applied is neither thrown away nor passed over.
 func TestReplicaThatDoesNotApplyKeepsItsWord(t *testing.T) {
+	both(t, testReplicaThatDoesNotApplyKeepsItsWord)
+}
+
+func testReplicaThatDoesNotApplyKeepsItsWord(t *testing.T) {
 	c, a, b := newPair(t)
-	b.exec("STOP SLAVE SQL_THREAD")
+	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
 	a.kill()
 	c.running("b")
@@ -220,10 +242,14 @@ func TestReplicaThatDoesNotApplyKeepsItsWord(t *testing.T) {
 }
 
 func TestReplicaResignsBeforeItFetchesAnew(t *testing.T) {
+	both(t, testReplicaResignsBeforeItFetchesAnew)
+}
+
+func testReplicaResignsBeforeItFetchesAnew(t *testing.T) {
 	c, a, b := newPair(t)
-	b.exec("STOP SLAVE SQL_THREAD")
+	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
-	b.exec("STOP SLAVE IO_THREAD")
+	b.stopReplica("IO_THREAD")
 	b.do(resources.ActionMonitor, resources.OK)
 	if n := c.note("b"); n.State != StateOut {
 		t.Errorf("note of b: %v", n)
@@ -234,9 +260,9 @@ func TestReplicaResignsBeforeItFetchesAnew(t *testing.T) {
 // The server throws away what it has received when it applies again and nothing is fetched.
 func TestReplicaThatLostItsWordIsNotPromoted(t *testing.T) {
 	c, a, b := newPair(t)
-	b.exec("STOP SLAVE SQL_THREAD")
+	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
-	b.exec("STOP SLAVE IO_THREAD")
+	b.stopReplica("IO_THREAD")
 	a.kill()
 	c.running("b")
 	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "b may have confirmed") {
@@ -245,16 +271,18 @@ func TestReplicaThatLostItsWordIsNotPromoted(t *testing.T) {
 }
 
 // A replica that lost its power leaves its connection open. Commits wait for it until the cluster has it on record as stopped.
-func TestPrimaryGoesOnWithoutTheDead(t *testing.T) {
+func TestPrimaryGoesOnWithoutTheDead(t *testing.T) { both(t, testPrimaryGoesOnWithoutTheDead) }
+
+func testPrimaryGoesOnWithoutTheDead(t *testing.T) {
 	c, a, b := newPair(t)
 	b.hang()
 	told := a.commit("CREATE DATABASE shop")
 	c.running("a")
-	a.do(resources.ActionMonitor, resources.RunningPromoted)
+	a.do(resources.ActionMonitor, resources.DegradedPromoted)
 	if err := <-told; err != nil || len(c.note("a").With) > 0 {
 		t.Errorf("the commit ends with %v, note %v", err, c.note("a"))
 	}
-	a.do(resources.ActionMonitor, resources.RunningPromoted)
+	a.do(resources.ActionMonitor, resources.DegradedPromoted)
 	if n := c.note("a"); len(n.With) > 0 {
 		t.Errorf("the dead replica is a member again: %v", n)
 	}

@@ -92,6 +92,10 @@ func TestReplicaThatLags(t *testing.T) {
 
 // A replica that asks for what its primary does not have is kept out, and says so.
 func TestReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
+	both(t, testReplicaThatLostItsPlaceIsKeptOut)
+}
+
+func testReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 	c := newClone(t, "a", "b")
 	a, b := c.machines["a"], c.machines["b"]
 	c.running("a")
@@ -111,7 +115,7 @@ func TestReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 	for range 2 { // a monitor does not make another forget
 		b.await("refused", func(ctx context.Context, s *session) (bool, error) {
 			now, err := s.replication(ctx)
-			return now.fetchErrno == lostPlace, err
+			return now.refused, err
 		})
 		res := b.do(resources.ActionMonitor, resources.ErrPerm)
 		if !strings.Contains(res.Reason, "fenced out") || !strings.Contains(res.Reason, "rebuild") {
@@ -124,7 +128,7 @@ func TestReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 }
 
 func TestChangeMaster(t *testing.T) {
-	const plain = `CHANGE MASTER TO MASTER_HOST='a', MASTER_PORT=3306, MASTER_USER='repl', MASTER_PASSWORD='it\'s', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2`
+	const plain = `CHANGE MASTER TO MASTER_HOST='a', MASTER_PORT=3306, MASTER_USER='repl', MASTER_PASSWORD='it\'s', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_HEARTBEAT_PERIOD=1`
 	params := map[string]string{"replication_passwd": "it's"}
 	check := func(want string) {
 		t.Helper()

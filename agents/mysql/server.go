@@ -27,41 +27,21 @@ import (
 
 var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
 
-// running finds the server's process: by the pid file, else by its options. While it
-// recovers from a crash it has no pid file yet, and is not stopped at all.
-func (s server) running() (proc.Process, bool) {
-	if p, ok := proc.Find(proc.ReadPIDFile(s.pidfile)); ok && s.ours(p) {
-		return p, true
-	}
-	option := "--pid-file=" + s.pidfile
-	dirs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, d := range dirs {
-		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := proc.Find(pid); ok && s.ours(p) && slices.Contains(strings.Fields(p.Command), option) {
-			return p, true
-		}
-	}
-	return proc.Process{}, false
-}
-
-// ours tells a database server from a stranger that got its pid after a crash.
-func (s server) ours(p proc.Process) bool {
-	base := filepath.Base(s.program)
-	return slices.Contains([]string{base[:min(len(base), 15)], "mariadbd", "mysqld"}, p.Name)
-}
-
 // start starts the server, or adopts the running one, and waits until it answers.
 func (s server) start(ctx context.Context) error {
 	p, running := s.running()
 	if !running {
+		if err := s.stranger(); err != nil {
+			return ocferr.With(resources.ErrInstalled, err)
+		}
 		if err := s.prepare(ctx); err != nil {
 			return err
 		}
-		if err := os.Remove(s.pidfile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("stale pid file: %w", err)
+		if err := s.tidy(); err != nil {
+			return err
 		}
 		from := size(s.log)
-		pid, err := process.Spawn(ctx, process.Command{Path: s.program, Args: s.arguments(), Env: environment, Dir: s.datadir})
+		pid, err := process.Spawn(ctx, process.Command{Path: s.program, Args: s.arguments(), Env: environment, Dir: s.datadir, Service: true})
 		if err != nil {
 			return ocferr.With(resources.ErrInstalled, err)
 		}
@@ -73,17 +53,13 @@ func (s server) start(ctx context.Context) error {
 				s.end(context.WithoutCancel(ctx), pid, 0)
 			}
 		}(pid)
-		return s.await(ctx, p.PID, from)
+		return s.await(ctx, p, from)
 	}
-	return s.await(ctx, p.PID, size(s.log))
+	return s.await(ctx, p, size(s.log))
 }
 
 func (s server) arguments() []string {
-	var args []string
-	if _, err := os.Stat(s.config); err == nil {
-		args = append(args, "--defaults-file="+s.config) // must be the first
-	}
-	args = append(args, "--datadir="+s.datadir, "--user="+s.user, "--log-error="+s.log, "--pid-file="+s.pidfile, "--socket="+s.socket)
+	args := append(s.configuration(), "--datadir="+s.datadir, "--user="+s.user, "--log-error="+s.log, "--pid-file="+s.pidfile, "--socket="+s.socket)
 	args = slices.Concat(args, s.clone, s.args)
 	if s.clone != nil {
 		args = append(args, "--event-scheduler=OFF") // until those of a former primary are parked
@@ -133,58 +109,36 @@ func (s server) owner() (ids, error) {
 	return ids{uid, gid}, nil
 }
 
-// install makes the system tables in an empty directory.
-func (s server) install(ctx context.Context, owner ids) error {
-	entries, err := os.ReadDir(s.datadir)
-	if err != nil {
-		return fmt.Errorf("data directory of mysql: %w", err)
-	}
-	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" }) {
-		return ocferr.Errorf(resources.ErrInstalled, "%s is neither a database nor empty: nothing is created in it", s.datadir)
-	}
-	if err := os.Chown(s.datadir, owner.uid, owner.gid); err != nil {
-		return fmt.Errorf("data directory of mysql: %w", err)
-	}
-	command := process.Command{Path: s.program, Args: []string{"--initialize-insecure", "--datadir=" + s.datadir, "--user=" + s.user},
-		// A server that starts removes temporary tables from the directory it shares with this one.
-		Env: append(slices.Clone(environment), "TMPDIR="+s.datadir)}
-	for _, installer := range []string{"/usr/bin/mariadb-install-db", "/usr/bin/mysql_install_db"} {
-		if _, err := os.Stat(installer); err == nil {
-			command.Path = installer
-			command.Args = []string{"--no-defaults", "--datadir=" + s.datadir, "--user=" + s.user, "--skip-test-db"}
-			break
-		}
-	}
-	exit, err := process.Run(ctx, command)
-	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("%s: exit %d: %s", command.Path, exit.Code, lastError(exit.Stderr))
-	}
-	return err
-}
-
 const pollInterval = 20 * time.Millisecond
 
-// await waits until the server answers, as long as ctx allows.
-func (s server) await(ctx context.Context, pid int, from int64) error {
-	h, err := proc.Open(pid)
+// await waits until the server answers, as long as it lives and ctx allows.
+func (s server) await(ctx context.Context, p proc.Process, from int64) error {
+	h, err := proc.Open(p.PID)
 	if err != nil {
 		return s.died(from)
 	}
 	defer h.Close()
+	alive, release := while(ctx, h)
+	defer release()
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
+	var last error
 	for {
-		err := s.ask(ctx)
-		if err == nil {
-			return nil
+		p, _ = proc.Find(p.PID) // it shows its options only some time after it was started
+		_, err := s.identify(alive, p)
+		switch last = ocferr.Last(ctx, last, err); {
+		case h.Ended():
+			return s.died(from)
+		case err == nil, errors.Is(err, errOther):
+			return err
+		case denied(err):
+			return fmt.Errorf("the server refuses the agent; correct test_user and test_passwd: %w", err)
+		case ctx.Err() != nil:
+			return fmt.Errorf("the server was started and does not answer: %w", last)
 		}
 		select {
-		case <-ctx.Done():
-			return fmt.Errorf("the server was started and does not answer: %w", err)
+		case <-alive.Done():
 		case <-tick.C:
-		}
-		if h.Ended() {
-			return s.died(from)
 		}
 	}
 }
@@ -234,34 +188,30 @@ func lastError(log []byte) string {
 // askWithin bounds one question at the server.
 const askWithin = 5 * time.Second
 
-// ask has the server answer a query through its socket.
-func (s server) ask(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	c := s.local()
-	defer c.Close()
-	_, err := c.word(ctx, "SELECT 1")
-	return err
-}
-
 // tableName is what test_table may be.
 var tableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 
-func (s server) monitor(ctx context.Context, level int) error {
-	if _, running := s.running(); !running {
-		return ocferr.Errorf(resources.NotRunning, "no server process in %s", s.pidfile)
+// absent is the error of a server that does not run.
+func (s server) absent() error {
+	return ocferr.With(resources.NotRunning, cmp.Or(s.stranger(), fmt.Errorf("no server process in %s", s.pidfile)))
+}
+
+// monitor finds the server, has it answer, and proves that it is the configured one.
+func (s server) monitor(ctx context.Context, level int) (dialect, error) {
+	p, running := s.running()
+	if !running {
+		return 0, s.absent()
 	}
-	if err := s.ask(ctx); err != nil {
-		return err
+	d, err := s.identify(ctx, p)
+	if err != nil || level < 10 {
+		return d, err
 	}
-	if level >= 10 {
-		c := s.local()
-		defer c.Close()
-		if _, err := c.word(ctx, "SELECT COUNT(*) FROM "+s.table); err != nil {
-			return fmt.Errorf("table %s: %w", s.table, err)
-		}
+	c := s.local()
+	defer c.Close()
+	if _, err := c.word(ctx, "SELECT COUNT(*) FROM "+s.table); err != nil {
+		return d, fmt.Errorf("table %s: %w", s.table, err)
 	}
-	return nil
+	return d, nil
 }
 
 // killGrace is how long the kernel may take to end a killed server.
@@ -274,8 +224,18 @@ func (s server) stop(ctx context.Context, grace time.Duration) error {
 			return err
 		}
 	}
-	if err := os.Remove(s.pidfile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("stale pid file: %w", err)
+	return errors.Join(process.ScopeOf(ctx).End(ctx), s.tidy())
+}
+
+// tidy removes the files that name a server which has ended; the second is MySQL's. Those of another server stay.
+func (s server) tidy() error {
+	for _, file := range []string{s.pidfile, s.socket + ".lock"} {
+		if p, ok := proc.Find(proc.ReadPIDFile(file)); ok && s.isServer(p) {
+			continue
+		}
+		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("stale pid file: %w", err)
+		}
 	}
 	return nil
 }

@@ -10,7 +10,9 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	driver "github.com/go-sql-driver/mysql"
@@ -18,9 +20,11 @@ import (
 
 // session asks one server. Every question is bounded by its context.
 type session struct {
-	db    *sql.DB
-	where string
-	wrong error // of its making; the first question returns it
+	db       *sql.DB
+	where    string
+	dialect  dialect
+	wrong    error        // of its making; the first question returns it
+	listener atomic.Int32 // the process behind a local socket, once it is connected
 }
 
 // Close ends the connections.
@@ -32,7 +36,12 @@ func (c *session) Close() {
 
 // local is a session at this node's server, by its socket.
 func (s server) local() *session {
-	return open("unix", s.socket, s.account, tlsOptions{})
+	return open(s.dialect, "unix", s.socket, s.account, tlsOptions{})
+}
+
+// remote is a session at another instance.
+func (r *replica) remote(addr string) *session {
+	return open(r.dialect, "tcp", addr, r.peer, r.tls)
 }
 
 // tlsOptions are how instances trust each other.
@@ -64,24 +73,29 @@ func (o tlsOptions) config() (*tls.Config, error) {
 	return c, nil
 }
 
-func open(network, addr string, a account, o tlsOptions) *session {
+func open(d dialect, network, addr string, a account, o tlsOptions) *session {
+	c := &session{where: addr, dialect: d}
 	cfg := driver.NewConfig()
 	cfg.Net, cfg.Addr, cfg.User, cfg.Passwd = network, addr, a.user, a.password
 	cfg.Timeout = askWithin
 	cfg.InterpolateParams = true // one round trip
 	cfg.Logger = quiet{}
-	cfg.Params = map[string]string{"sql_mode": escapes}
-	var err error
-	if cfg.TLS, err = o.config(); err != nil {
-		return &session{where: addr, wrong: err}
+	// The server's defaults for sessions are the site's, and must not change what the agent's statements do.
+	cfg.Params = map[string]string{"sql_mode": escapes, "autocommit": "1", "completion_type": "0", "sql_select_limit": "18446744073709551615"}
+	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		c.listener.Store(listenerOf(conn))
+		return conn, err
+	}
+	if cfg.TLS, c.wrong = o.config(); c.wrong != nil {
+		return c
 	}
 	connector, err := driver.NewConnector(cfg)
-	if err != nil {
-		return &session{where: addr, wrong: err}
+	if c.wrong = err; err == nil {
+		c.db = sql.OpenDB(connector)
+		c.db.SetMaxOpenConns(1) // SET SESSION holds for what follows
 	}
-	db := sql.OpenDB(connector)
-	db.SetMaxOpenConns(1) // SET SESSION holds for what follows
-	return &session{db: db, where: addr}
+	return c
 }
 
 // escapes is the server's own mode, but that a backslash escapes: quote relies on it.
@@ -161,29 +175,40 @@ func quote(s string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, "\x00", `\0`, "\n", `\n`, "\r", `\r`, "\x1a", `\Z`).Replace(s) + "'"
 }
 
-// missing tells whether an error says that a table or database is not there.
-func missing(err error) bool {
+// refusal tells whether an error is the server's, with one of the numbers.
+func refusal(err error, numbers ...uint16) bool {
 	e, ok := errors.AsType[*driver.MySQLError](err)
-	return ok && (e.Number == 1049 || e.Number == 1146)
+	return ok && slices.Contains(numbers, e.Number)
 }
 
+// missing tells whether an error says that a table or database is not there.
+func missing(err error) bool { return refusal(err, 1049, 1146) }
+
 // timedOut tells whether a statement gave up waiting for locks.
-func timedOut(err error) bool {
-	e, ok := errors.AsType[*driver.MySQLError](err)
-	return ok && e.Number == 1205
-}
+func timedOut(err error) bool { return refusal(err, 1205) }
+
+// denied tells whether a login was refused for its user or password.
+func denied(err error) bool { return refusal(err, 1045, 1698) }
 
 // isOn reads a variable's value. Switches answer 0 or 1, and lists of degrees with a name: MariaDB 12
 // made one of read_only. Only what says so is off.
 func isOn(value string) bool { return value != "0" && value != "OFF" }
 
-// strictest is the degree of read_only that binds also who has READ ONLY ADMIN. MariaDB has it from 12.0 on.
-const strictest = "NO_LOCK_NO_ADMIN"
+// isOn reads a switch of the server.
+func (c *session) isOn(ctx context.Context, variable phrase) (bool, error) {
+	value, err := c.word(ctx, "SELECT @@global."+variable[c.dialect])
+	return err == nil && isOn(value), err
+}
+
+// turn sets a switch of the server.
+func (c *session) turn(ctx context.Context, variable phrase, on bool) error {
+	return c.exec(ctx, fmt.Sprintf("SET GLOBAL %s=%t", variable[c.dialect], on))
+}
 
 // refuseWrites makes the server as read-only as its version can.
 func (c *session) refuseWrites(ctx context.Context) error {
-	err := c.exec(ctx, "SET GLOBAL read_only="+strictest)
-	if e, ok := errors.AsType[*driver.MySQLError](err); ok && e.Number == 1231 { // no such value
+	err := c.exec(ctx, seal[c.dialect])
+	if refusal(err, 1231) { // no such value
 		err = c.exec(ctx, "SET GLOBAL read_only=ON")
 	}
 	return err
@@ -191,11 +216,20 @@ func (c *session) refuseWrites(ctx context.Context) error {
 
 // admitAgent lets this agent write its tables on a server that is read-only.
 func (c *session) admitAgent(ctx context.Context) error {
-	now, err := c.word(ctx, "SELECT @@global.read_only")
-	if err != nil || now != strictest {
+	sealed, err := c.word(ctx, askSealed[c.dialect])
+	if err != nil || !isOn(sealed) {
 		return err
 	}
-	return c.exec(ctx, "SET GLOBAL read_only=ON")
+	return c.exec(ctx, unseal[c.dialect])
+}
+
+// kill ends the threads that meet a condition.
+func (c *session) kill(ctx context.Context, condition string) error {
+	threads, err := c.rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE "+condition)
+	for _, thread := range threads {
+		_ = c.exec(ctx, "KILL "+thread["id"]) // it may just have ended
+	}
+	return err
 }
 
 // endClients ends the connections of all clients there are, and waits until what they had under way
@@ -203,7 +237,7 @@ func (c *session) admitAgent(ctx context.Context) error {
 func (c *session) endClients(ctx context.Context) error {
 	var ended map[string]bool
 	for until := time.Now().Add(lockWait * time.Second); ; {
-		users, err := c.rows(ctx, "SELECT id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND command NOT LIKE 'Binlog Dump%' AND command <> 'Daemon'")
+		users, err := c.rows(ctx, "SELECT id AS id FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user <> 'system user' AND command NOT LIKE 'Binlog Dump%' AND command <> 'Daemon'")
 		if err != nil {
 			return err
 		}
@@ -237,7 +271,7 @@ func (c *session) instance(ctx context.Context, node string) (Instance, error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	i := Instance{Node: node}
-	first, err := c.rows(ctx, "SELECT @@global.gtid_binlog_pos AS logged, @@global.gtid_slave_pos AS applied, @@global.read_only AS ro")
+	first, err := c.rows(ctx, askPosition[c.dialect])
 	if err != nil {
 		return i, err
 	}
@@ -252,7 +286,7 @@ func (c *session) instance(ctx context.Context, node string) (Instance, error) {
 		i.Term, i.Nonce = i.History[n-1].Term, i.History[n-1].Nonce
 	}
 	r, err := c.replication(ctx)
-	if err == nil && (r.applying || r.fetching) { // else the server will throw it away
+	if err == nil && r.keeps {
 		i.Received = r.received
 	}
 	return i, err
@@ -286,7 +320,23 @@ func (c *session) history(ctx context.Context) (out []Promotion, err error) {
 	return out, nil
 }
 
-// replication is what SHOW SLAVE STATUS says.
+// logged is how far the server's log reaches.
+func (c *session) logged(ctx context.Context) (all Position, err error) {
+	for _, query := range askLogged[c.dialect] {
+		text, err := c.word(ctx, query)
+		if err != nil {
+			return all, err
+		}
+		p, err := ParsePosition(text)
+		if err != nil {
+			return all, err
+		}
+		all = all.Union(p)
+	}
+	return all, nil
+}
+
+// replication is what a server says of itself as a replica.
 type replication struct {
 	configured bool
 	source     string // host:port
@@ -294,48 +344,80 @@ type replication struct {
 	connected  bool
 	applying   bool
 	received   Position
+	keeps      bool   // what it has received; else it will throw that away
 	lag        string // seconds; "" if not known
 	fetchError string
-	fetchErrno string
+	refused    bool // the source does not have what it asks for next
 	applyError string
+	filters    settings
 }
 
-// lostPlace is the error of a primary that does not have what a replica asks
-// for next (ER_MASTER_FATAL_ERROR_READING_BINLOG).
-const lostPlace = "1236"
-
 func (c *session) replication(ctx context.Context) (r replication, err error) {
-	rows, err := c.rows(ctx, "SHOW SLAVE STATUS")
+	d := c.dialect
+	rows, err := c.rows(ctx, showReplica[d])
 	if err != nil || len(rows) == 0 {
 		return r, err
 	}
 	s := rows[0]
 	r = replication{
-		configured: true, source: net.JoinHostPort(s["Master_Host"], s["Master_Port"]),
-		fetching: s["Slave_IO_Running"] != "No", connected: s["Slave_IO_Running"] == "Yes", applying: s["Slave_SQL_Running"] == "Yes",
-		lag: s["Seconds_Behind_Master"], fetchError: s["Last_IO_Error"], fetchErrno: s["Last_IO_Errno"], applyError: s["Last_SQL_Error"],
+		configured: true, source: net.JoinHostPort(s[columnHost[d]], s[columnPort[d]]),
+		fetching: s[columnFetching[d]] != "No", connected: s[columnFetching[d]] == "Yes", applying: s[columnApplying[d]] == "Yes",
+		lag: s[columnLag[d]], fetchError: s["Last_IO_Error"], refused: s["Last_IO_Errno"] == lostPlace[d], applyError: s["Last_SQL_Error"],
+		filters: settings{},
 	}
-	r.received, err = ParsePosition(s["Gtid_IO_Pos"])
+	r.keeps = r.fetching || r.applying || traits[d].keepsBacklog
+	for column, value := range s {
+		if strings.HasPrefix(column, "Replicate_") {
+			r.filters.set(column, value)
+		}
+	}
+	r.received, err = ParsePosition(s[columnReceived[d]])
 	return r, err
 }
 
-// status is a status variable.
-func (c *session) status(ctx context.Context, name string) (string, error) {
-	rows, err := c.rows(ctx, "SHOW GLOBAL STATUS LIKE "+quote(name))
-	if err != nil || len(rows) == 0 {
-		return "", err
+// variables are the present values of the options that must always hold.
+func (c *session) variables(ctx context.Context) (settings, error) {
+	var columns []string
+	for _, o := range cloneOptions[c.dialect] {
+		if o.holds == always {
+			columns = append(columns, "@@global."+strings.ReplaceAll(o.name, "-", "_")+" AS "+identifier(o.name))
+		}
 	}
-	return rows[0]["Value"], nil
+	rows, err := c.rows(ctx, "SELECT "+strings.Join(columns, ", "))
+	if err != nil {
+		return nil, err
+	}
+	return rows[0], nil
+}
+
+// commits are a primary's counters of semi-synchronous replication.
+type commits struct {
+	confirmers  int // connections that confirm, also dead ones
+	waiting     int // now
+	confirmed   int // so far
+	unconfirmed int // so far, that returned without a confirmation
+}
+
+// stuck tells whether commits wait, and none was confirmed since an earlier look at which some did.
+func (c commits) stuck(before commits) bool {
+	return c.waiting > 0 && before.waiting > 0 && c.confirmed == before.confirmed
+}
+
+func (c *session) commits(ctx context.Context) (commits, error) {
+	prefix := counters[c.dialect]
+	rows, err := c.rows(ctx, "SHOW GLOBAL STATUS LIKE "+quote(prefix+"%"))
+	n := map[string]int{}
+	for _, row := range rows {
+		n[strings.TrimPrefix(row["Variable_name"], prefix)], _ = strconv.Atoi(row["Value"]) // some are words
+	}
+	return commits{n["clients"], n["wait_sessions"], n["yes_tx"], n["no_tx"]}, err
 }
 
 // reach waits until the server has applied a position, at most for d.
-func (c *session) reach(ctx context.Context, p Position, d time.Duration) error {
-	if len(p) == 0 {
-		return nil
+func (c *session) reach(ctx context.Context, p Position, d time.Duration) (done bool, err error) {
+	if p.String() == "" {
+		return true, nil
 	}
-	done, err := c.word(ctx, "SELECT MASTER_GTID_WAIT(?, ?)", p.String(), d.Seconds())
-	if err == nil && done != "0" {
-		err = fmt.Errorf("%s: %q was not applied within %v", c.where, p, d)
-	}
-	return err
+	late, err := c.word(ctx, awaitPosition[c.dialect], p.String(), max(d, time.Millisecond).Seconds()) // for MySQL 0 is for ever
+	return late == "0", err
 }

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -88,7 +89,7 @@ func position(log []txn) Position {
 		return Position{}
 	}
 	last := log[len(log)-1]
-	return Position{0: {0, last.server, last.seq}}
+	return Position{domains: map[uint32]GTID{0: {0, last.server, last.seq}}}
 }
 
 func (s *simulated) instance(primary string) Instance {
@@ -192,7 +193,7 @@ func (w *world) start(s *simulated) {
 // client must have been there when the last primary was promoted.
 func (w *world) cut(s *simulated) {
 	last, note, _ := Latest(w.notes)
-	have := numbers(w.servers[last].log[:note.At[0].Seq])
+	have := numbers(w.servers[last].log[:note.At.domains[0].Seq])
 	for _, x := range s.log[s.solid:] {
 		confirmed := func(y txn) bool { return x.id == y.id }
 		if !slices.Contains(have, x.id) && (slices.ContainsFunc(w.told, confirmed) || slices.ContainsFunc(w.given, confirmed)) {
@@ -226,6 +227,10 @@ func (w *world) monitorPrimary(s *simulated) {
 		if !o.up && o.stopped {
 			sight.Stopped = append(sight.Stopped, n)
 		}
+	}
+	sight.Stalled = len(s.pending) > 0 && w.r.IntN(20) == 0 // also where the members are only slow
+	if w.r.IntN(200) == 0 {
+		sight.Unsound = errors.New("a setting was changed")
 	}
 	plan := PlanMembers(note, sight)
 	probed := true
@@ -280,6 +285,10 @@ func (w *world) monitorReplica(s *simulated) {
 			w.fail("%s joined %s and has something of its own", s.name, p.name)
 		}
 		w.follows(s, p.instance(w.primary))
+		if own := w.notes[s.name]; len(s.received) > 0 && own.Role == RoleReplica {
+			own.State = StateOut
+			w.notes[s.name] = own
+		}
 		s.received, s.link = nil, plain // a new connection begins with what was applied
 		s.relink()
 	}

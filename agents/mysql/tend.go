@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,16 @@ import (
 	"time"
 )
 
-// tend is the primary's look after its members (members.go decides).
-func (r *replica) tend(ctx context.Context, c *session, notes map[string]Note) error {
+// tend is the primary's look after its members (members.go decides). Its error says why writes wait or are not safe.
+func (r *replica) tend(ctx context.Context, c *session) error {
+	now, stalled, err := r.progress(ctx, c) // first, as it may take seconds
+	if err != nil {
+		return err
+	}
+	notes, _, err := r.notes(ctx)
+	if err != nil {
+		return err
+	}
 	note := notes[r.op.Node]
 	if note.Role != RolePrimary {
 		return fmt.Errorf("%s accepts writes and is not on record as primary: demote it", r)
@@ -18,20 +27,31 @@ func (r *replica) tend(ctx context.Context, c *session, notes map[string]Note) e
 	if err := r.publish(ctx, scorePrimary, "0", true); err != nil {
 		return err
 	}
-	if now, err := c.replication(ctx); err != nil {
+	if old, err := c.replication(ctx); err != nil {
 		return err
-	} else if now.configured && !now.fetching { // of its time as a replica
-		if err := c.exec(ctx, "RESET SLAVE ALL"); err != nil {
+	} else if old.configured && !old.fetching { // of its time as a replica
+		if err := c.exec(ctx, resetReplica[c.dialect]+" ALL"); err != nil {
 			return err
 		}
 	}
-	if !r.semiSync {
-		return nil
-	}
-	sight, err := r.look(ctx, c, notes)
+	sight, err := r.look(ctx, c, notes, now)
 	if err != nil {
 		return err
 	}
+	sight.Stalled = stalled
+	switch {
+	case r.op.Meta["clone_max"] == "1":
+		return nil
+	case r.semiSync:
+		return r.manage(ctx, c, note, sight)
+	case len(sight.Connected) == 0:
+		return errors.New("no replica fetches from this primary")
+	}
+	return nil
+}
+
+// manage carries out the plan for the members.
+func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight) error {
 	plan := PlanMembers(note, sight)
 	if plan.Probe {
 		if err := r.probe(ctx, c); err != nil {
@@ -45,21 +65,58 @@ func (r *replica) tend(ctx context.Context, c *session, notes map[string]Note) e
 		r.log.Info("replicas that confirm", "with", fmt.Sprint(plan.Note.With))
 	}
 	if plan.Wait != sight.Waiting {
-		return c.exec(ctx, "SET GLOBAL rpl_semi_sync_master_enabled="+onOff(plan.Wait))
+		if err := c.turn(ctx, waits, plan.Wait); err != nil {
+			return err
+		}
 	}
-	return nil
+	if sight.Stalled && !plan.Wait { // the server would count silent connections until TCP gives up; a replica that lives makes a new one
+		if err := c.kill(ctx, "command LIKE 'Binlog Dump%'"); err != nil {
+			return err
+		}
+	}
+	return plan.Exposure(sight)
 }
 
-func onOff(on bool) string {
-	if on {
-		return "ON"
+// stallTime is how long commits may wait while none is confirmed, before the members count as cut off.
+const stallTime = 2 * time.Second
+
+// progress finds out whether commits are stalled: a connection whose packets are lost looks like any other.
+func (r *replica) progress(ctx context.Context, c *session) (now commits, stalled bool, err error) {
+	first, err := c.commits(ctx)
+	now = first
+	for until := time.Now().Add(stallTime); err == nil && now.stuck(first); now, err = c.commits(ctx) {
+		if time.Now().After(until) {
+			return now, true, nil
+		}
+		time.Sleep(5 * pollInterval) // the next question ends with ctx
 	}
-	return "OFF"
+	if err != nil {
+		return now, false, err
+	}
+	stalled, err = r.unconfirmed(ctx, c, now.unconfirmed)
+	return now, stalled, err
 }
 
-func (r *replica) look(ctx context.Context, c *session, notes map[string]Note) (Sight, error) {
-	s := Sight{Notes: notes}
-	hosts, err := c.rows(ctx, "SHOW SLAVE HOSTS")
+// unconfirmed looks after commits that returned without a confirmation, as MariaDB lets one whose query is killed. Nothing waits
+// for them, so the agent writes something that does. An attribute has the server's count of them at the last write that was confirmed.
+func (r *replica) unconfirmed(ctx context.Context, c *session, count int) (stalled bool, err error) {
+	all, err := r.cluster.Transient(ctx, r.op)
+	name := r.name() + "-unconfirmed"
+	if err != nil || cmp.Or(all[r.op.Node][name], "0") == strconv.Itoa(count) {
+		return false, err
+	}
+	if count > 0 {
+		r.log.Warn("commits have returned without the confirmation of a replica", "count", count)
+		if err := r.probe(ctx, c); err != nil {
+			return true, nil
+		}
+	}
+	return false, r.cluster.Set(ctx, r.op, name, strconv.Itoa(count))
+}
+
+func (r *replica) look(ctx context.Context, c *session, notes map[string]Note, now commits) (s Sight, err error) {
+	s = Sight{Notes: notes, Confirming: now.confirmers}
+	rows, err := c.rows(ctx, showReplicas[c.dialect])
 	if err != nil {
 		return s, err
 	}
@@ -67,9 +124,10 @@ func (r *replica) look(ctx context.Context, c *session, notes map[string]Note) (
 	if err != nil {
 		return s, err
 	}
-	for _, h := range hosts { // a machine that has lost its power stays connected for minutes
-		if slices.Contains(active, h["Host"]) {
-			s.Connected = append(s.Connected, h["Host"])
+	var hosts []string
+	for _, row := range rows { // a machine that has lost its power stays connected for minutes
+		if hosts = append(hosts, row["Host"]); slices.Contains(active, row["Host"]) {
+			s.Connected = append(s.Connected, row["Host"])
 		}
 	}
 	for _, m := range notes[r.op.Node].With {
@@ -77,13 +135,12 @@ func (r *replica) look(ctx context.Context, c *session, notes map[string]Note) (
 			s.Stopped = append(s.Stopped, m.Node)
 		}
 	}
-	clients, err := c.status(ctx, "Rpl_semi_sync_master_clients")
+	set, err := c.variables(ctx)
 	if err != nil {
 		return s, err
 	}
-	s.Confirming, _ = strconv.Atoi(clients)
-	on, err := c.word(ctx, "SELECT @@global.rpl_semi_sync_master_enabled")
-	s.Waiting = err == nil && isOn(on)
+	s.Unsound = cmp.Or(set.unfit(c.dialect, always), outsiders(notes[r.op.Node], s, hosts))
+	s.Waiting, err = c.isOn(ctx, waits)
 	return s, err
 }
 
@@ -107,7 +164,7 @@ func (r *replica) publish(ctx context.Context, score int, lag string, readable b
 	}
 	now := all[r.op.Node]
 	var errs []error
-	if now["master-"+r.name()] != strconv.Itoa(score) { // as crm_attribute --promotion calls it
+	if cmp.Or(now["master-"+r.name()], "-1") != strconv.Itoa(score) { // as crm_attribute --promotion calls it
 		errs = append(errs, r.cluster.Score(ctx, r.op, score))
 	}
 	reader := "0"
@@ -121,129 +178,3 @@ func (r *replica) publish(ctx context.Context, score int, lag string, readable b
 	}
 	return errors.Join(errs...)
 }
-
-// serve is the monitor of a replica: it follows, says how far it is behind, and
-// does its duty as a member.
-func (r *replica) serve(ctx context.Context, c *session, notes map[string]Note, kept map[string]map[string]string) error {
-	if err := r.follow(ctx); err != nil {
-		if d, diverged := errors.AsType[DivergedError](err); diverged {
-			return errors.Join(r.fencedOut(d, d.Primary), r.cluster.Score(ctx, r.op, -1))
-		}
-		r.log.Debug("not following", "reason", err.Error()) // the primary may be dead: that is not a fault of this one
-	}
-	now, err := c.replication(ctx)
-	if err != nil {
-		return err
-	}
-	if now.fetchErrno == lostPlace {
-		primary, _, _ := Latest(notes)
-		return errors.Join(r.fencedOut(fmt.Errorf("fenced out: the primary does not have what %s asks for next (%s)", r, now.fetchError), primary),
-			r.cluster.Score(ctx, r.op, -1))
-	}
-	if now.applyError != "" {
-		return fmt.Errorf("replication of %s has stopped: %s", r, now.applyError)
-	}
-	lag, known := seconds(now.lag)
-	readable := !known || lag <= r.maxLag
-	self, err := c.instance(ctx, r.op.Node)
-	if err != nil {
-		return err
-	}
-	if err := r.publish(ctx, scoreOf(self, notes), lagText(now.lag), readable); err != nil {
-		return err
-	}
-	if r.evict && !readable {
-		return fmt.Errorf("%s is %d seconds behind, more than max_slave_lag", r, lag)
-	}
-	return r.duty(ctx, c, now, notes, kept)
-}
-
-func lagText(lag string) string {
-	if lag == "" {
-		return "unknown"
-	}
-	return lag
-}
-
-// duty does what the primary's record asks of this replica.
-func (r *replica) duty(ctx context.Context, c *session, now replication, notes map[string]Note, kept map[string]map[string]string) error {
-	node, primary, known := Latest(notes)
-	if !known || primary.Role != RolePrimary || node == r.op.Node {
-		return nil
-	}
-	m, _ := primary.Member(r.op.Node)
-	own := Note{Role: RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
-	switch ReplicaDuty(r.op.Node, primary, notes[r.op.Node]) {
-	case DutyConfirm:
-		own.State = StateAcking // on record before it confirms anything
-		if err := r.keep(ctx, own); err != nil {
-			return err
-		}
-		again, _, err := r.notes(ctx)
-		if is, _ := again[node].Member(r.op.Node); err != nil || is != m {
-			return err // the primary has changed its mind
-		}
-		return r.confirm(ctx, c, true)
-	case DutyCatchUp:
-		if err := r.confirm(ctx, c, true); err != nil || !now.connected {
-			return err
-		}
-		own.State = StateIn
-		return r.catchUp(ctx, c, r.address(node, kept), own)
-	case DutyResign:
-		if err := r.confirm(ctx, c, false); err != nil {
-			return err
-		}
-		own.State = StateOut
-		return r.keep(ctx, own)
-	}
-	if m.Node == "" {
-		return r.confirm(ctx, c, false)
-	}
-	return nil
-}
-
-// confirm makes this replica confirm transactions, or not. The connection to
-// the primary has to be made anew for it.
-func (r *replica) confirm(ctx context.Context, c *session, on bool) error {
-	is, err := c.word(ctx, "SELECT @@global.rpl_semi_sync_slave_enabled")
-	if err != nil || isOn(is) == on {
-		return err
-	}
-	return c.exec(ctx, "SET GLOBAL rpl_semi_sync_slave_enabled="+onOff(on), "STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD")
-}
-
-// catchUp puts on record that this replica lacks nothing, if the primary waits
-// for confirmations and everything it had then is here.
-func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note) error {
-	p := open("tcp", addr, r.peer, r.tls)
-	defer p.Close()
-	waits, err := p.word(ctx, "SELECT @@global.rpl_semi_sync_master_enabled")
-	if err != nil || !isOn(waits) {
-		return err
-	}
-	at, err := p.word(ctx, "SELECT @@global.gtid_binlog_pos")
-	if err != nil {
-		return err
-	}
-	target, err := ParsePosition(at)
-	if err != nil {
-		return err
-	}
-	if err := c.reach(ctx, target, catchUpWithin); err != nil {
-		// Where the primary writes faster than a replica applies, only what was received can reach the target. It counts: the judgement
-		// counts it, too. It must be beyond the target, as the last transaction may not have arrived whole.
-		if now, unknown := c.replication(ctx); unknown != nil || !now.connected || !now.received.Beyond(target) {
-			r.log.Debug("not caught up yet", "reason", err.Error())
-			return nil
-		}
-	}
-	if err := r.keep(ctx, in); err != nil {
-		return err
-	}
-	r.log.Info("holds everything that was confirmed", "from", target.String())
-	return nil
-}
-
-// catchUpWithin bounds the wait of one monitor; the next one tries again.
-const catchUpWithin = 5 * time.Second

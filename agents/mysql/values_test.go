@@ -47,7 +47,7 @@ func (r *recorded) ExecContext(_ context.Context, statement string, _ []driver.N
 
 func (r *recorded) QueryContext(_ context.Context, query string, _ []driver.NamedValue) (driver.Rows, error) {
 	switch {
-	case strings.Contains(query, "@@global.read_only"):
+	case strings.Contains(query, "@@global.read_only AS ro"):
 		return &answer{names: []string{"logged", "applied", "ro"}, rows: [][]string{{"", "", r.readOnly[0]}}}, nil
 	case strings.Contains(query, "processlist"):
 		a := &answer{names: []string{"id"}}

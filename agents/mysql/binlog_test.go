@@ -1,0 +1,92 @@
+package mysql
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"testing"
+
+	"systole/resources"
+)
+
+func event(kind, flags byte, body string) []byte {
+	head := make([]byte, headerSize)
+	head[4], head[17] = kind, flags
+	binary.LittleEndian.PutUint32(head[9:], uint32(headerSize+len(body)))
+	return append(head, body...)
+}
+
+// transaction is one of the server uuidA that writes a row, or else is the statement.
+func transaction(n uint64, statement string) []byte {
+	id, _ := hex.DecodeString(strings.ReplaceAll(uuidA, "-", ""))
+	gtid := event(eventGTID, 0, "\x00"+string(binary.LittleEndian.AppendUint64(id, n)))
+	if statement != "" {
+		return slices.Concat(gtid, event(eventQuery, 0, "shop\x00"+statement+"csum"))
+	}
+	return slices.Concat(gtid, event(eventQuery, 0, "shop\x00BEGINcsum"), event(19, 0, "t"), event(30, 0, strings.Repeat("r", 5000)), event(16, 0, "xid"))
+}
+
+func binlog(flags byte, parts ...[]byte) []byte {
+	return slices.Concat([]byte(logMagic), event(eventDescription, flags, "v4"), slices.Concat(parts...))
+}
+
+func TestCutPoint(t *testing.T) {
+	table, row, own, more := transaction(1, "CREATE TABLE t"), transaction(2, ""), transaction(3, ""), transaction(4, "")
+	end := int64(len(binlog(flagInUse, table, row)))
+	for _, c := range []struct {
+		name    string
+		log     []byte
+		cut     int64
+		refused bool
+	}{
+		{"nothing of its own", binlog(flagInUse, table, row), 0, false},
+		{"two commits waited", binlog(flagInUse, table, row, own, more), end, false},
+		{"the last is torn", binlog(flagInUse, table, row, own, more[:100]), end, false},
+		{"zeros follow", binlog(flagInUse, table, row, own, make([]byte, 512)), end, false},
+		{"it ended in order", binlog(0, table, row, own), 0, false},
+		{"a table was made", binlog(flagInUse, table, row, own, transaction(4, "CREATE TABLE u")), 0, true},
+		{"something is to stay behind it", binlog(flagInUse, table, own, row), 0, true},
+		{"it is encrypted", append([]byte("\xfdbin"), make([]byte, 512)...), 0, true},
+	} {
+		if cut, err := cutPoint(bytes.NewReader(c.log), pos(t, uuidA+":1-2").set); cut != c.cut || (err != nil) != c.refused {
+			t.Errorf("%s: cut at %d, %v; want %d", c.name, cut, err, c.cut)
+		}
+	}
+}
+
+func FuzzCutPoint(f *testing.F) {
+	f.Add(binlog(flagInUse, transaction(1, ""), transaction(2, "")))
+	kept := gtidSet{uuidA: {{1, 1}}}
+	f.Fuzz(func(t *testing.T, log []byte) {
+		if cut, err := cutPoint(bytes.NewReader(log), kept); err == nil && cut > 0 {
+			if again, err := cutPoint(bytes.NewReader(log[:cut]), kept); again != 0 || err != nil {
+				t.Errorf("cut at %d, and then at %d: %v", cut, again, err)
+			}
+		}
+	})
+}
+
+// What is in the tables is not hidden by cutting it off the log. The instance is kept out, and a clone of the primary brings it back.
+func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
+	c, a, b := newPair(t)
+	a.shop()
+	b.stopReplica("IO_THREAD")
+	a.exec("SET GLOBAL rpl_semi_sync_source_enabled=OFF") // behind the agent's back
+	a.exec("INSERT INTO shop.t VALUES (1)")
+	a.exec("FLUSH ENGINE LOGS")
+	a.kill()
+	c.running("b")
+	b.do(resources.ActionPromote, resources.OK)
+	b.exec("INSERT INTO shop.t VALUES (2)")
+	c.running("a", "b")
+	a.says(resources.ActionStart, resources.ErrPerm, "fenced out", "CLONE LOCAL DATA DIRECTORY")
+
+	a.params["datadir"] += ".copy"
+	b.exec("CLONE LOCAL DATA DIRECTORY=" + quote(a.params["datadir"]))
+	b.exec("INSERT INTO shop.t VALUES (3)")
+	a.do(resources.ActionStart, resources.OK)
+	c.settle("a holds everything", c.protected("a"), "b", "a")
+	a.awaitWord("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t", "2,3")
+}

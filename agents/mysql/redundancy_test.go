@@ -1,0 +1,240 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/resources"
+)
+
+// longBoth is a story with each kind of server that takes seconds with either.
+func longBoth(t *testing.T, story func(*testing.T)) {
+	long(t)
+	both(t, story)
+}
+
+// notices fails unless the watch of an instance asks for a monitor after something was done.
+func (m *machine) notices(done func()) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
+	defer cancel()
+	op, noticed := m.op, make(chan bool, 1)
+	op.Params = m.params
+	go func() { noticed <- m.agent.Watch(ctx, op) }()
+	done()
+	if !<-noticed {
+		m.t.Fatalf("the watch of %s noticed nothing", m.op.Node)
+	}
+}
+
+// A replica that stands still keeps its connection, as one whose packets are lost does.
+func TestCommitsThatWaitAreReported(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newPair(t)
+		b.hang()
+		var told <-chan error
+		a.notices(func() { told = a.commit("CREATE DATABASE shop") })
+		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait", "from b")
+
+		out := c.note("b") // as its monitor does
+		out.State = StateOut
+		c.put(c.kept, "b", "db-lineage", out.String())
+		for range 3 { // the silent connection does not make it a member again
+			a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
+		}
+		if err := <-told; err != nil || len(c.note("a").With) > 0 {
+			t.Errorf("the commit returns %v, and the note is %v", err, c.note("a"))
+		}
+		a.exec("CREATE TABLE shop.t (n INT PRIMARY KEY)")
+	})
+}
+
+// MariaDB tells the client of a killed query that its commit is done. Nothing waits then, and the row has no copy.
+func TestCommitThatReturnsUnconfirmedIsNoticed(t *testing.T) {
+	long(t)
+	_, a, b := newPair(t)
+	a.shop()
+	b.hang()
+	told := a.commit("INSERT INTO shop.t VALUES (1)")
+	a.exec("KILL QUERY " + a.word("SELECT id FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'"))
+	if err := <-told; err != nil {
+		t.Fatal("docs/safety.md says that this commit returns: ", err)
+	}
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait")
+}
+
+func TestOutsiderThatConfirms(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newPair(t)
+		backup := newMachine(t, "backup")
+		backup.params["additional_parameters"] += " --server-id=99 " + phrase{"", "--gtid-mode=ON --enforce-gtid-consistency --plugin-load-add=semisync_replica.so"}[a.dialect]
+		backup.do(resources.ActionStart, resources.OK)
+		backup.exec(fmt.Sprintf(changeSource[a.dialect], quote(c.kept["a"]["db_mysql_master_IP"]), "33306", "'repl'", quote(a.params["replication_passwd"])))
+		attach := func(confirming bool, confirmers int) {
+			backup.stopReplica("")
+			backup.exec(fmt.Sprint("SET GLOBAL ", confirms[a.dialect], "=", confirming))
+			backup.exec(startReplica[a.dialect])
+			a.await("it is attached", func(ctx context.Context, s *session) (bool, error) {
+				hosts, _ := s.rows(ctx, showReplicas[a.dialect])
+				now, err := s.commits(ctx)
+				return len(hosts) == 2 && now.confirmers == confirmers, err
+			})
+		}
+		attach(false, 1)
+		a.do(resources.ActionMonitor, resources.RunningPromoted)
+		attach(true, 2)
+		for range 3 {
+			a.says(resources.ActionMonitor, resources.DegradedPromoted, "a replica outside the cluster")
+			b.do(resources.ActionMonitor, resources.OK)
+		}
+		a.kill()
+		c.running("b")
+		b.says(resources.ActionPromote, resources.ErrGeneric, "accept_data_loss")
+	})
+}
+
+// What is set in a server that runs can take the redundancy away too.
+func TestSettingsThatChange(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newPair(t)
+		timeout := "SET GLOBAL " + counters[a.dialect] + "timeout="
+		a.exec(timeout + "1000")
+		a.says(resources.ActionMonitor, resources.DegradedPromoted, "timeout is 1000")
+		if n := c.note("a"); len(n.With) > 0 {
+			t.Errorf("the note still proves something: %v", n)
+		}
+		a.exec(timeout + forever)
+		c.settle("b is a member again", func() bool { return c.note("b").Gen == 2 && c.protected("b")() }, "a", "b")
+
+		b.stopReplica("")
+		b.exec(phrase{"SET GLOBAL replicate_ignore_db='shop'", "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=(shop)"}[b.dialect])
+		b.exec(startReplica[b.dialect])
+		b.says(resources.ActionMonitor, resources.Degraded, "replicate-ignore-db=shop")
+		if c.protected("b")() || c.transient["b"]["readable"] != "0" {
+			t.Errorf("note %v, attributes %v", c.note("b"), c.transient["b"])
+		}
+	})
+}
+
+func TestSessionDefaultsOfTheSite(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c := newClone(t, "a", "b")
+		c.running("a", "b")
+		for _, m := range c.machines {
+			m.params["additional_parameters"] += " --autocommit=0 --completion-type=RELEASE"
+			m.do(resources.ActionStart, resources.OK)
+		}
+		c.machines["a"].do(resources.ActionPromote, resources.OK)
+		c.settle("b holds everything", c.protected("b"), "a", "b")
+		c.machines["a"].kill()
+		c.running("b")
+		c.machines["b"].do(resources.ActionPromote, resources.OK)
+	})
+}
+
+// As with Debian's bind-address=127.0.0.1.
+func TestReplicaThatCannotReachThePrimary(t *testing.T) {
+	c := newClone(t, "a", "b")
+	a, b := c.machines["a"], c.machines["b"]
+	c.running("a", "b")
+	a.do(resources.ActionStart, resources.OK)
+	b.do(resources.ActionStart, resources.OK)
+	a.do(resources.ActionPromote, resources.OK)
+	c.put(c.kept, "a", "db_mysql_master_IP", strings.TrimSuffix(c.kept["a"]["db_mysql_master_IP"], "1")+"9")
+	b.says(resources.ActionMonitor, resources.Degraded, "does not follow the primary a", "connection refused")
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
+	if got := c.transient["b"]["readable"]; got != "0" {
+		t.Errorf("readable is %q", got)
+	}
+}
+
+// lagging is a replica whose primary has died, and which applies three acknowledged rows only when hold lets it.
+func lagging(t *testing.T, hold func(b *machine)) (*clone, *machine) {
+	c, a, b := newPair(t)
+	a.shop()
+	b.awaitWord("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = 'shop'", "1")
+	hold(b)
+	for n := range 3 {
+		a.exec(fmt.Sprintf("INSERT INTO shop.t VALUES (%d)", n))
+	}
+	a.kill()
+	return c, b
+}
+
+func (m *machine) takesOver() {
+	m.t.Helper()
+	m.do(resources.ActionPromote, resources.OK)
+	if got := m.word("SELECT COUNT(*) FROM shop.t"); got != "3" {
+		m.t.Errorf("%s has %s of 3 rows", m.op.Node, got)
+	}
+}
+
+// reader holds locks, as a dump does.
+func reader(statements ...string) func(*machine) {
+	return func(b *machine) {
+		if err := b.session().exec(b.t.Context(), statements...); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+}
+
+func TestReadersGiveWayToAPromotion(t *testing.T) {
+	for name, hold := range map[string]func(*machine){
+		"table": reader("LOCK TABLE shop.t READ"), "all": reader("FLUSH TABLES WITH READ LOCK"), "rows": reader("BEGIN", "SELECT * FROM shop.t LOCK IN SHARE MODE"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			longBoth(t, func(t *testing.T) {
+				c, b := lagging(t, hold)
+				c.running("b")
+				b.takesOver()
+			})
+		})
+	}
+}
+
+// A stop cannot be refused. It applies the backlog first, and the replica's word stands after the restart.
+func TestOnlyCopyOutlivesARestart(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, b := lagging(t, reader("LOCK TABLE shop.t READ"))
+		c.running("b")
+		b.do(resources.ActionStop, resources.OK)
+		b.do(resources.ActionStart, resources.OK)
+		b.takesOver()
+	})
+}
+
+// Nothing that the cluster would answer with a restart fails, however long the backlog takes.
+func TestOnlyCopyIsWaitedFor(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, b := lagging(t, func(b *machine) {
+			b.stopReplica("")
+			b.exec(phrase{"CHANGE MASTER TO MASTER_DELAY=20", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=20"}[b.dialect])
+			b.exec(startReplica[b.dialect])
+		})
+		b.op.Timeout = 8 * time.Second
+		b.params["max_slave_lag"], b.params["evict_outdated_slaves"] = "-1", "true"
+		b.do(resources.ActionMonitor, resources.Degraded) // the cluster has not noticed yet
+		c.running("b")
+		if res := b.says(resources.ActionPromote, resources.ErrGeneric, "not applied yet"); res.Status != resources.StatusCancelled || c.transient["b"]["master-db"] != "-1" {
+			t.Fatalf("%+v, attributes %v", res, c.transient["b"])
+		}
+		b.says(resources.ActionMonitor, resources.Degraded, "not applied yet")
+		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy", "Access denied")
+		c.settle("b is a candidate", func() bool { return c.transient["b"]["master-db"] == "100" }, "b")
+		b.takesOver()
+	})
+}
+
+// MySQL's replicas refuse root too.
+func TestMySQLReplicaIsClosedToAdministrators(t *testing.T) {
+	_, a, b := newPair(t)
+	a.do(resources.ActionDemote, resources.OK)
+	for _, m := range []*machine{a, b} {
+		if err := m.session().exec(t.Context(), "CREATE DATABASE shop"); !refusal(err, 1290) {
+			t.Errorf("%s: %v", m.op.Node, err)
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// backlogWithin is how long one monitor waits for a backlog.
+const backlogWithin = 2 * time.Second
+
+// serve is the monitor of a replica: it follows, says how far it is behind, and
+// does its duty as a member. One that runs and is no copy of the primary is degraded.
+func (r *replica) serve(ctx context.Context, c *session) error {
+	notFollowing := r.follow(ctx) // the primary may be dead: that is not a fault of this one
+	if d, diverged := errors.AsType[DivergedError](notFollowing); diverged {
+		return errors.Join(r.fencedOut(d, d.Primary), r.cluster.Score(ctx, r.op, -1))
+	}
+	notes, kept, err := r.notes(ctx)
+	if err != nil {
+		return err
+	}
+	active, err := r.cluster.Active(ctx, r.op)
+	if err != nil {
+		return err
+	}
+	node, last, _ := Latest(notes)
+	led := last.Role == RolePrimary && node != r.op.Node && slices.Contains(active, node)
+	var backlog error
+	if !led { // it may have to take over
+		if backlog = r.applyBacklog(ctx, c, backlogWithin); backlog != nil && !errors.Is(backlog, errBacklog) {
+			return backlog
+		}
+	}
+	now, err := c.connection(ctx, led && notFollowing == nil)
+	if err != nil {
+		return err
+	}
+	if now.refused {
+		return errors.Join(r.fencedOut(fmt.Errorf("fenced out: the primary does not have what %s asks for next (%s)", r, now.fetchError), node),
+			r.cluster.Score(ctx, r.op, -1))
+	}
+	if now.applyError != "" && led {
+		return fmt.Errorf("replication of %s has stopped: %s", r, now.applyError)
+	}
+	self, err := c.instance(ctx, r.op.Node)
+	if err != nil {
+		return err
+	}
+	set, err := c.variables(ctx)
+	if err != nil {
+		return err
+	}
+	maps.Copy(set, now.filters)
+	unfit := set.unfit(c.dialect, always)
+
+	score, trouble := scoreOf(self, notes), unfit
+	switch {
+	case backlog != nil:
+		score, trouble = -1, fmt.Errorf("no primary runs, and this replica cannot take over now: %w", backlog)
+	case !led:
+	case notFollowing != nil:
+		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
+	case !now.connected:
+		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): check the network, and bind-address there", node, now.source, cmp.Or(now.fetchError, "it is silent"))
+	case !last.Is(self.Term, self.Nonce):
+		trouble = fmt.Errorf("this replica lacks the row of promotion %d in %s, and cannot take over: it is behind, or a filter keeps the row from it", last.Term, termTable)
+	}
+	lag, known := seconds(now.lag)
+	late := known && lag > r.maxLag
+	if err := r.publish(ctx, score, lagText(now.lag), !late && trouble == nil); err != nil {
+		return err
+	}
+	switch {
+	case r.evict && late && led:
+		return fmt.Errorf("%s is %d seconds behind, more than max_slave_lag", r, lag)
+	case !led:
+	case unfit != nil:
+		if err = r.confirm(ctx, c, false); err == nil {
+			err = r.resign(ctx, notes)
+		}
+	default:
+		err = r.duty(ctx, c, now, notes, kept)
+	}
+	if trouble = cmp.Or(trouble, err); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
+		return ocferr.With(resources.Degraded, trouble)
+	}
+	return nil
+}
+
+// connectWithin is how long a replica may take to connect before that is reported.
+const connectWithin = time.Second
+
+// connection is how replication is, after a moment for a first attempt to connect if one is expected.
+func (c *session) connection(ctx context.Context, expected bool) (replication, error) {
+	for until := time.Now().Add(connectWithin); ; time.Sleep(pollInterval) {
+		now, err := c.replication(ctx)
+		if err != nil || !expected || now.connected || !now.fetching || now.fetchError != "" || time.Now().After(until) {
+			return now, err
+		}
+	}
+}
+
+func lagText(lag string) string {
+	if lag == "" {
+		return "unknown"
+	}
+	return lag
+}
+
+// duty does what the primary's record asks of this replica.
+func (r *replica) duty(ctx context.Context, c *session, now replication, notes map[string]Note, kept map[string]map[string]string) error {
+	node, primary, _ := Latest(notes)
+	m, _ := primary.Member(r.op.Node)
+	own := Note{Role: RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
+	switch ReplicaDuty(r.op.Node, primary, notes[r.op.Node]) {
+	case DutyConfirm:
+		if !now.connected {
+			return nil // the primary sees a connection of the past
+		}
+		own.State = StateAcking // on record before it confirms anything
+		if err := r.keep(ctx, own); err != nil {
+			return err
+		}
+		again, _, err := r.notes(ctx)
+		if is, _ := again[node].Member(r.op.Node); err != nil || is != m {
+			return err // the primary has changed its mind
+		}
+		return r.confirm(ctx, c, true)
+	case DutyCatchUp:
+		if err := r.confirm(ctx, c, true); err != nil || !now.connected {
+			return err
+		}
+		own.State = StateIn
+		return r.catchUp(ctx, c, r.address(node, kept), own)
+	case DutyResign:
+		if err := r.confirm(ctx, c, false); err != nil {
+			return err
+		}
+		own.State = StateOut
+		return r.keep(ctx, own)
+	}
+	if m.Node == "" {
+		return r.confirm(ctx, c, false)
+	}
+	return nil
+}
+
+// confirm makes this replica confirm transactions, or not. The connection to
+// the primary has to be made anew for it.
+func (r *replica) confirm(ctx context.Context, c *session, on bool) error {
+	if is, err := c.isOn(ctx, confirms); err != nil || is == on {
+		return err
+	}
+	if err := c.turn(ctx, confirms, on); err != nil {
+		return err
+	}
+	return c.exec(ctx, stopReplica[c.dialect]+" IO_THREAD", startReplica[c.dialect]+" IO_THREAD")
+}
+
+// catchUp puts on record that this replica lacks nothing, if the primary waits
+// for confirmations and everything it had then is here.
+func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note) error {
+	p := r.remote(addr)
+	defer p.Close()
+	ask, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	if waiting, err := p.isOn(ask, waits); !waiting {
+		return err
+	}
+	target, err := p.logged(ask)
+	if err != nil {
+		return err
+	}
+	if done, err := c.reach(ctx, target, catchUpWithin); !done {
+		// Where the primary writes faster than a replica applies, only what was received can reach the target. It counts: the judgement
+		// counts it, too.
+		self, unknown := c.instance(ctx, r.op.Node)
+		if unknown != nil || !self.reach().Beyond(target) {
+			return cmp.Or(err, unknown) // the next monitor tries again
+		}
+	}
+	if err := r.keep(ctx, in); err != nil {
+		return err
+	}
+	r.log.Info("holds everything that was confirmed", "from", target.String())
+	return nil
+}
+
+// catchUpWithin bounds the wait of one monitor; the next one tries again.
+const catchUpWithin = 5 * time.Second
