@@ -1,7 +1,9 @@
 package lab
 
 import (
+	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"sync"
@@ -27,6 +29,7 @@ type Segment struct {
 	ports   map[string]*port
 	where   map[[6]byte]string // hardware address → port it was last heard on
 	blocked map[way]bool
+	dropped map[way]uint16 // the TCP port whose packets are lost
 	pulled  map[string]bool
 }
 
@@ -43,7 +46,7 @@ type port struct {
 func newSegment(name string, number int, c *Capture) *Segment {
 	return &Segment{
 		name: name, number: number, capture: c,
-		ports: map[string]*port{}, where: map[[6]byte]string{}, blocked: map[way]bool{}, pulled: map[string]bool{},
+		ports: map[string]*port{}, where: map[[6]byte]string{}, blocked: map[way]bool{}, dropped: map[way]uint16{}, pulled: map[string]bool{},
 	}
 }
 
@@ -139,13 +142,23 @@ func (s *Segment) route(from string, f []byte) (to []*port) {
 	}
 	for name, p := range s.ports {
 		switch {
-		case name == from, s.pulled[name], s.blocked[way{from, name}]:
+		case name == from, s.pulled[name], s.blocked[way{from, name}], hasPort(f, s.dropped[way{from, name}]):
 		case known && name != only:
 		default:
 			to = append(to, p)
 		}
 	}
 	return to
+}
+
+// hasPort tells whether a frame is TCP over IPv4, from or to a port. No frame has the port 0.
+func hasPort(f []byte, port uint16) bool {
+	const ip, tcp = 14, 6 // where the packet begins; the protocol's number
+	if port == 0 || len(f) < ip+20 || binary.BigEndian.Uint16(f[12:]) != 0x0800 || f[ip+9] != tcp {
+		return false
+	}
+	ports := f[min(len(f), ip+4*int(f[ip]&15)):]
+	return len(ports) >= 4 && (binary.BigEndian.Uint16(ports) == port || binary.BigEndian.Uint16(ports[2:]) == port)
 }
 
 // send sends a frame to the card. If the card's buffer is full, the frame is lost, as on a real cable.
@@ -170,15 +183,20 @@ func (s *Segment) block(from, to string) {
 	s.blocked[way{from, to}] = true
 }
 
+// DropTCP loses the packets of one TCP port between two nodes, as a firewall does. [Node.Mend] ends that.
+func (s *Segment) DropTCP(a, b *Node, port uint16) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropped[way{a.Name, b.Name}], s.dropped[way{b.Name, a.Name}] = port, port
+}
+
 // mend ends all faults of a port, or of all ports with "".
 func (s *Segment) mend(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for w := range s.blocked {
-		if name == "" || w.from == name || w.to == name {
-			delete(s.blocked, w)
-		}
-	}
+	ends := func(w way) bool { return name == "" || w.from == name || w.to == name }
+	maps.DeleteFunc(s.blocked, func(w way, _ bool) bool { return ends(w) })
+	maps.DeleteFunc(s.dropped, func(w way, _ uint16) bool { return ends(w) })
 	if name == "" {
 		clear(s.pulled)
 	} else {

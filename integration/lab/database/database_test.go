@@ -1,0 +1,256 @@
+package database
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/stage"
+)
+
+func TestMain(m *testing.M) { lab.Main(m) }
+
+const (
+	vip = "10.77.0.100"
+	// patience is how long each wait may take on the reference machine.
+	patience = 90 * time.Second
+	// lag is how far the replica is behind when it has to take over: far longer than a promotion may take.
+	lag = 2 * time.Minute
+	// told is how soon commits must go on, or the status must say why they do not.
+	told = 10 * time.Second
+)
+
+// configuration has long intervals: what is to be noticed at once must not depend on them. Any failure would keep an instance away.
+const configuration = `node a attributes db_mysql_master_IP=10.77.0.11
+node b attributes db_mysql_master_IP=10.77.0.12
+primitive db ocf:systole:mysql \
+	params binary=%s config=/srv/my.cnf datadir=/srv/mysql enable_creation=true replication_passwd=secret \
+	op start timeout=180s op stop timeout=120s op promote timeout=30s op demote timeout=120s op notify timeout=90s \
+	op monitor interval=15s timeout=30s role=Promoted op monitor interval=16s timeout=30s role=Unpromoted
+clone dbs db meta promotable=true clone-max=2 notify=true migration-threshold=1
+primitive db-ip ocf:systole:IPaddr2 params ip=` + vip + ` cidr_netmask=24 nic=eth0 op start timeout=60s op stop timeout=60s
+primitive power stonith:fence_lab params pcmk_host_list="a b c" op start timeout=60s
+location not-on-c dbs -inf: c
+colocation ip-with-primary inf: db-ip dbs:Promoted
+order primary-before-ip Mandatory: dbs:promote db-ip:start
+property stonith-enabled=true stonith-action=off stonith-timeout=60s
+`
+
+// product is a kind of server.
+type product struct {
+	binary, settings string
+	delay            string // statements that make a replica apply so many seconds late
+	status           string
+}
+
+func TestMariaDB(t *testing.T) {
+	play(t, product{
+		binary: "/usr/sbin/mariadbd", settings: "innodb_log_file_size=16M\nloose-innodb_buffer_pool_size_max=64M", status: "SHOW SLAVE STATUS",
+		delay: "STOP SLAVE; CHANGE MASTER TO MASTER_DELAY=%d; START SLAVE",
+	})
+}
+
+func TestMySQL(t *testing.T) {
+	prefix := os.Getenv("SYSTOLE_MYSQL")
+	if prefix == "" {
+		t.Skip("needs MySQL 8.4 or later: set SYSTOLE_MYSQL to the directory that has bin/mysqld")
+	}
+	play(t, product{
+		binary: filepath.Join(prefix, "bin/mysqld"), settings: "innodb_redo_log_capacity=16M\nmysqlx=OFF\nperformance_schema=OFF", status: "SHOW REPLICA STATUS",
+		delay: "STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY=%d; START REPLICA SQL_THREAD",
+	})
+}
+
+// story is a cluster of two machines with a database each, and a third that only votes.
+type story struct {
+	*testing.T
+	*stage.Cluster
+	product
+	clients *clients
+}
+
+func play(t *testing.T, p product) {
+	l := lab.New(t)
+	if _, err := os.Stat("/usr/sbin/mariadbd"); err != nil { // also for its client and its user
+		t.Skip("needs mariadb-server")
+	}
+	s := story{T: t, product: p, clients: &clients{db: connect(vip)}, Cluster: &stage.Cluster{
+		Lab: l, Nodes: []*lab.Node{l.Node("a"), l.Node("b"), l.Node("c")},
+		Prepare: "mkdir /srv/mysql; echo '[mysqld]\nskip-name-resolve\ninnodb_buffer_pool_size=32M\ninnodb_use_native_aio=0\n" + p.settings + "' >/srv/my.cnf",
+	}}
+	defer s.clients.db.Close()
+	for _, n := range s.Nodes[:2] {
+		n.Memory = 768
+		s.must(n.WithDisk(512))
+	}
+	s.must(s.Form(t.Context()))
+	s.must(s.Configure(t.Context(), s.Nodes[2], fmt.Sprintf(configuration, p.binary)))
+	primary, _ := s.protected()
+	s.sql(primary, "CREATE DATABASE shop; CREATE TABLE shop.t (n INT PRIMARY KEY); CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON shop.* TO shop")
+	for _, act := range []struct {
+		name string
+		play func(story)
+	}{{"power cut", powerCut}, {"packets dropped", packetsDropped}, {"replica lags", replicaLags}} {
+		if !t.Run(act.name, func(t *testing.T) { s.T = t; s.act(act.play) }) {
+			break
+		}
+	}
+}
+
+// act plays one fault while the clients write. In the end both servers have the same rows, and all that were acknowledged.
+func (s story) act(fault func(story)) {
+	stop := s.clients.write(s.Context())
+	defer stop()
+	s.writes(time.Now(), patience)
+	fault(s)
+	primary, replica := s.protected()
+	stop()
+	s.hasAll(primary)
+	s.await("both servers have the same rows", patience, func() bool {
+		here, err1 := rows(s.Context(), primary.Addr.String())
+		there, err2 := rows(s.Context(), replica.Addr.String())
+		return err1 == nil && err2 == nil && maps.Equal(here, there)
+	})
+}
+
+func powerCut(s story) {
+	primary, replica := s.protected()
+	primary.PowerCut()
+	s.writes(time.Now(), patience)
+	s.hasAll(replica)
+	s.reports("no replica can take over", patience)
+	s.back(primary)
+}
+
+func packetsDropped(s story) {
+	primary, replica := s.protected()
+	s.Lab.LAN.DropTCP(primary, replica, 3306)
+	since := time.Now()
+	s.await("commits go on, or the status says why not", told, func() bool {
+		return strings.Contains(s.crm("status"), "commits wait") || s.clients.wroteAfter(since)
+	})
+	s.writes(since, patience)
+	s.reports("cannot fetch from the primary", told)
+	s.reports("no replica can take over", told)
+	primary.Mend()
+}
+
+func replicaLags(s story) {
+	primary, replica := s.protected()
+	s.await("the replica applies late", patience, func() bool { // a monitor that finds replication stopped begins it anew
+		s.sql(replica, fmt.Sprintf(s.delay, int(lag.Seconds())))
+		s.writes(time.Now().Add(3*time.Second), patience)
+		s.protected()
+		return strings.Contains(s.sql(replica, s.status+`\G`), fmt.Sprint("SQL_Delay: ", lag.Seconds()))
+	})
+	s.writes(time.Now(), patience)
+	server := s.run(replica, "cat", "/run/mysqld/mysqld.pid")
+	primary.PowerCut()
+	since := time.Now()
+	s.reports("not applied yet", patience)
+	s.writes(since, lag+patience)
+	if time.Since(since) < lag*9/10 {
+		s.Error("the replica did not lag")
+	}
+	if s.run(replica, "cat", "/run/mysqld/mysqld.pid") != server {
+		s.Error("the replica was restarted")
+	}
+	s.hasAll(replica)
+	s.back(primary)
+}
+
+func (s story) back(n *lab.Node) {
+	s.Helper()
+	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	defer cancel()
+	s.must(s.Return(ctx, n, s.Nodes[2]))
+}
+
+// protected waits until both instances run, and the status has nothing to report.
+func (s story) protected() (primary, replica *lab.Node) {
+	s.Helper()
+	s.await("the replica can take over", patience, func() bool {
+		status := s.crm("status", "full")
+		if strings.Contains(status, "fail-count") {
+			s.Fatalf("something has failed:\n%s", status)
+		}
+		for i, n := range s.Nodes[:2] {
+			if strings.Contains(status, "Promoted: [ "+n.Name+" ]") {
+				primary, replica = n, s.Nodes[1-i]
+			}
+		}
+		return primary != nil && strings.Contains(status, "Unpromoted: [ "+replica.Name+" ]") && !strings.Contains(status, "Failed Resource Actions") &&
+			strings.Contains(status, "with="+replica.Name) && strings.Count(status, "state=in") == 2
+	})
+	return primary, replica
+}
+
+// hasAll fails if a server lacks a row that was acknowledged.
+func (s story) hasAll(n *lab.Node) {
+	s.Helper()
+	acked := s.clients.acknowledged()
+	have, err := rows(s.Context(), n.Addr.String())
+	s.must(err)
+	s.Logf("%d rows were acknowledged, %s has %d", len(acked), n.Name, len(have))
+	if lost := slices.DeleteFunc(acked, func(row int) bool { return have[row] }); len(lost) > 0 {
+		lab.Broken(s, fmt.Sprintf("%s lacks %d rows that were acknowledged: %v", n.Name, len(lost), lost))
+	}
+}
+
+func (s story) writes(since time.Time, within time.Duration) {
+	s.Helper()
+	s.await("clients write", within, func() bool { return s.clients.wroteAfter(since) })
+}
+
+func (s story) reports(text string, within time.Duration) {
+	s.Helper()
+	s.await("the status says: "+text, within, func() bool { return strings.Contains(s.crm("status"), text) })
+}
+
+func (s story) await(what string, within time.Duration, holds func() bool) {
+	s.Helper()
+	began := time.Now()
+	for ; !holds(); time.Sleep(300 * time.Millisecond) {
+		if time.Since(began) > s.Lab.Long(within) {
+			s.Fatalf("not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status", "full"))
+		}
+	}
+	if took := time.Since(began); took > time.Second {
+		s.Logf("after %v: %s", took.Round(100*time.Millisecond), what)
+	}
+}
+
+// crm asks the node that is never switched off. It has no answer while there is no DC.
+func (s story) crm(args ...string) string {
+	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	defer cancel()
+	out, _ := s.Nodes[2].Run(ctx, append([]string{"crm"}, args...)...)
+	return out
+}
+
+func (s story) sql(n *lab.Node, statements string) string {
+	s.Helper()
+	return s.run(n, "mariadb", "--no-defaults", "-S", "/run/mysqld/mysqld.sock", "-e", statements)
+}
+
+func (s story) run(n *lab.Node, argv ...string) string {
+	s.Helper()
+	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	defer cancel()
+	out, err := n.Run(ctx, argv...)
+	s.must(err)
+	return out
+}
+
+func (s story) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
