@@ -455,7 +455,7 @@ func (c *clone) running(nodes ...string) {
 // settle runs the monitors of the nodes until cond holds.
 func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 	c.t.Helper()
-	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(time.Millisecond) {
+	for until := time.Now().Add(time.Minute); time.Now().Before(until); {
 		if cond() {
 			return
 		}

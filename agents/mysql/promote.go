@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -114,27 +116,20 @@ func (r *replica) promote(ctx context.Context) error {
 func (r *replica) askPeers(ctx context.Context, silent []string, kept map[string]map[string]string) (out []Instance) {
 	wait, cancel := context.WithTimeout(ctx, remaining(ctx)/3)
 	defer cancel()
-	tick := time.NewTicker(askAgain)
-	defer tick.Stop()
-	said := map[string]error{}
-	for {
+	err := retry.Until(wait, askAgain, func(ctx context.Context) (errs error) {
 		silent = slices.DeleteFunc(silent, func(node string) bool {
-			i, err := r.askNode(wait, node, kept)
-			if said[node] = ocferr.Last(wait, said[node], err); err == nil {
+			i, err := r.askNode(ctx, node, kept)
+			if errs = errors.Join(errs, err); err == nil {
 				out = append(out, i)
-			} else if wait.Err() != nil {
-				r.log.Warn("instance does not answer", "peer", node, "err", said[node])
 			}
 			return err == nil
 		})
-		if len(silent) == 0 || wait.Err() != nil {
-			return out
-		}
-		select {
-		case <-wait.Done():
-		case <-tick.C:
-		}
+		return errs
+	})
+	if err != nil {
+		r.log.Warn("instance does not answer", "peer", strings.Join(silent, ","), "err", err)
 	}
+	return out
 }
 
 const askAgain = 200 * time.Millisecond

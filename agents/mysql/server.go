@@ -21,6 +21,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -120,27 +121,23 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 	defer h.Close()
 	alive, release := while(ctx, h)
 	defer release()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	var last error
-	for {
-		p, _ = proc.Find(p.PID) // it shows its options only some time after it was started
-		_, err := s.identify(alive, p)
-		switch last = ocferr.Last(ctx, last, err); {
-		case h.Ended():
-			return s.died(from)
-		case err == nil, errors.Is(err, errOther):
-			return err
+	err = retry.Until(alive, pollInterval, func(ctx context.Context) error {
+		p, _ := proc.Find(p.PID) // it shows its options only some time after it was started
+		switch _, err := s.identify(ctx, p); {
+		case err == nil:
+			return nil
+		case errors.Is(err, errOther):
+			return retry.Final(err)
 		case denied(err):
-			return fmt.Errorf("the server refuses the agent; correct test_user and test_passwd: %w", err)
-		case ctx.Err() != nil:
-			return fmt.Errorf("the server was started and does not answer: %w", last)
+			return retry.Final(fmt.Errorf("the server refuses the agent; correct test_user and test_passwd: %w", err))
+		default:
+			return fmt.Errorf("the server was started and does not answer: %w", err)
 		}
-		select {
-		case <-alive.Done():
-		case <-tick.C:
-		}
+	})
+	if h.Ended() {
+		return s.died(from)
 	}
+	return err
 }
 
 // died explains a server that ended by itself, from what it wrote since.
