@@ -91,6 +91,23 @@ func (c *session) stopFetching(ctx context.Context) error {
 	return c.kill(ctx, "command = 'Slave_IO'")
 }
 
+// stopApplying is for a backlog that is applied or given up. MySQL would wait a minute for the rest of a transaction
+// of which its source has sent a part; killed, its threads roll that back.
+func (c *session) stopApplying(ctx context.Context) error {
+	stop := stopReplica[c.dialect] + " SQL_THREAD"
+	if c.dialect == mySQL {
+		soon, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if err := c.exec(soon, stop); soon.Err() == nil {
+			return err
+		}
+		if err := c.kill(ctx, "user = 'system user'"); err != nil {
+			return err
+		}
+	}
+	return c.exec(ctx, stop)
+}
+
 // onlyCopy tells whether this instance may have transactions of the last primary that it could not fetch again.
 func (r *replica) onlyCopy(ctx context.Context) bool {
 	notes, kept, err := r.notes(ctx)

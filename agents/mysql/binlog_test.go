@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,9 @@ func FuzzCutPoint(f *testing.F) {
 
 // What is in the tables is not hidden by cutting it off the log. The instance is kept out, and a clone of the primary brings it back.
 func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
+	if _, err := exec.LookPath("mariadb"); err != nil {
+		t.Skip("needs mariadb-client")
+	}
 	c, a, b := newPair(t)
 	a.shop()
 	b.stopReplica("IO_THREAD")
@@ -81,10 +85,13 @@ func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
 	b.do(resources.ActionPromote, resources.OK)
 	b.exec("INSERT INTO shop.t VALUES (2)")
 	c.running("a", "b")
-	a.says(resources.ActionStart, resources.ErrPerm, "fenced out", "CLONE LOCAL DATA DIRECTORY")
+	_, commands, _ := strings.Cut(a.says(resources.ActionStart, resources.ErrPerm, "fenced out").Reason, "run on a: ")
 
-	a.params["datadir"] += ".copy"
-	b.exec("CLONE LOCAL DATA DIRECTORY=" + quote(a.params["datadir"]))
+	// Both machines are this one, and MariaDB's client stands in for MySQL's.
+	here := `ssh() { shift; eval "$*"; }; scp() { cp -r "${2#b:}" "$3"; }; crm() { :; }; mysql() { mariadb --no-defaults -S ` + b.params["socket"] + ` "$3" "$4"; }; `
+	if out, err := exec.Command("sh", "-ec", here+commands).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", commands, err, out)
+	}
 	b.exec("INSERT INTO shop.t VALUES (3)")
 	a.do(resources.ActionStart, resources.OK)
 	c.settle("a holds everything", c.protected("a"), "b", "a")

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -50,10 +51,20 @@ func (s server) isServer(p proc.Process) bool {
 // owns tells whether a server has the data directory, which is the working directory of both kinds, or was started for it and has
 // lost it since. One of which nothing can be found out counts: that it is a stranger would be a guess.
 func (s server) owns(p proc.Process) bool {
-	if given(p, "datadir", s.datadir) {
+	switch {
+	case given(p, "datadir", s.datadir):
 		return !exists(inProc(p, "root")) || same(inProc(p, "root"), "/") // not in a container
+	case exists(inProc(p, "cwd")):
+		return same(inProc(p, "cwd"), s.datadir)
+	case strings.Contains(p.Command, " --datadir="):
+		return false
 	}
-	return same(inProc(p, "cwd"), s.datadir) || !exists(inProc(p, "cwd")) && !strings.Contains(p.Command, " --datadir=")
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // without CAP_SYS_PTRACE only the server can tell
+	defer cancel()
+	c := s.local()
+	defer c.Close()
+	data, err := c.word(ctx, "SELECT @@global.datadir")
+	return err != nil || same(data, s.datadir)
 }
 
 func given(p proc.Process, option, value string) bool {

@@ -218,11 +218,13 @@ func (m *machine) kill() {
 }
 
 // hang has the server answer nothing any more.
-func (m *machine) hang() {
+func (m *machine) hang() { m.signal(unix.SIGSTOP) }
+
+func (m *machine) signal(sig unix.Signal) {
 	m.t.Helper()
 	s, _ := read(resources.Op{Params: m.params})
 	p, _ := s.running()
-	if err := unix.Kill(p.PID, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(p.PID, sig); err != nil {
 		m.t.Fatal(err)
 	}
 }

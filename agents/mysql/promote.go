@@ -147,7 +147,7 @@ func remaining(ctx context.Context) time.Duration {
 // the other way round there would be a term of which nobody could say whether
 // something was written in it.
 func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
-	if err := c.exec(ctx, stopReplica[c.dialect]+" SQL_THREAD"); err != nil {
+	if err := c.stopApplying(ctx); err != nil {
 		return err
 	}
 	self, err := c.instance(ctx, r.op.Node)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"systole/resources"
 )
 
@@ -225,6 +227,43 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy", "Access denied")
 		c.settle("b is a candidate", func() bool { return c.transient["b"]["master-db"] == "100" }, "b")
 		b.takesOver()
+	})
+}
+
+// Half of a transaction was never confirmed, and is not waited for.
+func TestPrimaryDiesWithinATransaction(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c, a, b := newPair(t)
+		a.exec("CREATE DATABASE shop")
+		a.exec("CREATE TABLE shop.t (n INT PRIMARY KEY AUTO_INCREMENT, text LONGTEXT)")
+		b.awaitWord("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = 'shop'", "1")
+		b.hang() // so that the sockets' buffers are all that it gets
+		writer := a.session()
+		if err := writer.exec(t.Context(), "SET SESSION binlog_format=ROW", "BEGIN"); err != nil {
+			t.Fatal(err)
+		}
+		for range 40 {
+			if err := writer.exec(t.Context(), "INSERT INTO shop.t (text) VALUES (REPEAT('x', 1000000))"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		go writer.exec(context.Background(), "COMMIT")
+		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
+		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait")
+		a.kill()
+		b.signal(unix.SIGCONT)
+		c.running("b")
+		b.await("it has read all", func(ctx context.Context, s *session) (bool, error) {
+			now, err := s.replication(ctx)
+			return !now.connected, err
+		})
+		b.op.Timeout = 30 * time.Second
+		b.do(resources.ActionPromote, resources.OK)
+		b.exec("INSERT INTO shop.t VALUES (1, '')")
+		c.running("a", "b")
+		a.do(resources.ActionStart, resources.OK)
+		c.settle("a holds everything", c.protected("a"), "b", "a")
+		a.awaitWord("SELECT COUNT(*) FROM shop.t", "1")
 	})
 }
 

@@ -308,7 +308,7 @@ func (r *replica) follow(ctx context.Context) error {
 	}
 	primary, err := r.askNode(ctx, node, kept)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: %s", err, checkLink)
 	}
 	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
 		return fmt.Errorf("the server on %s is not the primary now", node)
@@ -344,6 +344,9 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 	// What was fetched before is thrown away in any case, and after a power cut its files may be
 	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
 	// A primary that was demoted while it was cut off still waits for replicas, also with what it fetches.
+	if err := c.stopApplying(ctx); err != nil {
+		return err
+	}
 	if err := c.exec(ctx, stopReplica[c.dialect], resetReplica[c.dialect], "SET GLOBAL "+waits[c.dialect]+"=OFF"); err != nil {
 		return err
 	}

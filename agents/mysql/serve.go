@@ -13,6 +13,8 @@ import (
 	"systole/resources"
 )
 
+const checkLink = "check the network, and bind-address there"
+
 // backlogWithin is how long one monitor waits for a backlog.
 const backlogWithin = 2 * time.Second
 
@@ -69,7 +71,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
 	case !now.connected:
-		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): check the network, and bind-address there", node, now.source, cmp.Or(now.fetchError, "it is silent"))
+		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "it is silent"), checkLink)
 	case !last.Is(self.Term, self.Nonce):
 		trouble = fmt.Errorf("this replica lacks the row of promotion %d in %s, and cannot take over: it is behind, or a filter keeps the row from it", last.Term, termTable)
 	}

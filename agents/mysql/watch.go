@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -32,7 +33,7 @@ func (a Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	alive, release := while(ctx, h)
 	defer release()
-	s.awaitNews(alive, p)
+	a.replica(s, op).awaitNews(alive, p)
 	return ctx.Err() == nil
 }
 
@@ -52,10 +53,12 @@ func while(ctx context.Context, h *proc.Handle) (_ context.Context, release func
 type pulse struct {
 	links
 	commits
+	notes map[string]Note // nil if they were not read
 }
 
 // links are the part of a pulse that stays the same while all is well.
 type links struct {
+	source                          string
 	replicas                        int
 	connected, applying, confirming bool
 }
@@ -67,23 +70,37 @@ func (p pulse) news(before pulse) bool {
 		p.stuck(before.commits) || p.confirming && !p.connected
 }
 
+// joining tells whether a node has a step to take, or to report, on a replica's way to membership.
+func (p pulse) joining(node string, before pulse) bool {
+	primary, last, _ := Latest(p.notes)
+	if primary != node {
+		return p.connected && ReplicaDuty(node, last, p.notes[node]) != DutyNone
+	}
+	exposed := func(p pulse) bool { return Plan{Note: p.notes[node]}.Exposure(Sight{Notes: p.notes}) != nil }
+	return p.replicas > 0 && (exposed(p) || exposed(before))
+}
+
+// settling is for how many pulses after the last news the notes are read too.
+const settling = 20
+
 // awaitNews returns when there is news or ctx is done. A server that does not answer is left to the regular monitor.
-func (s server) awaitNews(ctx context.Context, p proc.Process) {
+func (r *replica) awaitNews(ctx context.Context, p proc.Process) {
+	err := retry.Until(ctx, pulseInterval, func(ctx context.Context) (err error) {
+		r.dialect, err = r.identify(ctx, p)
+		return err
+	})
 	tick := time.NewTicker(pulseInterval)
 	defer tick.Stop()
 	var before *pulse
-	for {
-		var err error
-		if before == nil {
-			s.dialect, err = s.identify(ctx, p)
-		}
-		if err == nil {
-			if now, err := s.pulse(ctx); err == nil {
-				if before != nil && now.news(*before) {
-					return
-				}
-				before = &now
+	for n := 0; err == nil; n++ {
+		if now, err := r.pulse(ctx); err == nil {
+			if n < settling && r.semiSync {
+				now.notes, _, _ = r.notes(ctx) // without them there is no step
 			}
+			if before != nil && (now.news(*before) || now.joining(r.op.Node, *before)) {
+				return
+			}
+			before = &now
 		}
 		select {
 		case <-ctx.Done():
@@ -111,6 +128,6 @@ func (s server) pulse(ctx context.Context) (p pulse, err error) {
 		return p, err
 	}
 	confirming, err := c.isOn(ctx, confirms)
-	p.links = links{len(hosts), now.connected, now.applying, confirming}
+	p.links = links{now.source, len(hosts), now.connected, now.applying, confirming}
 	return p, err
 }

@@ -176,7 +176,7 @@ func (s story) back(n *lab.Node) {
 func (s story) protected() (primary, replica *lab.Node) {
 	s.Helper()
 	s.await("the replica can take over", patience, func() bool {
-		status := s.crm("status", "full")
+		status := s.crm("status", "failcounts")
 		if strings.Contains(status, "fail-count") {
 			s.Fatalf("something has failed:\n%s", status)
 		}
@@ -185,8 +185,11 @@ func (s story) protected() (primary, replica *lab.Node) {
 				primary, replica = n, s.Nodes[1-i]
 			}
 		}
-		return primary != nil && strings.Contains(status, "Unpromoted: [ "+replica.Name+" ]") && !strings.Contains(status, "Failed Resource Actions") &&
-			strings.Contains(status, "with="+replica.Name) && strings.Count(status, "state=in") == 2
+		if primary == nil || !strings.Contains(status, "Unpromoted: [ "+replica.Name+" ]") || strings.Contains(status, "Failed Resource Actions") {
+			return false
+		}
+		notes := s.crm("configure", "show")
+		return strings.Contains(notes, "with="+replica.Name) && strings.Count(notes, "state=in") == 2
 	})
 	return primary, replica
 }
@@ -218,7 +221,7 @@ func (s story) await(what string, within time.Duration, holds func() bool) {
 	began := time.Now()
 	for ; !holds(); time.Sleep(300 * time.Millisecond) {
 		if time.Since(began) > s.Lab.Long(within) {
-			s.Fatalf("not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status", "full"))
+			s.Fatalf("not within %v: %s\n%s", s.Lab.Long(within), what, s.crm("status")+s.crm("configure", "show", "type:node"))
 		}
 	}
 	if took := time.Since(began); took > time.Second {
