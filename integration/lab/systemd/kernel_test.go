@@ -1,8 +1,8 @@
 package systemd
 
 import (
+	"errors"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,18 +15,13 @@ func TestOwnKernel(t *testing.T) {
 	l := lab.New(t)
 	n, server := l.Node("a"), l.Node("nfs")
 	n.Root, n.Memory, n.Modules, server.Modules = debian, 512, []string{"nfsv4"}, []string{"nfsd"}
+	// Debian has enabled every unit that it installed.
+	php, _ := filepath.Glob(debian + "/lib/systemd/system/php*-fpm.service")
+	for _, unit := range append(php, "apache2.service", "mariadb.service", "nginx.service", "nfs-server.service") {
+		n.Kernel = append(n.Kernel, "systemd.mask="+filepath.Base(unit))
+	}
 	inside, err := l.Put(deb)
-	if err == nil {
-		err = n.WithDisk(512)
-	}
-	if err == nil {
-		// Debian has enabled every unit that it installed.
-		n.Kernel = strings.Fields("systemd.mask=apache2.service systemd.mask=mariadb.service systemd.mask=nginx.service systemd.mask=nfs-server.service")
-		units, _ := filepath.Glob(debian + "/lib/systemd/system/php*-fpm.service")
-		n.Kernel = append(n.Kernel, "systemd.mask="+filepath.Base(units[0]))
-		err = l.Boot(t.Context())
-	}
-	if err != nil {
+	if err := errors.Join(err, n.WithDisk(512), l.Boot(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	run(t, server, `mkdir /srv/site; mount -t nfsd nfsd /proc/fs/nfsd
@@ -35,6 +30,7 @@ func TestOwnKernel(t *testing.T) {
 	run(t, n, "dpkg -i "+inside+"; echo 'detect-within = "+l.DetectWithin(2*time.Second).String()+`' >> /etc/systole/systole.conf
 		crm cluster init --bind `+n.Addr.String()+"; systemctl enable --now systoled")
 	until(t, n, "crm configure property stonith-enabled=false accept-unfenced-data=$(date -I)")
+	run(t, n, script+"crm -w configure primitive slow lsb:slow "+timeouts)
 
 	t.Run("lack of memory", func(t *testing.T) { lackOfMemory(t, n) })
 	t.Run("shutdown with NFS", func(t *testing.T) { shutdownWithNFS(t, n, server) })
@@ -54,11 +50,7 @@ chmod 755 /etc/init.d/slow
 
 // lackOfMemory has the kernel kill a worker of a native agent's service, and one of a script's. Nothing else may end.
 func lackOfMemory(t *testing.T, n *lab.Node) {
-	run(t, n, script+`crm -w configure <<END
-primitive php ocf:systole:php-fpm params config=$(echo /etc/php/*/fpm/php-fpm.conf) `+timeouts+`
-primitive slow lsb:slow `+timeouts+`
-commit
-END`)
+	run(t, n, "crm -w configure primitive php ocf:systole:php-fpm params config=$(echo /etc/php/*/fpm/php-fpm.conf) "+timeouts)
 	const survivors = "sleep 2; systemctl show -P ActiveState -P MainPID systoled; pgrep --oldest php-fpm; cat /run/slow.pid; crm_mon -1 | grep -c Started"
 	before := run(t, n, survivors)
 	for _, worker := range []string{"pgrep --newest php-fpm", "cat /run/slow.worker"} {
