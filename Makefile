@@ -139,6 +139,7 @@ lab: build ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linu
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
 systemd: package ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
+	go test -c -o bin/ ./agents/process
 	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)); \
 	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 		$(MAKE) --no-print-directory lab RUN=systemd

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"systole/agents/internal/pid1"
 )
 
 const (
-	// systemdSocket needs no message bus, which may be gone during a shutdown.
-	systemdSocket = "unix:path=/run/systemd/private"
 	// encloseWithin outlasts a re-execution of systemd on a busy machine.
 	encloseWithin = 20 * time.Second
-	// askWithin bounds one request: a connection that systemd accepted just before it re-executed is never answered.
+	// askWithin bounds one request.
 	askWithin = 2 * time.Second
 	askAgain  = 20 * time.Millisecond
 )
@@ -53,16 +53,13 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 func (s Scope) ask(ctx context.Context, pid int) error {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	conn, err := dbus.Dial(systemdSocket, dbus.WithContext(ctx))
+	conn, err := pid1.Dial(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.Auth([]dbus.Auth{dbus.AuthExternal("0")}); err != nil {
-		return err
-	}
 	call := func(method string, args ...any) error {
-		return conn.Object("org.freedesktop.systemd1", "/org/freedesktop/systemd1").CallWithContext(ctx, method, 0, args...).Err
+		return conn.Object(pid1.Service, pid1.Path).CallWithContext(ctx, method, 0, args...).Err
 	}
 	// In any other mode the job would wait while the daemon's unit has a stop job, which waits for this operation, and it would
 	// be refused during a shutdown.

@@ -12,6 +12,8 @@ import (
 	sd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/pid1"
 )
 
 // This file is the real [Bus]. It relies on no signal and on no connection: systemd drops both when it
@@ -20,12 +22,7 @@ import (
 // ErrNoSystemd: this machine was not booted with systemd (sd_booted(3)).
 var ErrNoSystemd = errors.New("no systemd runs on this node")
 
-// Names of org.freedesktop.systemd1(5).
-const (
-	service     = "org.freedesktop.systemd1"
-	managerPath = "/org/freedesktop/systemd1"
-	manager     = service + ".Manager."
-)
+const manager = pid1.Service + ".Manager."
 
 // systemBus connects when it is first used. One goroutine uses it.
 type systemBus struct{ conn *dbus.Conn }
@@ -49,15 +46,7 @@ func connect(ctx context.Context) (*dbus.Conn, error) {
 	if conn, err := dbus.ConnectSystemBus(dbus.WithContext(ctx)); err == nil || os.Geteuid() != 0 {
 		return conn, err
 	}
-	conn, err := dbus.Dial("unix:path=/run/systemd/private", dbus.WithContext(ctx))
-	if err != nil {
-		return nil, err
-	}
-	if err := conn.Auth([]dbus.Auth{dbus.AuthExternal("0")}); err != nil {
-		conn.Close()
-		return nil, err
-	}
-	return conn, nil
+	return pid1.Dial(ctx)
 }
 
 // call calls a method until systemd answers or ctx ends, so the method must be harmless to repeat.
@@ -68,7 +57,7 @@ func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method strin
 			b.conn, err = connect(ctx)
 		}
 		if b.conn != nil {
-			call := b.conn.Object(service, path).CallWithContext(ctx, method, 0, args...)
+			call := b.conn.Object(pid1.Service, path).CallWithContext(ctx, method, 0, args...)
 			if err = call.Err; err == nil {
 				return call.Store(answer...)
 			}
@@ -94,7 +83,7 @@ func refusal(err error) bool {
 
 func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
 	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit"}[verb]
-	if err := b.call(ctx, managerPath, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
+	if err := b.call(ctx, pid1.Path, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
 		return fmt.Errorf("%s unit %s: %w", verb, unit, err)
 	}
 	return nil
@@ -106,8 +95,8 @@ func (b *systemBus) Ahead(ctx context.Context, job uint32) ([]Job, error) {
 		Unit, Type, State string
 		Path, UnitPath    dbus.ObjectPath
 	}
-	err := b.call(ctx, managerPath, manager+"GetJobBefore", []any{job}, &listed)
-	if e, ok := errors.AsType[dbus.Error](err); ok && e.Name == service+".NoSuchJob" {
+	err := b.call(ctx, pid1.Path, manager+"GetJobBefore", []any{job}, &listed)
+	if e, ok := errors.AsType[dbus.Error](err); ok && e.Name == pid1.Service+".NoSuchJob" {
 		return nil, nil
 	}
 	if err != nil {
@@ -121,7 +110,7 @@ func (b *systemBus) Ahead(ctx context.Context, job uint32) ([]Job, error) {
 }
 
 func (b *systemBus) Kill(ctx context.Context, unit string) error {
-	if err := b.call(ctx, managerPath, manager+"KillUnit", []any{unit, "all", int32(unix.SIGKILL)}); err != nil {
+	if err := b.call(ctx, pid1.Path, manager+"KillUnit", []any{unit, "all", int32(unix.SIGKILL)}); err != nil {
 		return fmt.Errorf("kill the processes of unit %s: %w", unit, err)
 	}
 	return nil
@@ -130,13 +119,14 @@ func (b *systemBus) Kill(ctx context.Context, unit string) error {
 func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	// One call for the properties of all interfaces, so that they are those of one moment.
 	var p map[string]dbus.Variant
-	path := dbus.ObjectPath(managerPath + "/unit/" + sd.PathBusEscape(unit))
+	path := dbus.ObjectPath(pid1.Path + "/unit/" + sd.PathBusEscape(unit))
 	if err := b.call(ctx, path, "org.freedesktop.DBus.Properties.GetAll", []any{""}, &p); err != nil {
 		return State{}, fmt.Errorf("state of unit %s: %w", unit, err)
 	}
 	st := State{
 		Load: property[string](p, "LoadState"), Active: property[string](p, "ActiveState"), Description: property[string](p, "Description"),
 		File: property[string](p, "UnitFileState"), DropIns: property[[]string](p, "DropInPaths"),
+		Before: property[[]string](p, "Before"), After: property[[]string](p, "After"),
 		Result: property[string](p, "Result"), MainPID: int(property[uint32](p, "MainPID")),
 		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
 	}
@@ -148,7 +138,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	}
 	if st.Active == "failed" && st.Result == "timeout" && property[string](p, "KillMode") != "process" {
 		var left [][]any
-		if err := b.call(ctx, managerPath, manager+"GetUnitProcesses", []any{unit}, &left); err != nil {
+		if err := b.call(ctx, pid1.Path, manager+"GetUnitProcesses", []any{unit}, &left); err != nil {
 			return State{}, fmt.Errorf("processes of unit %s: %w", unit, err)
 		}
 		st.Abandoned = len(left)
@@ -163,7 +153,7 @@ func property[T any](all map[string]dbus.Variant, name string) T {
 }
 
 func (b *systemBus) Reload(ctx context.Context) error {
-	if err := b.call(ctx, managerPath, manager+"Reload", nil); err != nil {
+	if err := b.call(ctx, pid1.Path, manager+"Reload", nil); err != nil {
 		return fmt.Errorf("have systemd read its files again: %w", err)
 	}
 	return nil
@@ -171,7 +161,7 @@ func (b *systemBus) Reload(ctx context.Context) error {
 
 func (b *systemBus) UnitFiles(ctx context.Context) ([]string, error) {
 	var files []struct{ Path, State string }
-	if err := b.call(ctx, managerPath, manager+"ListUnitFiles", nil, &files); err != nil {
+	if err := b.call(ctx, pid1.Path, manager+"ListUnitFiles", nil, &files); err != nil {
 		return nil, fmt.Errorf("list unit files: %w", err)
 	}
 	names := make([]string, len(files))

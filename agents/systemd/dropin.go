@@ -25,7 +25,11 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 			return nil
 		}
 	}
-	text := fmt.Sprintf("# Written by Systole while the unit is a cluster resource.\n[Unit]\nBefore=%s\n", a.cfg.daemon())
+	hold, err := a.hold(ctx, bus, st)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("# Written by Systole while the unit is a cluster resource.\n[Unit]\n%s\n", hold)
 	if filepath.Ext(a.unit) == ".service" {
 		text += "\n[Service]\nRestart=no\n"
 	}
@@ -36,6 +40,28 @@ func (a *Agent) claim(ctx context.Context, bus Bus, st State) error {
 		return err
 	}
 	return a.inform(ctx, bus, true)
+}
+
+// hold returns the setting that keeps systemd from stopping the unit at shutdown before the daemon does. Units stop in the
+// reverse order. But for a unit that comes after the daemon, as one after multi-user.target does, the opposite order would
+// be a cycle, which systemd breaks anywhere. Such a unit is taken out of the shutdown instead.
+func (a *Agent) hold(ctx context.Context, bus Bus, st State) (string, error) {
+	later := []string{a.cfg.daemon()}
+	for i := 0; i < len(later); i++ {
+		if slices.Contains(st.After, later[i]) {
+			return "DefaultDependencies=no", nil
+		}
+		its, err := bus.State(ctx, later[i])
+		if err != nil {
+			return "", err
+		}
+		for _, unit := range its.Before {
+			if !slices.Contains(later, unit) {
+				later = append(later, unit)
+			}
+		}
+	}
+	return "Before=" + a.cfg.daemon(), nil
 }
 
 // release gives a stopped unit back.

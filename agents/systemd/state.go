@@ -21,6 +21,8 @@ type State struct {
 	MainPID     int
 	Abandoned   int // processes that were still there when systemd gave up waiting for them (SendSIGKILL=no)
 	DropIns     []string
+	Before      []string // the units that start after it
+	After       []string
 	Description string
 }
 

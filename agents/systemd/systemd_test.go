@@ -221,6 +221,21 @@ func TestAUnitThatWasFoundRunningIsClaimed(t *testing.T) {
 	}
 }
 
+func TestTheDropInMakesNoCycle(t *testing.T) {
+	for after, want := range map[string]string{
+		"network.target": "Before=systoled.service", "systoled.service": "DefaultDependencies=no", "graphical.target": "DefaultDependencies=no",
+	} {
+		f, cfg := rig(t)
+		f.units["systoled.service"] = &State{Before: []string{"multi-user.target"}}
+		f.units["multi-user.target"] = &State{Before: []string{"graphical.target"}}
+		f.units["web.service"].After = []string{after}
+		run(t, cfg, "web", resources.ActionStart, resources.OK)
+		if text, _ := os.ReadFile(f.dropIns()[0]); !strings.Contains(string(text), "[Unit]\n"+want+"\n\n") {
+			t.Errorf("a unit after %s gets %q, want %s", after, text, want)
+		}
+	}
+}
+
 func TestValidate(t *testing.T) {
 	f, cfg := rig(t)
 	run(t, cfg, "web", resources.ActionValidateAll, resources.OK)

@@ -29,6 +29,7 @@ func TestThreeMachines(t *testing.T) {
 		return
 	}
 	s.play(t, "unusable setting", s.unusableSetting)
+	s.play(t, "scopes", s.scopes)
 	s.play(t, "native servers", s.stack(nativeServers))
 
 	s.play(t, "to the unit", func(t *testing.T, active *machine) { run(t, active, asUnit) })
@@ -38,6 +39,7 @@ func TestThreeMachines(t *testing.T) {
 	}
 	s.play(t, "servers as units", s.stack(unitServers))
 	s.play(t, "what is said of units", s.saidOfUnits)
+	s.play(t, "no message bus", s.withoutBus)
 	s.play(t, "removal", s.removal)
 	t.Run("hung node", s.hung)
 }
@@ -207,13 +209,15 @@ group more db php apache`,
 }
 
 var unitServers = servers{
-	// The daemon is ordered after remote-fs.target, so at shutdown this unit is held back by way of another one.
-	prepare: apacheOn8080 + `printf '[Unit]\nBefore=remote-fs.target\n[Service]\nExecStart=sleep infinity\n' > /etc/systemd/system/storage.service`,
+	// systemd orders storage before the daemon, and app after it, each by way of a target.
+	prepare: apacheOn8080 + `printf '[Unit]\nBefore=remote-fs.target\n[Service]\nExecStart=sleep infinity\n' > /etc/systemd/system/storage.service
+		printf '[Unit]\nAfter=multi-user.target\n[Service]\nExecStart=sleep infinity\n' > /etc/systemd/system/app.service`,
 	config: `primitive storage systemd:storage ` + timeouts + `
+primitive app systemd:app ` + timeouts + `
 primitive db systemd:mariadb ` + timeouts + `
 primitive php systemd:$(basename /lib/systemd/system/php*-fpm.service) ` + timeouts + `
 primitive apache systemd:apache2 ` + timeouts + `
-group more storage db php apache`,
+group more storage app db php apache`,
 	check: "systemctl is-active mariadb; [ $(systemctl show -P Restart mariadb) = no ]",
 }
 
@@ -227,9 +231,27 @@ func (s *site) stack(these servers) func(*testing.T, *machine) {
 		shutDown("reboot")(t, active)
 		next := s.whole(t)
 		run(t, next, answers+these.check)
+		run(t, active, "! journalctl --grep 'ordering cycle'")
 		run(t, next, "crm -w resource stop more; crm configure delete more-with-web $(crm configure show more | sed -n 's/^group //p' | tr -d '\\\\')")
 		s.everywhere(t, "! pgrep -a 'mariadbd|mysqld|php-fpm|apache2'")
 	}
+}
+
+// withoutBus moves the unit between machines that have no D-Bus daemon.
+func (s *site) withoutBus(t *testing.T, active *machine) {
+	s.everywhere(t, "systemctl mask --runtime --now dbus.socket dbus.service")
+	run(t, active, "for i in $(seq 10); do crm ra list systemd | grep -c journald; done; crm -w node standby "+active.name)
+	s.serving(t, active)
+	run(t, active, "crm node online "+active.name)
+	s.everywhere(t, "systemctl unmask --runtime dbus.socket dbus.service; systemctl start dbus.socket dbus.service")
+}
+
+// scopes runs the tests of agents/process, of which one needs systemd.
+func (s *site) scopes(t *testing.T, active *machine) {
+	if err := exec.Command("cp", filepath.Join(os.Getenv("SYSTOLE_LAB_BIN"), "process.test"), filepath.Join(active.root, "root")).Run(); err != nil {
+		t.Fatal(err)
+	}
+	run(t, active, "/root/process.test -test.v -test.run Scope | tee /dev/stderr | grep -c 'PASS: TestServiceHasAScope'")
 }
 
 // saidOfUnits tries the units that a newcomer gets wrong.
