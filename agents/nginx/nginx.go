@@ -10,11 +10,11 @@ package nginx
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -224,14 +224,16 @@ func (s server) match(title string, builtIn func() string) daemon.Match {
 	return daemon.MatchFile(shown, s.configfile)
 }
 
-// listens is an error if another server would answer in this one's place.
+// listens is an error if another server would answer in this one's place. The status URL may lead through a proxy of another kind.
 func (s server) listens(ctx context.Context, master proc.Process) error {
-	for _, addr := range slices.Compact([]string{s.addr, web.Address(s.url)}) {
-		if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
-			return err
-		}
+	if err := daemon.Listens(ctx, master, "tcp", s.addr); err != nil {
+		return err
 	}
-	return nil
+	err := daemon.Listens(ctx, master, "tcp", web.Address(s.url))
+	if taken, ok := errors.AsType[daemon.TakenError](err); ok && !s.daemon(ctx).Kind(taken.By) {
+		return nil
+	}
+	return err
 }
 
 func (s server) answers(ctx context.Context, master proc.Process) error {

@@ -6,6 +6,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -430,6 +433,16 @@ func TestAnotherServer(t *testing.T) {
 	if got := theirs.page(); got != "it works" || theirs.pid() != pid {
 		t.Errorf("the other server answers %q, and its pid file has %d, not %d", got, theirs.pid(), pid)
 	}
+}
+
+func TestStatusThroughAProxy(t *testing.T) {
+	s := newSite(t)
+	behind, _ := url.Parse(s.url)
+	proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(behind))
+	defer proxy.Close()
+	s.params["status10url"] = proxy.URL
+	s.run(resources.ActionStart, resources.OK)
+	s.run(resources.ActionMonitor, resources.OK)
 }
 
 func TestPIDFileOverwritten(t *testing.T) {

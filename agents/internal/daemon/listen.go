@@ -43,7 +43,17 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 	if len(others) == 0 {
 		return nil // workers of before a reload
 	}
-	return retry.Final(fmt.Errorf("another server, %s, listens at %s: stop and disable that server, or correct the address", proc.Describe(others[0]), addr))
+	return retry.Final(TakenError{others[0], addr})
+}
+
+// TakenError names the process that listens at an address in a server's place.
+type TakenError struct {
+	By   proc.Process
+	Addr string
+}
+
+func (e TakenError) Error() string {
+	return fmt.Sprintf("another server, %s, listens at %s: stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
 }
 
 // listener is a listening TCP socket; its name is that of its descriptors in /proc.
