@@ -34,7 +34,7 @@ func (c *checker) constraints() {
 			}
 		}
 	}
-	for _, level := range children(c.conf.Child("fencing-topology")) {
+	for level := range c.conf.Child("fencing-topology").Each("fencing-level") {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
 			if d := c.rsc[dev]; d == nil {
 				c.told[level.ID()] = true

@@ -91,6 +91,7 @@ func TestCheck(t *testing.T) {
 		{"alert's attribute misspelled", "alert a mail attributes sever=mx.example.org to root@example.org", []string{`error: a: mail has no attribute "sever"; did you mean server?`}},
 		{"alert switched off", "alert a /no/such/program meta enabled=false", nil},
 		{"alert's meta attributes", "alert a /bin/sh meta timeout=soon to x meta timestamp-fromat=%s", []string{"error: a: timeout=soon is not a time", `warning: a: meta attribute "timestamp-fromat" is unknown; did you mean timestamp-format?`}},
+		{"comment on the topology", "primitive x stonith:fence_pdu params ip=192.0.2.1\n# ft\nfencing_topology a: x", nil},
 		{"fence device missing in a level", "fencing_topology a: nosuch", []string{`error: fencing_topology: there is no fence device "nosuch"`}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
