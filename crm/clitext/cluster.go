@@ -178,7 +178,7 @@ func mergeSet(old, e *cib.Element) *cib.Element {
 	}
 	children := slices.Clone(old.Children())
 	if rules := slices.Collect(e.Each("rule")); rules != nil && !slices.EqualFunc(rules, slices.Collect(old.Each("rule")), Equivalent) {
-		children = append(rules, slices.DeleteFunc(children, func(c *cib.Element) bool { return c.Name() == "rule" })...)
+		children = afterComments(slices.DeleteFunc(children, func(c *cib.Element) bool { return c.Name() == "rule" }), rules)
 	}
 	for c := range e.Each("nvpair") {
 		i := slices.IndexFunc(children, func(o *cib.Element) bool {

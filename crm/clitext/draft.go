@@ -205,11 +205,16 @@ func commented(e *cib.Element, comments []string) *cib.Element {
 			missing = append(missing, c)
 		}
 	}
+	return e.WithChildren(afterComments(slices.Clone(e.Children()), missing)...)
+}
+
+// afterComments inserts elements after the comments at the beginning of a list.
+func afterComments(list, more []*cib.Element) []*cib.Element {
 	at := 0
-	for at < len(e.Children()) && e.Children()[at].Name() == "#comment" {
+	for at < len(list) && list[at].Name() == "#comment" {
 		at++
 	}
-	return e.WithChildren(slices.Insert(slices.Clone(e.Children()), at, missing...)...)
+	return slices.Insert(list, at, more...)
 }
 
 // idsToReuse returns the part of the replaced object whose ids the new object may use again. The members of a container keep
@@ -310,6 +315,7 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 		}
 	}
 	work.release(statements)
+	work.uncomment(statements)
 	var errs []error
 	for len(statements) > 0 {
 		var later []Statement
@@ -358,6 +364,17 @@ func (d *Draft) release(statements []Statement) {
 		})
 		if len(kept) < len(o.elem.Children()) {
 			d.put(k, o.at, o.elem.WithChildren(kept...))
+		}
+	}
+}
+
+// uncomment removes the comments of the sets of options for which the statements bring new ones. Several statements may add to one set.
+func (d *Draft) uncomment(statements []Statement) {
+	for _, s := range statements {
+		if k := objects[s.Keyword()]; k.isOptions() && len(s.comments) > 0 {
+			if o, err := d.replaced(k, s, Update); err == nil && o.elem != nil {
+				d.put(k, o.at, withoutComments(o.elem))
+			}
 		}
 	}
 }

@@ -83,3 +83,18 @@ func TestUpdateOfSetWithRule(t *testing.T) {
 		t.Error(d.Configuration())
 	}
 }
+
+func TestUpdateReplacesCommentsOfOptions(t *testing.T) {
+	for _, keyword := range []string{"property", "rsc_defaults", "op_defaults"} {
+		d := NewDraft(nil)
+		for _, text := range []string{"# old\nK a=1", "# new\nK b=1\n# more\nK c=1", "K d=1"} {
+			if err := d.Load(strings.ReplaceAll(text, "K", keyword), LoadUpdate); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := d.Configuration().String()
+		if strings.Contains(got, "old") || !strings.Contains(got, "new") || !strings.Contains(got, "more") || strings.Count(got, "<nvpair") != 4 {
+			t.Error(got)
+		}
+	}
+}
