@@ -2,29 +2,91 @@ package alerts
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/smtp"
+	"net/textproto"
 	"slices"
 	"strings"
 )
 
-// login authenticates by the first of our mechanisms that the server offers (RFC 4954). Each of them gives the password away
-// to a listener, CRAM-MD5 by a dictionary attack, so all need TLS unless the server is on this machine.
-func login(s *smtp.Client, local bool, user, password string) error {
+// extension says whether the server has an extension, and with which parameters. Package smtp knows neither keywords in lower
+// case nor the old form AUTH=LOGIN, and does not show the server's list, so EHLO is repeated if it finds nothing (RFC 5321, 4.1.4).
+func extension(s *smtp.Client, ehlo, keyword string) (has bool, params string) {
+	if has, params = s.Extension(keyword); has {
+		return has, strings.ToUpper(params)
+	}
+	if code, list, err := ask(s, "EHLO "+ehlo); err == nil && code == 250 {
+		for _, line := range strings.Split(strings.ToUpper(list), "\n")[1:] {
+			if word, rest, _ := strings.Cut(strings.Replace(line, "=", " ", 1), " "); word == keyword {
+				has, params = true, strings.TrimSpace(params+" "+rest)
+			}
+		}
+	}
+	return has, params
+}
+
+// ask sends one line and reads the reply.
+func ask(s *smtp.Client, line string) (code int, text string, err error) {
+	if err := s.Text.PrintfLine("%s", line); err != nil {
+		return 0, "", err
+	}
+	return s.Text.ReadResponse(0)
+}
+
+// Replies to AUTH (RFC 4954).
+const (
+	authAccepted    = 235
+	authChallenge   = 334
+	authUnsupported = 504
+)
+
+// login authenticates by the first of our mechanisms that the server offers and supports; a rejected password is not tried again.
+// Each of them gives the password away to a listener, CRAM-MD5 by a dictionary attack, so all need TLS unless the server is on this machine.
+func login(s *smtp.Client, ehlo string, local bool, user, password string) error {
 	if _, encrypted := s.TLSConnectionState(); !encrypted && !local {
 		return errors.New("the password is not sent over an unencrypted connection: use a port with TLS (587 or 465), without tls=no")
 	}
-	_, list := s.Extension("AUTH")
-	switch offered := strings.Fields(strings.ToUpper(list)); {
-	case slices.Contains(offered, "PLAIN"):
-		return s.Auth(&answers{"PLAIN", []byte("\x00" + user + "\x00" + password), nil})
-	case slices.Contains(offered, "LOGIN"):
-		return s.Auth(&answers{"LOGIN", nil, []string{user, password}})
-	case slices.Contains(offered, "CRAM-MD5"):
-		return s.Auth(smtp.CRAMMD5Auth(user, password))
+	_, list := extension(s, ehlo, "AUTH")
+	err := fmt.Errorf("it offers %s, and PLAIN, LOGIN or CRAM-MD5 is needed; for a server that needs no login, leave out user", cmp.Or(OneLine(list), "no authentication"))
+	for _, a := range []smtp.Auth{
+		&answers{"PLAIN", []byte("\x00" + user + "\x00" + password), nil},
+		&answers{"LOGIN", nil, []string{user, password}},
+		smtp.CRAMMD5Auth(user, password),
+	} {
+		mechanism, first, _ := a.Start(nil) // none of these can fail
+		if !slices.Contains(strings.Fields(list), mechanism) {
+			continue
+		}
+		err = exchange(s, a, strings.TrimSpace("AUTH "+mechanism+" "+base64.StdEncoding.EncodeToString(first)))
+		if reply, ok := errors.AsType[*textproto.Error](err); !ok || reply.Code != authUnsupported {
+			break
+		}
 	}
-	return fmt.Errorf("it offers %s, and PLAIN, LOGIN or CRAM-MD5 is needed; for a server that needs no login, leave out user", cmp.Or(OneLine(list), "no authentication"))
+	return err
+}
+
+// exchange sends an AUTH command and answers the challenges. Unlike [smtp.Client.Auth], it keeps the connection after a refusal.
+func exchange(s *smtp.Client, a smtp.Auth, line string) error {
+	for {
+		code, text, err := ask(s, line)
+		if err != nil || code == authAccepted {
+			return err
+		}
+		if code != authChallenge {
+			return &textproto.Error{Code: code, Msg: text}
+		}
+		challenge, err := base64.StdEncoding.DecodeString(text)
+		if err != nil {
+			return fmt.Errorf("its challenge cannot be read: %w", err)
+		}
+		answer, err := a.Next(challenge, true)
+		if err != nil {
+			return err
+		}
+		line = base64.StdEncoding.EncodeToString(answer)
+	}
 }
 
 // answers is a mechanism that does not depend on what the server asks: servers word the prompts of LOGIN as they like.
@@ -36,14 +98,11 @@ type answers struct {
 
 func (a *answers) Start(*smtp.ServerInfo) (string, []byte, error) { return a.mechanism, a.first, nil }
 
-func (a *answers) Next(_ []byte, more bool) ([]byte, error) {
-	if !more {
-		return nil, nil
-	}
+func (a *answers) Next(_ []byte, _ bool) ([]byte, error) {
 	if len(a.later) == 0 {
 		return nil, errors.New("it asks for more than a user and a password")
 	}
 	answer := a.later[0]
 	a.later = a.later[1:]
-	return append([]byte{}, answer...), nil // nil would end the exchange
+	return []byte(answer), nil
 }

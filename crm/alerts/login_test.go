@@ -24,7 +24,7 @@ func init() {
 	}
 }
 
-// loginAt logs in at a server that offers some mechanisms and sends the prompts. It returns what the server heard.
+// loginAt logs in at a server that offers some mechanisms and sends the prompts, or refusals (5xx). It returns what the server heard.
 func loginAt(t *testing.T, offers string, local bool, prompts ...string) (heard string, err error) {
 	near, far := net.Pipe()
 	done := make(chan struct{})
@@ -32,14 +32,20 @@ func loginAt(t *testing.T, offers string, local bool, prompts ...string) (heard 
 		defer close(done)
 		c := textproto.NewConn(far)
 		c.PrintfLine("220 here")
-		c.ReadLine()
-		c.PrintfLine("250-here\r\n250 %s", offers)
 		for line, err := c.ReadLine(); err == nil; line, err = c.ReadLine() {
+			if strings.HasPrefix(line, "EHLO ") {
+				c.PrintfLine("250-here\r\n250 %s", offers)
+				continue
+			}
 			if heard += line + "\n"; len(prompts) == 0 {
 				c.PrintfLine("235 ok")
 				continue
 			}
-			c.PrintfLine("334 %s", base64.StdEncoding.EncodeToString([]byte(prompts[0])))
+			if strings.HasPrefix(prompts[0], "5") {
+				c.PrintfLine("%s", prompts[0])
+			} else {
+				c.PrintfLine("334 %s", base64.StdEncoding.EncodeToString([]byte(prompts[0])))
+			}
 			prompts = prompts[1:]
 		}
 	}()
@@ -47,7 +53,7 @@ func loginAt(t *testing.T, offers string, local bool, prompts ...string) (heard 
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = login(s, local, "tim", "tanstaaftanstaaf")
+	err = login(s, "localhost", local, "tim", "tanstaaftanstaaf")
 	s.Close()
 	<-done
 	return heard, err
@@ -61,6 +67,9 @@ func TestLogin(t *testing.T) {
 	}{
 		{"AUTH LOGIN PLAIN", nil, "AUTH PLAIN AHRpbQB0YW5zdGFhZnRhbnN0YWFm\n"},
 		{"AUTH XOAUTH2 login", []string{"User Name", "Kennwort"}, "AUTH LOGIN\ndGlt\ndGFuc3RhYWZ0YW5zdGFhZg==\n"},
+		{"AUTH=LOGIN", []string{"u", "p"}, "AUTH LOGIN\ndGlt\ndGFuc3RhYWZ0YW5zdGFhZg==\n"},
+		{"auth login", []string{"u", "p"}, "AUTH LOGIN\ndGlt\ndGFuc3RhYWZ0YW5zdGFhZg==\n"},
+		{"AUTH PLAIN LOGIN", []string{"504 not this one", "u", "p"}, "AUTH PLAIN AHRpbQB0YW5zdGFhZnRhbnN0YWFm\nAUTH LOGIN\ndGlt\ndGFuc3RhYWZ0YW5zdGFhZg==\n"},
 		// The example of RFC 2195.
 		{"AUTH CRAM-MD5", []string{"<1896.697170952@postoffice.reston.mci.net>"}, "AUTH CRAM-MD5\ndGltIGI5MTNhNjAyYzdlZGE3YTQ5NWI0ZTZlNzMzNGQzODkw\n"},
 	} {
@@ -70,6 +79,9 @@ func TestLogin(t *testing.T) {
 		if heard, err := loginAt(t, c.offers, false, c.prompts...); err == nil || heard != "" {
 			t.Errorf("%s, without TLS on another machine: %v, heard %q", c.offers, err, heard)
 		}
+	}
+	if heard, err := loginAt(t, "AUTH PLAIN LOGIN", true, "535 wrong"); err == nil || !strings.Contains(err.Error(), "535") || strings.Contains(heard, "LOGIN") {
+		t.Errorf("a wrong password: %v, heard %q", err, heard)
 	}
 	for offers, want := range map[string]string{"AUTH GSSAPI NTLM": "it offers GSSAPI NTLM", "SIZE 1": "it offers no authentication"} {
 		if heard, err := loginAt(t, offers, true); err == nil || !strings.Contains(err.Error(), want) || heard != "" {

@@ -127,13 +127,15 @@ func sendMail(ctx context.Context, c Call) error {
 	if err := s.Hello(ehlo); err != nil {
 		return err
 	}
-	if offered, _ := s.Extension("STARTTLS"); offered && !plain {
-		if err := s.StartTLS(secure); err != nil {
-			return fmt.Errorf("TLS with %s: %w; tls=no does without", host, err)
+	if !plain {
+		if offered, _ := extension(s, ehlo, "STARTTLS"); offered {
+			if err := s.StartTLS(secure); err != nil {
+				return fmt.Errorf("TLS with %s: %w; tls=no does without", host, err)
+			}
 		}
 	}
 	if name := c.Params["user"]; name != "" {
-		if err := login(s, local, name, c.Params["password"]); err != nil {
+		if err := login(s, ehlo, local, name, c.Params["password"]); err != nil {
 			return fmt.Errorf("login at %s: %w", host, err)
 		}
 	}
