@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -133,4 +134,13 @@ func usualLevels(groups []string, a slog.Attr) slog.Attr {
 		}
 	}
 	return a
+}
+
+// complain prints an error for which there is no log. In the journal, each of its lines has the priority of an error.
+func complain(stderr io.Writer, text string) {
+	head := ""
+	if f, ok := stderr.(*os.File); ok && inJournal(f, os.Getenv("JOURNAL_STREAM")) {
+		head = fmt.Sprintf("<%d>", priority(slog.LevelError))
+	}
+	fmt.Fprintln(stderr, head+"systoled: "+strings.ReplaceAll(text, "\n", "\n"+head))
 }

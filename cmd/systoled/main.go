@@ -55,7 +55,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	cfg, err := conf.Load(*path)
 	if err != nil {
-		fmt.Fprintln(stderr, "systoled:", err)
+		complain(stderr, err.Error())
 		return int(exit.Config)
 	}
 	if os.Getenv(childEnv) == deputyName {
@@ -82,7 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	case err == nil:
 		return int(exit.OK)
 	case lasting || errors.Is(err, cluster.ErrNoCluster):
-		fmt.Fprintln(stderr, "systoled:", err)
+		complain(stderr, err.Error())
 		return int(exit.Config)
 	default:
 		log.Error("the daemon ends", "err", err)

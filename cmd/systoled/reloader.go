@@ -24,7 +24,11 @@ import (
 // reload returns when the node of that daemon is a member with its lease again. If it had none, it returns when the new program answers.
 func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	say := func(code exit.Code, format string, args ...any) int {
-		fmt.Fprintf(stderr, "systoled: "+format+"\n", args...)
+		if text := fmt.Sprintf(format, args...); code == exit.OK {
+			fmt.Fprintln(stderr, "systoled:", text)
+		} else {
+			complain(stderr, text)
+		}
 		return int(code)
 	}
 	const refused = "reload refused, and the daemon goes on as it was: %s"
