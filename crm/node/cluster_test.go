@@ -51,6 +51,8 @@ type testNode struct {
 	watchdog  time.Duration // see watchdog_test.go
 	told      atomic.Int64  // to the deputy
 	deputy    func()        // ends it; nil without one
+	witness   bool
+	waiting   atomic.Value // the last text for the service manager
 	*Node
 	stop  context.CancelFunc
 	ended chan error
@@ -325,8 +327,9 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Store: store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap}, Peers: func() map[string]string { return peers },
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
-		Alerts: n.c.told(n.name),
-		State:  n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
+		Alerts:  n.c.told(n.name),
+		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
+		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
 		Deputy: func(less time.Duration) { n.told.Store(int64(less)) },
 		Stop: func(cause string) {
 			select {

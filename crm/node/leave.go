@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
+
+	"systole/crm/events"
 )
 
 // This file takes the node out of the cluster in good order. No wait here outlasts those who could answer it.
@@ -13,6 +16,9 @@ const (
 	// leavePatience is how long the cluster may take to move everything to other nodes
 	// (Pacemaker's shutdown-escalation).
 	leavePatience = 20 * time.Minute
+	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
+	firstReminder = 10 * time.Second
+	nextReminder  = time.Minute
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.
 	lastBeats = 3
@@ -30,7 +36,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	if optionsOf(n.CIB()).Maintenance() && n.Ignoring() && len(n.exec.Active()) > 0 {
 		return n.leaveRunning(ctx)
 	}
-	if _, err := n.drain(ctx, func() bool { return n.idleWithoutLease() || n.abandoned() }); err != nil {
+	quiet := n.remind(ctx)
+	_, err := n.drain(ctx, func() bool { return n.idleWithoutLease() || n.abandoned() })
+	if quiet(); err != nil {
 		n.log.Warn("this node now stops its resources itself", "cause", err)
 		return n.stopAlone(context.WithoutCancel(ctx))
 	}
@@ -41,6 +49,38 @@ func (n *Node) Leave(ctx context.Context) error {
 		n.right.rest()
 	}
 	return n.sayLeaving(ctx)
+}
+
+// remind reports now and again which resources keep this node from leaving before ctx's deadline, until quiet is called.
+func (n *Node) remind(ctx context.Context) (quiet func()) {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for pause := firstReminder; sleep(ctx, pause); pause = nextReminder {
+			var ids []string
+			for _, a := range n.exec.Active() {
+				ids = append(ids, a.ID)
+			}
+			text := ""
+			if len(ids) > 0 {
+				text = fmt.Sprintf(`this node is leaving and waits for the cluster to stop %s; "crm explain RESOURCE" says why a resource still runs: `+
+					`an unmanaged one needs "crm resource manage RESOURCE", a blocked one "crm resource cleanup RESOURCE"; in %v this node stops them itself`,
+					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
+				n.log.Log(ctx, events.LevelNotable, text)
+			}
+			n.showWait(text)
+		}
+		n.showWait("")
+	}()
+	return func() { cancel(); <-done }
+}
+
+func (n *Node) showWait(text string) {
+	if n.cfg.Waiting != nil {
+		n.cfg.Waiting(text)
+	}
 }
 
 // leaveRunning prepares the end of the daemon while the cluster is in maintenance: all resources go on running. The DC

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"systole/resources"
 )
 
 // allBut does something to all other nodes.
@@ -79,4 +82,30 @@ func TestLeaveWithoutMajority(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		n := c.holder("r1")
+		c.world.mu.Lock()
+		c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric
+		c.world.mu.Unlock()
+		left := make(chan error, 1)
+		go func() { left <- n.Leave(t.Context()) }()
+		time.Sleep(time.Second)
+		for _, step := range []struct {
+			pause time.Duration
+			want  string
+		}{{firstReminder, "in 19m50s"}, {nextReminder, "in 18m50s"}} {
+			time.Sleep(step.pause)
+			if text, _ := n.waiting.Load().(string); !strings.Contains(text, "to stop r1;") || !strings.Contains(text, step.want) {
+				t.Errorf("it says %q, want r1 and %q", text, step.want)
+			}
+		}
+		c.allBut(n, (*testNode).powerOff)
+		if <-left; n.waiting.Load() != "" {
+			t.Errorf("after the wait it says %q", n.waiting.Load())
+		}
+	})
 }

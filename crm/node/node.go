@@ -121,6 +121,8 @@ type Config struct {
 	// Realtime says in a sentence how the kernel schedules this process, for "crm cluster timing".
 	Realtime string
 
+	// Waiting shows the service manager what [Node.Leave] waits for, "" for nothing; may be nil.
+	Waiting func(text string)
 	// Stop must cancel Run's context. It is called when this node is to leave the cluster or to shut down. It is
 	// required.
 	Stop func(cause string)
