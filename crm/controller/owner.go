@@ -95,7 +95,7 @@ func stopped(op *cib.Element) bool {
 	return false
 }
 
-// IsWitness says whether a node, given by its element in the CIB's nodes section, only votes. A witness takes no orders
+// IsWitness says whether a node, given by its element in the CIB's nodes section, only votes. A witness starts nothing
 // and is never probed.
 func IsWitness(node *cib.Element) bool {
 	for pair := range cib.Pairs(node, "instance_attributes") {

@@ -156,7 +156,7 @@ func asWitness(node *cib.Element, witness bool) *cib.Element {
 	if !witness {
 		return kept
 	}
-	id := "witness-" + node.ID()
+	id := witnessSet(node)
 	set := cib.New("instance_attributes", "id", id)
 	for _, a := range witnessAttrs {
 		set = set.Append(cib.New("nvpair", "id", id+"-"+a.name, "name", a.name, "value", a.value))
@@ -164,17 +164,20 @@ func asWitness(node *cib.Element, witness bool) *cib.Element {
 	return kept.Append(set)
 }
 
-// markWitness adds this node to the CIB as a witness, if only its own systole.conf says so yet.
+// markWitness keeps the CIB in line with this node's systole.conf on whether the node is a witness. It removes only the
+// attributes that [asWitness] has added, not an administrator's.
 func (n *Node) markWitness(ctx context.Context) {
-	for n.cfg.Witness && sleep(ctx, voterInterval) {
-		if !slices.Contains(nodeNames(n.CIB()), n.cfg.Name) {
-			continue
-		}
-		if err := n.configure(ctx, cluster.Entrant{Name: n.cfg.Name, Witness: true}); err == nil {
-			return
+	for sleep(ctx, voterInterval) {
+		for e := range n.CIB().Section("nodes").Each("node") {
+			if e.Get("uname") == n.cfg.Name && controller.IsWitness(e) != n.cfg.Witness && (n.cfg.Witness || e.Find(witnessSet(e)) != nil) {
+				_ = n.configure(ctx, cluster.Entrant{Name: n.cfg.Name, Witness: n.cfg.Witness}) // tried again in the next round
+			}
 		}
 	}
 }
+
+// witnessSet is the id of the set that holds a node's witnessAttrs.
+func witnessSet(node *cib.Element) string { return "witness-" + node.ID() }
 
 // nextNodeID returns a free id for a node: the largest number in use, plus one.
 func nextNodeID(c *cib.CIB) string {

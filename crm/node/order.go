@@ -107,7 +107,7 @@ func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
 		n.shutdownOrdered()
 		return nil
 	}
-	if n.cfg.Witness {
+	if n.cfg.Witness && !forWitness(m.Op) {
 		return &refusal{Reason: fmt.Sprintf("%s is a witness: it runs no resources", n.cfg.Name)}
 	}
 	if m.Op.Action == resources.ActionCancel && m.Op.Meta["operation"] == "" {
@@ -121,6 +121,16 @@ func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
 		m.Op.Action = resources.ActionReload
 	}
 	return refusalOf(n.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: ownParams(n.defined(n.CIB()), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
+}
+
+// forWitness says whether a witness carries out an operation: it may still have resources from before it became one, which
+// must be monitored until they have left. It starts nothing and is not probed.
+func forWitness(op resources.Op) bool {
+	switch op.Action {
+	case resources.ActionStop, resources.ActionDemote, resources.ActionMigrateTo, resources.ActionNotify, resources.ActionCancel:
+		return true
+	}
+	return op.Action == resources.ActionMonitor && op.Interval > 0
 }
 
 // unprepared refuses an operation if the cluster does not yet know something that it must know before the operation begins.
