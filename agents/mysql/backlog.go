@@ -131,22 +131,22 @@ func (s server) drainedFile() string { return s.pidfile + ".drained" }
 
 // saveBacklog is for a stop, which cannot be refused: a replica without a primary applies what it has, as far as time allows.
 func (r *replica) saveBacklog(ctx context.Context, c *session, within time.Duration) error {
-	quick, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	now, err := c.replication(quick)
+	if own, err := c.isOn(ctx, readOnly); !own {
+		return err
+	}
+	now, err := c.replication(ctx)
 	if err != nil || !now.configured {
 		return err
 	}
-	if own, err := c.word(quick, "SELECT @@global.read_only"); err != nil || !isOn(own) {
-		return err
-	}
+	quick, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
 	source := r.remote(now.source)
 	defer source.Close()
-	if its, err := source.word(quick, "SELECT @@global.read_only"); err == nil && !isOn(its) {
+	if its, err := source.isOn(quick, readOnly); err == nil && !its {
 		return nil // the primary has it all, and its commits would wait
 	}
-	ctx, cancel = context.WithTimeout(ctx, within)
-	defer cancel()
 	self, err := r.drain(ctx, c, within)
 	if err != nil || !self.Applied.Covers(self.Received) {
 		return err

@@ -23,6 +23,7 @@ var (
 		mySQL:   {"SELECT REGEXP_REPLACE(@@global.gtid_owned, '#[0-9]+', '')", "SELECT @@global.gtid_executed"}} // a commit moves from the first to the second
 	awaitPosition = phrase{"SELECT MASTER_GTID_WAIT(?, ?)", "SELECT WAIT_FOR_EXECUTED_GTID_SET(?, ?)"}
 
+	readOnly = phrase{"read_only", "read_only"}
 	// The degree of read-only that binds administrators too (MariaDB has it from 12.0 on), and the way back to one that does not.
 	askSealed = phrase{"SELECT CONCAT(@@global.read_only) = 'NO_LOCK_NO_ADMIN'", "SELECT @@global.super_read_only"}
 	seal      = phrase{"SET GLOBAL read_only=NO_LOCK_NO_ADMIN", "SET GLOBAL super_read_only=ON"}

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -409,13 +410,16 @@ type clone struct {
 	log      *strings.Builder
 }
 
+// addresses counts the servers of clones: each has an address of its own, so that tests can run at once.
+var addresses atomic.Int32
+
 func newClone(t *testing.T, nodes ...string) *clone {
 	t.Helper()
 	c := &clone{registry: newRegistry(), t: t, machines: map[string]*machine{}, log: &strings.Builder{}}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(c.log, t.Output()), nil))
-	for i, node := range nodes {
+	for _, node := range nodes {
 		m := newMachine(t, node)
-		addr := fmt.Sprintf("127.0.%d.%d", os.Getpid()%250+1, i+1)
+		addr := fmt.Sprintf("127.0.%d.%d", os.Getpid()%250+1, addresses.Add(1)%250+1)
 		m.params["additional_parameters"] = strings.Replace(m.params["additional_parameters"], "--skip-networking", "--bind-address="+addr+" --port=33306", 1)
 		m.params["replication_port"] = "33306"
 		m.params["replication_passwd"] = "it's a \\secret"

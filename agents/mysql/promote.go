@@ -49,8 +49,9 @@ func (r *replica) ready(ctx context.Context) (self Instance, err error) {
 	if err != nil {
 		return self, err
 	}
-	within := remaining(ctx) / 2
-	if _, last, _ := Latest(notes); last.Role != RoleDemoted { // else the cluster would give the role back, and take it again
+	// After a demotion the cluster would give the role back, and take it again. And only the daemon understands "later".
+	within := remaining(ctx) * 3 / 4
+	if _, last, _ := Latest(notes); last.Role != RoleDemoted && resources.Mark(ctx) != "" {
 		within = min(within, takeOverWithin)
 	}
 	c := r.local()

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 // longBoth is a story with each kind of server that takes seconds with either.
 func longBoth(t *testing.T, story func(*testing.T)) {
 	long(t)
+	t.Parallel() // they mostly wait
 	both(t, story)
 }
 
@@ -145,7 +145,7 @@ func TestReplicaThatCannotReachThePrimary(t *testing.T) {
 	a.do(resources.ActionStart, resources.OK)
 	b.do(resources.ActionStart, resources.OK)
 	a.do(resources.ActionPromote, resources.OK)
-	c.put(c.kept, "a", "db_mysql_master_IP", strings.TrimSuffix(c.kept["a"]["db_mysql_master_IP"], "1")+"9")
+	c.put(c.kept, "a", "db_mysql_master_IP", "127.0.255.1")
 	b.says(resources.ActionMonitor, resources.Degraded, "does not follow the primary a", "connection refused")
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 	if got := c.transient["b"]["readable"]; got != "0" {
@@ -213,10 +213,10 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
 		c, b := lagging(t, func(b *machine) {
 			b.stopReplica("")
-			b.exec(phrase{"CHANGE MASTER TO MASTER_DELAY=20", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=20"}[b.dialect])
+			b.exec(phrase{"CHANGE MASTER TO MASTER_DELAY=30", "CHANGE REPLICATION SOURCE TO SOURCE_DELAY=30"}[b.dialect])
 			b.exec(startReplica[b.dialect])
 		})
-		b.op.Timeout = 8 * time.Second
+		b.op.Timeout = 16 * time.Second
 		b.params["max_slave_lag"], b.params["evict_outdated_slaves"] = "-1", "true"
 		b.do(resources.ActionMonitor, resources.Degraded) // the cluster has not noticed yet
 		c.running("b")
@@ -224,7 +224,7 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 			t.Fatalf("%+v, attributes %v", res, c.transient["b"])
 		}
 		b.says(resources.ActionMonitor, resources.Degraded, "not applied yet")
-		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy", "Access denied")
+		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy")
 		c.settle("b is a candidate", func() bool { return c.transient["b"]["master-db"] == "100" }, "b")
 		b.takesOver()
 	})

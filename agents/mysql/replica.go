@@ -205,7 +205,7 @@ func (r *replica) end(ctx context.Context) error {
 // for a replica: it would let that through, and have what the next primary lacks. As after a power cut, the log then has it and the tables have not.
 func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	until := time.Now().Add(stopGrace(r.op))
-	quick, cancel := context.WithTimeout(ctx, time.Second)
+	quick, cancel := context.WithTimeout(ctx, time.Until(until)/4)
 	defer cancel()
 	var err error
 	if r.dialect, err = r.monitor(quick, 0); err != nil { // with too many waiting clients it answers nobody
@@ -245,8 +245,7 @@ func (r *replica) prepareAccount(ctx context.Context) error {
 func (r *replica) beReplica(ctx context.Context, set settings) error {
 	c := r.local()
 	defer c.Close()
-	now, err := c.word(ctx, "SELECT @@global.read_only")
-	if err != nil || !isOn(now) { // a primary that was found running
+	if is, err := c.isOn(ctx, readOnly); !is { // a primary that was found running
 		return err
 	}
 	if err := r.park(ctx, c); err != nil {

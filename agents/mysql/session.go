@@ -187,8 +187,8 @@ func missing(err error) bool { return refusal(err, 1049, 1146) }
 // timedOut tells whether a statement gave up waiting for locks.
 func timedOut(err error) bool { return refusal(err, 1205) }
 
-// denied tells whether a login was refused for its user or password.
-func denied(err error) bool { return refusal(err, 1045, 1698) }
+// denied tells whether a login was refused for its user or password. MySQL may tell an unknown user that its plugin is missing.
+func denied(err error) bool { return refusal(err, 1045, 1698, 1524) }
 
 // isOn reads a variable's value. Switches answer 0 or 1, and lists of degrees with a name: MariaDB 12
 // made one of read_only. Only what says so is off.

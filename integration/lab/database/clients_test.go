@@ -10,8 +10,11 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 )
 
-// writers is how many clients write at once, so that some commit is under way at any power cut.
-const writers = 4
+// How many clients write at once, and how long each waits between two rows. A replica in the lab must keep up with them.
+const (
+	writers = 4
+	pause   = 250 * time.Millisecond
+)
 
 // clients insert rows through the virtual IP, and remember which were acknowledged.
 type clients struct {
@@ -39,7 +42,7 @@ func (c *clients) write(ctx context.Context) (stop func()) {
 	var all sync.WaitGroup
 	for range writers {
 		all.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			for ; ctx.Err() == nil; time.Sleep(pause) {
 				c.insert(ctx)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,6 +48,7 @@ type product struct {
 	binary, settings string
 	delay            string // statements that make a replica apply so many seconds late
 	status           string
+	create           []string // options that create a database, if that takes too long in a node
 }
 
 func TestMariaDB(t *testing.T) {
@@ -63,7 +65,8 @@ func TestMySQL(t *testing.T) {
 	}
 	play(t, product{
 		binary: filepath.Join(prefix, "bin/mysqld"), settings: "innodb_redo_log_capacity=16M\nmysqlx=OFF\nperformance_schema=OFF", status: "SHOW REPLICA STATUS",
-		delay: "STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY=%d; START REPLICA SQL_THREAD",
+		delay:  "STOP REPLICA SQL_THREAD; CHANGE REPLICATION SOURCE TO SOURCE_DELAY=%d; START REPLICA SQL_THREAD",
+		create: []string{"--no-defaults", "--initialize-insecure", "--user=root", "--innodb-redo-log-capacity=16M"},
 	})
 }
 
@@ -72,7 +75,8 @@ type story struct {
 	*testing.T
 	*stage.Cluster
 	product
-	clients *clients
+	clients    *clients
+	stopWrites func()
 }
 
 func play(t *testing.T, p product) {
@@ -90,6 +94,9 @@ func play(t *testing.T, p product) {
 		s.must(n.WithDisk(512))
 	}
 	s.must(s.Form(t.Context()))
+	if p.create != nil {
+		s.createOutside()
+	}
 	s.must(s.Configure(t.Context(), s.Nodes[2], fmt.Sprintf(configuration, p.binary)))
 	primary, _ := s.protected()
 	s.sql(primary, "CREATE DATABASE shop; CREATE TABLE shop.t (n INT PRIMARY KEY); CREATE USER shop IDENTIFIED BY 'shop'; GRANT ALL ON shop.* TO shop")
@@ -103,14 +110,35 @@ func play(t *testing.T, p product) {
 	}
 }
 
-// act plays one fault while the clients write. In the end both servers have the same rows, and all that were acknowledged.
+// createOutside gives both machines an empty database that was made on this computer.
+func (s story) createOutside() {
+	dir := s.TempDir()
+	pack := `"$0" "$@" --datadir=$PWD/data && tar -czf data.tgz -C data --exclude=auto.cnf .` // that file has the server's uuid
+	create := exec.Command("sh", slices.Concat([]string{"-c", pack, s.binary}, s.create)...)
+	create.Dir = dir
+	if out, err := create.CombinedOutput(); err != nil {
+		s.Fatalf("%v: %s", err, out)
+	}
+	archive, err := s.Lab.Put(filepath.Join(dir, "data.tgz"))
+	s.must(err)
+	s.must(s.Each(s.Nodes[:2], func(n *lab.Node) error {
+		_, err := n.Shell(s.Context(), "tar -xzf "+archive+" -C /srv/mysql && chown -R mysql:mysql /srv/mysql && sync")
+		return err
+	}))
+}
+
+// act plays one fault while the clients write.
 func (s story) act(fault func(story)) {
-	stop := s.clients.write(s.Context())
-	defer stop()
+	s.stopWrites = s.clients.write(s.Context())
+	defer s.stopWrites()
 	s.writes(time.Now(), patience)
 	fault(s)
+}
+
+// recovers waits until the replica can take over again. Both servers then have the same rows, and all that were acknowledged.
+func (s story) recovers() {
 	primary, replica := s.protected()
-	stop()
+	s.stopWrites()
 	s.hasAll(primary)
 	s.await("both servers have the same rows", patience, func() bool {
 		here, err1 := rows(s.Context(), primary.Addr.String())
@@ -121,11 +149,17 @@ func (s story) act(fault func(story)) {
 
 func powerCut(s story) {
 	primary, replica := s.protected()
+	s.Lab.LAN.DropTCP(primary, replica, 3306) // for a moment, so that it dies with commits in its log that the replica lacks
+	time.Sleep(3 * pause)
 	primary.PowerCut()
+	primary.Mend()
 	s.writes(time.Now(), patience)
 	s.hasAll(replica)
 	s.reports("no replica can take over", patience)
-	s.back(primary)
+	ctx, cancel := s.Lab.Within(s.Context(), patience)
+	defer cancel()
+	s.must(s.Return(ctx, primary, s.Nodes[2]))
+	s.recovers()
 }
 
 func packetsDropped(s story) {
@@ -139,6 +173,7 @@ func packetsDropped(s story) {
 	s.reports("cannot fetch from the primary", told)
 	s.reports("no replica can take over", told)
 	primary.Mend()
+	s.recovers()
 }
 
 func replicaLags(s story) {
@@ -162,14 +197,6 @@ func replicaLags(s story) {
 		s.Error("the replica was restarted")
 	}
 	s.hasAll(replica)
-	s.back(primary)
-}
-
-func (s story) back(n *lab.Node) {
-	s.Helper()
-	ctx, cancel := s.Lab.Within(s.Context(), patience)
-	defer cancel()
-	s.must(s.Return(ctx, n, s.Nodes[2]))
 }
 
 // protected waits until both instances run, and the status has nothing to report.
