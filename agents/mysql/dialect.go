@@ -40,7 +40,8 @@ var (
 		"CHANGE MASTER TO MASTER_HOST=%s, MASTER_PORT=%s, MASTER_USER=%s, MASTER_PASSWORD=%s, MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=2, MASTER_HEARTBEAT_PERIOD=1",
 		"CHANGE REPLICATION SOURCE TO SOURCE_HOST=%s, SOURCE_PORT=%s, SOURCE_USER=%s, SOURCE_PASSWORD=%s, SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=2, " +
 			"SOURCE_HEARTBEAT_PERIOD=1, SOURCE_RETRY_COUNT=1000000, GET_SOURCE_PUBLIC_KEY=1"}
-	sourceTLS = phrase{"MASTER_SSL", "SOURCE_SSL"}
+	sourceTLS   = phrase{"MASTER_SSL", "SOURCE_SSL"}
+	sourceDelay = phrase{"MASTER_DELAY", "SOURCE_DELAY"}
 
 	// Columns of showReplica.
 	columnHost     = phrase{"Master_Host", "Source_Host"}
@@ -133,4 +134,5 @@ var cloneOptions = [...][]option{
 var filters = []string{
 	"binlog-do-db", "binlog-ignore-db", "replicate-do-db", "replicate-ignore-db", "replicate-do-table", "replicate-ignore-table",
 	"replicate-wild-do-table", "replicate-wild-ignore-table", "replicate-rewrite-db", "slave-skip-errors", "replica-skip-errors",
+	"replicate-ignore-server-ids", "replicate-do-domain-ids", "replicate-ignore-domain-ids", // of CHANGE MASTER, as showReplica calls them
 }

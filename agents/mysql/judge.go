@@ -20,6 +20,8 @@ type Instance struct {
 	ReadOnly bool
 	// History are all promotions in its history, by term.
 	History []Promotion
+	// Filter names one that it has or has had: it may lack what Applied says it has.
+	Filter string
 }
 
 // Promotion is a row of the table of terms.
@@ -69,7 +71,36 @@ func Latest(notes map[string]Note) (node string, note Note, ok bool) {
 // The rules, of which DESIGN.md gives the reasons: every instance that counts
 // holds the row of the newest promotion; the source reaches at least as far as
 // all of them; and whatever the newest primary confirmed is on one of them.
-func Judge(f Facts) (v Verdict, err error) {
+// An instance that has had a filter counts only where loss is accepted, and the others have no proof.
+func Judge(f Facts) (Verdict, error) {
+	whole := Facts{Self: f.Self, Notes: f.Notes}
+	var filtered []string
+	for _, i := range f.Instances {
+		if i.Filter == "" {
+			whole.Instances = append(whole.Instances, i)
+		} else {
+			filtered = append(filtered, i.Node)
+		}
+	}
+	if len(filtered) == 0 {
+		return judge(f)
+	}
+	why := strings.Join(filtered, " and ") + " had a replication filter and may lack acknowledged writes"
+	v, err := judge(whole)
+	switch self := slices.Contains(filtered, f.Self); {
+	case self && !f.Accept:
+		return Verdict{}, fmt.Errorf("%s: rebuild %s, or set accept_data_loss=true", why, f.Self)
+	case !self && err == nil:
+		return v, nil
+	case !f.Accept:
+		return Verdict{}, fmt.Errorf("%s; %w", why, err)
+	}
+	v, err = judge(f)
+	v.Loss, v.State, v.Proof = true, "", v.Proof+"; but "+why
+	return v, err
+}
+
+func judge(f Facts) (v Verdict, err error) {
 	node, last, known := Latest(f.Notes)
 	term := last.Term
 	for _, i := range f.Instances {

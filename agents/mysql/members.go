@@ -21,7 +21,9 @@ type Sight struct {
 	Unsound error
 	// Stopped are the nodes where the cluster says that no instance runs.
 	Stopped []string
-	Notes   map[string]Note
+	// Filtered are the nodes whose replicas have had a filter. They do not become members.
+	Filtered []string
+	Notes    map[string]Note
 }
 
 // Plan is what the primary does next, in this order: if Probe, write something
@@ -66,7 +68,7 @@ func PlanMembers(note Note, s Sight) Plan {
 		return p
 	}
 	for _, node := range s.Connected {
-		if _, is := p.Note.Member(node); !is && !slices.Contains(s.Stopped, node) {
+		if _, is := p.Note.Member(node); !is && !slices.Contains(s.Stopped, node) && !slices.Contains(s.Filtered, node) {
 			p.Note.Gen++
 			p.Note.With = append(p.Note.With, Member{Node: node, Gen: p.Note.Gen})
 		}

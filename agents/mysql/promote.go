@@ -82,7 +82,10 @@ func (r *replica) promote(ctx context.Context) error {
 			return err
 		}
 	}
-	self.Received = Position{}
+	if err := r.mark(self.Filter); err != nil {
+		return err
+	}
+	self.Received, self.Filter = Position{}, r.marked()
 	peers, err := r.peersOf(ctx)
 	if err != nil {
 		return err
@@ -108,6 +111,9 @@ func (r *replica) promote(ctx context.Context) error {
 		r.log.Warn("promoted without proof", "reason", v.Proof, "term", v.Term)
 	} else {
 		r.log.Info("promoted", "reason", v.Proof, "term", v.Term)
+	}
+	if err := r.unmark(ctx, kept); err != nil {
+		return err
 	}
 	return r.ascend(ctx, c, v)
 }

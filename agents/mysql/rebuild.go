@@ -15,8 +15,12 @@ import (
 
 // fencedOut says why this instance is kept out, and which commands rebuild it.
 func (r *replica) fencedOut(why error, primary string) error {
-	return ocferr.Errorf(resources.ErrPerm, "%w; to rebuild it, run on %s: mv %[3]s %[3]s.old; %s; chown -R %s:%s %[3]s; crm resource cleanup %[7]s",
-		why, r.op.Node, r.datadir, fmt.Sprintf(rebuild[r.dialect], r.datadir, primary, r.socket), r.user, r.group, r.name())
+	return ocferr.Errorf(resources.ErrPerm, "%w; %s", why, r.rebuilding(primary))
+}
+
+func (r *replica) rebuilding(primary string) string {
+	return fmt.Sprintf("to rebuild it, run on %s: mv %[2]s %[2]s.old; %s; chown -R %s:%s %[2]s; crm resource cleanup %[6]s",
+		r.op.Node, r.datadir, fmt.Sprintf(rebuild[r.dialect], r.datadir, primary, r.socket), r.user, r.group, r.name())
 }
 
 // placeCopy tells a server that begins with a copy made by mariadb-backup where that ends. The copy

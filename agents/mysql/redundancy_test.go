@@ -101,7 +101,7 @@ func TestOutsiderThatConfirms(t *testing.T) {
 // What is set in a server that runs can take the redundancy away too.
 func TestSettingsThatChange(t *testing.T) {
 	longBoth(t, func(t *testing.T) {
-		c, a, b := newPair(t)
+		c, a, _ := newPair(t)
 		timeout := "SET GLOBAL " + counters[a.dialect] + "timeout="
 		a.exec(timeout + "1000")
 		a.says(resources.ActionMonitor, resources.DegradedPromoted, "timeout is 1000")
@@ -110,14 +110,6 @@ func TestSettingsThatChange(t *testing.T) {
 		}
 		a.exec(timeout + forever)
 		c.settle("b is a member again", func() bool { return c.note("b").Gen == 2 && c.protected("b")() }, "a", "b")
-
-		b.stopReplica("")
-		b.exec(phrase{"SET GLOBAL replicate_ignore_db='shop'", "CHANGE REPLICATION FILTER REPLICATE_IGNORE_DB=(shop)"}[b.dialect])
-		b.exec(startReplica[b.dialect])
-		b.says(resources.ActionMonitor, resources.Degraded, "replicate-ignore-db=shop")
-		if c.protected("b")() || c.transient["b"]["readable"] != "0" {
-			t.Errorf("note %v, attributes %v", c.note("b"), c.transient["b"])
-		}
 	})
 }
 

@@ -271,12 +271,18 @@ func (r *replica) park(ctx context.Context, c *session) error {
 
 // ask asks the instance of a node.
 func (r *replica) askNode(ctx context.Context, node string, kept map[string]map[string]string) (Instance, error) {
-	c := r.local()
-	if node != r.op.Node {
-		c = r.remote(r.address(node, kept))
+	if node == r.op.Node {
+		c := r.local()
+		defer c.Close()
+		return r.own(ctx, c)
 	}
+	c := r.remote(r.address(node, kept))
 	defer c.Close()
-	return c.instance(ctx, node)
+	i, err := c.instance(ctx, node)
+	if r.filtered(node, kept) {
+		i.Filter = cmp.Or(i.Filter, "on record")
+	}
+	return i, err
 }
 
 // follow makes this instance a replica of the present primary, if there is one.
@@ -449,7 +455,7 @@ func (r *replica) examine(ctx context.Context) (primary bool, err error) {
 	}
 	c := r.local()
 	defer c.Close()
-	self, err := c.instance(ctx, r.op.Node)
+	self, err := r.own(ctx, c)
 	switch {
 	case err != nil:
 		return false, err
@@ -480,7 +486,7 @@ func scoreOf(self Instance, notes map[string]Note) int {
 	switch {
 	case !self.ReadOnly:
 		return scorePrimary
-	case known && !last.Is(self.Term, self.Nonce) && self.Term <= last.Term:
+	case self.Filter != "", known && !last.Is(self.Term, self.Nonce) && self.Term <= last.Term:
 		return 1 // only with accept_data_loss
 	case own.Role == RoleReplica && own.State == StateIn && last.Is(own.Term, own.Nonce):
 		return scoreIn

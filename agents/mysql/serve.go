@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -52,22 +51,25 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	if now.applyError != "" && led {
 		return fmt.Errorf("replication of %s has stopped: %s", r, now.applyError)
 	}
-	self, err := c.instance(ctx, r.op.Node)
+	self, err := r.own(ctx, c)
 	if err != nil {
 		return err
 	}
+	untold := r.tellMark(ctx, self.Filter != "", kept)
 	set, err := c.variables(ctx)
 	if err != nil {
 		return err
 	}
-	maps.Copy(set, now.filters)
-	unfit := set.unfit(c.dialect, always)
+	unfit := cmp.Or(r.incomplete(self.Filter, node), set.unfit(c.dialect, always))
+	if unfit == nil && now.delay > 0 { // it loses nothing by that, so it is not marked
+		unfit = fmt.Errorf("this replica applies writes %d seconds late, and a failover would wait as long: set %s=0", now.delay, sourceDelay[c.dialect])
+	}
 
 	score, trouble := scoreOf(self, notes), unfit
 	switch {
 	case backlog != nil:
 		score, trouble = -1, fmt.Errorf("no primary runs, and this replica cannot take over now: %w", backlog)
-	case !led:
+	case !led, unfit != nil:
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
 	case !now.connected:
@@ -85,16 +87,27 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return fmt.Errorf("%s is %d seconds behind, more than max_slave_lag", r, lag)
 	case !led:
 	case unfit != nil:
-		if err = r.confirm(ctx, c, false); err == nil {
-			err = r.resign(ctx, notes)
-		}
+		err = r.withdraw(ctx, c, notes, self.Filter != "")
 	default:
 		err = r.duty(ctx, c, now, notes, kept)
 	}
-	if trouble = cmp.Or(trouble, err); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
+	if trouble = cmp.Or(trouble, err, untold); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
 		return ocferr.With(resources.Degraded, trouble)
 	}
 	return nil
+}
+
+// withdraw ends the membership of an unfit replica. One that it never took up is declined only if the primary waits for that,
+// or will not offer another.
+func (r *replica) withdraw(ctx context.Context, c *session, notes map[string]Note, marked bool) error {
+	if err := r.confirm(ctx, c, false); err != nil {
+		return err
+	}
+	_, primary, _ := Latest(notes)
+	if m, is := primary.Member(r.op.Node); is && (m.Leaving || marked) && primary.stateOf(m, notes) == "" {
+		return r.keep(ctx, Note{Role: RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen, State: StateOut})
+	}
+	return r.resign(ctx, notes)
 }
 
 // connectWithin is how long a replica may take to connect before that is reported.

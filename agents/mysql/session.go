@@ -286,7 +286,7 @@ func (c *session) instance(ctx context.Context, node string) (Instance, error) {
 		i.Term, i.Nonce = i.History[n-1].Term, i.History[n-1].Nonce
 	}
 	r, err := c.replication(ctx)
-	if err == nil && r.keeps {
+	if i.Filter = r.filter; err == nil && r.keeps {
 		i.Received = r.received
 	}
 	return i, err
@@ -349,7 +349,8 @@ type replication struct {
 	fetchError string
 	refused    bool // the source does not have what it asks for next
 	applyError string
-	filters    settings
+	filter     string
+	delay      int // seconds by which it applies late on purpose
 }
 
 func (c *session) replication(ctx context.Context) (r replication, err error) {
@@ -363,14 +364,14 @@ func (c *session) replication(ctx context.Context) (r replication, err error) {
 		configured: true, source: net.JoinHostPort(s[columnHost[d]], s[columnPort[d]]),
 		fetching: s[columnFetching[d]] != "No", connected: s[columnFetching[d]] == "Yes", applying: s[columnApplying[d]] == "Yes",
 		lag: s[columnLag[d]], fetchError: s["Last_IO_Error"], refused: s["Last_IO_Errno"] == lostPlace[d], applyError: s["Last_SQL_Error"],
-		filters: settings{},
 	}
 	r.keeps = r.fetching || r.applying || traits[d].keepsBacklog
+	columns := settings{}
 	for column, value := range s {
-		if strings.HasPrefix(column, "Replicate_") {
-			r.filters.set(column, value)
-		}
+		columns.set(column, value)
 	}
+	r.filter = columns.filter()
+	r.delay, _ = seconds(s["SQL_Delay"])
 	r.received, err = ParsePosition(s[columnReceived[d]])
 	return r, err
 }

@@ -102,12 +102,20 @@ func spelled(value string) string {
 	return value
 }
 
-// unfit names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
-func (s settings) unfit(d dialect, least firmness) error {
+// filter is the first filter that is set, with its value; "" if there is none.
+func (s settings) filter() string {
 	for _, name := range filters {
 		if value := s[name]; value != "" && value != "OFF" {
-			return fmt.Errorf("%s=%s keeps acknowledged writes from the replicas: remove it", name, value)
+			return name + "=" + value
 		}
+	}
+	return ""
+}
+
+// unfit names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
+func (s settings) unfit(d dialect, least firmness) error {
+	if filter := s.filter(); filter != "" {
+		return fmt.Errorf("%s keeps acknowledged writes from the replicas: remove it", filter)
 	}
 	if s["log-bin"] == "OFF" {
 		return fmt.Errorf("replication needs the binary log: remove skip-log-bin")

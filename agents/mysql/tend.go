@@ -16,7 +16,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	if err != nil {
 		return err
 	}
-	notes, _, err := r.notes(ctx)
+	notes, kept, err := r.notes(ctx)
 	if err != nil {
 		return err
 	}
@@ -39,6 +39,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 		return err
 	}
 	sight.Stalled = stalled
+	sight.Filtered = slices.DeleteFunc(slices.Clone(sight.Connected), func(node string) bool { return !r.filtered(node, kept) })
 	switch {
 	case r.op.Meta["clone_max"] == "1":
 		return nil

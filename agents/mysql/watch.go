@@ -58,8 +58,8 @@ type pulse struct {
 
 // links are the part of a pulse that stays the same while all is well.
 type links struct {
-	source                          string
-	replicas                        int
+	source, mark                    string
+	replicas, delay                 int
 	connected, applying, confirming bool
 }
 
@@ -127,7 +127,10 @@ func (s server) pulse(ctx context.Context) (p pulse, err error) {
 	if err != nil {
 		return p, err
 	}
+	if replica, _ := c.isOn(ctx, readOnly); replica {
+		_ = s.mark(now.filter) // it may be gone when the monitor comes, which reports what fails here
+	}
 	confirming, err := c.isOn(ctx, confirms)
-	p.links = links{now.source, len(hosts), now.connected, now.applying, confirming}
+	p.links = links{now.source, s.marked(), len(hosts), now.delay, now.connected, now.applying, confirming}
 	return p, err
 }

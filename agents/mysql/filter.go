@@ -1,0 +1,89 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+)
+
+// A replica that has had a filter lacks writes that its position says it has, and goes on lacking them when the filter is gone.
+// So it is marked, by a file that lives and goes with its data. A node attribute repeats the mark for the other instances.
+
+func (s server) markFile() string { return filepath.Join(s.datadir, "systole-filtered") }
+
+func (r *replica) filteredAttr() string { return r.name() + "-filtered" }
+
+// marked is the filter that the data is marked with; "" if it has no mark.
+func (s server) marked() string {
+	text, err := os.ReadFile(s.markFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return cmp.Or(string(text), "unknown")
+}
+
+// mark notes a filter, if there is one, so that a power cut keeps it. The first one stays.
+func (s server) mark(filter string) error {
+	if filter == "" || s.marked() != "" {
+		return nil
+	}
+	f, err := os.OpenFile(s.markFile(), os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o644)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	dir, err := os.Open(s.datadir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	_, err = f.WriteString(filter)
+	return errors.Join(err, dir.Sync())
+}
+
+// own asks this node's server what it holds, and marks a replica that has a filter.
+func (r *replica) own(ctx context.Context, c *session) (Instance, error) {
+	self, err := c.instance(ctx, r.op.Node)
+	if self.ReadOnly {
+		if err := r.mark(self.Filter); err != nil {
+			r.log.Warn("the replica has a filter, and its data could not be marked", "err", err)
+		}
+	}
+	self.Filter = cmp.Or(self.Filter, r.marked())
+	return self, err
+}
+
+// filtered tells whether a node's instance is on record as marked.
+func (r *replica) filtered(node string, kept map[string]map[string]string) bool {
+	return kept[node][r.filteredAttr()] == "true"
+}
+
+// tellMark puts on record whether this instance is marked, if that is news.
+func (r *replica) tellMark(ctx context.Context, is bool, kept map[string]map[string]string) error {
+	if is == r.filtered(r.op.Node, kept) {
+		return nil
+	}
+	return r.cluster.Keep(ctx, r.op, r.filteredAttr(), strconv.FormatBool(is))
+}
+
+// unmark is for a promotion by accept_data_loss: what this instance has is then all there is.
+func (r *replica) unmark(ctx context.Context, kept map[string]map[string]string) error {
+	if err := os.Remove(r.markFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return r.tellMark(ctx, false, kept)
+}
+
+// incomplete says what a filter means for this replica; nil if it had none.
+func (r *replica) incomplete(filter, primary string) error {
+	if filter == "" {
+		return nil
+	}
+	return fmt.Errorf("this replica has had a filter (%s) and cannot take over until it is rebuilt. Remove the filter; if it kept nothing out, remove %s too. Otherwise stop the instance; %s",
+		filter, r.markFile(), r.rebuilding(cmp.Or(primary, "PRIMARY")))
+}
