@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,9 +19,9 @@ import (
 )
 
 // Which process is the configured server. A server that has its pid file or its socket, but other data, is a stranger: the resource
-// does not run then, and nothing is done to that server.
+// does not run then, and nothing is done to that server. One that has its data is the resource, whoever started it.
 
-// running finds the server's process: by the pid file, else by its options. While it
+// running finds the server's process: by the pid file, else by its options or its data. While it
 // recovers from a crash it has no pid file yet, and is not stopped at all.
 func (s server) running() (proc.Process, bool) {
 	if p, ok := s.named(); ok && s.owns(p) {
@@ -29,7 +30,7 @@ func (s server) running() (proc.Process, bool) {
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, d := range dirs {
 		pid, _ := strconv.Atoi(filepath.Base(d))
-		if p, ok := proc.Find(pid); ok && s.isServer(p) && given(p, "pid-file", s.pidfile) && s.owns(p) {
+		if p, ok := proc.Find(pid); ok && s.isServer(p) && (given(p, "pid-file", s.pidfile) && s.owns(p) || s.occupies(p)) {
 			return p, true
 		}
 	}
@@ -65,6 +66,32 @@ func (s server) owns(p proc.Process) bool {
 	defer c.Close()
 	data, err := c.word(ctx, "SELECT @@global.datadir")
 	return err != nil || same(data, s.datadir)
+}
+
+// occupies tells whether a server is shown to work in the data directory. The path alone does not show that: under other mounts, as in
+// a container, it leads to other data.
+func (s server) occupies(p proc.Process) bool {
+	if strings.Contains(p.Command+" ", " --help ") { // it goes there, and opens nothing
+		return false
+	}
+	if cwd := inProc(p, "cwd"); exists(cwd) {
+		return same(cwd, s.datadir)
+	}
+	its, _ := os.ReadFile(inProc(p, "mountinfo")) // which needs no CAP_SYS_PTRACE
+	ours, err := os.ReadFile("/proc/self/mountinfo")
+	return err == nil && given(p, "datadir", s.datadir) && bytes.Equal(its, ours)
+}
+
+// astray says so if the server that has the data was started with another pid file or socket.
+func (s server) astray(p proc.Process) error {
+	const text = "%w: process %d runs on %s without the %s %s: stop it, and disable the unit that starts it"
+	switch {
+	case !given(p, "pid-file", s.pidfile) && proc.ReadPIDFile(s.pidfile) != p.PID:
+		return fmt.Errorf(text, errOther, p.PID, s.datadir, "pid file", s.pidfile)
+	case !given(p, "socket", s.socket) && !listens(s.socket):
+		return fmt.Errorf(text, errOther, p.PID, s.datadir, "socket", s.socket)
+	}
+	return nil
 }
 
 func given(p proc.Process, option, value string) bool {

@@ -1,7 +1,7 @@
 // Package mysql is the agent ocf:systole:mysql for MariaDB and MySQL.
 //
-// The server with the configured data directory that is named in the pid file, or
-// was started with it, is the service (identity.go). Alone it starts, asks, watches
+// The server that has the configured data directory is the service (identity.go).
+// Alone it starts, asks, watches
 // and stops the server. As a promotable clone it also keeps replication by
 // GTID (replica.go), by decisions that are functions of values: who may be
 // promoted and who may follow (judge.go), and whose confirmation counts
@@ -71,8 +71,12 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStop:
 		err = s.stop(ctx, stopGrace(op))
 	case resources.ActionMonitor, "status":
-		_, err = s.monitor(ctx, op.CheckLevel)
-	case resources.ActionValidateAll, resources.ActionNotify:
+		if _, err = s.monitor(ctx, op.CheckLevel); crowded(err) {
+			err = ocferr.With(resources.Degraded, fmt.Errorf(noRoom, err))
+		}
+	case resources.ActionValidateAll:
+		err = s.overruled(ctx, op)
+	case resources.ActionNotify:
 	default:
 		err = ocferr.Errorf(resources.ErrUnimplemented, "mysql has no action %s outside of a promotable clone", op.Action)
 	}
@@ -118,17 +122,35 @@ func read(op resources.Op) (server, error) {
 		user: v.String("user"), group: v.String("group"), create: v.Bool("enable_creation"), table: v.String("test_table"),
 		account: account{v.String("test_user"), v.String("test_passwd")},
 	}
-	if filepath.Ext(s.log) == "" {
-		s.log += ".err" // as the server does
-	}
 	if s.args, err = process.Words(v.String("additional_parameters")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
+	}
+	if s.takePaths(); filepath.Ext(s.log) == "" {
+		s.log += ".err" // as the server does
 	}
 	if !tableName.MatchString(s.table) {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test_table", "%q is not a table; write it like mysql.user", s.table))
 	}
 	s.program, err = program(v.String("binary"))
 	return s, err
+}
+
+// takePaths takes the paths that the user's own options give the server, since those outweigh the agent's.
+func (s *server) takePaths() {
+	s.args = joined(s.args)
+	set := settings{}
+	set.options(s.args)
+	if dir := set["datadir"]; filepath.IsAbs(dir) {
+		s.datadir = dir
+	}
+	for name, path := range map[string]*string{"socket": &s.socket, "pid-file": &s.pidfile, "log-error": &s.log} {
+		switch value := set[name]; {
+		case filepath.IsAbs(value):
+			*path = value
+		case value != "" && value != "ON" && value != "OFF":
+			*path = filepath.Join(s.datadir, value)
+		}
+	}
 }
 
 // lives tells whether the server runs; its program may be gone, as in an upgrade.

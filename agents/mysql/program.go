@@ -91,6 +91,18 @@ func (s server) settings(ctx context.Context) (settings, error) {
 	return set, nil
 }
 
+// overruled warns of a data directory in the configuration file that the default of the parameter outweighs.
+func (s server) overruled(ctx context.Context, op resources.Op) error {
+	if op.Params["datadir"] != "" {
+		return nil
+	}
+	set, _ := s.settings(ctx) // what cannot be read is for a start to report
+	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
+		return fmt.Errorf("%s has datadir=%s, but the server runs on %s, the default of the parameter datadir: set that parameter to the one you mean", s.config, dir, s.datadir)
+	}
+	return nil
+}
+
 // vet finds out the dialect and the settings of an instance, and refuses one that could not keep the promise. Programs and files
 // differ from node to node, so that is never ErrConfigured, which would stop the other instances too.
 func (r *replica) vet(ctx context.Context) (settings, error) {
@@ -155,8 +167,22 @@ func (s server) install(ctx context.Context, owner ids) error {
 	if err := os.Chown(s.datadir, owner.uid, owner.gid); err != nil {
 		return fmt.Errorf("data directory of mysql: %w", err)
 	}
+	options := slices.Concat(s.configuration(), s.args)
+	if installer != s.program {
+		file, err := os.CreateTemp("", "systole-mysql-*.cnf")
+		if err != nil {
+			return err
+		}
+		defer os.Remove(file.Name())
+		var text string
+		options, text = s.scriptOptions(file.Name())
+		_, err = file.WriteString(text)
+		if err := errors.Join(err, file.Close()); err != nil {
+			return err
+		}
+	}
 	// Instances that are created one by one must all begin with an empty log.
-	args := slices.Concat(s.configuration(), s.args, own, []string{"--datadir=" + s.datadir, "--user=" + s.user, "--skip-log-bin", "--skip-log-error"})
+	args := slices.Concat(options, own, []string{"--datadir=" + s.datadir, "--user=" + s.user, "--skip-log-bin", "--skip-log-error"})
 	// A server that starts removes temporary tables from the directory it shares with this one.
 	if _, err = run(ctx, installer, args, "TMPDIR="+s.datadir, "MYSQLD_BOOTSTRAP="+s.program); err == nil {
 		return nil
@@ -166,6 +192,23 @@ func (s server) install(ctx context.Context, owner ids) error {
 		unread = errors.Join(unread, os.RemoveAll(filepath.Join(s.datadir, name)))
 	}
 	return errors.Join(err, unread)
+}
+
+// scriptOptions are the options for MariaDB's installer, and the text of a file that they name. That script splits its arguments
+// at blanks and expands patterns, so options with either go by the file.
+func (s server) scriptOptions(file string) (args []string, text string) {
+	args, text = []string{"--defaults-extra-file=" + file}, "[mysqld]\n"
+	if exists(s.config) {
+		args, text = []string{"--defaults-file=" + file}, "!include "+s.config+"\n"+text
+	}
+	for _, arg := range s.args {
+		if name, value, _ := strings.Cut(arg, "="); strings.ContainsAny(value, " \t\n*?[") {
+			text += strings.TrimPrefix(name, "--") + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(value) + "\"\n"
+		} else {
+			args = append(args, arg)
+		}
+	}
+	return args, text
 }
 
 // entries are the names in the data directory that are not the file system's own.

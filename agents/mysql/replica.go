@@ -48,7 +48,9 @@ func (r *replica) execute(ctx context.Context) resources.Result {
 	case resources.ActionNotify:
 		err = r.notified(ctx)
 	case resources.ActionValidateAll:
-		_, err = r.vet(ctx)
+		if _, err = r.vet(ctx); err == nil {
+			err = r.overruled(ctx, r.op)
+		}
 	default:
 		err = r.unknown()
 	}
@@ -313,7 +315,7 @@ func (r *replica) follow(ctx context.Context) error {
 	}
 	primary, err := r.askNode(ctx, node, kept)
 	if err != nil {
-		return fmt.Errorf("%w: %s", err, checkLink)
+		return fmt.Errorf("%w: %s", err, r.linkAdvice(ctx, c))
 	}
 	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
 		return fmt.Errorf("the server on %s is not the primary now", node)
@@ -442,10 +444,31 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 		return resources.Result{Code: resources.RunningPromoted}
 	case err == nil, ocferr.Is(err, resources.Degraded):
 		return ocferr.Result(context.WithoutCancel(ctx), err)
+	case crowded(err):
+		if code := r.whileCrowded(ctx); code != resources.ErrGeneric {
+			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
+		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
 		return resources.Result{Code: resources.Degraded, Reason: "not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
 	}
 	return ocferr.Result(sooner, err)
+}
+
+// whileCrowded is the state of a server that has no connection left for the agent, and so cannot be asked for its role. A primary
+// fails only if it has lost a member: its commits may be waiting for the agent then, and would keep their connections for ever.
+func (r *replica) whileCrowded(ctx context.Context) resources.Code {
+	notes, _, _ := r.notes(ctx) // without them the monitor's role decides
+	node, last, _ := Latest(notes)
+	role := r.op.Meta["role"]
+	if recorded := node == r.op.Node && last.Role == RolePrimary; role != "Promoted" && role != "Master" && (role != "" || !recorded) {
+		return resources.Degraded
+	}
+	for _, m := range last.With {
+		if active, err := r.cluster.Active(ctx, r.op); m.Leaving || last.stateOf(m, notes) == StateOut || err == nil && !slices.Contains(active, m.Node) {
+			return resources.ErrGeneric
+		}
+	}
+	return resources.DegradedPromoted
 }
 
 // examine looks, and does what is due. The error of a server that serves as primary is no failure.

@@ -12,7 +12,25 @@ import (
 	"systole/resources"
 )
 
-const checkLink = "check the network, and bind-address there"
+// obstacle names the setting of this node's server that keeps other instances from connecting to it; "" if none is found.
+func (r *replica) obstacle(ctx context.Context, c *session) string {
+	rows, err := c.rows(ctx, "SELECT @@global.skip_networking AS closed, @@global.port AS port, @@global.require_secure_transport AS tls")
+	switch {
+	case err != nil:
+	case isOn(rows[0]["closed"]):
+		return "skip-networking is set on " + r.op.Node + ": remove it on all nodes"
+	case rows[0]["port"] != r.port:
+		return fmt.Sprintf("the server on %s has port=%s, and replication_port is %s: make them the same", r.op.Node, rows[0]["port"], r.port)
+	case isOn(rows[0]["tls"]) && !r.tls.require:
+		return "require_secure_transport is ON on " + r.op.Node + ": set replication_require_ssl=true"
+	}
+	return ""
+}
+
+// linkAdvice is for a replica that does not reach its primary, which is most likely set as it is itself.
+func (r *replica) linkAdvice(ctx context.Context, c *session) string {
+	return cmp.Or(r.obstacle(ctx, c), "check the network, that the node's name resolves, and bind-address there")
+}
 
 // backlogWithin is how long one monitor waits for a backlog.
 const backlogWithin = 2 * time.Second
@@ -73,7 +91,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
 	case !now.connected:
-		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "it is silent"), checkLink)
+		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "it is silent"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
 		trouble = fmt.Errorf("this replica lacks the row of promotion %d in %s, and cannot take over: it is behind, or a filter keeps the row from it", last.Term, termTable)
 	}

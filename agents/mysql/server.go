@@ -56,6 +56,9 @@ func (s server) start(ctx context.Context) error {
 		}(pid)
 		return s.await(ctx, p, from)
 	}
+	if err := s.astray(p); err != nil {
+		return err
+	}
 	return s.await(ctx, p, size(s.log))
 }
 
@@ -174,7 +177,7 @@ func lastError(log []byte) string {
 	last := "it said nothing"
 	for line := range bytes.Lines(log) {
 		text := strings.ToValidUTF8(strings.TrimSpace(string(line)), "?")
-		if strings.Contains(text, "[ERROR]") {
+		if strings.Contains(text, "[ERROR]") || strings.HasPrefix(text, "ERROR") { // the second is a statement's
 			return text
 		}
 		last = cmp.Or(text, last)
@@ -199,6 +202,9 @@ func (s server) monitor(ctx context.Context, level int) (dialect, error) {
 	if !running {
 		return 0, s.absent()
 	}
+	if err := s.astray(p); err != nil {
+		return 0, err
+	}
 	d, err := s.identify(ctx, p)
 	if err != nil || level < 10 {
 		return d, err
@@ -216,10 +222,15 @@ const killGrace = 5 * time.Second
 
 // stop shuts the server down cleanly, or kills it when grace is over.
 func (s server) stop(ctx context.Context, grace time.Duration) error {
-	if p, running := s.running(); running {
-		if err := s.end(ctx, p.PID, grace); err != nil {
+	for until, ended := time.Now().Add(grace), 0; ; { // a second one may be waiting for the data
+		p, running := s.running()
+		if !running || p.PID == ended {
+			break
+		}
+		if err := s.end(ctx, p.PID, time.Until(until)); err != nil {
 			return err
 		}
+		ended = p.PID
 	}
 	return errors.Join(process.ScopeOf(ctx).End(ctx), s.tidy())
 }

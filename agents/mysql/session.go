@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"database/sql"
+	sqldriver "database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
@@ -92,10 +93,26 @@ func open(d dialect, network, addr string, a account, o tlsOptions) *session {
 	}
 	connector, err := driver.NewConnector(cfg)
 	if c.wrong = err; err == nil {
-		c.db = sql.OpenDB(connector)
+		c.db = sql.OpenDB(isolated{connector})
 		c.db.SetMaxOpenConns(1) // SET SESSION holds for what follows
 	}
 	return c
+}
+
+// isolated gives each connection the one isolation level that works with every binlog_format. The variable's name differs
+// between versions, so it takes a statement.
+type isolated struct{ sqldriver.Connector }
+
+func (i isolated) Connect(ctx context.Context) (sqldriver.Conn, error) {
+	conn, err := i.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.(sqldriver.ExecerContext).ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", nil); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // escapes is the server's own mode, but that a backslash escapes: quote relies on it.
@@ -186,6 +203,11 @@ func missing(err error) bool { return refusal(err, 1049, 1146) }
 
 // timedOut tells whether a statement gave up waiting for locks.
 func timedOut(err error) bool { return refusal(err, 1205) }
+
+// crowded tells whether a login was refused because the server, or the account, has all the connections it may have.
+func crowded(err error) bool { return refusal(err, 1040, 1203, 1226) }
+
+const noRoom = "the server runs, but has no connection left for the agent (%w): raise max_connections, and give applications no administrator's account"
 
 // denied tells whether a login was refused for its user or password. MySQL may tell an unknown user that its plugin is missing.
 func denied(err error) bool { return refusal(err, 1045, 1698, 1524) }

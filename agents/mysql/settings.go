@@ -66,6 +66,23 @@ func (s settings) options(args []string) {
 	}
 }
 
+// valueFollows matches the options for paths whose value may be the next word.
+var valueFollows = regexp.MustCompile(`^--(loose[-_])?(datadir|socket|pid[-_]file)$`)
+
+// joined is a command line with each of those as one word.
+func joined(args []string) (out []string) {
+	for _, arg := range args {
+		if last := len(out) - 1; last >= 0 && valueFollows.MatchString(out[last]) {
+			out[last] += "=" + arg
+		} else if dir, short := strings.CutPrefix(arg, "-h"); short {
+			out = append(out, strings.TrimSuffix("--datadir="+dir, "="))
+		} else {
+			out = append(out, arg)
+		}
+	}
+	return out
+}
+
 // printed takes what a server program prints for --print-defaults.
 func (s settings) printed(text string) {
 	_, line, _ := strings.Cut(text, "\n")

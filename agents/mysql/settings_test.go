@@ -66,6 +66,7 @@ func FuzzSettings(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		s := settings{}
 		s.printed(text)
+		s.options(joined(strings.Fields(text)))
 		_ = s.persisted([]byte(text))
 		d, _, _ := parseVersion(text)
 		if s.options([]string{"--binlog_do_db=x"}); s.unfit(d, always) == nil {

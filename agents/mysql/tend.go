@@ -44,11 +44,16 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	case r.op.Meta["clone_max"] == "1":
 		return nil
 	case r.semiSync:
-		return r.manage(ctx, c, note, sight)
+		err = r.manage(ctx, c, note, sight)
 	case len(sight.Connected) == 0:
-		return errors.New("no replica fetches from this primary")
+		err = errors.New("no replica fetches from this primary")
 	}
-	return nil
+	if err != nil && len(sight.Connected) == 0 {
+		if why := r.obstacle(ctx, c); why != "" {
+			return fmt.Errorf("%w; %s", err, why)
+		}
+	}
+	return err
 }
 
 // manage carries out the plan for the members.
