@@ -79,9 +79,6 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return err
 	}
 	unfit := cmp.Or(r.incomplete(self.Filter, node), set.unfit(c.dialect, always))
-	if unfit == nil && now.delay > 0 { // it loses nothing by that, so it is not marked
-		unfit = fmt.Errorf("this replica applies writes %d seconds late, and a failover would wait as long: set %s=0", now.delay, sourceDelay[c.dialect])
-	}
 
 	score, trouble := scoreOf(self, notes), unfit
 	switch {
@@ -94,6 +91,8 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "it is silent"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
 		trouble = fmt.Errorf("this replica lacks the row of promotion %d in %s, and cannot take over: it is behind, or a filter keeps the row from it", last.Term, termTable)
+	case now.delay > 0: // it loses nothing by that, and stays a member
+		trouble = fmt.Errorf("this replica applies writes %d seconds late, and a failover would wait as long: set %s=0", now.delay, sourceDelay[c.dialect])
 	}
 	lag, known := seconds(now.lag)
 	late := known && lag > r.maxLag
