@@ -181,9 +181,10 @@ func replicaLags(s story) {
 	s.await("the replica applies late", patience, func() bool { // a monitor that finds replication stopped begins it anew
 		s.sql(replica, fmt.Sprintf(s.delay, int(lag.Seconds())))
 		s.writes(time.Now().Add(3*time.Second), patience)
-		s.protected()
 		return strings.Contains(s.sql(replica, s.status+`\G`), fmt.Sprint("SQL_Delay: ", lag.Seconds()))
 	})
+	s.reports("seconds late", patience)
+	s.await("the replica is a member", patience, func() bool { return s.member(replica) })
 	s.writes(time.Now(), patience)
 	server := s.run(replica, "cat", "/run/mysqld/mysqld.pid")
 	primary.PowerCut()
@@ -215,10 +216,15 @@ func (s story) protected() (primary, replica *lab.Node) {
 		if primary == nil || !strings.Contains(status, "Unpromoted: [ "+replica.Name+" ]") || strings.Contains(status, "Failed Resource Actions") {
 			return false
 		}
-		notes := s.crm("configure", "show")
-		return strings.Contains(notes, "with="+replica.Name) && strings.Count(notes, "state=in") == 2
+		return s.member(replica)
 	})
 	return primary, replica
+}
+
+// member tells whether a replica is on record as having all that was acknowledged.
+func (s story) member(replica *lab.Node) bool {
+	notes := s.crm("configure", "show")
+	return strings.Contains(notes, "with="+replica.Name) && strings.Count(notes, "state=in") == 2
 }
 
 // hasAll fails if a server lacks a row that was acknowledged.
