@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,6 +127,36 @@ func TestSessionDefaultsOfTheSite(t *testing.T) {
 		c.machines["a"].kill()
 		c.running("b")
 		c.machines["b"].do(resources.ActionPromote, resources.OK)
+	})
+}
+
+// A replica that has much to fetch does not confirm yet: commits would wait until it has fetched it all.
+func TestReplicaConfirmsOnlyWhenItKeepsUp(t *testing.T) {
+	longBoth(t, func(t *testing.T) {
+		c := newClone(t, "a", "b")
+		a, b := c.machines["a"], c.machines["b"]
+		b.params["additional_parameters"] += " --relay-log-space-limit=1M --max-relay-log-size=256K"
+		c.running("a", "b")
+		a.do(resources.ActionStart, resources.OK)
+		b.do(resources.ActionStart, resources.OK)
+		a.do(resources.ActionPromote, resources.OK)
+		a.exec("CREATE DATABASE shop")
+		a.exec("CREATE TABLE shop.t (text LONGTEXT)")
+		c.settle("b follows", func() bool { return b.has("shop.t") }, "b")
+		lock := b.session() // it applies nothing, and so fetches no more than the limit
+		if err := lock.exec(t.Context(), "LOCK TABLE shop.t READ"); err != nil {
+			t.Fatal(err)
+		}
+		for range 50 {
+			a.exec("INSERT INTO shop.t VALUES ('" + strings.Repeat("x", 100_000) + "')")
+		}
+		a.do(resources.ActionMonitor, resources.DegradedPromoted)
+		b.do(resources.ActionMonitor, resources.OK)
+		if _, is := c.note("a").Member("b"); !is || c.note("b").State != StateOut {
+			t.Errorf("notes %v", c.kept)
+		}
+		lock.Close()
+		c.settle("b holds everything", c.protected("b"), "a", "b")
 	})
 }
 

@@ -154,8 +154,8 @@ func (r *replica) duty(ctx context.Context, c *session, now replication, notes m
 	own := Note{Role: RoleReplica, Term: primary.Term, Nonce: primary.Nonce, Gen: m.Gen}
 	switch ReplicaDuty(r.op.Node, primary, notes[r.op.Node]) {
 	case DutyConfirm:
-		if !now.connected {
-			return nil // the primary sees a connection of the past
+		if !now.connected || !r.keepsUp(ctx, c, r.address(node, kept)) {
+			return nil // commits would wait for it
 		}
 		own.State = StateAcking // on record before it confirms anything
 		if err := r.keep(ctx, own); err != nil {
@@ -183,6 +183,22 @@ func (r *replica) duty(ctx context.Context, c *session, now replication, notes m
 		return r.confirm(ctx, c, false)
 	}
 	return nil
+}
+
+// keepsUp tells whether this replica receives what the primary has now before commits that waited for it would count as stalled.
+func (r *replica) keepsUp(ctx context.Context, c *session, addr string) bool {
+	p := r.remote(addr)
+	defer p.Close()
+	ask, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	target, err := p.logged(ask)
+	for until := time.Now().Add(stallTime / 2); err == nil && time.Now().Before(until); time.Sleep(pollInterval) {
+		var self Instance
+		if self, err = c.instance(ctx, r.op.Node); err == nil && self.reach().Covers(target) {
+			return true
+		}
+	}
+	return false
 }
 
 // confirm makes this replica confirm transactions, or not. The connection to
