@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"math"
 
 	"systole/crm/transport"
 )
@@ -26,13 +25,6 @@ func (s *Server) knock(ctx context.Context) {
 // credentials are those of the directory; a disowned node refuses all others.
 func (s *Server) credentials() transport.Credentials {
 	c := s.o.Dir.Credentials()
-	if s.disowned.Load() {
-		c.Revoked = map[string]uint64{}
-		for _, m := range s.o.Dir.Members() {
-			if m.Name != s.o.Dir.Identity().Node {
-				c.Revoked[m.Name] = math.MaxUint64
-			}
-		}
-	}
+	c.Apart = s.disowned.Load()
 	return c
 }

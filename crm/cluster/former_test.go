@@ -102,8 +102,11 @@ func TestLostNodesReturn(t *testing.T) {
 	b, c = w.start(b.dir.Path()), w.start(c.dir.Path())
 	w.start(a.dir.Path())
 	b.server.knock(t.Context())
-	if err := c.reaches(b); !errors.Is(err, transport.ErrRevoked) {
-		t.Errorf("the lost nodes can make a majority: %v", err)
+	if c.reaches(b) == nil || b.reaches(c) == nil {
+		t.Error("the lost nodes can make a majority")
+	}
+	if err := c.reaches(b); errors.Is(err, transport.ErrDisowned) {
+		t.Errorf("a node that is out itself would make a member stay out too: %v", err)
 	}
 	if got := strings.Join(b.server.Warnings(t.Context()), " "); !strings.Contains(got, "Node n2 was removed") {
 		t.Errorf("warnings: %q", got)

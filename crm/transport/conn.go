@@ -125,6 +125,8 @@ func verdictOf(err error) verdict {
 		return accepted
 	case errors.Is(err, ErrRevoked):
 		return refusedRevoked
+	case errors.Is(err, errApart):
+		return refusedBusy
 	}
 	return refusedCluster
 }

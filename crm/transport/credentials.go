@@ -23,6 +23,8 @@ type Credentials struct {
 	// Revoked has the names of removed nodes with the trust generation of their removal. Certificates for
 	// such a name are refused if they were issued in that generation or before.
 	Revoked map[string]uint64
+	// Apart makes this node refuse all others. They are not told that they were removed, for they may not be.
+	Apart bool
 }
 
 // Errors of the certificate check.
@@ -35,6 +37,8 @@ var (
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("another node answers at this address")
+
+	errApart = errors.New("this node stays out of the cluster, which has gone on without it")
 )
 
 // NodeOf returns the node that a certificate was issued for, and the trust generation in which it was issued.
@@ -65,6 +69,9 @@ func (c *Credentials) Verify(cert *x509.Certificate) (name string, err error) {
 	name, generation, err := NodeOf(cert)
 	if err != nil {
 		return "", err
+	}
+	if c.Apart && cert != c.Certificate.Leaf {
+		return "", errApart
 	}
 	if c.revoked(name, generation) {
 		return "", fmt.Errorf("%s: %w", name, ErrRevoked)

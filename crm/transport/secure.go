@@ -189,6 +189,8 @@ func (s *Secure) Reload(c Credentials) error {
 		case tr.revoked(c.peer, generation): // whichever CA has signed it
 			s.log.Warn("the connection of a removed node was closed", "peer", c.peer, "err", ErrRevoked)
 			c.Close()
+		case tr.Apart:
+			c.Close()
 		case err != nil:
 			time.AfterFunc(staleGrace+rand.N(staleGrace), func() { c.Close() })
 		}
