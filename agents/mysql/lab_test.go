@@ -461,6 +461,7 @@ func (c *clone) running(nodes ...string) {
 // settle runs the monitors of the nodes until cond holds.
 func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 	c.t.Helper()
+	said := map[string]string{}
 	for until := time.Now().Add(time.Minute); time.Now().Before(until); {
 		if cond() {
 			return
@@ -469,10 +470,10 @@ func (c *clone) settle(what string, cond func() bool, nodes ...string) {
 			m := c.machines[node]
 			op := m.op
 			op.Action, op.Params = resources.ActionMonitor, m.params
-			m.agent.Execute(c.t.Context(), op)
+			said[node] = m.agent.Execute(c.t.Context(), op).Reason
 		}
 	}
-	c.t.Fatalf("never: %s; kept %v", what, c.kept)
+	c.t.Fatalf("never: %s; monitors say %v; kept %v", what, said, c.kept)
 }
 
 func (c *clone) note(node string) Note {
@@ -503,6 +504,9 @@ func testFailover(t *testing.T) {
 	a.do(resources.ActionPromote, resources.OK)
 	a.do(resources.ActionPromote, resources.OK)
 	a.probe(resources.RunningPromoted)
+	if c.note("a").At.String() == "" {
+		t.Error("the first term begins before its tables: a replica that stops between them and the row would be fenced out")
+	}
 	a.shop()
 	a.exec("INSERT INTO shop.t VALUES (1)")
 	c.settle("b holds everything", c.protected("b"), "a", "b")

@@ -161,9 +161,6 @@ func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
 	if err != nil {
 		return err
 	}
-	nonce := make([]byte, 4)
-	rand.Read(nonce) // never fails
-	note := Note{Role: RolePrimary, Term: v.Term, Nonce: hex.EncodeToString(nonce), At: self.Applied, State: v.State}
 	if err := c.admitAgent(ctx); err != nil {
 		return err
 	}
@@ -174,7 +171,13 @@ func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
 			"CREATE TABLE IF NOT EXISTS "+beatTable+" (id INT PRIMARY KEY, beat BIGINT UNSIGNED NOT NULL) ENGINE=InnoDB"); err != nil {
 			return err
 		}
+		if self, err = c.instance(ctx, r.op.Node); err != nil { // a replica that has the tables and not yet the row has nothing of its own
+			return err
+		}
 	}
+	nonce := make([]byte, 4)
+	rand.Read(nonce) // never fails
+	note := Note{Role: RolePrimary, Term: v.Term, Nonce: hex.EncodeToString(nonce), At: self.Applied, State: v.State}
 	if err := errors.Join(c.turn(ctx, waits, false), c.turn(ctx, confirms, false)); err != nil {
 		return err
 	}
