@@ -75,6 +75,13 @@ type world struct {
 	alerts []string                   // "a mail: node b lost": who told whom what
 }
 
+// change sets fields while agents may be running.
+func (w *world) change(set func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	set()
+}
+
 func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 	call := fmt.Sprintf("%s %s %s", op.Action, op.Resource, op.Node)
 	w.mu.Lock()
@@ -404,7 +411,8 @@ func (n *testNode) halt() {
 	n.fabric.Close()
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- StandIn(ctx, n.cfg, time.Duration(n.told.Load())) }()
+	cfg := n.cfg
+	go func() { ended <- StandIn(ctx, cfg, time.Duration(n.told.Load())) }()
 	n.deputy = func() { cancel(); <-ended }
 }
 

@@ -89,13 +89,13 @@ func TestBrokenOffLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		c.world.slow = 3 * time.Second
+		c.world.change(func() { c.world.slow = 3 * time.Second })
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := n.Host().Drain(short); err == nil {
 			t.Fatal("drained at once")
 		}
-		c.world.slow = 0
+		c.world.change(func() { c.world.slow = 0 })
 		c.until("r1 moved or stayed", func() bool { return c.settled() && len(c.world.where("r1")) == 1 })
 		if on := c.world.where("r1")[0]; on != n.name {
 			c.move("r1", on)

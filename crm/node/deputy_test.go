@@ -31,7 +31,7 @@ func TestDaemonsThatDieSoon(t *testing.T) {
 	for _, lives := range []time.Duration{0, time.Millisecond, 10 * time.Millisecond, 60 * time.Millisecond, 110 * time.Millisecond, 300 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			c, n := growSlow(t, 3)
-			c.world.hang, n.state.slow = "stop db "+n.name, 50*time.Millisecond
+			c.world.change(func() { c.world.hang, n.state.slow = "stop db "+n.name, 50*time.Millisecond })
 			n.kill()
 			for range 5 {
 				time.Sleep(100 * time.Millisecond)
@@ -54,7 +54,7 @@ func TestDaemonsThatDieSoon(t *testing.T) {
 func TestDeputyKnowsOfTheLastStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n := growSlow(t, 3)
-		c.world.hang = "stop db " + n.name
+		c.world.change(func() { c.world.hang = "stop db " + n.name })
 		n.stop()
 		n.told.Store(0)
 		n.kill()
@@ -69,7 +69,7 @@ func TestDeputyKnowsOfTheLastStart(t *testing.T) {
 func TestDeputyWhoseStopFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n := growSlow(t, 3)
-		c.world.failOn["stop db "+n.name] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["stop db "+n.name] = resources.ErrGeneric })
 		n.kill()
 		c.until("db runs elsewhere", func() bool {
 			return slices.ContainsFunc(c.world.where("db"), func(on string) bool { return on != n.name })
@@ -83,7 +83,7 @@ func TestDeputyWhoseStopFails(t *testing.T) {
 func TestDaemonIsBackDuringTheStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n := growSlow(t, 3)
-		c.world.hang, n.state.slow = "stop db "+n.name, 50*time.Millisecond
+		c.world.change(func() { c.world.hang, n.state.slow = "stop db "+n.name, 50*time.Millisecond })
 		n.kill()
 		time.Sleep(10 * time.Second)
 		n.daemon(nil)

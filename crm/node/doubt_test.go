@@ -111,7 +111,7 @@ func TestNodeThatAnswersIsFenced(t *testing.T) {
 		c.until("r1 is not on the DC", func() bool { return c.settled() && c.holder("r1") != nil && c.holder("r1") != c.dc() })
 		time.Sleep(5 * time.Second)
 		n := c.holder("r1")
-		c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
 		c.ban("r1", n.name)
 		if took := c.until("the node is fenced", func() bool { return c.world.count("fence "+n.name) > 0 }); took > time.Second {
 			t.Errorf("fenced after %v", took)

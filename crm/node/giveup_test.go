@@ -25,7 +25,7 @@ func TestBoundCoversStartsThatComeTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		c.world.slow = 50 * time.Millisecond
+		c.world.change(func() { c.world.slow = 50 * time.Millisecond })
 		var ops []api.CIBOperation
 		for i := range 6 {
 			ops = append(ops, create(slow(fmt.Sprint("r", i))), on(fmt.Sprint("r", i), "b"))
@@ -35,7 +35,7 @@ func TestBoundCoversStartsThatComeTogether(t *testing.T) {
 		c.until("b starts several", func() bool { return len(b.Executor().Active()) > 2 })
 		c.net.Isolate(b.addr())
 		c.world.mu.Lock()
-		c.world.slow = 15 * time.Second
+		c.world.change(func() { c.world.slow = 15 * time.Second })
 		c.world.mu.Unlock()
 		time.Sleep(4 * time.Minute)
 		if where := c.world.where("r0"); len(where) != 1 || where[0] == "b" {

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,17 +12,17 @@ import (
 )
 
 // savedNames are the inputs saved, by name.
-type savedNames []string
+type savedNames chan string
 
-func (s *savedNames) Save(name string, _ *cib.Element) error { *s = append(*s, name); return nil }
-func (s *savedNames) List() ([]api.InputFile, error)         { return nil, nil }
-func (s *savedNames) Load(string) ([]byte, error)            { return nil, nil }
+func (s savedNames) Save(name string, _ *cib.Element) error { s <- name; return nil }
+func (s savedNames) List() ([]api.InputFile, error)         { return nil, nil }
+func (s savedNames) Load(string) ([]byte, error)            { return nil, nil }
 
 // An input is saved when what was decided is under way, and at the end of the daemon at once.
 func TestInputsAreSavedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var saved savedNames
-		n := &Node{cfg: Config{Inputs: &saved}, log: slog.New(slog.DiscardHandler), inputs: newQueue[savedInput]()}
+		saved := make(savedNames, 3)
+		n := &Node{cfg: Config{Inputs: saved}, log: slog.New(slog.DiscardHandler), inputs: newQueue[savedInput]()}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go n.saveInputs(ctx)
@@ -32,7 +31,7 @@ func TestInputsAreSavedLater(t *testing.T) {
 		time.Sleep(inputRest - time.Millisecond)
 		synctest.Wait()
 		if len(saved) > 0 {
-			t.Errorf("saved %q at once", saved)
+			t.Errorf("saved %q at once", <-saved)
 		}
 		time.Sleep(2 * time.Millisecond)
 		synctest.Wait()
@@ -40,8 +39,8 @@ func TestInputsAreSavedLater(t *testing.T) {
 		synctest.Wait()
 		stop()
 		synctest.Wait()
-		if want := []string{"1", "2"}; !slices.Equal(saved, want) {
-			t.Errorf("saved %q, want %q", saved, want)
+		if len(saved) != 2 || <-saved != "1" || <-saved != "2" {
+			t.Error("inputs 1 and 2 were not saved, once each and in this order")
 		}
 	})
 }

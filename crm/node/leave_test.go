@@ -72,7 +72,7 @@ func TestLeaveWithoutMajority(t *testing.T) {
 					c := grow(t, 3, 1, "no-quorum-policy", policy)
 					n := c.holder("r1")
 					time.Sleep(10 * time.Second)
-					c.world.slow = stop
+					c.world.change(func() { c.world.slow = stop })
 					story(c, n)
 					if on := c.world.where("r1"); len(on) > 0 {
 						t.Errorf("r1 is left on %v", on)
@@ -89,7 +89,7 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
 		c.world.mu.Lock()
-		c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
 		c.world.mu.Unlock()
 		left := make(chan error, 1)
 		go func() { left <- n.Leave(t.Context()) }()

@@ -306,7 +306,7 @@ func TestFailedStartMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		c.world.failOn["start r1 a"] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["start r1 a"] = resources.ErrGeneric })
 		r, err := backend{c.nodes["b"].Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "resources", XML: toy(1)},
 		}})
@@ -498,7 +498,7 @@ func TestFencingFails(t *testing.T) {
 		c := grow(t, 3, 1)
 		n := c.holder("r1")
 		n.kernel.timer.Stop()
-		c.world.failOn["fence "+n.name] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
 		if err := (backend{c.dc().Node}).ConfirmFence(t.Context(), n.name); api.ExitCode(err) != api.CodeUnsafe {
 			t.Errorf("a node that beats was taken for down: %v", err)
 		}

@@ -36,7 +36,7 @@ func TestChangedParameter(t *testing.T) {
 		t.Run(agent.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 1, 1, noFencing...)
-				c.world.meta = agent.meta
+				c.world.change(func() { c.world.meta = agent.meta })
 				n := c.nodes["a"]
 				set := func(port, colour int) {
 					t.Helper()
@@ -78,11 +78,11 @@ func TestChangedParameter(t *testing.T) {
 func TestFailedReloadRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 1, 1, noFencing...)
-		c.world.meta = modernAgent
+		c.world.change(func() { c.world.meta = modernAgent })
 		configureToy(t, c.nodes["a"], 1, 1)
 		c.runsOn("r1", "a")
 		starts := c.world.count("start r1 a")
-		c.world.failOn["reload-agent r1 a"] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["reload-agent r1 a"] = resources.ErrGeneric })
 		configureToy(t, c.nodes["a"], 1, 2)
 		c.until("recovered", func() bool { return c.settled() && c.world.count("start r1 a") == starts+1 })
 	})

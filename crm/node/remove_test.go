@@ -60,7 +60,7 @@ func TestRemoveLost(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 3, 1, row.options...)
 				n := c.holder("r1")
-				c.world.failOn["fence "+n.name] = resources.ErrGeneric
+				c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
 				if row.refused {
 					n.kernel.timer.Stop()
 				}

@@ -71,7 +71,7 @@ func TestWatchdogFencesTheLiving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := growDogs(t, 5*time.Second)
 		n := c.holder("r1")
-		c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric
+		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
 		go n.starve(func() bool { return n.Remaining() > 0 || len(n.Executor().Active()) == 0 })
 		if _, err := (backend{c.dc().Node}).Fence(t.Context(), api.FenceRequest{Target: n.name, Action: "reboot"}); err != nil {
 			t.Fatal(err)

@@ -47,8 +47,8 @@ func chaos(t *testing.T, seed uint64, r rules) {
 	n := 3 + 2*s.rng.IntN(2)
 	s.cluster = grow(t, n, r)
 	for _, nd := range s.nodes {
-		nd.rate = 0.9 + 0.2*s.rng.Float64()
 		nd.crash()
+		nd.rate = 0.9 + 0.2*s.rng.Float64()
 		nd.reboot()
 	}
 	s.dcWithin(time.Minute)

@@ -254,7 +254,10 @@ func TestFormerDC(t *testing.T) {
 				}
 			}
 			beat := old.cfg.Timing.Beat
-			if since := old.gate.sinceOlder(old.raft.CurrentTerm()+1, old.cfg.Timing.Promise); since > 2*beat {
+			old.gate.mu.Lock()
+			since := old.gate.sinceOlder(old.raft.CurrentTerm()+1, old.cfg.Timing.Promise)
+			old.gate.mu.Unlock()
+			if since > 2*beat {
 				t.Errorf("a DC tells its successor that its lease was counted from %v ago", since)
 			}
 			crashed := old.clock()
