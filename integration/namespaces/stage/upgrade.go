@@ -55,7 +55,7 @@ func (c *Cluster) Reload(ctx context.Context, n *netlab.Node) error {
 	if _, err := c.Tool(ctx, n, "systoled", "--reload", pid); err != nil {
 		return err
 	}
-	if _, err := n.Run(ctx, nil, "kill", "-0", pid); err == nil {
+	if _, err := n.Run(ctx, nil, "sh", "-c", "kill -0 "+pid); err == nil {
 		return nil // the daemon has replaced its program itself
 	}
 	c.mu.Lock()
