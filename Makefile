@@ -37,6 +37,7 @@ CHECKS     ?= 10000
 LABTIME    ?= 20m
 DEBIAN     ?= bookworm
 CASES      ?= ../shared/scheduler-cases
+DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 ##@ Using it
@@ -140,9 +141,12 @@ lab: build ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linu
 
 systemd: package ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
 	go test -c -o bin/ ./agents/process
-	root=$$(integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)); \
+	root=$$($(DEBIAN_ROOT)); \
 	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 		$(MAKE) --no-print-directory lab RUN=systemd
+
+debian-root:
+	@$(DEBIAN_ROOT)
 
 lab-full: ## every suite of the lab with every variant of the site, and all tables at the end (RUN=three for one suite; 45 minutes; root)
 	@mkdir -p build; status=0; \
@@ -207,4 +211,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: debian-root long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

@@ -265,7 +265,7 @@ func (s *site) play(t *testing.T, name string, story func(t *testing.T, active *
 		story(t, active)
 		s.whole(t)
 		outage = s.client.Outage(began)
-		t.Logf("clients waited %.2f s", outage.Seconds())
+		t.Logf("%s: clients waited %.2f s", t.Name(), outage.Seconds())
 		status := run(t, s.machines[0], "crm_mon -1 --failcounts")
 		if s.fenced() != fenced {
 			t.Errorf("a machine was fenced:\n%s", status)
