@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -44,12 +45,24 @@ func (l *listener) deliver(ctx context.Context, c Call) error {
 	return nil
 }
 
+func (l *listener) all() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.heard)
+}
+
+func flag(value bool) *atomic.Bool {
+	b := new(atomic.Bool)
+	b.Store(value)
+	return b
+}
+
 // begin runs a teller on node a that has seen a first state.
-func (l *listener) begin(t *testing.T, dc *bool, log *strings.Builder) *Teller {
+func (l *listener) begin(t *testing.T, dc *atomic.Bool, log *strings.Builder) *Teller {
 	teller := NewTeller()
 	teller.Node, teller.Deliver, teller.Log = "a", l.deliver, slog.New(slog.NewTextHandler(log, nil))
 	teller.Began = func(c *cib.CIB) bool { return c.Status().Child("node_state") != nil }
-	teller.DC = func() bool { return *dc }
+	teller.DC = dc.Load
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { teller.Run(ctx); close(ended) }()
@@ -62,22 +75,22 @@ const two = `<alerts><alert id="p" path="/bin/p"/><alert id="q" path="/bin/q"/><
 // Each target hears everything in order; one that is slow keeps neither the log nor others waiting.
 func TestOrderAndBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dc, log := &listener{takes: time.Second}, false, &strings.Builder{}
-		teller := l.begin(t, &dc, log)
+		l, dc, log := &listener{takes: time.Second}, flag(false), &strings.Builder{}
+		teller := l.begin(t, dc, log)
 		const changes = 3 * maxWaiting
 		for i := range changes {
 			crmd := []string{"online", "offline"}[i%2]
 			teller.See(state0(t, two, state("a", `crmd="online"`, "")+state("b", `crmd="`+crmd+`"`, "")))
 			synctest.Wait()
 		}
-		if len(l.heard) != 0 {
+		if len(l.all()) != 0 {
 			t.Fatal("the changes waited for the alerts")
 		}
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		for _, id := range []string{"p", "q"} {
 			var got []string
-			for _, h := range l.heard {
+			for _, h := range l.all() {
 				if what, ok := strings.CutPrefix(h, id+" "); ok {
 					got = append(got, what)
 				}
@@ -95,14 +108,14 @@ func TestOrderAndBounds(t *testing.T) {
 // What happened before this run of the daemon is no news.
 func TestHistoryIsNoNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dc := &listener{}, true
-		teller := l.begin(t, &dc, &strings.Builder{})
+		l, dc := &listener{}, flag(true)
+		teller := l.begin(t, dc, &strings.Builder{})
 		teller.See(state0(t, two, ""))
 		teller.See(state0(t, two, state("b", `crmd="online"`, "")))
 		teller.See(state0(t, two, state("b", `crmd="offline"`, "")))
 		time.Sleep(time.Second)
-		if want := []string{"p Node b is lost", "q Node b is lost"}; !slices.Equal(slices.Sorted(slices.Values(l.heard)), want) {
-			t.Errorf("heard %q, want %q", l.heard, want)
+		if want := []string{"p Node b is lost", "q Node b is lost"}; !slices.Equal(slices.Sorted(slices.Values(l.all())), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
 		}
 	})
 }
@@ -110,8 +123,8 @@ func TestHistoryIsNoNews(t *testing.T) {
 // What people are told is told once, by the DC. When the DC changes, the new one repeats what the last may not have told.
 func TestOneTellsPeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dc := &listener{}, false
-		teller := l.begin(t, &dc, &strings.Builder{})
+		l, dc := &listener{}, flag(false)
+		teller := l.begin(t, dc, &strings.Builder{})
 		mail := `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`
 		all := func(b, c, d string) *cib.CIB {
 			return state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, ""))
@@ -121,14 +134,14 @@ func TestOneTellsPeople(t *testing.T) {
 		time.Sleep(2 * kept)
 		teller.See(all("offline", "offline", "online"))
 		time.Sleep(time.Second)
-		if len(l.heard) != 0 {
-			t.Fatalf("heard %q from a node that is not the DC", l.heard)
+		if len(l.all()) != 0 {
+			t.Fatalf("heard %q from a node that is not the DC", l.all())
 		}
-		dc = true
+		dc.Store(true)
 		teller.See(all("offline", "offline", "offline"))
 		time.Sleep(time.Second)
-		if want := []string{"m1 Node c is lost, Node d is lost"}; !slices.Equal(l.heard, want) {
-			t.Errorf("heard %q, want %q", l.heard, want)
+		if want := []string{"m1 Node c is lost, Node d is lost"}; !slices.Equal(l.all(), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
 		}
 	})
 }
@@ -136,8 +149,8 @@ func TestOneTellsPeople(t *testing.T) {
 // What a director says of its servers is told by its node, once, whoever the DC is.
 func TestServersAreToldHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dc := &listener{}, false
-		teller := l.begin(t, &dc, &strings.Builder{})
+		l, dc := &listener{}, flag(false)
+		teller := l.begin(t, dc, &strings.Builder{})
 		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		synctest.Wait()
 		for _, c := range []director.Change{{Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80"}, {Service: "tcp 192.0.2.10:80", Server: "10.0.0.11:80", Up: true}, {Service: "tcp 192.0.2.10:80"}, {Service: "tcp 192.0.2.10:80", Up: true}} {
@@ -145,13 +158,13 @@ func TestServersAreToldHere(t *testing.T) {
 			synctest.Wait()
 		}
 		time.Sleep(time.Minute)
-		dc = true
+		dc.Store(true)
 		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		time.Sleep(time.Minute)
 		want := []string{"m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed", "m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 is back, " +
 			"Service tcp 192.0.2.10:80 has lost its quorum, Service tcp 192.0.2.10:80 has its quorum again"}
-		if !slices.Equal(l.heard, want) {
-			t.Errorf("heard %q, want %q", l.heard, want)
+		if !slices.Equal(l.all(), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
 		}
 	})
 }
@@ -159,8 +172,8 @@ func TestServersAreToldHere(t *testing.T) {
 // The first mail of a story comes at once, though the network is out for a moment; the second has the rest.
 func TestMailsAreFew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dc, log := &listener{fails: 1}, true, &strings.Builder{}
-		teller := l.begin(t, &dc, log)
+		l, dc, log := &listener{fails: 1}, flag(true), &strings.Builder{}
+		teller := l.begin(t, dc, log)
 		mail := `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`
 		see := func(b, c, d string) {
 			teller.See(state0(t, mail, state("b", `crmd="`+b+`"`, "")+state("c", `crmd="`+c+`"`, "")+state("d", `crmd="`+d+`"`, "")))
@@ -175,8 +188,8 @@ func TestMailsAreFew(t *testing.T) {
 		see("online", "offline", "offline")
 		time.Sleep(time.Minute)
 		see("online", "online", "offline")
-		if want := []string{"m1 Node b is lost", "m1 Node c is lost, Node d is lost", "m1 Node b is in the cluster", "m1 Node c is in the cluster"}; !slices.Equal(l.heard, want) || log.Len() > 0 {
-			t.Errorf("heard %q, want %q\n%s", l.heard, want, log)
+		if want := []string{"m1 Node b is lost", "m1 Node c is lost, Node d is lost", "m1 Node b is in the cluster", "m1 Node c is in the cluster"}; !slices.Equal(l.all(), want) || log.Len() > 0 {
+			t.Errorf("heard %q, want %q\n%s", l.all(), want, log)
 		}
 	})
 }

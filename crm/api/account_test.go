@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"systole/crm/cib"
@@ -58,8 +59,8 @@ func TestAccountsOfTheConsole(t *testing.T) {
 func TestWhoSpeaksForAccounts(t *testing.T) {
 	c := listed(t, `<acl_permission id="p" kind="read" xpath="/cib"/>`)
 	server := httptest.NewUnstartedServer(handlerFor(t, &gossip{cib: c}, c))
-	var peer Peer
-	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return WithPeer(ctx, peer) }
+	var peer atomic.Pointer[Peer]
+	server.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return WithPeer(ctx, *peer.Load()) }
 	server.Start()
 	defer server.Close()
 	as := WithPeer(t.Context(), Peer{User: "alice", Account: true})
@@ -67,7 +68,7 @@ func TestWhoSpeaksForAccounts(t *testing.T) {
 		peer Peer
 		ok   bool
 	}{{Peer{User: "root"}, true}, {alice, false}, {Peer{User: "hacluster", UID: 12345}, false}} {
-		peer = tt.peer
+		peer.Store(&tt.peer)
 		client := NewClientDialer("test", func(ctx context.Context) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "tcp", server.Listener.Addr().String())
 		})

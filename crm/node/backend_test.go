@@ -52,9 +52,7 @@ func TestAPIOnAFollower(t *testing.T) {
 		if s, err := b.Settle(ctx, 10*time.Second); err != nil || !s.Settled {
 			t.Errorf("settle: %+v, %v", s, err)
 		}
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.slow = time.Minute })
-		c.world.mu.Unlock()
 		if r, err := b.Propose(ctx, api.Proposal{Operations: []api.CIBOperation{{Op: api.OpCreate, Section: "resources", XML: toy(2)}}}); err != nil || r.Code != 0 {
 			t.Fatalf("propose: %+v, %v", r, err)
 		}
@@ -254,9 +252,7 @@ func TestSettleOutlivesTheDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.until("all are in", func() bool { return c.settled() && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 })
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.slow = 5 * time.Second })
-		c.world.mu.Unlock()
 		b := backend{c.nodes["b"].Node}
 		if r, err := b.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpCreate, Section: "resources", XML: toy(1)}}}); err != nil || r.Code != 0 {
 			t.Fatalf("propose: %+v, %v", r, err)

@@ -34,9 +34,7 @@ func TestBoundCoversStartsThatComeTogether(t *testing.T) {
 		c.dc().change(t, ops...)
 		c.until("b starts several", func() bool { return len(b.Executor().Active()) > 2 })
 		c.net.Isolate(b.addr())
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.slow = 15 * time.Second })
-		c.world.mu.Unlock()
 		time.Sleep(4 * time.Minute)
 		if where := c.world.where("r0"); len(where) != 1 || where[0] == "b" {
 			t.Errorf("r0 runs on %v, want one of the other nodes", where)

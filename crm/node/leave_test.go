@@ -88,9 +88,7 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
-		c.world.mu.Unlock()
 		left := make(chan error, 1)
 		go func() { left <- n.Leave(t.Context()) }()
 		time.Sleep(time.Second)

@@ -72,9 +72,7 @@ func TestInterruptedActionIsNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.slow = 15 * time.Second })
-		c.world.mu.Unlock()
 		r, err := backend{c.dc().Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "resources", XML: toy(2)},
 			{Op: api.OpCreate, Section: "constraints", XML: `<rsc_location id="l" rsc="r2" node="` + n.name + `" score="INFINITY"/>`},
@@ -83,9 +81,7 @@ func TestInterruptedActionIsNotWaitedFor(t *testing.T) {
 			t.Fatalf("propose: %+v, %v", r, err)
 		}
 		time.Sleep(2 * time.Second) // the start is under way
-		c.world.mu.Lock()
 		c.world.change(func() { c.world.slow = 0 })
-		c.world.mu.Unlock()
 		if err := n.exec.StopAll(t.Context(), "a test"); err != nil {
 			t.Fatal(err)
 		}
