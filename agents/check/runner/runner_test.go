@@ -323,9 +323,11 @@ func TestRoom(t *testing.T) {
 		network := testCheck(t, 0, "tcp interval=1s")
 		mustSubscribe(t, r, network, check.Unknown, nil)
 		time.Sleep(30 * time.Second)
+		f.mu.Lock()
 		if f.most > maxScripts+1 {
 			t.Errorf("%d probes at once, at most %d scripts", f.most, maxScripts)
 		}
+		f.mu.Unlock()
 		if n := f.count(network); n < 29 {
 			t.Errorf("the network probe was made %d times in 30 s", n)
 		}
@@ -336,16 +338,18 @@ func TestRoom(t *testing.T) {
 			s.Cancel()
 		}
 		synctest.Wait()
-		before, others := f.count(network), 0
-		for _, s := range all {
-			others += f.asked[s.key]
+		scripts := func() (n int) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			for _, s := range all {
+				n += f.asked[s.key]
+			}
+			return n
 		}
+		before, scriptsBefore := f.count(network), scripts()
 		time.Sleep(10 * time.Second)
-		for _, s := range all {
-			others -= f.asked[s.key]
-		}
-		if n := f.count(network) - before; n < 9 || others != 0 {
-			t.Errorf("in 10 s after the end of all scripts %d network probes and %d scripts", n, -others)
+		if n, others := f.count(network)-before, scripts()-scriptsBefore; n < 9 || others != 0 {
+			t.Errorf("in 10 s after the end of all scripts %d network probes and %d scripts", n, others)
 		}
 	})
 }
