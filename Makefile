@@ -114,7 +114,7 @@ test: build ## unit, golden, property, fuzz-seed, script and namespace tests
 	go test $(TESTFLAGS) ./...
 
 race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
-	CGO_ENABLED=1 go test -race -timeout 30m $(or $(PKG),./crm/... ./resources/... ./agents/...)
+	CGO_ENABLED=1 go test -race -timeout 30m $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
 
 long: ## the agents' tests with real servers that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
 	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $$(git grep -l SYSTOLE_LONG -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
