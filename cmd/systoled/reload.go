@@ -132,28 +132,6 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 	}
 }
 
-// leaveEnv tells the next program of a request to leave that came when the restart could no longer be called off. systemd
-// would not repeat it.
-const leaveEnv = "SYSTOLE_TOLD_TO_LEAVE"
-
-func bequeathSignal(signals <-chan os.Signal) {
-	for len(signals) > 0 {
-		if <-signals != syscall.SIGHUP {
-			os.Setenv(leaveEnv, "1")
-		}
-	}
-}
-
-func inheritSignal(signals chan<- os.Signal) {
-	if os.Getenv(leaveEnv) != "" {
-		os.Unsetenv(leaveEnv)
-		select {
-		case signals <- syscall.SIGTERM:
-		default: // newer ones have come
-		}
-	}
-}
-
 // runningProgram is this program, also when another one is installed now.
 const runningProgram = "/proc/self/exe"
 
