@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/quorum"
 	"systole/crm/transport"
 )
 
@@ -64,7 +65,7 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 			}
 		}
 	}
-	st.Majority = st.Voters/2 + 1
+	st.Majority = quorum.Of(st.Voters)
 	if removed {
 		// Nothing else counts, least of all that the majority is missing: a recovery here would make a second cluster.
 		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, which goes on without it: the others refuse it. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"systole/crm/quorum"
 )
 
 // Leader computes when this node's lease as DC ends. For each voter it keeps when the newest request was sent
@@ -55,7 +57,7 @@ func (l *Leader) Former(term uint64, voters []string) (time.Duration, bool) {
 			told = append(told, at)
 		}
 	}
-	majority := len(voters)/2 + 1
+	majority := quorum.Of(len(voters))
 	if term != l.term || len(told) < majority {
 		return 0, false
 	}
@@ -99,7 +101,7 @@ func (l *Leader) End(now time.Duration, term uint64, voters []string) (time.Dura
 	if !slices.Contains(voters, l.self) || term < l.term || term == l.term && l.void {
 		return 0, false
 	}
-	need := len(voters) / 2 // besides self
+	need := quorum.Of(len(voters)) - 1 // besides self
 	if need == 0 {
 		return l.count(now), true
 	}

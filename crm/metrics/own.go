@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"systole/crm/quorum"
 )
 
 // The names of ha_cluster_exporter's corosync collector, filled from raft: one
@@ -87,7 +89,7 @@ func corosync(out *series, s Source) {
 	out.add(quorumVotes, float64(voters), "expected_votes")
 	out.add(quorumVotes, float64(voters), "highest_expected")
 	out.add(quorumVotes, float64(present), "total_votes")
-	out.add(quorumVotes, float64(voters/2+1), "quorum")
+	out.add(quorumVotes, float64(quorum.Of(voters)), "quorum")
 	out.add(ringErrors, float64(faulty))
 }
 

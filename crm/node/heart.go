@@ -388,18 +388,11 @@ func (h *heart) event(e lease.Event) controller.Event {
 
 // quorumWithout says whether the cluster keeps its quorum while the node is away.
 func (h *heart) quorumWithout(node string) bool {
-	voters, there, now := 0, 0, h.n.cfg.Clock()
-	for _, s := range h.n.store.Servers() {
-		if !s.Voter {
-			continue
-		}
-		voters++
-		_, at, heard := h.detector.Heard(s.Node)
-		if s.Node != node && (s.Node == h.n.cfg.Name || heard && now-at < h.timing.DetectWithin) {
-			there++
-		}
-	}
-	return there > voters/2
+	now := h.n.cfg.Clock()
+	return h.n.store.Voters().MetWithout(node, func(voter string) bool {
+		_, at, heard := h.detector.Heard(voter)
+		return voter == h.n.cfg.Name || heard && now-at < h.timing.DetectWithin
+	})
 }
 
 // nodeNames returns the configured cluster nodes, without remote and ping nodes.

@@ -192,17 +192,6 @@ func (n *Node) handOver(ctx context.Context) {
 	}
 }
 
-// votes returns how many votes there are, and whether this node has one of them.
-func (n *Node) votes() (all int, own bool) {
-	for _, s := range n.store.Servers() {
-		if s.Voter {
-			all++
-			own = own || s.Node == n.cfg.Name
-		}
-	}
-	return all, own
-}
-
 // shutdownOrdered is called when the DC has moved everything away and orders this node to leave.
 func (n *Node) shutdownOrdered() {
 	select {

@@ -68,15 +68,7 @@ func (d *driver) mayFence(term context.Context, target string, answers bool) boo
 // first node has been silent for the whole detect-within, the others must already count as silent here. A
 // healthy node would have to lose four beats in a row for that.
 func (n *Node) hearsMinority() bool {
-	voters, heard := 0, 0
-	for _, s := range n.store.Servers() {
-		if !s.Voter {
-			continue
-		}
-		voters++
-		if s.Node == n.cfg.Name || !n.silentFor(s.Node, n.cfg.Timing.DetectWithin/2) {
-			heard++
-		}
-	}
-	return 2*heard <= voters
+	return !n.store.Voters().Met(func(voter string) bool {
+		return voter == n.cfg.Name || !n.silentFor(voter, n.cfg.Timing.DetectWithin/2)
+	})
 }

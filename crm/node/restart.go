@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"systole/crm/controller"
 	"systole/crm/lease"
-	"systole/crm/store"
 )
 
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.
@@ -35,11 +33,11 @@ func (n *Node) Restart(ctx context.Context, pause time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, restartPatience, fmt.Errorf("waited for %v", restartPatience))
 	defer cancel()
 	for n.Remaining() <= pause-pause/8 {
-		switch votes, own := n.votes(); {
+		switch voters := n.store.Voters(); {
 		case n.nothingToLose():
 			n.log.Info("restarting without a restart grant: no DC answers this node")
 			return nil
-		case votes == 2 && own: // there is no quorum without it
+		case len(voters) == 2 && voters.Has(n.cfg.Name): // there is no quorum without it
 			if n.Remaining() > 0 {
 				n.Stay()
 				return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
@@ -80,24 +78,14 @@ func (n *Node) RestartObstacle() string {
 		return "no DC answers this node"
 	}
 	c := n.CIB()
-	var away []string
-	votes, others := 0, 0
 	for _, s := range n.store.Servers() {
-		switch {
-		case s.Node != n.cfg.Name && recordOf(c, s.Node).Restart > 0 && !controller.Gone(c, s.Node):
+		if s.Node != n.cfg.Name && recordOf(c, s.Node).Restart > 0 && !controller.Gone(c, s.Node) {
 			return "node " + s.Node + " restarts first"
-		case !s.Voter:
-			continue
-		case s.Node == n.cfg.Name:
-		case controller.Online(c, s.Node):
-			others++
-		default:
-			away = append(away, s.Node)
 		}
-		votes++
 	}
-	if others <= votes/2 {
-		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(away, ", ")
+	online := func(voter string) bool { return voter == n.cfg.Name || controller.Online(c, voter) }
+	if voters := n.store.Voters(); !voters.MetWithout(n.cfg.Name, online) {
+		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
 	}
 	return "other nodes restart first"
 }
@@ -118,5 +106,5 @@ func (n *Node) othersStay() bool {
 
 // onlyVoter says whether this node is the only one that can be DC.
 func (n *Node) onlyVoter() bool {
-	return !slices.ContainsFunc(n.store.Servers(), func(s store.Server) bool { return s.Voter && s.Node != n.cfg.Name })
+	return len(n.store.Voters().Without(n.cfg.Name)) == 0
 }

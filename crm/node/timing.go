@@ -93,7 +93,7 @@ func (n *Node) measured() lease.Measured {
 	n.meter.mu.Unlock()
 	s := n.store.Stats()
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
-	m.Voters, _ = n.votes()
+	m.Voters = len(n.store.Voters())
 	for _, v := range n.store.Servers() { // a node that has just joined gets its vote in a moment
 		if !v.Voter && m.Voters < cmp.Or(n.cfg.Voters, store.DefaultVoters) && controller.Online(n.CIB(), v.Node) {
 			m.Voters++

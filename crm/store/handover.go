@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"systole/crm/quorum"
 	"systole/crm/transport"
 )
 
@@ -124,7 +125,7 @@ func (s *Store) releaseVoters(ctx context.Context, term uint64) (raft.Server, er
 			best = a
 		}
 	}
-	if free <= voters/2 || best.voter.ID == "" {
+	if free < quorum.Of(voters) || best.voter.ID == "" {
 		return raft.Server{}, fmt.Errorf("too few voters answered, so they cannot elect a new DC at once: %w", errors.Join(problems...))
 	}
 	return best.voter, nil

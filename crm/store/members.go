@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"systole/crm/quorum"
 )
 
 // This file adds, promotes, demotes and removes raft servers.
@@ -21,6 +23,9 @@ type Server struct {
 // Servers is the latest configuration, committed or not, in its order.
 func (s *Store) Servers() []Server { return slices.Clone(s.members().all) }
 
+// Voters names the nodes that vote in the latest configuration. The caller must not change the list.
+func (s *Store) Voters() quorum.Voters { return s.members().nodes }
+
 // voterIDs are the raft ids of the voters.
 func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 
@@ -28,7 +33,8 @@ func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 type members struct {
 	of     []raft.Server // raft never changes it
 	all    []Server
-	voters []string
+	voters []string // raft ids
+	nodes  quorum.Voters
 }
 
 // members returns the servers of the latest configuration. The caller must not change them.
@@ -45,7 +51,7 @@ func (s *Store) members() *members {
 	known = &members{of: of, all: servers(f.Configuration())}
 	for _, v := range known.all {
 		if v.Voter {
-			known.voters = append(known.voters, v.ID)
+			known.voters, known.nodes = append(known.voters, v.ID), append(known.nodes, v.Node)
 		}
 	}
 	s.known.Store(known)

@@ -8,6 +8,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/exit"
+	"systole/crm/quorum"
 	"systole/crm/tools/call"
 )
 
@@ -103,7 +104,7 @@ func quorumStatus(stdio *cli.IO, st api.Status) {
 	if st.Quorum {
 		flags = "Quorate"
 	}
-	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, all/2+1, flags)
+	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, quorum.Of(all), flags)
 	quorumMembers(stdio, st)
 }
 
