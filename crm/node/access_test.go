@@ -26,7 +26,7 @@ func TestOperatorOnAFollower(t *testing.T) {
 		c.runsOn("r1", "a")
 		c.until("b is in", func() bool { return c.nodes["b"].Remaining() > 0 && c.settled() })
 		b := c.nodes["b"]
-		_, err := backend{b.Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
+		_, err := b.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "crm_config", XML: `<cluster_property_set id="lists"><nvpair id="lists-on" name="enable-acl" value="true"/></cluster_property_set>`},
 			{Op: api.OpModify, AllowCreate: true, Section: "acls", XML: `<acls><acl_target id="alice"><role id="operator"/></acl_target><acl_role id="operator">
 				<acl_permission id="o1" kind="read" xpath="/cib"/><acl_permission id="o2" kind="write" xpath="//constraints"/><acl_permission id="o3" kind="write" xpath="/cib/status"/></acl_role></acls>`},
@@ -35,7 +35,7 @@ func TestOperatorOnAFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.until("the lists are everywhere", func() bool { return b.CIB().Section("acls") != nil && c.settled() })
-		h := api.Handler{Backend: backend{b.Node}, Log: slog.New(slog.DiscardHandler), Access: api.Access{UID: 1, Group: group.Name, CIB: b.CIB, Node: "b"}}.Routes()
+		h := api.Handler{Backend: b.Node.backend(), Log: slog.New(slog.DiscardHandler), Access: api.Access{UID: 1, Group: group.Name, CIB: b.CIB, Node: "b"}}.Routes()
 		as := func(who, method, path string, in, out any) string {
 			body, _ := json.Marshal(in) // plain data
 			w := httptest.NewRecorder()

@@ -83,7 +83,7 @@ func (c *testCluster) heard(by, alert string) (out []string) {
 // alert commits alerts.
 func (c *testCluster) alert(xml string) {
 	c.t.Helper()
-	e := c.dc().entry(command.KindCIB)
+	e := c.dc().gateway.entry(command.KindCIB)
 	e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpCreate, Section: "configuration", Data: "<alerts>" + xml + "</alerts>"}}}
 	if reply, err := c.dc().Store().Propose(c.t.Context(), e); err != nil || reply.Err() != nil {
 		c.t.Fatal(err, reply.Err())

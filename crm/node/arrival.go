@@ -33,7 +33,7 @@ func (n *Node) announce(ctx context.Context, o executor.Order) error {
 	attempt := func() error {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		return n.call(ctx, target, pathArrival, m, nil)
+		return n.rpc.call(ctx, target, pathArrival, m, nil)
 	}
 	for giveUp := time.Now().Add(orderPatience); ; {
 		err := attempt()

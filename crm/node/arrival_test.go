@@ -75,7 +75,7 @@ func TestMigrationWaitsForItsTarget(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := grow(t, 3, 0, noFencing...).nodes["a"]
-				n := &Node{cfg: a.cfg, store: a.store, rpc: &http.Client{Transport: answers{c.answer}}}
+				n := &Node{cfg: a.cfg, store: a.store, rpc: caller{&http.Client{Transport: answers{c.answer}}}}
 				began := time.Now()
 				err := n.announce(t.Context(), leaving("b"))
 				if c.error == "" && err != nil || c.error != "" && (err == nil || !strings.Contains(err.Error(), c.error)) {
@@ -97,11 +97,11 @@ func TestCleanupAsksTheTargetOfAMigration(t *testing.T) {
 		from := c.holder("r1")
 		c.until("settled", c.settled)
 		to := c.nodes[map[string]string{"a": "b", "b": "c", "c": "a"}[from.name]]
-		b := backend{c.dc().Node}
-		e := b.entry(t.Context(), command.KindResult, "test")
+		b := c.dc().Node.backend()
+		e := b.n.gateway.userEntry(t.Context(), command.KindResult, "test")
 		e.Results = []command.Result{{Node: from.name, Resource: "r1", Operation: "migrate_to", Call: 99, Status: int(resources.StatusError), RC: 1, Failure: command.Counted,
 			Key: transition.Key{UUID: "u7"}.String(), LastChange: time.Now(), Extra: map[string]string{"migrate_source": from.name, "migrate_target": to.name}}}
-		if _, err := b.n.write(t.Context(), e); err != nil {
+		if _, err := b.n.gateway.write(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := b.Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1", Node: from.name}); err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -16,75 +15,30 @@ import (
 	"systole/crm/controller"
 	"systole/crm/exit"
 	"systole/crm/store"
-	"systole/crm/transport"
 	"systole/resources"
 )
 
 // backend answers the requests of the API on this node. If only the DC can answer, it passes the request on to the
 // DC's API.
-type backend struct{ n *Node }
+type backend struct {
+	*attributes
+	*history
+	n *Node
+}
 
 var _ api.Backend = backend{}
 
 // Backend returns what answers the API, for callers in the same process. Their context must say who asks
 // ([api.WithPeer]).
-func (n *Node) Backend() api.Backend { return backend{n} }
+func (n *Node) Backend() api.Backend { return n.backend() }
 
-// patience is how long a request waits for a DC.
-const patience = 10 * time.Second
-
-// leader is a client for the API of the node that leads.
-type leader struct {
-	name, addr string
-	*api.Client
-}
-
-// dc returns the client for the DC; nil when this node is the DC. Its connections stay open
-// until another node leads.
-func (b backend) dc() (*leader, error) {
-	d := b.n.store.DC()
-	switch {
-	case d.Active:
-		return nil, nil
-	case d.Leader == "" || d.Leader == b.n.cfg.Name:
-		return nil, &api.Error{Code: api.CodeNoDC, Message: errNoDC.Error()}
-	}
-	known := b.n.leader.Load()
-	if known != nil && known.name == d.Leader && known.addr == d.Addr {
-		return known, nil
-	}
-	c := &leader{d.Leader, d.Addr, api.NewClientDialer("DC "+d.Leader, func(ctx context.Context) (net.Conn, error) {
-		return b.n.cfg.Fabric.Dial(ctx, d.Addr, d.Leader, transport.ProtoAPI)
-	})}
-	if old := b.n.leader.Swap(c); old != nil {
-		old.Close()
-	}
-	return c, nil
-}
-
-// ask calls here if this node is the DC, otherwise there. A request that another node has passed on is not passed
-// on again.
-func ask[T any](ctx context.Context, b backend, here func() (T, error), there func(context.Context, *api.Client) (T, error)) (T, error) {
-	var none T
-	dc, err := b.dc()
-	switch {
-	case err != nil:
-		return none, err
-	case dc == nil:
-		return here()
-	case api.PeerFrom(ctx).Node != "": // another node took this one for the DC, but the DC has changed
-		return none, &api.Error{Code: api.CodeNoDC, Message: errNoDC.Error()}
-	}
-	ctx, cancel := b.n.whileLeading(ctx, dc.name)
-	defer cancel()
-	return there(ctx, dc.Client)
-}
+func (n *Node) backend() backend { return backend{n.attrs, n.history, n} }
 
 // CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
 // node's own copy is up to date, except for a large CIB.
 func (b backend) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
-		s := b.n.caughtUp(ctx)
+		s := b.n.gateway.caughtUp(ctx)
 		s.CIB = b.n.asSeen(s.CIB)
 		return cibReply(s, s.CIB.Root(), false), nil
 	}
@@ -109,7 +63,7 @@ func large(c *cib.CIB) bool {
 
 // upToDate returns this node's own copy, once it has every change that is committed by now.
 func (b backend) upToDate(ctx context.Context) (api.CIBReply, error) {
-	index, err := b.n.readIndex(ctx)
+	index, err := b.n.gateway.readIndex(ctx)
 	if err != nil {
 		return api.CIBReply{}, err
 	}
@@ -133,7 +87,7 @@ func (b backend) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element, th
 	var r api.CIBReply
 	var err error
 	untilAnswered(ctx, func() (answered bool) {
-		r, err = ask(ctx, b, func() (api.CIBReply, error) {
+		r, err = ask(ctx, b.n.gateway, func() (api.CIBReply, error) {
 			s, err := b.n.store.Read(ctx)
 			if err != nil {
 				return api.CIBReply{}, err
@@ -152,22 +106,6 @@ func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBRep
 	return api.CIBReply{XML: part.String(), Version: s.CIB.Version().String(), Index: s.Index, Linearizable: linearizable}
 }
 
-// readIndex returns the log index that a node must have applied to answer a read that begins now.
-func (n *Node) readIndex(ctx context.Context) (index uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	untilAnswered(ctx, func() (answered bool) {
-		index, err = n.store.ReadIndex(ctx)
-		if away, ok := errors.AsType[*store.NotLeaderError](err); ok {
-			if err = errNoDC; away.Leader != "" && away.Leader != n.cfg.Name {
-				err = n.callLeader(ctx, away.Leader, "/rpc/index", struct{}{}, &index)
-			}
-		}
-		return err == nil
-	})
-	return index, err
-}
-
 func (b backend) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
 	e, err := b.change(ctx, p)
 	if err != nil {
@@ -178,14 +116,14 @@ func (b backend) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply,
 	}
 	if p.DryRun {
 		c := b.n.CIB()
-		live, _, err := command.Live(c, e, b.n.members())
+		live, _, err := command.Live(c, e, b.n.gateway.members())
 		if err != nil {
 			return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: c.Version().String()}, nil
 		}
 		_, reply := command.Apply(c, live)
 		return replyOf(proposal{Reply: reply}), nil
 	}
-	out, err := b.n.write(ctx, e)
+	out, err := b.n.gateway.write(ctx, e)
 	if err != nil {
 		return api.ProposeReply{}, err
 	}
@@ -194,7 +132,7 @@ func (b backend) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply,
 
 // change makes the log entry of a proposal.
 func (b backend) change(ctx context.Context, p api.Proposal) (command.Entry, error) {
-	e := b.entry(ctx, command.KindCIB, p.Origin)
+	e := b.n.gateway.userEntry(ctx, command.KindCIB, p.Origin)
 	e.Change = &command.Change{Ops: p.Ops()}
 	for i, op := range e.Change.Ops {
 		if op.Kind == cib.OpReplace && op.XPath == "" {
@@ -226,41 +164,6 @@ func parseVersion(s string) (cib.Version, error) {
 	}
 	return v, nil
 }
-
-// entry makes a log entry with the name of the user who asks.
-func (b backend) entry(ctx context.Context, k command.Kind, client string) command.Entry {
-	e := b.n.entry(k)
-	if peer := api.PeerFrom(ctx); peer.User != "" {
-		e.User = peer.User
-	}
-	if client != "" {
-		e.Client = client
-	}
-	return e
-}
-
-// write commits a user's entry. It waits until there is a DC. It never tries again if the first attempt may have
-// been committed.
-func (n *Node) write(ctx context.Context, e command.Entry) (proposal, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	var p proposal
-	var err error
-	led := untilAnswered(ctx, func() (answered bool) {
-		p, err = n.propose(ctx, e)
-		return errors.Is(err, store.ErrMaybe) || !errors.Is(err, errNoDC)
-	})
-	switch {
-	case !led:
-		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + lostQuorum}
-	case errors.Is(err, store.ErrMaybe):
-		return p, &api.Error{Code: api.CodeTemporary, Message: "it is not known whether the change was made; check before you repeat it: " + err.Error()}
-	}
-	return p, failed(err)
-}
-
-// lostQuorum is added to errors when no majority came back in time.
-const lostQuorum = "; bring back a majority of the voters (crm cluster status lists them), or, if they are lost for ever, see crm cluster recover"
 
 func replyOf(p proposal) api.ProposeReply {
 	return api.ProposeReply{Code: int(p.Reply.Code), Message: p.Reply.Msg, Version: p.Reply.Version.String(), Index: p.Index}
@@ -315,7 +218,7 @@ func (b backend) Status(ctx context.Context) (api.Status, error) {
 	// The short time-out lets the status of this node appear even if the DC does not answer.
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	there, err := ask(ctx, b, func() (api.Status, error) { return out, nil },
+	there, err := ask(ctx, b.n.gateway, func() (api.Status, error) { return out, nil },
 		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
 	if err == nil {
 		out.Transition, out.Nodes = there.Transition, there.Nodes
@@ -361,7 +264,7 @@ func (b backend) Settle(ctx context.Context, timeout time.Duration) (settled api
 	if timeout <= 0 {
 		timeout = time.Hour
 	}
-	index, err := b.n.readIndex(ctx)
+	index, err := b.n.gateway.readIndex(ctx)
 	if err != nil {
 		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
 	}
@@ -369,12 +272,12 @@ func (b backend) Settle(ctx context.Context, timeout time.Duration) (settled api
 	giveUp := time.Now().Add(patience)
 	untilAnswered(ctx, func() (answered bool) {
 		asked := time.Now()
-		settled, err = ask(ctx, b, func() (api.Settled, error) { return b.n.settled(ctx, index, time.Until(until)) },
+		settled, err = ask(ctx, b.n.gateway, func() (api.Settled, error) { return b.n.settled(ctx, index, time.Until(until)) },
 			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
 				return dc.Settle(ctx, time.Until(until))
 			})
 		if err == nil {
-			b.n.noteIndex(settled.Index)
+			b.n.gateway.noteIndex(settled.Index)
 		}
 		if time.Since(asked) > time.Second { // there was a DC; wait for the next one again
 			giveUp = time.Now().Add(patience)
@@ -386,7 +289,7 @@ func (b backend) Settle(ctx context.Context, timeout time.Duration) (settled api
 
 // settled runs on the DC. It waits until nothing is left to do for the CIB at the index, or until this node is no longer DC.
 func (n *Node) settled(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
-	ctx, leading := n.whileLeading(ctx, n.cfg.Name)
+	ctx, leading := n.gateway.whileLeading(ctx, n.cfg.Name)
 	defer leading()
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

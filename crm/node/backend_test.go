@@ -23,7 +23,7 @@ func TestAPIOnAFollower(t *testing.T) {
 		c.until("b and c have their leases, and the CIB says so", func() bool {
 			return c.nodes["b"].Remaining() > 0 && c.settled() && !controller.Gone(c.dc().CIB(), "c")
 		})
-		b := backend{c.nodes["b"].Node}
+		b := c.nodes["b"].backend()
 		ctx := t.Context()
 
 		s, err := b.Status(ctx)
@@ -45,8 +45,8 @@ func TestAPIOnAFollower(t *testing.T) {
 		if part, err := b.Configuration(ctx); err != nil || !part.Linearizable || part.Version != fresh.Version || !strings.Contains(part.XML, "<configuration>") || strings.Contains(part.XML, "node_state") {
 			t.Errorf("configuration at %s, want %s and no status: %v in %s", part.Version, fresh.Version, err, part.XML)
 		}
-		if local, err := b.CIB(ctx, true); err != nil || local.Linearizable || local.Index < b.n.knownIndex.Load() {
-			t.Errorf("local read: index %d, own writes up to %d, %v", local.Index, b.n.knownIndex.Load(), err)
+		if local, err := b.CIB(ctx, true); err != nil || local.Linearizable || local.Index < b.n.gateway.knownIndex.Load() {
+			t.Errorf("local read: index %d, own writes up to %d, %v", local.Index, b.n.gateway.knownIndex.Load(), err)
 		}
 
 		if s, err := b.Settle(ctx, 10*time.Second); err != nil || !s.Settled {
@@ -71,7 +71,7 @@ func TestDampenedAttribute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 1, 0, noFencing...)
 		n := c.nodes["a"]
-		b := backend{n.Node}
+		b := n.Node.backend()
 		value, dampen := "100", api.FromDuration(5*time.Second)
 		if err := b.UpdateAttr(t.Context(), api.AttrUpdate{Name: "ping", Value: &value, Dampen: &dampen}); err != nil {
 			t.Fatal(err)
@@ -92,7 +92,7 @@ func TestDampenedAttribute(t *testing.T) {
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 1, 0, noFencing...)
-		b := backend{c.nodes["a"].Node}
+		b := c.nodes["a"].backend()
 		c.until("settled", c.settled)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -131,7 +131,7 @@ func TestLostQuorum(t *testing.T) {
 		})
 		c.nodes["b"].powerOff()
 		c.nodes["c"].powerOff()
-		b := backend{c.nodes["a"].Node}
+		b := c.nodes["a"].backend()
 		c.until("the DC lease ended", func() bool { return b.n.Remaining() == 0 })
 		value := "1"
 		err := b.UpdateAttr(t.Context(), api.AttrUpdate{Name: "x", Value: &value})
@@ -177,7 +177,7 @@ func TestReplacedCIBKeepsQuorum(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 1, 1, noFencing...)
 				c.until("r1 runs", func() bool { return c.settled() && len(c.world.where("r1")) == 1 })
-				b := backend{c.nodes["a"].Node}
+				b := c.nodes["a"].backend()
 				r, err := b.CIB(t.Context(), true)
 				if err != nil {
 					t.Fatal(err)
@@ -214,7 +214,7 @@ func (catalog) MetaData(context.Context, resources.AgentID) ([]byte, error) { re
 
 // GET /agents as crm/api's client documents it.
 func TestAgentLists(t *testing.T) {
-	b := backend{&Node{cfg: Config{Catalog: catalog{}}}}
+	b := backend{n: &Node{cfg: Config{Catalog: catalog{}}}}
 	for _, c := range []struct{ class, provider, want string }{
 		{"", "", "[ocf systemd]"},
 		{"ocf", "", "[heartbeat:ocfheartbeatA heartbeat:ocfheartbeatB systole:ocfsystoleA systole:ocfsystoleB]"},
@@ -232,7 +232,7 @@ func TestForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		b := backend{n.Node}
+		b := n.Node.backend()
 		r, err := b.Force(t.Context(), api.ForceRequest{Resource: "r1", Action: "monitor"})
 		if err != nil || r.Code != int(resources.OK) {
 			t.Errorf("check: %+v, %v", r, err)
@@ -253,7 +253,7 @@ func TestSettleOutlivesTheDC(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.until("all are in", func() bool { return c.settled() && c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 })
 		c.world.change(func() { c.world.slow = 5 * time.Second })
-		b := backend{c.nodes["b"].Node}
+		b := c.nodes["b"].backend()
 		if r, err := b.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpCreate, Section: "resources", XML: toy(1)}}}); err != nil || r.Code != 0 {
 			t.Fatalf("propose: %+v, %v", r, err)
 		}

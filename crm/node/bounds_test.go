@@ -19,11 +19,11 @@ func TestTooLarge(t *testing.T) {
 				`<meta_attributes id="m"><nvpair id="off" name="target-role" value="Stopped"/></meta_attributes>` +
 				`<instance_attributes id="i"><nvpair id="cert" name="cert" value="` + strings.Repeat("A", length) + `"/></instance_attributes></primitive></resources>`}}}
 		}
-		if r, err := (backend{n.Node}).Propose(t.Context(), web(120<<10)); err != nil || r.Code != 0 {
+		if r, err := (n.Node.backend()).Propose(t.Context(), web(120<<10)); err != nil || r.Code != 0 {
 			t.Fatalf("what fits: %+v, %v", r, err)
 		}
 		before := n.CIB().Version().Epoch
-		_, err := backend{n.Node}.Propose(t.Context(), web(200<<10))
+		_, err := n.Node.backend().Propose(t.Context(), web(200<<10))
 		if api.ExitCode(err) != api.CodeConfig || !strings.Contains(err.Error(), "parameter cert of web has 204800 bytes") {
 			t.Errorf("what does not: %v", err)
 		}

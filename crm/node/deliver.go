@@ -160,14 +160,14 @@ func (n *Node) sendOrders(ctx context.Context, node string, messages []orderMess
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	if err := n.call(ctx, node, pathOrders, messages, &a); err == nil && len(a.Refused) != len(messages) {
+	if err := n.rpc.call(ctx, node, pathOrders, messages, &a); err == nil && len(a.Refused) != len(messages) {
 		return a, errors.New(node + " has not answered every order")
 	} else if !errors.Is(err, errUnknownRequest) {
 		return a, err
 	}
 	a.Refused = make([]*refusal, len(messages))
 	for i, m := range messages {
-		if err := n.call(ctx, node, pathOrder, m, &a.Load); err != nil && !errors.As(err, &a.Refused[i]) {
+		if err := n.rpc.call(ctx, node, pathOrder, m, &a.Load); err != nil && !errors.As(err, &a.Refused[i]) {
 			return a, err
 		}
 	}

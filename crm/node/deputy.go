@@ -20,7 +20,7 @@ func (n *Node) instruct() {
 	if n.cfg.Deputy == nil {
 		return
 	}
-	if voters := n.store.Voters(); n.leaving.Load() || len(voters) == 1 && voters.Has(n.cfg.Name) {
+	if voters := n.store.Voters(); n.departure.at(announced) || len(voters) == 1 && voters.Has(n.cfg.Name) {
 		n.cfg.Deputy(LeaveAlone) // the DC knows what is left here, or nobody else can be DC
 		return
 	}

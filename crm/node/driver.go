@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/exit"
@@ -148,7 +147,7 @@ func (d *driver) step(e controller.Event) {
 		case controller.SaveInput:
 			d.save(f)
 		case controller.Tell:
-			d.n.remember(f.Told)
+			d.n.history.remember(f.Told)
 		case controller.Decided:
 			l := level(f.Level)
 			if f.Told {
@@ -189,7 +188,7 @@ func (d *driver) commit(term context.Context, proposals *queue[controller.Propos
 			p, ids := together(batch)
 			batch = batch[len(ids):]
 			done := controller.Proposed{OK: true}
-			for _, e := range controller.Entries(p.Change, d.n.entry("")) {
+			for _, e := range controller.Entries(p.Change, d.n.gateway.entry("")) {
 				reply, err := d.n.store.Propose(term, e)
 				if err == nil {
 					err = reply.Err()
@@ -246,9 +245,4 @@ func (d *driver) save(f controller.SaveInput) {
 	name := fmt.Sprintf("input-%d-%d", d.ctl.Snapshot().Term, f.Transition)
 	root := f.CIB.Root().With("execution-date", strconv.FormatInt(f.Now.Unix(), 10))
 	d.n.inputs.post(savedInput{name: name, cib: root})
-}
-
-// entry makes a log entry in the name of the daemon.
-func (n *Node) entry(kind command.Kind) command.Entry {
-	return command.Entry{Kind: kind, Time: time.Now(), User: "hacluster", Client: "systoled", Origin: n.cfg.Name}
 }

@@ -4,40 +4,51 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"log/slog"
 	"net"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/events"
 	"systole/crm/store"
 	"systole/crm/transport"
 )
 
 // This file writes events about this node and the cluster into the replicated history, and answers requests for them.
 
+// history keeps this node's list of events complete, and answers the API's requests for them.
+type history struct {
+	name       string
+	events     *events.Recorder
+	gateway    *gateway
+	log        *slog.Logger
+	toRemember *queue[command.Told]
+}
+
 // maxRemembered is how many events may wait for the log. If more come, they are dropped.
 const maxRemembered = 100
 
 // remember has an event of the DC written into the log, for "crm history events". It never waits.
-func (n *Node) remember(t command.Told) {
-	if n.toRemember.len() < maxRemembered {
-		n.toRemember.post(t)
+func (h *history) remember(t command.Told) {
+	if h.toRemember.len() < maxRemembered {
+		h.toRemember.post(t)
 	}
 }
 
 // writeRemembered commits these events. Nothing else waits for that. What this node cannot commit, because it is no
 // longer DC, is lost.
-func (n *Node) writeRemembered(ctx context.Context) {
+func (h *history) writeRemembered(ctx context.Context) {
 	for {
-		told, ok := n.toRemember.next(ctx)
+		told, ok := h.toRemember.next(ctx)
 		if !ok {
 			return
 		}
-		e := n.entry(command.KindTold)
+		e := h.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, told
-		if _, err := n.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
-			n.log.Debug("some events are missing in the history", "count", len(told), "err", err)
+		if _, err := h.gateway.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
+			h.log.Debug("some events are missing in the history", "count", len(told), "err", err)
 		}
 	}
 }
@@ -51,23 +62,23 @@ const (
 )
 
 // learnEvents asks the other nodes for events that this node missed, because it is new or was away for long.
-func (n *Node) learnEvents(ctx context.Context) {
+func (h *history) learnEvents(ctx context.Context) {
 	for {
 		var after string
 		select {
 		case <-ctx.Done():
 			return
-		case after = <-n.events.Missed():
+		case after = <-h.events.Missed():
 		}
-		answered := map[string]bool{n.cfg.Name: true}
+		answered := map[string]bool{h.name: true}
 		for range askTimes {
 			if !sleep(ctx, askAfter) {
 				return
 			}
 			left := false
-			for _, s := range n.store.Servers() {
+			for _, s := range h.gateway.store.Servers() {
 				if !answered[s.Node] {
-					answered[s.Node] = n.learnFrom(ctx, s, after)
+					answered[s.Node] = h.learnFrom(ctx, s, after)
 					left = left || !answered[s.Node]
 				}
 			}
@@ -79,11 +90,11 @@ func (n *Node) learnEvents(ctx context.Context) {
 }
 
 // learnFrom asks one node. An older release that has no events counts as having answered.
-func (n *Node) learnFrom(ctx context.Context, s store.Server, after string) (answered bool) {
+func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	c := api.NewClientDialer("node "+s.Node, func(ctx context.Context) (net.Conn, error) {
-		return n.cfg.Fabric.Dial(ctx, s.Addr, s.Node, transport.ProtoAPI)
+		return h.gateway.fabric.Dial(ctx, s.Addr, s.Node, transport.ProtoAPI)
 	})
 	defer c.Close()
 	known, err := c.Events(ctx, api.EventQuery{After: after})
@@ -91,25 +102,25 @@ func (n *Node) learnFrom(ctx context.Context, s store.Server, after string) (ans
 		refused, ok := errors.AsType[*api.Error](err)
 		return ok && refused.Code != api.CodeNotConnected
 	}
-	n.events.Learn(known)
+	h.events.Learn(known)
 	return true
 }
 
 // Events implements api.Backend. Every node has all events.
-func (b backend) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
-	b.n.caughtUp(ctx)
-	b.n.events.CatchUp()
-	out, _ := b.n.events.List(q, within(b.n.CIB(), q.Resource))
+func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
+	h.gateway.caughtUp(ctx)
+	h.events.CatchUp()
+	out, _ := h.events.List(q, within(h.gateway.store.Snapshot().CIB, q.Resource))
 	return out, nil
 }
 
-func (b backend) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[api.HistoryEvent, error] {
+func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[api.HistoryEvent, error] {
 	return func(yield func(api.HistoryEvent, error) bool) {
 		if q.After == "" {
-			q.After = b.n.events.Newest()
+			q.After = h.events.Newest()
 		}
 		for {
-			events, more := b.n.events.List(q, within(b.n.CIB(), q.Resource))
+			events, more := h.events.List(q, within(h.gateway.store.Snapshot().CIB, q.Resource))
 			for _, e := range events {
 				if !yield(e, nil) {
 					return

@@ -16,7 +16,7 @@ func TestDeclaredFailureIsOver(t *testing.T) {
 		c.until("settled", c.settled)
 		starts := c.world.count("start r1 a")
 		time.Sleep(2 * time.Second) // a newer second, in which nothing but the failure happens
-		b := backend{c.nodes["b"].Node}
+		b := c.nodes["b"].backend()
 		if _, err := b.Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceFail, Resource: "r1", Node: "a"}); err != nil {
 			t.Fatal(err)
 		}

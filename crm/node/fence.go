@@ -90,7 +90,7 @@ func (f fenceRunner) Run(ctx context.Context, call fencing.Call) (resources.Resu
 		var res resources.Result
 		if node == f.n.cfg.Name {
 			res = f.n.fenceHere(ctx, call)
-		} else if err := callBy(ctx, f.n.slow, node, "/rpc/fence", call, &res); err != nil {
+		} else if err := f.n.slow.call(ctx, node, "/rpc/fence", call, &res); err != nil {
 			res = resources.Result{Status: resources.StatusNotConnected, Reason: err.Error()}
 		}
 		if res.Status == resources.StatusNotInstalled || res.Status == resources.StatusNotConnected {

@@ -20,7 +20,7 @@ func TestFenceTolerance(t *testing.T) {
 		n.kernel.timer.Stop()
 		n.kill()
 		c.until("fenced", func() bool { return c.world.count("fence "+n.name) == 1 && c.settled() })
-		b := backend{c.dc().Node}
+		b := c.dc().Node.backend()
 		for _, q := range []struct {
 			what      string
 			action    string

@@ -16,7 +16,7 @@ import (
 
 // Fence fences a node and returns when that is done or has failed.
 func (b backend) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
-	return ask(ctx, b, func() (api.FenceEvent, error) {
+	return ask(ctx, b.n.gateway, func() (api.FenceEvent, error) {
 		if r.Action == "" {
 			r.Action = "reboot"
 		}
@@ -53,7 +53,7 @@ func fenceEvent(e fencing.Event) api.FenceEvent {
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
 // fence device.
 func (b backend) ConfirmFence(ctx context.Context, target string) error {
-	_, err := ask(ctx, b, func() (struct{}, error) {
+	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
 		if !slices.Contains(nodeNames(b.n.CIB()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
@@ -73,7 +73,7 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 }
 
 func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
-	return ask(ctx, b, func() ([]api.FenceEvent, error) {
+	return ask(ctx, b.n.gateway, func() ([]api.FenceEvent, error) {
 		out := []api.FenceEvent{}
 		for _, e := range b.n.fenced.List(target) {
 			out = append(out, fenceEvent(e))
@@ -85,7 +85,7 @@ func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 }
 
 func (b backend) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := ask(ctx, b, func() (struct{}, error) {
+	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
 		b.n.fenced.Forget(target)
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {

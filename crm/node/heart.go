@@ -226,14 +226,14 @@ func (h *heart) promise() {
 	h.n.right.promise(lease.Record{
 		Policy:  endPolicy(h.options),
 		GiveUp:  h.giveUp,
-		Restart: time.Duration(h.n.restart.Load()),
+		Restart: time.Duration(h.n.departure.restart.Load()),
 	}, h.snap.Index)
 }
 
 // nextBeat makes the next beat.
 func (h *heart) nextBeat() lease.Beat {
 	b := h.n.right.beat(h.snap.Index)
-	b.Leaving = h.n.leaving.Load()
+	b.Leaving = h.n.departure.at(announced)
 	h.n.meter.beat(b.Seq, h.n.cfg.Clock(), h.timing.Beat)
 	return b
 }

@@ -67,7 +67,7 @@ func (h host) Members(ctx context.Context) ([]cluster.Member, error) {
 
 // CIB implements cluster.Host.
 func (h host) CIB(ctx context.Context) ([]byte, error) {
-	r, err := backend(h).CIB(ctx, false)
+	r, err := h.n.backend().CIB(ctx, false)
 	return []byte(r.XML), err
 }
 
@@ -76,7 +76,7 @@ func (h host) Drain(ctx context.Context) (stay func(), err error) {
 	if err := refuseUnmanaged(h.n.CIB(), h.n.cfg.Name); err != nil {
 		return nil, err
 	}
-	stay, err = h.n.drain(ctx, h.n.abandoned)
+	stay, err = h.n.departure.drain(ctx, h.n.departure.abandoned)
 	if err != nil {
 		stay()
 	}
@@ -122,10 +122,10 @@ func (n *Node) configure(ctx context.Context, e cluster.Entrant) error {
 		}
 		op.Data = asWitness(node, e.Witness).String()
 		v := c.Version()
-		entry := n.entry(command.KindCIB)
+		entry := n.gateway.entry(command.KindCIB)
 		entry.Client = "crm cluster join"
 		entry.Change = &command.Change{Expected: &v, Ops: []command.Op{op}}
-		p, err := n.propose(ctx, entry)
+		p, err := n.gateway.propose(ctx, entry)
 		if err != nil {
 			return err
 		}
@@ -199,10 +199,10 @@ func (h host) Remove(ctx context.Context, name string) error {
 			}
 		}
 	}
-	e := h.n.entry(command.KindCIB)
+	e := h.n.gateway.entry(command.KindCIB)
 	e.Client = "crm cluster remove"
 	e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpDelete, XPath: fmt.Sprintf("/cib/configuration/nodes/node[@uname='%s']", name)}}}
-	forget := h.n.entry(command.KindNode)
+	forget := h.n.gateway.entry(command.KindNode)
 	forget.Node = &command.Node{Name: name, Forget: true}
 	for _, entry := range []command.Entry{e, forget} {
 		reply, err := h.n.store.Propose(ctx, entry)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"systole/crm/cib"
@@ -20,17 +21,24 @@ type savedInput struct {
 // processor, compressing the input would delay a fence agent.
 const inputRest = time.Second
 
-// saveInputs writes the inputs to the disk. If that fails, nothing else is affected.
-func (n *Node) saveInputs(ctx context.Context) {
+// inputSaver has the inputs that wait to be written.
+type inputSaver struct {
+	*queue[savedInput]
+	to  Inputs
+	log *slog.Logger
+}
+
+// run writes the inputs to the disk. If that fails, nothing else is affected.
+func (s inputSaver) run(ctx context.Context) {
 	for {
-		batch, ok := n.inputs.next(ctx)
+		batch, ok := s.next(ctx)
 		if !ok {
 			return
 		}
 		sleep(ctx, inputRest) // or until the daemon ends
 		for _, in := range batch {
-			if err := n.cfg.Inputs.Save(in.name, in.cib); err != nil {
-				n.log.Warn("the scheduler's input could not be saved", "input", in.name, "err", err)
+			if err := s.to.Save(in.name, in.cib); err != nil {
+				s.log.Warn("the scheduler's input could not be saved", "input", in.name, "err", err)
 			}
 		}
 	}

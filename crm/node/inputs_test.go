@@ -22,12 +22,12 @@ func (s savedNames) Load(string) ([]byte, error)            { return nil, nil }
 func TestInputsAreSavedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved := make(savedNames, 3)
-		n := &Node{cfg: Config{Inputs: saved}, log: slog.New(slog.DiscardHandler), inputs: newQueue[savedInput]()}
+		s := inputSaver{newQueue[savedInput](), saved, slog.New(slog.DiscardHandler)}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go n.saveInputs(ctx)
+		go s.run(ctx)
 		cib := testCIB(nil, 0, noFencing).Root()
-		n.inputs.post(savedInput{"1", cib})
+		s.post(savedInput{"1", cib})
 		time.Sleep(inputRest - time.Millisecond)
 		synctest.Wait()
 		if len(saved) > 0 {
@@ -35,7 +35,7 @@ func TestInputsAreSavedLater(t *testing.T) {
 		}
 		time.Sleep(2 * time.Millisecond)
 		synctest.Wait()
-		n.inputs.post(savedInput{"2", cib})
+		s.post(savedInput{"2", cib})
 		synctest.Wait()
 		stop()
 		synctest.Wait()

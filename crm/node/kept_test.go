@@ -38,7 +38,7 @@ func TestStoppedAsStarted(t *testing.T) {
 		// The history goes while nothing may be changed: a probe finds what was started, not what is configured.
 		setOption(t, n, "maintenance-mode", "true")
 		configureToy(t, n, 3, 1)
-		if _, err := (backend{n.Node}).Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceRefresh, Resource: "r1"}); err != nil {
+		if _, err := (n.Node.backend()).Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceRefresh, Resource: "r1"}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -46,7 +46,7 @@ func TestStoppedAsStarted(t *testing.T) {
 		setOption(t, n, "maintenance-mode", "false")
 		calls("after a refresh", "stop 2", "start 3")
 
-		r, err := backend{n.Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources/>"}}})
+		r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources/>"}}})
 		if err != nil || r.Code != 0 {
 			t.Fatal(r, err)
 		}
@@ -56,7 +56,7 @@ func TestStoppedAsStarted(t *testing.T) {
 
 func setOption(t *testing.T, n *testNode, name, value string) {
 	t.Helper()
-	r, err := backend{n.Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
+	r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
 		XML: `<crm_config><cluster_property_set id="later"><nvpair id="later-` + name + `" name="` + name + `" value="` + value + `"/></cluster_property_set></crm_config>`}}})
 	if err != nil || r.Code != 0 {
 		t.Fatal(r, err)
@@ -76,11 +76,11 @@ func forget(t *testing.T, again bool) {
 		c.until("settled", c.settled)
 		n := c.nodes[c.world.where("r1")[0]]
 		setOption(t, n, "stop-orphan-resources", "false")
-		r, err := backend{n.Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources/>"}}})
+		r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources/>"}}})
 		if err != nil || r.Code != 0 {
 			t.Fatal(r, err)
 		}
-		if _, err := (backend{n.Node}).Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceRefresh, Resource: "r1", Force: true}); err != nil {
+		if _, err := (n.Node.backend()).Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceRefresh, Resource: "r1", Force: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.until("settled", c.settled)

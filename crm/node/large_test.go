@@ -15,11 +15,11 @@ func TestLargeCIBIsReadUpToDate(t *testing.T) {
 		c := grow(t, 3, 0, "stonith-enabled", "false", "maintenance-mode", "true")
 		c.allIn()
 		dc, b := c.dc(), c.nodes["b"]
-		e := dc.entry(command.KindResult)
+		e := dc.gateway.entry(command.KindResult)
 		for i := range 2000 {
 			e.Results = append(e.Results, command.Result{Node: "c", Incarnation: "1", Call: i + 1, Resource: fmt.Sprint("old", i), Operation: "stop"})
 		}
-		if _, err := dc.proposeUntilDone(t.Context(), e); err != nil {
+		if _, err := dc.gateway.proposeUntilDone(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
 		c.until("b has a large CIB", func() bool { return large(b.CIB()) })

@@ -4,10 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"systole/crm/command"
 	"systole/crm/events"
+	"systole/crm/lease"
+	"systole/crm/store"
+	"systole/resources/executor"
 )
 
 // This file takes the node out of the cluster in good order. No wait here outlasts those who could answer it.
@@ -26,33 +33,70 @@ const (
 	glance = 20 * time.Millisecond
 )
 
+// stage says how far a node is on its way out of the cluster.
+type stage int32
+
+const (
+	staying   stage = iota
+	draining        // it has asked the DC to move its resources away
+	announced       // its beats say that it leaves
+)
+
+// departure ends this run of the daemon in good order: the node leaves the cluster, or the daemon restarts (restart.go).
+type departure struct {
+	name    string
+	timing  lease.Timing
+	clock   lease.Clock
+	started time.Time
+	log     *slog.Logger
+	store   *store.Store
+	gateway *gateway
+	exec    *executor.Executor
+	right   *right
+
+	hurry         chan struct{}               // tells the heart to send a beat at once
+	stop          func(cause string)          // Config.Stop
+	show          func(text string)           // Config.Waiting
+	stopForgotten func(context.Context) error // stops what is missing in this node's history
+	restarting    func() []string             // the nodes that ask this DC for a restart grant
+
+	stage   atomic.Int32
+	restart atomic.Int64  // the restart grant that this node asks for, in nanoseconds
+	ordered chan struct{} // the DC has moved everything away and orders this node to leave
+}
+
+func (d *departure) at(s stage) bool { return stage(d.stage.Load()) == s }
+func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
+
 // Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node
 // tells the others that it leaves. Without a DC it stops everything itself. The caller must cancel Run's context
 // afterwards.
-func (n *Node) Leave(ctx context.Context) error {
+func (n *Node) Leave(ctx context.Context) error { return n.departure.leave(ctx) }
+
+func (d *departure) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, leavePatience, errors.New("the cluster did not move all resources to other nodes in time"))
 	defer cancel()
-	n.exec.Loaded(ctx) // before that, nothing seems to run here
-	if optionsOf(n.CIB()).Maintenance() && n.Ignoring() && len(n.exec.Active()) > 0 {
-		return n.leaveRunning(ctx)
+	d.exec.Loaded(ctx) // before that, nothing seems to run here
+	if optionsOf(d.store.Snapshot().CIB).Maintenance() && d.right.policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
+		return d.leaveRunning(ctx)
 	}
-	quiet := n.remind(ctx)
-	_, err := n.drain(ctx, func() bool { return n.idleWithoutLease() || n.abandoned() })
+	quiet := d.remind(ctx)
+	_, err := d.drain(ctx, func() bool { return d.idleWithoutLease() || d.abandoned() })
 	if quiet(); err != nil {
-		n.log.Warn("this node now stops its resources itself", "cause", err)
-		return n.stopAlone(context.WithoutCancel(ctx))
+		d.log.Warn("this node now stops its resources itself", "cause", err)
+		return d.stopAlone(context.WithoutCancel(ctx))
 	}
-	if err := n.stopForgotten(context.WithoutCancel(ctx)); err != nil {
+	if err := d.stopForgotten(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	if len(n.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
-		n.right.rest()
+	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
+		d.right.rest()
 	}
-	return n.sayLeaving(ctx)
+	return d.sayLeaving(ctx)
 }
 
 // remind reports now and again which resources keep this node from leaving before ctx's deadline, until quiet is called.
-func (n *Node) remind(ctx context.Context) (quiet func()) {
+func (d *departure) remind(ctx context.Context) (quiet func()) {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -60,7 +104,7 @@ func (n *Node) remind(ctx context.Context) (quiet func()) {
 		defer close(done)
 		for pause := firstReminder; sleep(ctx, pause); pause = nextReminder {
 			var ids []string
-			for _, a := range n.exec.Active() {
+			for _, a := range d.exec.Active() {
 				ids = append(ids, a.ID)
 			}
 			text := ""
@@ -68,60 +112,60 @@ func (n *Node) remind(ctx context.Context) (quiet func()) {
 				text = fmt.Sprintf(`this node is leaving and waits for the cluster to stop %s; "crm explain RESOURCE" says why a resource still runs: `+
 					`an unmanaged one needs "crm resource manage RESOURCE", a blocked one "crm resource cleanup RESOURCE"; in %v this node stops them itself`,
 					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
-				n.log.Log(ctx, events.LevelNotable, text)
+				d.log.Log(ctx, events.LevelNotable, text)
 			}
-			n.showWait(text)
+			d.showWait(text)
 		}
-		n.showWait("")
+		d.showWait("")
 	}()
 	return func() { cancel(); <-done }
 }
 
-func (n *Node) showWait(text string) {
-	if n.cfg.Waiting != nil {
-		n.cfg.Waiting(text)
+func (d *departure) showWait(text string) {
+	if d.show != nil {
+		d.show(text)
 	}
 }
 
 // leaveRunning prepares the end of the daemon while the cluster is in maintenance: all resources go on running. The DC
 // must not be told that this node leaves, because it would then take the resources for stopped. So the node counts as
 // lost without proof until the daemon is back.
-func (n *Node) leaveRunning(ctx context.Context) error {
-	n.log.Warn("the cluster is in maintenance, so all resources here go on running; the cluster manages them again when the daemon is back")
-	n.deliverResults(ctx)
-	n.handOver(ctx)
+func (d *departure) leaveRunning(ctx context.Context) error {
+	d.log.Warn("the cluster is in maintenance, so all resources here go on running; the cluster manages them again when the daemon is back")
+	d.deliverResults(ctx)
+	d.handOver(ctx)
 	return nil
 }
 
 // drain asks the DC to move all resources to other nodes and returns when that is done. It fails as soon as hopeless says
 // so. Call stay if the node does not leave after all.
-func (n *Node) drain(ctx context.Context, hopeless func() bool) (stay func(), err error) {
+func (d *departure) drain(ctx context.Context, hopeless func() bool) (stay func(), err error) {
 	if hopeless() {
 		return func() {}, errNoDC
 	}
 	select {
-	case <-n.ordered: // left over from an earlier attempt
+	case <-d.ordered: // left over from an earlier attempt
 	default:
 	}
-	n.draining.Store(true)
+	d.enter(draining)
 	stay = func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*n.cfg.Timing.DetectWithin)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
-		if err := n.setShutdown(ctx, n.cfg.Name, ""); err != nil {
-			n.log.Warn("this node stays in the cluster, but could not tell the DC: run \"crm node ready\"", "err", err)
+		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
+			d.log.Warn("this node stays in the cluster, but could not tell the DC: run \"crm node ready\"", "err", err)
 		}
-		n.draining.Store(false)
+		d.enter(staying)
 	}
-	n.log.Info("leaving: the DC is asked to move all resources to other nodes")
+	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
 	heard, end := unless(ctx, hopeless)
 	defer end()
-	asked, cancel := context.WithTimeoutCause(heard, 10*n.cfg.Timing.DetectWithin, errNoDC)
+	asked, cancel := context.WithTimeoutCause(heard, 10*d.timing.DetectWithin, errNoDC)
 	defer cancel()
-	if err := n.askToShutDown(asked, n.cfg.Name); err != nil {
+	if err := d.gateway.askToShutDown(asked, d.name); err != nil {
 		return stay, err
 	}
 	select {
-	case <-n.ordered:
+	case <-d.ordered:
 		return stay, nil
 	case <-heard.Done():
 		return stay, context.Cause(heard)
@@ -129,13 +173,15 @@ func (n *Node) drain(ctx context.Context, hopeless func() bool) (stay func(), er
 }
 
 // idleWithoutLease says that a DC has nothing to do for this node, and that none is there for it.
-func (n *Node) idleWithoutLease() bool { return n.Remaining() == 0 && len(n.exec.Active()) == 0 }
+func (d *departure) idleWithoutLease() bool {
+	return d.right.Remaining() == 0 && len(d.exec.Active()) == 0
+}
 
 // abandoned says that this node has been without a lease for longer than an election takes. A daemon that has just been started
 // has more time to get its first one.
-func (n *Node) abandoned() bool {
-	d := n.cfg.Timing.DetectWithin
-	return n.cfg.Clock() >= n.right.end()+2*d && time.Since(n.started) >= 10*d
+func (d *departure) abandoned() bool {
+	span := d.timing.DetectWithin
+	return d.clock() >= d.right.end()+2*span && time.Since(d.started) >= 10*span
 }
 
 // unless returns a context that ends with errNoDC as soon as gone says so.
@@ -150,31 +196,31 @@ func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
 }
 
 // deliverResults waits a moment until the log has the results of all operations, if there is a leader who could write them.
-func (n *Node) deliverResults(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*n.cfg.Timing.DetectWithin)
+func (d *departure) deliverResults(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*d.timing.DetectWithin)
 	defer cancel()
-	ctx, end := unless(ctx, func() bool { return n.Remaining() == 0 && n.store.DC().Leader == "" })
+	ctx, end := unless(ctx, func() bool { return d.right.Remaining() == 0 && d.store.DC().Leader == "" })
 	defer end()
-	if err := n.exec.Settled(ctx); err != nil {
-		n.log.Warn("the results of some operations may not be recorded", "err", err)
+	if err := d.exec.Settled(ctx); err != nil {
+		d.log.Warn("the results of some operations may not be recorded", "err", err)
 	}
 }
 
 // stopAlone stops everything on this node without the DC.
-func (n *Node) stopAlone(ctx context.Context) error {
-	if err := n.exec.StopAll(ctx, "the daemon leaves"); err != nil {
-		return fmt.Errorf("stop everything on %s: %w", n.cfg.Name, err)
+func (d *departure) stopAlone(ctx context.Context) error {
+	if err := d.exec.StopAll(ctx, "the daemon leaves"); err != nil {
+		return fmt.Errorf("stop everything on %s: %w", d.name, err)
 	}
-	return n.sayLeaving(ctx)
+	return d.sayLeaving(ctx)
 }
 
 // sayLeaving gives up the DC's role, if this node has it, and tells the others that it leaves.
-func (n *Node) sayLeaving(ctx context.Context) error {
-	n.deliverResults(ctx)
-	n.handOver(ctx)
-	n.leaving.Store(true)
+func (d *departure) sayLeaving(ctx context.Context) error {
+	d.deliverResults(ctx)
+	d.handOver(ctx)
+	d.enter(announced)
 	for range lastBeats {
-		nudge(n.hurry)
+		nudge(d.hurry)
 		if !sleep(ctx, glance) {
 			break
 		}
@@ -183,22 +229,31 @@ func (n *Node) sayLeaving(ctx context.Context) error {
 }
 
 // handOver gives leadership to another voter, if this node has it and there is one.
-func (n *Node) handOver(ctx context.Context) {
-	if !n.store.DC().Active {
+func (d *departure) handOver(ctx context.Context) {
+	if !d.store.DC().Active {
 		return
 	}
-	if err := n.store.HandOver(ctx); err != nil {
-		n.log.Warn("no other node has taken over as DC: the others will elect one", "err", err)
+	if err := d.store.HandOver(ctx); err != nil {
+		d.log.Warn("no other node has taken over as DC: the others will elect one", "err", err)
 	}
 }
 
 // shutdownOrdered is called when the DC has moved everything away and orders this node to leave.
-func (n *Node) shutdownOrdered() {
-	select {
-	case n.ordered <- struct{}{}:
-	default:
+func (d *departure) shutdownOrdered() {
+	nudge(d.ordered)
+	if d.at(staying) {
+		d.stop("the DC ordered this node to shut down")
 	}
-	if !n.draining.Load() {
-		n.cfg.Stop("the DC ordered this node to shut down")
-	}
+}
+
+// askToShutDown asks the DC to move all resources away from a node and to end its daemon.
+func (g *gateway) askToShutDown(ctx context.Context, name string) error {
+	return g.setShutdown(ctx, name, strconv.FormatInt(time.Now().Unix(), 10))
+}
+
+func (g *gateway) setShutdown(ctx context.Context, name, since string) error {
+	e := g.entry(command.KindAttrs)
+	e.Attrs = &command.Attrs{Node: name, Changes: []command.AttrChange{{Name: "shutdown", Value: since, Delete: since == ""}}}
+	_, err := g.proposeUntilDone(ctx, e)
+	return err
 }

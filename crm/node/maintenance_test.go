@@ -60,7 +60,7 @@ func maintenance(t *testing.T, end func(*testing.T, *testNode), onDC, over bool,
 	}
 	set := func(value string) {
 		t.Helper()
-		r, err := backend{c.dc().Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
+		r, err := c.dc().Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
 			XML: `<nvpair id="o-maintenance-mode" name="maintenance-mode" value="` + value + `"/>`}}})
 		if err != nil || r.Code != 0 {
 			t.Fatalf("propose: %+v, %v", r, err)

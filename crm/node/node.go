@@ -201,18 +201,19 @@ type Node struct {
 	right      *right
 	driver     *driver
 	heart      *heart
-	rpc        *http.Client
-	slow       *http.Client // for fencing: it may take long, and must not wait behind orders
-	inputs     *queue[savedInput]
+	gateway    *gateway
+	departure  *departure
+	rpc        caller
+	slow       caller // for fencing: it may take long, and must not wait behind orders
+	inputs     inputSaver
 	fenced     fencing.History
 	dead       *queue[fencedRun]
-	attrs      attributes
+	attrs      *attributes
 	meter      meter
 	unleased   unleased
 	agentRules *agentRules
 	alerts     *alerts.Teller // nil without alerts
-	events     *events.Recorder
-	toRemember *queue[command.Told]
+	history    *history
 
 	incarnation uint64
 	started     time.Time
@@ -222,19 +223,13 @@ type Node struct {
 	heard       atomic.Pointer[map[string]hearing]  // of each node; nil while not DC
 	definitions atomic.Pointer[definitions]         // of the newest configuration that was asked for
 	stalls      atomic.Pointer[map[string]stall]    // nodes that do not apply the log; not up to date while not DC
-	restart     atomic.Int64                        // the restart grant that this node asks for, in nanoseconds
 	dcSince     atomic.Int64                        // on Clock, when this node became DC
 	late        atomic.Int64                        // on Clock, when this DC was last held up, or without a lease
-	leaving     atomic.Bool                         // the beats now say that this node leaves
-	draining    atomic.Bool                         // this node itself has asked to leave
 
-	bound      bound
-	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
-	leader     atomic.Pointer[leader] // client for the API of the node that leads
+	bound bound
 
 	hurry      chan struct{} // tells the heart to send a beat at once: a promise has changed
 	leaseMoved chan struct{} // tells the keeper that the lease now ends at another time
-	ordered    chan struct{} // the DC has moved everything away and orders this node to leave
 	news       broadcast     // wakes those who wait for changes
 }
 
@@ -262,11 +257,9 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: newQueue[savedInput](), dead: newQueue[fencedRun](), agentRules: newAgentRules(),
-		events: recorder, toRemember: newQueue[command.Told](),
-		hurry: make(chan struct{}, 1), leaseMoved: make(chan struct{}, 1), ordered: make(chan struct{}, 1),
+		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, dead: newQueue[fencedRun](), agentRules: newAgentRules(),
+		hurry: make(chan struct{}, 1), leaseMoved: make(chan struct{}, 1),
 	}
-	n.attrs.due = make(chan struct{}, 1)
 	if n.right, err = n.newRight(); err != nil {
 		return nil, err
 	}
@@ -274,15 +267,23 @@ func New(cfg Config) (*Node, error) {
 	n.driver = newDriver(n, forDriver)
 	n.heart = newHeart(n)
 	n.snapshot.Store(&controller.Snapshot{})
-	n.rpc = &http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)}
+	n.rpc = caller{&http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)}}
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)
 	slow.MaxConnsPerHost = 0
-	n.slow = &http.Client{Transport: slow}
+	n.slow = caller{&http.Client{Transport: slow}}
+	n.gateway = &gateway{name: cfg.Name, store: st, fabric: cfg.Fabric, rpc: n.rpc, lag: cfg.Timing.DetectWithin}
+	n.attrs = &attributes{name: cfg.Name, gateway: n.gateway, log: n.log, due: make(chan struct{}, 1)}
+	n.history = &history{name: cfg.Name, events: recorder, gateway: n.gateway, log: n.log, toRemember: newQueue[command.Told]()}
 	n.exec = executor.New(executor.Config{
 		Node: cfg.Name, Incarnation: incarnationText(n.incarnation), Lookup: cfg.Lookup,
 		Sink: n.report, Lease: n.right, State: cfg.State, Log: cfg.Log, Outlived: cfg.Outlived, Kill: cfg.Kill, Announce: n.announce, Vouches: n.harmless,
 		Fresh: n.incarnation&(1<<controller.RestartBits-1) == 0,
 	})
+	n.departure = &departure{
+		name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, started: n.started, log: n.log,
+		store: st, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
+		stop: cfg.Stop, show: cfg.Waiting, stopForgotten: n.stopForgotten, restarting: n.restarting, ordered: make(chan struct{}, 1),
+	}
 	return n, nil
 }
 
@@ -337,17 +338,17 @@ func (n *Node) Run(ctx context.Context) error {
 	part("executor", n.exec.Run)
 	part("keeper", never(k.run))
 	part("driver", never(n.driver.run))
-	part("inputs", never(n.saveInputs))
-	part("attributes", never(n.writeAttrs))
+	part("inputs", never(n.inputs.run))
+	part("attributes", never(n.attrs.run))
 	part("manuals", never(n.readAgentRules))
 	part("mark", never(n.heart.markTerm))
 	part("voters", never(n.keepVoters))
 	part("witness", never(n.markWitness))
 	part("record", never(n.keepRecord))
 	part("watchdogs", never(n.tellWatchdogs))
-	part("events", never(n.events.Run))
-	part("missed events", never(n.learnEvents))
-	part("sayings", never(n.writeRemembered))
+	part("events", never(n.history.events.Run))
+	part("missed events", never(n.history.learnEvents))
+	part("sayings", never(n.history.writeRemembered))
 	if n.alerts != nil {
 		part("alerts", never(n.alerts.Run))
 	}
@@ -358,9 +359,7 @@ func (n *Node) Run(ctx context.Context) error {
 	wait.Wait()
 	n.rpc.CloseIdleConnections()
 	n.slow.CloseIdleConnections()
-	if l := n.leader.Load(); l != nil {
-		l.Close()
-	}
+	n.gateway.close()
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return cause
 	}

@@ -307,7 +307,7 @@ func TestFailedStartMovesOn(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
 		c.world.change(func() { c.world.failOn["start r1 a"] = resources.ErrGeneric })
-		r, err := backend{c.nodes["b"].Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
+		r, err := c.nodes["b"].backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "resources", XML: toy(1)},
 		}})
 		if err != nil || r.Code != 0 {
@@ -428,7 +428,7 @@ func TestSettledIsSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
-		b := backend{c.nodes["b"].Node}
+		b := c.nodes["b"].backend()
 		if r, err := b.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpCreate, Section: "resources", XML: toy(1)}}}); err != nil || r.Code != 0 {
 			t.Fatalf("propose: %+v, %v", r, err)
 		}
@@ -439,7 +439,7 @@ func TestSettledIsSeen(t *testing.T) {
 		if r, err := b.CIB(t.Context(), true); err != nil || !strings.Contains(r.XML, "r1_last_0") {
 			t.Errorf("b's CIB after waiting for index %d, %v: no start of r1 in %s", s.Index, err, r.XML)
 		}
-		if told := b.n.knownIndex.Load(); told < s.Index {
+		if told := b.n.gateway.knownIndex.Load(); told < s.Index {
 			t.Errorf("local reads at b wait for index %d; its user was told %d", told, s.Index)
 		}
 	})
@@ -485,7 +485,7 @@ func TestLostNodeIsFencedFirst(t *testing.T) {
 			t.Errorf("fenced %d times", got)
 		}
 		c.until("settled", c.settled)
-		events, err := backend{c.dc().Node}.FenceHistory(t.Context(), n.name)
+		events, err := c.dc().Node.backend().FenceHistory(t.Context(), n.name)
 		if err != nil || len(events) != 1 || events[0].State != "success" || events[0].Action != "reboot" {
 			t.Errorf("history: %+v, %v", events, err)
 		}
@@ -499,7 +499,7 @@ func TestFencingFails(t *testing.T) {
 		n := c.holder("r1")
 		n.kernel.timer.Stop()
 		c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
-		if err := (backend{c.dc().Node}).ConfirmFence(t.Context(), n.name); api.ExitCode(err) != api.CodeUnsafe {
+		if err := (c.dc().Node.backend()).ConfirmFence(t.Context(), n.name); api.ExitCode(err) != api.CodeUnsafe {
 			t.Errorf("a node that beats was taken for down: %v", err)
 		}
 		n.killBoth()
@@ -508,7 +508,7 @@ func TestFencingFails(t *testing.T) {
 			t.Fatalf("r1 runs on %v although %s was never fenced", on, n.name)
 		}
 		c.world.off(n.name)
-		if err := (backend{c.dc().Node}).ConfirmFence(t.Context(), n.name); err != nil {
+		if err := (c.dc().Node.backend()).ConfirmFence(t.Context(), n.name); err != nil {
 			t.Fatal(err)
 		}
 		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 })
@@ -525,7 +525,7 @@ func TestExclusiveResourceMovesAfterItsStopTimeout(t *testing.T) {
 			n.exclusive.Store(true)
 		}
 		c.allIn()
-		r, err := backend{c.nodes["b"].Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
+		r, err := c.nodes["b"].backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "resources", XML: `<primitive id="r1" class="ocf" provider="test" type="Toy"><operations><op id="r1-s" name="stop" interval="0" timeout="5s"/></operations></primitive>`},
 		}})
 		if err != nil || r.Code != 0 {
@@ -553,7 +553,7 @@ func TestLostDCDelaysOnlyWhatItRan(t *testing.T) {
 		c.allIn()
 		change := func(op api.Op, xml string) {
 			t.Helper()
-			r, err := backend{c.dc().Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: op, Section: "resources", XML: xml}}})
+			r, err := c.dc().Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: op, Section: "resources", XML: xml}}})
 			if err != nil || r.Code != 0 {
 				t.Fatalf("propose: %+v, %v", r, err)
 			}

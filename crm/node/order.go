@@ -1,13 +1,10 @@
 package node
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -42,15 +39,6 @@ type orderMessage struct {
 	// lease that this beat asked for. It is 0 in the DC's orders to itself.
 	Beat uint64 `json:"beat,omitempty"`
 }
-
-// refusal says why a node refused an order. The order had no effect. Later says that the DC should try again.
-type refusal struct {
-	Reason string `json:"reason"`
-	Later  bool   `json:"later"`
-	Term   uint64 `json:"term,omitempty"` // set if the node follows the DC of a newer term
-}
-
-func (r *refusal) Error() string { return r.Reason }
 
 // takeOrders answers POST /rpc/orders.
 func (n *Node) takeOrders(w http.ResponseWriter, r *http.Request) {
@@ -104,7 +92,7 @@ func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
 		return &refusal{Reason: err.Error(), Later: true}
 	}
 	if m.Shutdown {
-		n.shutdownOrdered()
+		n.departure.shutdownOrdered()
 		return nil
 	}
 	if n.cfg.Witness && !forWitness(m.Op) {
@@ -175,58 +163,6 @@ func ownParams(d defined, op resources.Op) (names []string) {
 	}
 	return names
 }
-
-// call sends one request to another node. It returns a *refusal if the node answers with status 409 or 412. After any other
-// error it is not known whether the request had an effect.
-func (n *Node) call(ctx context.Context, node, path string, in, out any) error {
-	return callBy(ctx, n.rpc, node, path, in, out)
-}
-
-func callBy(ctx context.Context, client *http.Client, node, path string, in, out any) error {
-	body, err := json.Marshal(in)
-	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+path, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
-	}
-	defer resp.Body.Close()
-	dec := json.NewDecoder(io.LimitReader(resp.Body, maxMessage))
-	switch resp.StatusCode {
-	case http.StatusOK:
-		if out == nil {
-			// The connection can be used again only if the answer was read to its end.
-			_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
-			return nil
-		}
-		if err := dec.Decode(out); err != nil {
-			return fmt.Errorf("answer of %s to %s: %w", node, path, err)
-		}
-		return nil
-	case http.StatusConflict, http.StatusPreconditionFailed:
-		r := &refusal{}
-		if err := dec.Decode(r); err != nil {
-			return fmt.Errorf("answer of %s to %s: %w", node, path, err)
-		}
-		return r
-	}
-	if resp.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s to %s: %w", path, node, errUnknownRequest)
-	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-	return fmt.Errorf("%s answered %s to %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
-}
-
-// errUnknownRequest means that the node runs an older release, which does not have this request.
-var errUnknownRequest = errors.New("the node runs an older release that does not know this request")
-
-// maxMessage is the largest message between nodes in bytes: the largest log entry as JSON.
-const maxMessage = 32 << 20
 
 // sleep waits for d. It returns false if ctx ended before.
 func sleep(ctx context.Context, d time.Duration) bool {

@@ -80,7 +80,7 @@ func TestOrderInTheNameOfTheDC(t *testing.T) {
 		forged := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Key: "1:1:0:forged",
 			Op: resources.Op{Instance: "x", Resource: "x", Node: others[1].name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
 		for path, body := range map[string]any{pathOrder: forged, pathOrders: []orderMessage{forged}} {
-			if err := others[0].call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "came from "+others[0].name) {
+			if err := others[0].rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "came from "+others[0].name) {
 				t.Errorf("%s: %v, want it refused", path, err)
 			}
 		}
@@ -144,9 +144,9 @@ func TestOrdersShareAConnection(t *testing.T) {
 	srv.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { opened.Add(1); return ctx }
 	srv.Start()
 	defer srv.Close()
-	n := &Node{rpc: srv.Client()}
+	n := &Node{rpc: caller{srv.Client()}}
 	for range 20 {
-		if err := n.call(t.Context(), srv.Listener.Addr().String(), "/rpc/order", struct{}{}, nil); err != nil {
+		if err := n.rpc.call(t.Context(), srv.Listener.Addr().String(), "/rpc/order", struct{}{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -206,7 +206,7 @@ func TestOrdersGoTogether(t *testing.T) {
 		silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
 		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
-		n := &Node{cfg: Config{Name: "a"}, rpc: http.DefaultClient}
+		n := &Node{cfg: Config{Name: "a"}, rpc: caller{http.DefaultClient}}
 		n.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
 		d := newDriver(n, newQueue[controller.Event]())
 		term, end := context.WithCancel(t.Context())

@@ -16,7 +16,7 @@ import (
 // change is what a person's tool asks of a node.
 func (n *testNode) change(t *testing.T, ops ...api.CIBOperation) api.ProposeReply {
 	t.Helper()
-	r, err := backend{n.Node}.Propose(t.Context(), api.Proposal{Operations: ops})
+	r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: ops})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 				n.kill()
 				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().silent(n.name) })
 				time.Sleep(time.Second)
-				said, err := do(backend{c.dc().Node}, n.name)
+				said, err := do(c.dc().Node.backend(), n.name)
 				if err != nil {
 					said = err.Error()
 				}
@@ -203,7 +203,7 @@ func TestMembersArePutBack(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.until("settled", c.settled)
 		d := c.dc()
-		e := d.entry(command.KindCIB)
+		e := d.gateway.entry(command.KindCIB)
 		e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpReplace, Section: "nodes", Data: "<nodes/>"}}}
 		if _, err := d.Store().Propose(t.Context(), e); err != nil {
 			t.Fatal(err)

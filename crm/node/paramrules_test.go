@@ -92,7 +92,7 @@ func configureToy(t *testing.T, n *testNode, port, colour int) {
 	t.Helper()
 	xml := fmt.Sprintf(`<primitive id="r1" class="ocf" provider="test" type="Toy"><instance_attributes id="r1-i"><nvpair id="r1-p" name="port" value="%d"/>`+
 		`<nvpair id="r1-c" name="colour" value="%d"/></instance_attributes><operations><op id="r1-m" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`, port, colour)
-	r, err := backend{n.Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources>" + xml + "</resources>"}}})
+	r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources>" + xml + "</resources>"}}})
 	if err != nil || r.Code != 0 {
 		t.Fatal(r, err)
 	}

@@ -13,7 +13,7 @@ import (
 // set changes a cluster option.
 func (c *testCluster) set(name, value string) {
 	c.t.Helper()
-	r, err := backend{c.dc().Node}.Propose(c.t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
+	r, err := c.dc().Node.backend().Propose(c.t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
 		XML: `<nvpair id="o-` + name + `" name="` + name + `" value="` + value + `"/>`}}})
 	if err != nil || r.Code != 0 {
 		c.t.Fatalf("set %s=%s: %+v, %v", name, value, r, err)

@@ -80,7 +80,7 @@ func once(op resources.Op, a resources.Action) resources.Op {
 // keepMembers adds nodes to the CIB that have a copy of the log and are missing there. Only the DC calls it.
 func (n *Node) keepMembers(ctx context.Context) {
 	known := nodeNames(n.CIB())
-	for _, name := range n.members() {
+	for _, name := range n.gateway.members() {
 		if slices.Contains(known, name) {
 			continue
 		}

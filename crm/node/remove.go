@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -45,7 +44,7 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 			if err := refuseUnmanaged(s.CIB, name); err != nil {
 				return nil, err
 			}
-			if err := n.askToShutDown(ctx, name); err != nil {
+			if err := n.gateway.askToShutDown(ctx, name); err != nil {
 				return nil, err
 			}
 			asked = true
@@ -99,16 +98,4 @@ func proofDue(c *cib.CIB, name string) time.Duration {
 		return 0
 	}
 	return lease.Stretch(r.Restart) + r.GiveUp
-}
-
-// askToShutDown asks the DC to move all resources away from a node and to end its daemon.
-func (n *Node) askToShutDown(ctx context.Context, name string) error {
-	return n.setShutdown(ctx, name, strconv.FormatInt(time.Now().Unix(), 10))
-}
-
-func (n *Node) setShutdown(ctx context.Context, name, since string) error {
-	e := n.entry(command.KindAttrs)
-	e.Attrs = &command.Attrs{Node: name, Changes: []command.AttrChange{{Name: "shutdown", Value: since, Delete: since == ""}}}
-	_, err := n.proposeUntilDone(ctx, e)
-	return err
 }

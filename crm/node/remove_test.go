@@ -81,7 +81,7 @@ func TestRemoveLost(t *testing.T) {
 					t.Errorf("r1 is active on %v", on)
 				}
 				c.world.off(n.name)
-				if err := (backend{c.dc().Node}).ConfirmFence(t.Context(), n.name); err != nil {
+				if err := (c.dc().Node.backend()).ConfirmFence(t.Context(), n.name); err != nil {
 					t.Fatal(err)
 				}
 				if err := c.remove(n.name); err != nil {

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"systole/crm/cib"
@@ -21,7 +20,7 @@ import (
 // them and calls again. The log recognizes a result that comes twice.
 func (n *Node) report(ctx context.Context, batch []executor.Report) error {
 	c := n.CIB()
-	e := n.entry(command.KindResult)
+	e := n.gateway.entry(command.KindResult)
 	for _, r := range batch {
 		e.Results = append(e.Results, n.result(ctx, c, r))
 		n.note(r)
@@ -29,7 +28,7 @@ func (n *Node) report(ctx context.Context, batch []executor.Report) error {
 	var p proposal
 	recorded := untilAnswered(ctx, func() (answered bool) {
 		var err error
-		if p, err = n.propose(ctx, e); err != nil && ctx.Err() == nil {
+		if p, err = n.gateway.propose(ctx, e); err != nil && ctx.Err() == nil {
 			n.log.Debug("results cannot be written yet: there is no DC", "count", len(batch), "err", err)
 		}
 		return err == nil
@@ -64,7 +63,7 @@ func (n *Node) tellEnd(ctx context.Context, r executor.Report) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	if err := n.callLeader(ctx, d.Leader, "/rpc/done", done, nil); err != nil && ctx.Err() == nil {
+	if err := n.gateway.callLeader(ctx, d.Leader, "/rpc/done", done, nil); err != nil && ctx.Err() == nil {
 		n.log.Debug("the DC could not be told that an operation has ended", "rsc", r.Op.Instance, "err", err)
 	}
 }
@@ -170,5 +169,3 @@ func failure(c *cib.CIB, r executor.Report) command.Failure {
 	}
 	return command.Counted
 }
-
-var errNoDC = errors.New("there is no DC now: no node holds the lease of a majority")

@@ -73,7 +73,7 @@ func TestInterruptedActionIsNotWaitedFor(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
 		c.world.change(func() { c.world.slow = 15 * time.Second })
-		r, err := backend{c.dc().Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
+		r, err := c.dc().Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 			{Op: api.OpCreate, Section: "resources", XML: toy(2)},
 			{Op: api.OpCreate, Section: "constraints", XML: `<rsc_location id="l" rsc="r2" node="` + n.name + `" score="INFINITY"/>`},
 		}})

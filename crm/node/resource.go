@@ -34,11 +34,11 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 	var refused error
 	for _, node := range nodes {
 		for _, target := range targets {
-			e := b.entry(ctx, command.KindCleanup, "crm_resource")
+			e := b.n.gateway.userEntry(ctx, command.KindCleanup, "crm_resource")
 			if r.Verb != api.ResourceFail {
 				for _, first := range controller.Doubtful(b.n.CIB(), node, target) {
 					e.Cleanup = &first
-					if _, err := b.n.write(ctx, e); err != nil { // a reply that refuses it leaves that history, which is safe too
+					if _, err := b.n.gateway.write(ctx, e); err != nil { // a reply that refuses it leaves that history, which is safe too
 						return reply, err
 					}
 				}
@@ -50,12 +50,12 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 			case api.ResourceRefresh, api.ResourceReprobe:
 				e.Cleanup = &command.Cleanup{Node: node, Resource: target}
 			case api.ResourceFail:
-				e = b.entry(ctx, command.KindResult, "crm_resource")
+				e = b.n.gateway.userEntry(ctx, command.KindResult, "crm_resource")
 				e.Results = []command.Result{failedByHand(c, node, target)}
 			default:
 				return reply, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("verb %q is unknown", r.Verb)}
 			}
-			p, err := b.n.write(ctx, e)
+			p, err := b.n.gateway.write(ctx, e)
 			if err != nil {
 				return reply, err
 			}
@@ -186,7 +186,7 @@ func (n *Node) try(ctx context.Context, op resources.Op) (resources.Result, erro
 }
 
 func (b backend) TransitionGraph(ctx context.Context) ([]byte, error) {
-	return ask(ctx, b, func() ([]byte, error) {
+	return ask(ctx, b.n.gateway, func() ([]byte, error) {
 		g := b.n.Controller().Graph
 		if g == nil {
 			return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,88 +24,99 @@ const restartPatience = 10 * time.Minute
 // restart at a time, and only if the others have quorum. Until then, and after an error, this node goes on as
 // before; [Node.RestartObstacle] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
 func (n *Node) Restart(ctx context.Context, pause time.Duration) error {
+	return n.departure.awaitGrant(ctx, pause)
+}
+
+func (d *departure) awaitGrant(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
 		return fmt.Errorf("a restart may take up to %v, not %v", lease.MaxRestart, pause)
 	}
-	if n.onlyVoter() {
-		n.log.Info("restarting without a restart grant: this node is the only voter, so no other node could start its resources")
+	if d.onlyVoter() {
+		d.log.Info("restarting without a restart grant: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, restartPatience, fmt.Errorf("waited for %v", restartPatience))
 	defer cancel()
-	for n.Remaining() <= pause-pause/8 {
-		switch voters := n.store.Voters(); {
-		case n.nothingToLose():
-			n.log.Info("restarting without a restart grant: no DC answers this node")
+	for d.right.Remaining() <= pause-pause/8 {
+		switch voters := d.store.Voters(); {
+		case d.nothingToLose():
+			d.log.Info("restarting without a restart grant: no DC answers this node")
 			return nil
-		case len(voters) == 2 && voters.Has(n.cfg.Name): // there is no quorum without it
-			if n.Remaining() > 0 {
-				n.Stay()
+		case len(voters) == 2 && voters.Has(d.name): // there is no quorum without it
+			if d.right.Remaining() > 0 {
+				d.stay()
 				return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
 			}
-		case n.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
-			n.Stay()
-			if n.othersStay() {
-				n.handOver(ctx)
+		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
+			d.stay()
+			if d.othersStay() {
+				d.handOver(ctx)
 			}
-		case n.restart.Swap(int64(pause)) != int64(pause):
-			nudge(n.hurry)
+		case d.restart.Swap(int64(pause)) != int64(pause):
+			nudge(d.hurry)
 		}
-		if !sleep(ctx, n.cfg.Timing.Beat/2) {
-			n.Stay()
-			return fmt.Errorf("the DC has not granted a restart (%w): %s", context.Cause(ctx), n.RestartObstacle())
+		if !sleep(ctx, d.timing.Beat/2) {
+			d.stay()
+			return fmt.Errorf("the DC has not granted a restart (%w): %s", context.Cause(ctx), d.restartObstacle())
 		}
 	}
-	n.log.Info("restart granted", "pause", pause, "lease", n.Remaining())
+	d.log.Info("restart granted", "pause", pause, "lease", d.right.Remaining())
 	return nil
 }
 
 // Stay withdraws the request for a restart grant, and gives back one that this node has.
-func (n *Node) Stay() {
-	if n.restart.Swap(0) != 0 {
-		nudge(n.hurry)
+func (n *Node) Stay() { n.departure.stay() }
+
+func (d *departure) stay() {
+	if d.restart.Swap(0) != 0 {
+		nudge(d.hurry)
 	}
 }
 
 // nothingToLose says that the lease, which a grant would prolong, is long gone, and that its end has nothing left to stop.
-func (n *Node) nothingToLose() bool {
-	d := n.cfg.Timing.DetectWithin
-	return n.cfg.Clock() >= n.right.end()+d && time.Since(n.started) >= d && (len(n.exec.Active()) == 0 || !n.right.policy().Proves())
+func (d *departure) nothingToLose() bool {
+	span := d.timing.DetectWithin
+	return d.clock() >= d.right.end()+span && time.Since(d.started) >= span && (len(d.exec.Active()) == 0 || !d.right.policy().Proves())
 }
 
 // RestartObstacle says why the DC does not grant a restart now, as far as this node can tell.
-func (n *Node) RestartObstacle() string {
-	if n.Remaining() == 0 {
+func (n *Node) RestartObstacle() string { return n.departure.restartObstacle() }
+
+func (d *departure) restartObstacle() string {
+	if d.right.Remaining() == 0 {
 		return "no DC answers this node"
 	}
-	c := n.CIB()
-	for _, s := range n.store.Servers() {
-		if s.Node != n.cfg.Name && recordOf(c, s.Node).Restart > 0 && !controller.Gone(c, s.Node) {
+	c := d.store.Snapshot().CIB
+	for _, s := range d.store.Servers() {
+		if s.Node != d.name && recordOf(c, s.Node).Restart > 0 && !controller.Gone(c, s.Node) {
 			return "node " + s.Node + " restarts first"
 		}
 	}
-	online := func(voter string) bool { return voter == n.cfg.Name || controller.Online(c, voter) }
-	if voters := n.store.Voters(); !voters.MetWithout(n.cfg.Name, online) {
+	online := func(voter string) bool { return voter == d.name || controller.Online(c, voter) }
+	if voters := d.store.Voters(); !voters.MetWithout(d.name, online) {
 		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
 	}
 	return "other nodes restart first"
 }
 
 // othersStay says whether no other node restarts or wants to. Only the DC knows this. It lets the others restart first.
-func (n *Node) othersStay() bool {
-	heard := n.heard.Load()
-	if heard == nil {
-		return false
-	}
-	for name, h := range *heard {
-		if name != n.cfg.Name && (h.restart || recordOf(n.CIB(), name).Restart > 0 && !controller.Gone(n.CIB(), name)) {
-			return false
-		}
-	}
-	return true
+func (d *departure) othersStay() bool {
+	return !slices.ContainsFunc(d.restarting(), func(name string) bool { return name != d.name })
 }
 
 // onlyVoter says whether this node is the only one that can be DC.
-func (n *Node) onlyVoter() bool {
-	return len(n.store.Voters().Without(n.cfg.Name)) == 0
+func (d *departure) onlyVoter() bool {
+	return len(d.store.Voters().Without(d.name)) == 0
+}
+
+// restarting lists the nodes that have a restart grant or ask this DC for one.
+func (n *Node) restarting() (names []string) {
+	if heard := n.heard.Load(); heard != nil {
+		for name, h := range *heard {
+			if h.restart || recordOf(n.CIB(), name).Restart > 0 && !controller.Gone(n.CIB(), name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"log"
@@ -50,7 +49,7 @@ const (
 func (n *Node) servers() []server {
 	access := n.cfg.Access
 	access.CIB, access.Node = n.CIB, n.cfg.Name
-	a := api.Handler{Backend: backend{n}, Access: access, Cluster: n.admin.Admin, Metrics: n.cfg.Metrics, Log: n.log}.Routes()
+	a := api.Handler{Backend: n.backend(), Access: access, Cluster: n.admin.Admin, Metrics: n.cfg.Metrics, Log: n.log}.Routes()
 	out := []server{
 		{"rpc", n.cfg.Fabric.Listener(transport.ProtoRPC), n.membersOnly(n.rpcRoutes()), transport.ConnContext, n.log, 0},
 		{"api", n.cfg.Fabric.Listener(transport.ProtoAPI), n.membersOnly(a), api.ConnContext, n.log, idleTime},
@@ -156,7 +155,7 @@ func (n *Node) rpcRoutes() http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		answer(w, http.StatusOK, n.proposeHere(r.Context(), e))
+		answer(w, http.StatusOK, n.gateway.proposeHere(r.Context(), e))
 	})
 	mux.HandleFunc("POST /rpc/index", func(w http.ResponseWriter, r *http.Request) {
 		index, err := n.store.ReadIndex(r.Context())
@@ -187,10 +186,4 @@ func (n *Node) rpcRoutes() http.Handler {
 		mux.Handle(n.admin.Prefix, n.admin.Peers)
 	}
 	return mux
-}
-
-func answer(w http.ResponseWriter, status int, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v) // an error means that the client is gone; it will ask again
 }

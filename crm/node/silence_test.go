@@ -38,7 +38,7 @@ func TestGiveUpBoundIsEachResourcesOwn(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 3, 0, noFencing...)
 				c.allIn()
-				r, err := backend{c.nodes["b"].Node}.Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
+				r, err := c.nodes["b"].backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{
 					{Op: api.OpModify, Section: "resources", XML: "<resources>" + test.resources + "</resources>"},
 					{Op: api.OpCreate, Section: "constraints", XML: `<rsc_location id="l1" rsc="` + test.late[0] + `" node="c" score="50"/>`},
 					{Op: api.OpCreate, Section: "constraints", XML: `<rsc_colocation id="l2" rsc="vip" with-rsc="db" score="10"/>`},

@@ -60,7 +60,7 @@ func (n *Node) tellWatchdogs(ctx context.Context) {
 			entry = n.haveWatchdogEntry(s.CIB)
 		}
 		if entry != nil {
-			p, err := n.propose(ctx, *entry)
+			p, err := n.gateway.propose(ctx, *entry)
 			if err == nil {
 				err = p.Reply.Err()
 			}
@@ -86,7 +86,7 @@ func (n *Node) watchdogEntry(c *cib.CIB) *command.Entry {
 	if watchdogOf(c, n.cfg.Name) == n.cfg.Watchdog || !slices.Contains(nodeNames(c), n.cfg.Name) {
 		return nil
 	}
-	e := n.entry(command.KindNode)
+	e := n.gateway.entry(command.KindNode)
 	e.Node = &command.Node{Name: n.cfg.Name, Set: map[string]string{attrWatchdog: spanText(n.cfg.Watchdog)}}
 	return &e
 }
@@ -99,7 +99,7 @@ func (n *Node) haveWatchdogEntry(c *cib.CIB) *command.Entry {
 	}
 	set := cib.New("cluster_property_set", "id", "cib-bootstrap-options").Append(
 		cib.New("nvpair", "id", "cib-bootstrap-options-have-watchdog", "name", "have-watchdog", "value", strconv.FormatBool(have)))
-	e := n.entry(command.KindCIB)
+	e := n.gateway.entry(command.KindCIB)
 	e.Change = &command.Change{Ops: []command.Op{
 		{Kind: cib.OpDeleteAll, XPath: "/cib/configuration/crm_config//nvpair[@name='have-watchdog']"},
 		{Kind: cib.OpModify, Section: "crm_config", Data: cib.New("crm_config").Append(set).String(), AllowCreate: true},

@@ -52,7 +52,7 @@ func TestWatchdogFences(t *testing.T) {
 		c := growDogs(t, 5*time.Second)
 		c.until("have-watchdog is written", c.haveWatchdog)
 		for value, ok := range map[string]bool{"9s": false, "12s": true, "-1": true} {
-			_, err := (backend{c.dc().Node}).Propose(t.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
+			_, err := (c.dc().Node.backend()).Propose(t.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{{Op: api.OpModify, Section: "crm_config",
 				XML: `<nvpair id="o-stonith-watchdog-timeout" name="stonith-watchdog-timeout" value="` + value + `"/>`}}})
 			if (err == nil) != ok {
 				t.Errorf("stonith-watchdog-timeout=%s: %v", value, err)
@@ -73,7 +73,7 @@ func TestWatchdogFencesTheLiving(t *testing.T) {
 		n := c.holder("r1")
 		c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
 		go n.starve(func() bool { return n.Remaining() > 0 || len(n.Executor().Active()) == 0 })
-		if _, err := (backend{c.dc().Node}).Fence(t.Context(), api.FenceRequest{Target: n.name, Action: "reboot"}); err != nil {
+		if _, err := (c.dc().Node.backend()).Fence(t.Context(), api.FenceRequest{Target: n.name, Action: "reboot"}); err != nil {
 			t.Fatal(err)
 		}
 		if w := c.world.where("r1"); len(w) > 0 && w[0] == n.name {
@@ -96,10 +96,10 @@ func TestWatchdogByHand(t *testing.T) {
 		if w := c.world.where("r1"); len(w) != 1 || w[0] != n.name {
 			t.Fatalf("r1 runs on %v", w)
 		}
-		set := n.entry(command.KindCIB)
+		set := n.gateway.entry(command.KindCIB)
 		set.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpModify, Section: "crm_config",
 			Data: `<nvpair id="cib-bootstrap-options-have-watchdog" value="true"/>`}}}
-		if _, err := n.proposeUntilDone(t.Context(), set); err != nil {
+		if _, err := n.gateway.proposeUntilDone(t.Context(), set); err != nil {
 			t.Fatal(err)
 		}
 		n.kernel.timer.Stop()

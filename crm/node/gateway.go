@@ -1,0 +1,315 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/store"
+	"systole/crm/transport"
+)
+
+// This file is the way to the cluster's log and to the DC, from any node: it passes requests on to the leader.
+
+// gateway writes into the log and reads from it for all parts of a node. It is safe for concurrent use.
+type gateway struct {
+	name   string
+	store  *store.Store
+	fabric transport.Fabric
+	rpc    caller
+	lag    time.Duration // how long a read waits for this node's copy of the CIB to catch up
+
+	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
+	leader     atomic.Pointer[leader] // client for the API of the node that leads
+}
+
+// close closes the connections to the DC's API.
+func (g *gateway) close() {
+	if l := g.leader.Load(); l != nil {
+		l.Close()
+	}
+}
+
+// proposal is the answer to POST /rpc/propose.
+type proposal struct {
+	Reply command.Reply `json:"reply"`
+	// Index is a log index at which the entry is applied.
+	Index uint64 `json:"index"`
+	// Maybe is set if the outcome is unknown, NotLeader if the node does not lead and has done nothing.
+	Maybe     string `json:"maybe,omitempty"`
+	NotLeader string `json:"not_leader,omitempty"`
+	Error     string `json:"error,omitempty"`
+}
+
+// propose commits one entry, on this node or through the leader. It makes one attempt; see [gateway.proposeUntilDone] for
+// more. If the error wraps [store.ErrMaybe], the entry may be committed; after any other error it is not.
+// It does not wait until this node has applied the entry. Whoever reads afterwards must call [gateway.caughtUp].
+func (g *gateway) propose(ctx context.Context, e command.Entry) (proposal, error) {
+	reply, e, err := g.commit(ctx, e)
+	if err == nil {
+		return proposal{Reply: reply, Index: g.store.Snapshot().Index}, nil
+	}
+	away, ok := errors.AsType[*store.NotLeaderError](err)
+	if !ok {
+		return proposal{}, err
+	}
+	if away.Leader == "" || away.Leader == g.name {
+		return proposal{}, errNoDC
+	}
+	var p proposal
+	if err := g.callLeader(ctx, away.Leader, "/rpc/propose", e, &p); err != nil {
+		return proposal{}, fmt.Errorf("%w: %w", store.ErrMaybe, err)
+	}
+	switch {
+	case p.Maybe != "":
+		return proposal{}, fmt.Errorf("%w: %s", store.ErrMaybe, p.Maybe)
+	case p.NotLeader != "":
+		return proposal{}, errNoDC
+	case p.Error != "":
+		return proposal{}, errors.New(p.Error)
+	}
+	g.noteIndex(p.Index)
+	return p, nil
+}
+
+// members returns the nodes that have a copy of the log.
+func (g *gateway) members() []string {
+	var out []string
+	for _, s := range g.store.Servers() {
+		out = append(out, s.Node)
+	}
+	return out
+}
+
+// pinTries is how often an entry that depends on the present CIB is made again because another change came
+// first. It is enough for that many nodes that join at once.
+const pinTries = 20
+
+// commit adapts an entry to the running cluster ([command.Live]) and commits it. The leader does that adapting. Other nodes
+// adapt the entry too, in case the leader runs an older release that does not.
+func (g *gateway) commit(ctx context.Context, e command.Entry) (command.Reply, command.Entry, error) {
+	for range pinTries {
+		c := g.store.Snapshot().CIB
+		live, pin, err := command.Live(c, e, g.members())
+		leads := g.store.DC().Leader == g.name
+		switch {
+		case err != nil && leads:
+			return command.Reply{Code: exit.Of(err), Msg: err.Error(), Version: c.Version()}, e, nil
+		case err != nil:
+			live = e
+		case pin && leads:
+			v, change := c.Version(), *live.Change
+			change.Expected = &v
+			live.Change = &change
+		}
+		reply, err := g.store.Propose(ctx, live)
+		if err != nil || !pin || !leads || reply.Code != exit.Old {
+			return reply, live, err
+		}
+	}
+	return command.Reply{Code: exit.Old, Msg: "other changes of the CIB came first again and again: repeat your change", Version: g.store.Snapshot().CIB.Version()}, e, nil
+}
+
+// noteIndex notes that this node's users were told that everything up to index is committed.
+func (g *gateway) noteIndex(index uint64) {
+	for told := g.knownIndex.Load(); index > told && !g.knownIndex.CompareAndSwap(told, index); told = g.knownIndex.Load() {
+	}
+}
+
+// caughtUp returns this node's copy of the CIB, with everything that its users were told is committed. If it takes
+// too long to get that, it returns the copy as it is.
+func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
+	s := g.store.Snapshot()
+	told := g.knownIndex.Load()
+	if s.Index >= told {
+		return s
+	}
+	ctx, cancel := context.WithTimeout(ctx, g.lag)
+	defer cancel()
+	if s, err := g.store.WaitIndex(ctx, told); err == nil {
+		return s
+	}
+	return g.store.Snapshot()
+}
+
+// callLeader sends a request to the leader. It gives up when that node no longer leads.
+func (g *gateway) callLeader(ctx context.Context, leader, path string, in, out any) error {
+	ctx, cancel := g.whileLeading(ctx, leader)
+	defer cancel()
+	return g.rpc.call(ctx, leader, path, in, out)
+}
+
+// whileLeading returns a context that ends when the leader changes. A leader that has died never answers, and the
+// request can then be sent to the next one.
+func (g *gateway) whileLeading(ctx context.Context, leader string) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for {
+			d := g.store.DC()
+			if d.Leader != leader {
+				cancel(fmt.Errorf("%s no longer leads", leader))
+				return
+			}
+			select {
+			case <-d.Next:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// proposeHere commits an entry for another node that takes this one for the leader.
+func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposal {
+	reply, _, err := g.commit(ctx, e)
+	if err == nil {
+		return proposal{Reply: reply, Index: g.store.Snapshot().Index}
+	}
+	if _, ok := errors.AsType[*store.NotLeaderError](err); ok {
+		return proposal{NotLeader: err.Error()}
+	}
+	if errors.Is(err, store.ErrMaybe) {
+		return proposal{Maybe: err.Error()}
+	}
+	return proposal{Error: err.Error()}
+}
+
+// proposeUntilDone proposes an entry again and again until it is committed, the CIB refuses it, or ctx is done. Use it only
+// for entries that do no harm if they are committed twice.
+func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposal, error) {
+	var p proposal
+	var err error
+	if !untilAnswered(ctx, func() (answered bool) { p, err = g.propose(ctx, e); return err == nil }) {
+		return p, fmt.Errorf("%w (%w)", context.Cause(ctx), err)
+	}
+	return p, p.Reply.Err()
+}
+
+// proposeRetry is the pause before the next attempt when there is no DC.
+const proposeRetry = 50 * time.Millisecond
+
+// untilAnswered calls attempt again and again until it returns true. After the loss of a DC there is none for a moment, so the
+// first attempts may fail. It returns false if ctx ended before.
+func untilAnswered(ctx context.Context, attempt func() (answered bool)) bool {
+	for !attempt() {
+		if !sleep(ctx, proposeRetry) {
+			return false
+		}
+	}
+	return true
+}
+
+// patience is how long a request waits for a DC.
+const patience = 10 * time.Second
+
+// leader is a client for the API of the node that leads.
+type leader struct {
+	name, addr string
+	*api.Client
+}
+
+// dc returns the client for the DC; nil when this node is the DC. Its connections stay open
+// until another node leads.
+func (g *gateway) dc() (*leader, error) {
+	d := g.store.DC()
+	switch {
+	case d.Active:
+		return nil, nil
+	case d.Leader == "" || d.Leader == g.name:
+		return nil, &api.Error{Code: api.CodeNoDC, Message: errNoDC.Error()}
+	}
+	known := g.leader.Load()
+	if known != nil && known.name == d.Leader && known.addr == d.Addr {
+		return known, nil
+	}
+	c := &leader{d.Leader, d.Addr, api.NewClientDialer("DC "+d.Leader, func(ctx context.Context) (net.Conn, error) {
+		return g.fabric.Dial(ctx, d.Addr, d.Leader, transport.ProtoAPI)
+	})}
+	if old := g.leader.Swap(c); old != nil {
+		old.Close()
+	}
+	return c, nil
+}
+
+// ask calls here if this node is the DC, otherwise there. A request that another node has passed on is not passed
+// on again.
+func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there func(context.Context, *api.Client) (T, error)) (T, error) {
+	var none T
+	dc, err := g.dc()
+	switch {
+	case err != nil:
+		return none, err
+	case dc == nil:
+		return here()
+	case api.PeerFrom(ctx).Node != "": // another node took this one for the DC, but the DC has changed
+		return none, &api.Error{Code: api.CodeNoDC, Message: errNoDC.Error()}
+	}
+	ctx, cancel := g.whileLeading(ctx, dc.name)
+	defer cancel()
+	return there(ctx, dc.Client)
+}
+
+// readIndex returns the log index that a node must have applied to answer a read that begins now.
+func (g *gateway) readIndex(ctx context.Context) (index uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	untilAnswered(ctx, func() (answered bool) {
+		index, err = g.store.ReadIndex(ctx)
+		if away, ok := errors.AsType[*store.NotLeaderError](err); ok {
+			if err = errNoDC; away.Leader != "" && away.Leader != g.name {
+				err = g.callLeader(ctx, away.Leader, "/rpc/index", struct{}{}, &index)
+			}
+		}
+		return err == nil
+	})
+	return index, err
+}
+
+// write commits a user's entry. It waits until there is a DC. It never tries again if the first attempt may have
+// been committed.
+func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	var p proposal
+	var err error
+	led := untilAnswered(ctx, func() (answered bool) {
+		p, err = g.propose(ctx, e)
+		return errors.Is(err, store.ErrMaybe) || !errors.Is(err, errNoDC)
+	})
+	switch {
+	case !led:
+		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + lostQuorum}
+	case errors.Is(err, store.ErrMaybe):
+		return p, &api.Error{Code: api.CodeTemporary, Message: "it is not known whether the change was made; check before you repeat it: " + err.Error()}
+	}
+	return p, failed(err)
+}
+
+// lostQuorum is added to errors when no majority came back in time.
+const lostQuorum = "; bring back a majority of the voters (crm cluster status lists them), or, if they are lost for ever, see crm cluster recover"
+
+// entry makes a log entry in the name of the daemon.
+func (g *gateway) entry(kind command.Kind) command.Entry {
+	return command.Entry{Kind: kind, Time: time.Now(), User: "hacluster", Client: "systoled", Origin: g.name}
+}
+
+// userEntry makes a log entry with the name of the user who asks.
+func (g *gateway) userEntry(ctx context.Context, k command.Kind, client string) command.Entry {
+	e := g.entry(k)
+	if peer := api.PeerFrom(ctx); peer.User != "" {
+		e.User = peer.User
+	}
+	if client != "" {
+		e.Client = client
+	}
+	return e
+}
+
+var errNoDC = errors.New("there is no DC now: no node holds the lease of a majority")
