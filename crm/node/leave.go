@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"systole/crm/attrs"
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/lease"
@@ -159,16 +160,28 @@ func (d *departure) drain(ctx context.Context, hopeless func() bool) (stay func(
 	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
 	heard, end := unless(ctx, hopeless)
 	defer end()
-	asked, cancel := context.WithTimeoutCause(heard, 10*d.timing.DetectWithin, errNoDC)
-	defer cancel()
-	if err := d.gateway.askToShutDown(asked, d.name); err != nil {
-		return stay, err
-	}
-	select {
-	case <-d.ordered:
-		return stay, nil
-	case <-heard.Done():
-		return stay, context.Cause(heard)
+	return stay, d.awaitOrder(heard)
+}
+
+// awaitOrder keeps this node's request to leave in the CIB until the DC orders it to. Asking once is not enough: the DC deletes
+// the request when it first hears this run of the daemon, and with all other attributes if it takes the node for lost.
+func (d *departure) awaitOrder(ctx context.Context) error {
+	for asked := false; ; asked = true {
+		s := d.gateway.caughtUp(ctx)
+		if _, stands := attributesOf(s.CIB)[attrs.Key{Node: d.name, Name: "shutdown"}]; !stands || !asked {
+			asking, cancel := context.WithTimeoutCause(ctx, 10*d.timing.DetectWithin, errNoDC)
+			err := d.gateway.askToShutDown(asking, d.name)
+			if cancel(); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-d.ordered:
+			return nil
+		case <-s.Next:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"systole/integration/sim/fabric"
 	"systole/resources"
 )
 
@@ -105,5 +106,25 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 		if <-left; n.waiting.Load() != "" {
 			t.Errorf("after the wait it says %q", n.waiting.Load())
 		}
+	})
+}
+
+// The DC deletes a node's request to leave when it first hears a new run of its daemon. The request may be that run's own.
+func TestLeaveRightAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 3, noFencing...)
+		n := c.holder("r1")
+		if n == c.dc() {
+			n = c.holder("r2")
+		}
+		if err := n.Restart(t.Context(), 30*time.Second); err != nil {
+			t.Fatal(err)
+		}
+		n.halt()
+		c.net.SetFaults(fabric.Faults{NoUDP: true}) // so the request comes before the first beat
+		time.AfterFunc(200*time.Millisecond, func() { c.net.SetFaults(fabric.Faults{}) })
+		n.daemon(nil)
+		n.leavesWithin(5 * time.Second)
+		c.neverTwice()
 	})
 }
