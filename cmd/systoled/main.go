@@ -73,9 +73,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 	reapInherited()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	inheritSignal(signals)
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
 	if err == nil && d.again.Load() {
+		bequeathSignal(signals)
 		err = beginAnew(log)
 	}
 	switch _, lasting := errors.AsType[unusable](err); {

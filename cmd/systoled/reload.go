@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -128,6 +129,31 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 			}
 		case <-ctx.Done():
 			return
+		}
+	}
+}
+
+// leaveEnv tells the next program of a request to leave that came when the restart could no longer be called off. systemd
+// would not repeat it.
+const leaveEnv = "SYSTOLE_TOLD_TO_LEAVE"
+
+// bequeathSignal hands such a request on. One that comes from now until the next program listens ends the process, and the deputy
+// takes over: that is better than a request that nobody hears.
+func bequeathSignal(signals <-chan os.Signal) {
+	signal.Reset(syscall.SIGTERM, syscall.SIGINT)
+	for len(signals) > 0 {
+		if <-signals != syscall.SIGHUP {
+			os.Setenv(leaveEnv, "1")
+		}
+	}
+}
+
+func inheritSignal(signals chan<- os.Signal) {
+	if os.Getenv(leaveEnv) != "" {
+		os.Unsetenv(leaveEnv)
+		select {
+		case signals <- syscall.SIGTERM:
+		default: // newer ones have come
 		}
 	}
 }

@@ -29,6 +29,13 @@ func TestThreeMachines(t *testing.T) {
 		return
 	}
 	s.play(t, "unusable setting", s.unusableSetting)
+	s.play(t, "stop during a reload", func(t *testing.T, active *machine) {
+		run(t, active, `journalctl -fn 0 -u systoled > /run/followed & sleep 0.5; systemctl reload --no-block systoled
+			until grep -q 'restart granted' /run/followed; do sleep 0.01; done; kill $!
+			sleep 0.1; systemctl stop systoled; `+nothingLeft)
+		s.serving(t, active)
+		run(t, active, "systemctl start systoled")
+	})
 	s.play(t, "scopes", s.scopes)
 	s.play(t, "native servers", s.stack(nativeServers))
 
