@@ -61,8 +61,7 @@ func TestSim(t *testing.T) {
 				totals["faults"] += r.Faults
 				totals["seeds"]++
 				if len(r.Problems) > 0 {
-					first, _, _ := strings.Cut(r.Problems[0], "\n")
-					failed[seed] = fmt.Sprintf("%d nodes, fencing %v: %s", r.Nodes, r.Fencing, first)
+					failed[seed] = fmt.Sprintf("%d nodes, fencing %v: %s", r.Nodes, r.Fencing, r.Problems[0])
 				}
 				mu.Unlock()
 				if r.Faults < 5 {
