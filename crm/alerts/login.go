@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"cmp"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -25,6 +26,14 @@ func extension(s *smtp.Client, ehlo, keyword string) (has bool, params string) {
 		}
 	}
 	return has, params
+}
+
+// startTLS switches to TLS if the server offers that.
+func startTLS(s *smtp.Client, ehlo string, secure *tls.Config) error {
+	if offered, _ := extension(s, ehlo, "STARTTLS"); !offered {
+		return nil
+	}
+	return s.StartTLS(secure)
 }
 
 // ask sends one line and reads the reply.

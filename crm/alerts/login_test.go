@@ -26,6 +26,10 @@ func init() {
 
 // loginAt logs in at a server that offers some mechanisms and sends the prompts, or refusals (5xx). It returns what the server heard.
 func loginAt(t *testing.T, offers string, local bool, prompts ...string) (heard string, err error) {
+	return talk(t, offers, prompts, func(s *smtp.Client) error { return login(s, "localhost", local, "tim", "tanstaaftanstaaf") })
+}
+
+func talk(t *testing.T, offers string, prompts []string, client func(*smtp.Client) error) (heard string, err error) {
 	near, far := net.Pipe()
 	done := make(chan struct{})
 	go func() {
@@ -53,7 +57,7 @@ func loginAt(t *testing.T, offers string, local bool, prompts ...string) (heard 
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = login(s, "localhost", local, "tim", "tanstaaftanstaaf")
+	err = client(s)
 	s.Close()
 	<-done
 	return heard, err
@@ -86,6 +90,15 @@ func TestLogin(t *testing.T) {
 	for offers, want := range map[string]string{"AUTH GSSAPI NTLM": "it offers GSSAPI NTLM", "SIZE 1": "it offers no authentication"} {
 		if heard, err := loginAt(t, offers, true); err == nil || !strings.Contains(err.Error(), want) || heard != "" {
 			t.Errorf("%s: %v, heard %q", offers, err, heard)
+		}
+	}
+}
+
+func TestTLSIsUsedWhenOffered(t *testing.T) {
+	for offers, want := range map[string]string{"STARTTLS": "STARTTLS\n", "starttls": "STARTTLS\n", "SIZE 1": ""} {
+		heard, err := talk(t, offers, []string{"554 not now"}, func(s *smtp.Client) error { return startTLS(s, "localhost", nil) })
+		if heard != want || (err != nil) != (want != "") {
+			t.Errorf("%s: %v, heard %q, want %q", offers, err, heard, want)
 		}
 	}
 }

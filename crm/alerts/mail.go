@@ -128,10 +128,8 @@ func sendMail(ctx context.Context, c Call) error {
 		return err
 	}
 	if !plain {
-		if offered, _ := extension(s, ehlo, "STARTTLS"); offered {
-			if err := s.StartTLS(secure); err != nil {
-				return fmt.Errorf("TLS with %s: %w; tls=no does without", host, err)
-			}
+		if err := startTLS(s, ehlo, secure); err != nil {
+			return fmt.Errorf("TLS with %s: %w; tls=no does without", host, err)
 		}
 	}
 	if name := c.Params["user"]; name != "" {

@@ -233,6 +233,23 @@ func TestSpread(t *testing.T) {
 	}
 }
 
+// A node that leaves may be the only one with a secret, and a witness may be the only one that stays.
+func TestSecretsAreHandedOn(t *testing.T) {
+	s := newSite(t, "a", "w")
+	s.members[1].Witness, s.down["w"] = true, true
+	a := s.servers["a"]
+	if _, err := a.set(t.Context(), Change{Key: db, Value: []byte("only here")}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Sync(t.Context()); err == nil {
+		t.Error("a may leave, although no other node has the secret")
+	}
+	s.down["w"] = false
+	if err := a.Sync(t.Context()); err != nil || s.value(t, "w") != "only here" {
+		t.Errorf("%v; the witness has %q", err, s.value(t, "w"))
+	}
+}
+
 func TestOnlyRootAsks(t *testing.T) {
 	s := newSite(t, "a")
 	ask := func(p api.Peer, verb, body string) int {
