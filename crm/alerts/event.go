@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/crm/fencing"
 	"systole/crm/transition"
 	"systole/resources"
@@ -195,21 +195,18 @@ func result(of Event, rsc string, op *cib.Element) operation {
 	return operation{e, number("call-id")}
 }
 
-// By is what the log keeps of a fencing beside its cause ([controller.AttrFencedBy]).
+// By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
 // fenced tells of a fencing that the log has.
 func fenced(e Event, old, state *cib.Element) []Event {
-	was, is := "", state.Get(controller.AttrFenced)
-	if old != nil {
-		was = old.Get(controller.AttrFenced)
-	}
-	if is == was || is == "" {
+	is := command.ReadRecord(state).Fenced
+	if is.At.IsZero() || is == command.ReadRecord(old).Fenced {
 		return nil
 	}
-	task, by, _ := strings.Cut(state.Get(controller.AttrFencedBy), " ")
+	task, by, _ := strings.Cut(is.By, " ")
 	e.Kind, e.Task = Fencing, cmp.Or(task, "reboot") // a DC of an earlier release does not say
-	_, e.Reason, _ = strings.Cut(is, " ")
+	e.Reason = is.Cause
 	e.Desc = OneLine(fmt.Sprintf("%s of %s for %s: ok", e.Task, e.Node, strings.Replace(cmp.Or(by, "the cluster"), " ", " on ", 1)))
 	return []Event{e}
 }

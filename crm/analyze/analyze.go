@@ -68,9 +68,9 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 		return nil
 	}
 	for s := range root.Child("status").Each("node_state") {
-		slow := controller.SlowToStop(s)
-		if bound := s.Get(controller.AttrGiveUp); bound != "" && len(slow) > 0 {
-			out = append(out, Wait{Node: s.Get("uname"), Bound: bound, Resources: slow})
+		r := command.ReadRecord(s)
+		if slow := controller.SlowToStop(r); r.Promise.GiveUp > 0 && len(slow) > 0 {
+			out = append(out, Wait{Node: r.Name, Bound: r.Promise.GiveUp.String(), Resources: slow})
 		}
 	}
 	return out

@@ -123,14 +123,6 @@ type Result struct {
 	Failure Failure `json:"failure,omitempty"`
 }
 
-// Names of node_state attributes beyond Pacemaker's.
-const (
-	AttrUnproven     = "unproven"         // "true": lost, and not yet proved to run nothing
-	AttrBehind       = "left-behind"      // "true": left, while something unmanaged ran there
-	AttrPolicy       = "no-quorum-policy" // the last policy the node acknowledged
-	AttrRestartGrant = "restart-grant"    // until when the daemon may be away (RFC 3339)
-)
-
 // Node changes what the DC says of a node (its node_state).
 type Node struct {
 	Name string `json:"name"`

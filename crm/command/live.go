@@ -135,7 +135,7 @@ func keepsReports(c, next *cib.CIB) error {
 	}
 	for before := range c.Status().Each("node_state") {
 		name := before.Get("uname")
-		if Silent(before) || name == "" || before.Get("remote_node") == "true" {
+		if ReadRecord(before).Silent() || name == "" || before.Get("remote_node") == "true" {
 			continue
 		}
 		var after *cib.Element
@@ -156,14 +156,6 @@ func keepsReports(c, next *cib.CIB) error {
 		}
 	}
 	return nil
-}
-
-// Silent says whether a node_state shows a node that runs nothing: it left, or its loss was
-// proven. Such a node got no orders since, because a DC records a node as online before
-// it orders anything there.
-func Silent(state *cib.Element) bool {
-	on := func(name string) bool { v, _ := cib.ParseBool(state.Get(name)); return v }
-	return !on("in_ccm") && state.Get("crmd") != "online" && state.Get("expected") != "member" && !on(AttrUnproven) && !on(AttrBehind)
 }
 
 // sameWord says whether the cluster's own word on a node is unchanged.

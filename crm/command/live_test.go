@@ -23,7 +23,7 @@ func running(t testing.TB) *cib.CIB {
 		failed := outcome(2, "monitor", 10000, 7, Counted)
 		failed.Node = n.name
 		c = must(t, c, result(r, failed))
-		c = must(t, c, Entry{Kind: KindNode, Node: &Node{Name: n.name, Set: map[string]string{"crmd": n.crmd, AttrUnproven: n.unproven}}})
+		c = must(t, c, Entry{Kind: KindNode, Node: &Node{Name: n.name, Set: map[string]string{"crmd": n.crmd, attrUnproven: n.unproven}}})
 	}
 	return c
 }
@@ -74,7 +74,7 @@ func TestLive(t *testing.T) {
 // A node that was proved silent may be forgotten by any command.
 func TestLiveOfTheProven(t *testing.T) {
 	c := must(t, running(t), Entry{Kind: KindNode, Node: &Node{Name: "b", Clear: true,
-		Set: map[string]string{"in_ccm": "false", "join": "down", "expected": "down", AttrUnproven: ""}}})
+		Set: map[string]string{"in_ccm": "false", "join": "down", "expected": "down", attrUnproven: ""}}})
 	if _, _, err := Live(c, change(Op{Kind: cib.OpDelete, Section: "status", Data: `<node_state uname="b"/>`}), both); err != nil {
 		t.Error(err)
 	}

@@ -18,7 +18,7 @@ func editNode(c *cib.CIB, status *cib.Element, name, id string, f func(*cib.Elem
 		return status.ReplaceChild(i, f(status.Children()[i]))
 	}
 	if id == "" {
-		id = nodeID(c, name)
+		id = NodeID(c, name)
 	}
 	// A node_state may have been written without a name; the id decides then.
 	i = status.IndexFunc(func(e *cib.Element) bool { return e.Name() == "node_state" && e.ID() == id })
@@ -26,17 +26,6 @@ func editNode(c *cib.CIB, status *cib.Element, name, id string, f func(*cib.Elem
 		return status.ReplaceChild(i, f(status.Children()[i].With("uname", name)))
 	}
 	return status.Append(f(cib.New("node_state", "id", id, "uname", name)))
-}
-
-// nodeID is the id the configuration gives a node; the name for a node it does
-// not have (remote and guest nodes have their name for id).
-func nodeID(c *cib.CIB, name string) string {
-	for n := range c.Section("nodes").Each("node") {
-		if n.Get("uname") == name {
-			return n.ID()
-		}
-	}
-	return name
 }
 
 func (n *Node) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/transition"
 	"systole/resources"
@@ -12,63 +11,38 @@ import (
 // that left counts as lost first: it is fenced, or the cluster waits for the proof that it is silent.
 
 // behind says whether a node that is away left something running.
-func behind(state *cib.Element, m *member) bool {
-	if state == nil || m.found == ready || m.found == unheard && !m.claimed {
+func behind(r command.NodeRecord, m *member) bool {
+	if m.found == ready || m.found == unheard && !m.claimed {
 		return false
 	}
-	left := m.found == left || state.Get("expected") == "down" || cib.True(state.Get(command.AttrBehind))
-	return left && runsAnything(state)
+	return (m.found == left || r.Dismissed() || r.Behind) && runsAnything(r)
 }
 
-// behindUnclaimed says that a node left in good order with something still running, and that no plan wants to start
-// that elsewhere.
-func behindUnclaimed(state *cib.Element) bool {
-	return state != nil && cib.True(state.Get(command.AttrBehind)) && state.Get("expected") != "member"
-}
-
-func runsAnything(state *cib.Element) bool {
-	for r := range histories(state) {
-		if runs(lastOf(r)) {
+func runsAnything(r command.NodeRecord) bool {
+	for h := range r.Histories() {
+		if h.Last().Running() {
 			return true
 		}
 	}
 	return false
 }
 
-// runs says whether an operation found or left its resource running.
-func runs(op *cib.Element) bool {
-	if op == nil || op.Get("op-status") != "0" {
-		return false
-	}
-	switch op.Get("operation") {
-	case string(resources.ActionStop), string(resources.ActionMigrateTo):
-		return false
-	case string(resources.ActionMonitor):
-		return op.Get("rc-code") == "0" || promoted(op)
-	}
-	return op.Get("rc-code") == "0"
-}
-
-func promoted(op *cib.Element) bool {
-	return op.Get("operation") == string(resources.ActionPromote) && op.Get("rc-code") == "0" || op.Get("operation") == string(resources.ActionMonitor) && op.Get("rc-code") == "8"
-}
-
 // claim finds the first resource that a plan starts or promotes although it still runs on a node that has left.
 // Instances of a clone do not count: they may run on several nodes.
 func (c *Controller) claim(g *transition.Graph) (node, resource string) {
-	for state := range c.cib.Status().Each("node_state") {
-		if !behindUnclaimed(state) {
+	for r := range command.Records(c.cib) {
+		if !r.Behind || r.Expected {
 			continue
 		}
 		for _, s := range g.Synapses {
 			a := s.Action
-			if a.Resource == nil || a.Node == state.Get("uname") {
+			if a.Resource == nil || a.Node == r.Name {
 				continue
 			}
-			last := lastOperation(state, a.Resource.ID)
-			if a.Task == string(resources.ActionStart) && a.Meta("clone") == "" && runs(last) || a.Task == string(resources.ActionPromote) && last != nil && promoted(last) {
-				c.member(state.Get("uname")).claimed = true
-				return state.Get("uname"), a.Resource.ID
+			last := r.History(a.Resource.ID).Last()
+			if a.Task == string(resources.ActionStart) && a.Meta("clone") == "" && last.Running() || a.Task == string(resources.ActionPromote) && last.Promoted() {
+				c.member(r.Name).claimed = true
+				return r.Name, a.Resource.ID
 			}
 		}
 	}

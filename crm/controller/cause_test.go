@@ -39,7 +39,7 @@ func TestFencingHasACause(t *testing.T) {
 			}
 			s.step(FenceDone{Target: "b", OK: true, Transition: s.fences[0].Transition, Action: s.fences[0].ID})
 			s.commit()
-			if got := nodeState(s.cib, "b").Get(AttrFenced); !strings.HasSuffix(got, " "+test.want) {
+			if got := s.ctl.record("b").Fenced.Cause; got != test.want {
 				t.Errorf("the CIB says %q, want the cause %q", got, test.want)
 			}
 		})
@@ -51,15 +51,15 @@ func TestWaitedFor(t *testing.T) {
 	s.elect("a", "b")
 	s.commitResult(command.Result{Node: "b", Resource: "db", Operation: "start", Key: transition.Key{UUID: NoTransition}.String(), LastChange: s.now})
 	s.commitResult(command.Result{Node: "b", Resource: "old", Operation: "stop", Key: transition.Key{UUID: NoTransition}.String(), LastChange: s.now})
-	if got := AwaitingProof(s.cib, "b"); got != nil {
+	if got := s.ctl.record("b"); got.Unproven {
 		t.Errorf("a healthy node is waited for: %v", got)
 	}
 	s.step(NodeLost{Node: "b", Proof: 20e9})
 	s.commit()
-	if got := strings.Join(AwaitingProof(s.cib, "b"), " "); got != "db" {
+	if got := strings.Join(s.ctl.record("b").MayRun(), " "); got != "db" {
 		t.Errorf("waited for %q, want db", got)
 	}
-	if got := nodeState(s.cib, "b").Get(AttrProofBy); got != "1767323065" { // 20 s after 03:04:05, rounded up
-		t.Errorf("the wait ends at %q", got)
+	if got := s.ctl.record("b").ProofBy.Unix(); got != 1767323065 { // 20 s after 03:04:05, rounded up
+		t.Errorf("the wait ends at %d", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/options"
 	"systole/crm/transition"
 )
@@ -112,7 +113,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		c.nodeReady(e)
 	case NodeRecord:
 		m := c.member(e.Node)
-		m.policy, m.giveUp, m.restart, m.lease, m.quorumWithout, m.recorded = e.Policy, e.GiveUp, e.Restart, e.Lease, e.QuorumWithout, true
+		m.promise, m.quorumWithout = e.Promise, e.QuorumWithout
 	case NodeLoad:
 		m := c.member(e.Node)
 		m.load, m.loadAt = e.Load, now
@@ -182,7 +183,7 @@ func (c *Controller) elected(e Elected, now time.Time) {
 		cause: c.node + " became the DC",
 		grace: now.Add(options.Read(e.CIB.Configuration(), now).Span("dc-deadtime")),
 	}
-	c.propose(NewDC{Node: c.node, NodeID: nodeID(e.CIB, c.node)}, proposal{})
+	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, proposal{})
 	c.logEvent(Info, "elected DC", "term", e.Term)
 }
 
@@ -333,6 +334,12 @@ func (c *Controller) proposed(e Proposed, now time.Time) {
 		c.send(o)
 	}
 }
+
+// record is what the CIB says about a node.
+func (c *Controller) record(node string) command.NodeRecord { return command.RecordOf(c.cib, node) }
+
+// fencing says whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
+func (c *Controller) fencing() bool { return options.Read(c.cib.Configuration(), c.now).Fencing() }
 
 // log has the driver write a line to the log.
 func (c *Controller) log(level Level, message string, facts ...any) {

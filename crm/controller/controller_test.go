@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -201,11 +201,11 @@ func TestTransitionIsComparedForItsOwnBeginning(t *testing.T) {
 	s.elect("a", "b")
 	s.result("start r b", resources.OK)
 	s.attribute("b", "lag", "1")
-	state := nodeState(s.asked, "b")
-	if r := state.Path("lrm", "lrm_resources", "lrm_resource"); r != nil {
-		t.Errorf("r has started already in the compared plan: %s", r)
+	r := command.RecordOf(s.asked, "b")
+	if r.History("r").Exists() {
+		t.Error("r has started already in the compared plan")
 	}
-	if v := cib.Written(state.Child("transient_attributes"), "instance_attributes", "lag"); v != "1" {
+	if v := r.Attribute("lag"); v != "1" {
 		t.Errorf("lag is %q in the compared plan", v)
 	}
 }
@@ -229,7 +229,7 @@ func TestLostNodeWithoutFencing(t *testing.T) {
 	s.step(NodeProven{Node: "b"})
 	s.want("propose node b gone")
 	s.commit()
-	if !Gone(s.cib, "b") || s.cib.Status().Children()[1].Child("lrm") != nil || !s.ctl.Snapshot().Settled() {
+	if !command.RecordOf(s.cib, "b").Gone() || s.cib.Status().Children()[1].Child("lrm") != nil || !s.ctl.Snapshot().Settled() {
 		t.Errorf("after proof the DC is %v: %s", s.ctl.Snapshot().State, s.cib.Status())
 	}
 }
@@ -263,26 +263,26 @@ func TestFencedBeforeItEverJoined(t *testing.T) {
 	}
 	s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, OK: true})
 	s.commit()
-	if _, ordered := s.orders["start r a"]; !ordered || !Seen(s.cib, "b") || !Gone(s.cib, "b") {
-		t.Errorf("r was ordered: %v; the CIB says of b: %v", ordered, nodeState(s.cib, "b"))
+	if _, ordered := s.orders["start r a"]; !ordered || !command.RecordOf(s.cib, "b").Seen || !command.RecordOf(s.cib, "b").Gone() {
+		t.Errorf("r was ordered: %v; the CIB says of b: %v", ordered, s.ctl.record("b"))
 	}
 }
 
 // A fast machine, a slow device: the node is in again before anybody says that it was fenced.
 // Another run of the daemon in the same boot does not count as that.
 func TestBackBeforeTheDeviceAnswers(t *testing.T) {
-	for run, back := range map[string]bool{"65537": false, "131072": true} {
+	for run, back := range map[uint64]bool{65537: false, 131072: true} {
 		s := newScript(t, "a b")
 		s.elect("a", "b")
 		s.next(chain("stonith b", "start r a"))
 		s.step(NodeLost{Node: "b"})
 		s.commit()
-		s.step(NodeReady{Node: "b", Incarnation: run, Policy: "stop"})
+		s.step(NodeReady{Node: "b", Incarnation: run, Promise: lease.Record{Policy: lease.PolicyStop}})
 		s.commit()
-		s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, OK: true, Run: "131071"})
+		s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, OK: true, Run: 131071})
 		s.commit()
-		if online := nodeState(s.cib, "b").Get("crmd") == "online"; online != back || s.ctl.state != Idle {
-			t.Errorf("run %s: online %v, want %v; the DC is %v\n%s", run, online, back, s.ctl.state, s.cib.Status())
+		if online := s.ctl.record("b").Online; online != back || s.ctl.state != Idle {
+			t.Errorf("run %d: online %v, want %v; the DC is %v\n%s", run, online, back, s.ctl.state, s.cib.Status())
 		}
 	}
 }
@@ -465,12 +465,12 @@ func TestIncarnations(t *testing.T) {
 	history := func() bool {
 		return s.cib.Status().Children()[1].Path("lrm", "lrm_resources", "lrm_resource") != nil
 	}
-	s.step(NodeReady{Node: "b", Incarnation: "65537", Policy: "stop"})
+	s.step(NodeReady{Node: "b", Incarnation: 65537, Promise: lease.Record{Policy: lease.PolicyStop}})
 	s.commit()
 	if !history() {
 		t.Error("a restart of the daemon lost the history")
 	}
-	s.step(NodeReady{Node: "b", Incarnation: "131072", Policy: "stop"})
+	s.step(NodeReady{Node: "b", Incarnation: 131072, Promise: lease.Record{Policy: lease.PolicyStop}})
 	s.commit()
 	if history() {
 		t.Error("the history of an earlier boot is still believed")
@@ -487,7 +487,7 @@ func TestRestartEndsTheWishToLeave(t *testing.T) {
 	if !wished() {
 		t.Fatal("the request to leave is not in the CIB")
 	}
-	s.step(NodeReady{Node: "b", Incarnation: "65537", Policy: "stop"})
+	s.step(NodeReady{Node: "b", Incarnation: 65537, Promise: lease.Record{Policy: lease.PolicyStop}})
 	s.commit()
 	if wished() {
 		t.Error("the request to leave is still there after the daemon was started again")

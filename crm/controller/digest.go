@@ -79,26 +79,26 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 	if old.Status() == new.Status() {
 		return cause, settings
 	}
-	for o, s := range cib.Changes(old.Status(), new.Status()) {
-		if cmp.Or(s, o).Name() != "node_state" {
+	for was, is := range command.ChangedRecords(old, new) {
+		if !is.Exists() {
+			note("state of node %s removed", was.Name)
 			continue
 		}
-		if s == nil {
-			note("state of node %s removed", o.Get("uname"))
+		node := is.Name
+		what := c.history(was, is)
+		if c.expectedDown(node) {
 			continue
 		}
-		node := s.Get("uname")
-		expected := c.expectedDown(node)
-		if !expected && !sameState(o, s) {
-			if o != nil && cib.True(o.Get(command.AttrUnproven)) && !cib.True(s.Get(command.AttrUnproven)) {
-				note("node %s is proved silent", node)
-			}
+		if was.Unproven && !is.Unproven {
+			note("node %s is proved silent", node)
+		}
+		if was.Name != node || was.Seen != is.Seen || was.Online != is.Online || was.Expected != is.Expected || was.Unproven != is.Unproven {
 			note("state of node %s changed", node)
 		}
-		if what := c.history(node, o, s); what != "" && !expected { // before the fail count that goes with it
+		if what != "" { // before the fail count that goes with it
 			note("%s", what)
 		}
-		if name, changed := attributeChanged(o.Child("transient_attributes"), s.Child("transient_attributes"), c.clearing(node)); changed && !expected {
+		if name, changed := attributeChanged(was, is, c.clearing(node)); changed {
 			set("attribute %s of node %s changed", name, node)
 		}
 	}
@@ -117,7 +117,7 @@ func (c *Controller) expectedDown(node string) bool {
 // cancelLeaving ends the departure of nodes that were about to leave and have withdrawn that wish.
 func (c *Controller) cancelLeaving(old *cib.CIB) {
 	for name, m := range c.nodes {
-		if !m.leaving || m.found != ready || !wishesToLeave(old, name) || wishesToLeave(c.cib, name) {
+		if !m.leaving || m.found != ready || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
 			continue
 		}
 		m.leaving = false
@@ -132,23 +132,6 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 	}
 }
 
-func wishesToLeave(c *cib.CIB, node string) bool {
-	return cib.Written(nodeState(c, node).Child("transient_attributes"), "instance_attributes", "shutdown") != ""
-}
-
-// sameState compares the attributes of a node_state that a plan depends on; o may be nil.
-func sameState(o, s *cib.Element) bool {
-	if o == nil {
-		return false
-	}
-	for _, name := range []string{"uname", "in_ccm", "crmd", "join", "expected", "unproven"} {
-		if o.Get(name) != s.Get(name) {
-			return false
-		}
-	}
-	return true
-}
-
 // clearing says whether the transition is clearing fail counts on the node.
 func (c *Controller) clearing(node string) bool {
 	if c.run == nil {
@@ -160,21 +143,17 @@ func (c *Controller) clearing(node string) bool {
 }
 
 // attributeChanged names the first transient attribute that differs. Fail counts that
-// disappear while the transition clears them do not count. Either element may be nil.
-func attributeChanged(o, s *cib.Element, clearing bool) (name string, changed bool) {
-	if o == s {
+// disappear while the transition clears them do not count.
+func attributeChanged(was, is command.NodeRecord, clearing bool) (name string, changed bool) {
+	if was.SameAttributes(is) {
 		return "", false
 	}
-	before := map[string]string{}
-	for nv := range cib.Pairs(o, "instance_attributes") {
-		before[nv.Get("name")] = nv.Get("value")
-	}
-	for nv := range cib.Pairs(s, "instance_attributes") {
-		v, ok := before[nv.Get("name")]
-		if !ok || v != nv.Get("value") {
-			return nv.Get("name"), true
+	before := maps.Collect(was.Attributes())
+	for name, value := range is.Attributes() {
+		if old, ok := before[name]; !ok || old != value {
+			return name, true
 		}
-		delete(before, nv.Get("name"))
+		delete(before, name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if clearing && (strings.HasPrefix(name, "fail-count-") || strings.HasPrefix(name, "last-failure-")) {
@@ -187,40 +166,30 @@ func attributeChanged(o, s *cib.Element, clearing bool) (name string, changed bo
 
 // history reads what is new in a node's operation history and describes the first
 // entry that the DC did not expect.
-func (c *Controller) history(node string, o, s *cib.Element) (cause string) {
-	olds, news := o.Child("lrm").Child("lrm_resources"), s.Child("lrm").Child("lrm_resources")
-	if olds == news {
-		return ""
-	}
-	for was, r := range cib.Changes(olds, news) {
-		if r == nil {
-			if !c.forgetting(node, was.ID()) {
-				c.giveUpMonitors(node, was.ID())
-				if cause == "" {
-					cause = fmt.Sprintf("history of %s on %s was removed", was.ID(), node)
-				}
+func (c *Controller) history(before, after command.NodeRecord) (cause string) {
+	node := after.Name
+	for was, is := range command.ChangedHistories(before, after) {
+		if !is.Exists() {
+			if !c.forgetting(node, was.Resource()) {
+				c.giveUpMonitors(node, was.Resource())
+				cause = cmp.Or(cause, fmt.Sprintf("history of %s on %s was removed", was.Resource(), node))
 			}
 			continue
 		}
-		ops := byKey(was, "lrm_rsc_op", "id")
-		for op := range r.Each("lrm_rsc_op") {
-			known := ops[op.ID()]
-			delete(ops, op.ID())
-			if known == op {
-				continue
+		removed := slices.Collect(was.Operations())
+		for op := range is.Operations() {
+			if !slices.Contains(removed, op) {
+				cause = cmp.Or(cause, c.result(node, is.Resource(), op))
 			}
-			if what := c.result(node, r.ID(), op); what != "" && cause == "" {
-				cause = what
-			}
+			removed = slices.DeleteFunc(removed, func(old command.Operation) bool { return old.ID() == op.ID() })
 		}
-		stopped := endedMonitors(r)
-		for _, id := range slices.Sorted(maps.Keys(ops)) {
-			op := ops[id]
-			if stopped && op.Get("interval") != "0" {
-				continue
+		stopped := is.Last().Action() == resources.ActionStop && is.Last().Stopped()
+		for _, op := range removed {
+			if stopped && op.Interval() > 0 {
+				continue // a stop ends the recurring monitors, and nothing else reports their end
 			}
-			if !c.confirmCancel(node, r.ID(), op) && cause == "" && op.Get("op-status") != "-1" {
-				cause = fmt.Sprintf("history of %s on %s was changed", r.ID(), node)
+			if !c.confirmCancel(node, is.Resource(), op) && !op.Pending() {
+				cause = cmp.Or(cause, fmt.Sprintf("history of %s on %s was changed", is.Resource(), node))
 			}
 		}
 	}
@@ -242,62 +211,50 @@ func (c *Controller) giveUpMonitors(node, resource string) {
 	}
 }
 
-// endedMonitors says whether the newest operation was a successful stop. That also ends
-// the recurring monitors, and nothing else reports their end.
-func endedMonitors(r *cib.Element) bool {
-	for op := range r.Each("lrm_rsc_op") {
-		if op.ID() == r.ID()+"_last_0" {
-			return op.Get("operation") == "stop" && op.Get("rc-code") == "0"
-		}
-	}
-	return false
-}
-
 // result takes one operation from the history. It confirms the action that this DC ordered, or returns a cause for a new plan.
-func (c *Controller) result(node, resource string, op *cib.Element) (cause string) {
-	magic, err := transition.ParseMagic(op.Get("transition-magic"))
-	if err == nil && magic.Status == resources.StatusPending {
+func (c *Controller) result(node, resource string, op command.Operation) (cause string) {
+	if op.Pending() {
 		return ""
 	}
-	ours := err == nil && c.run != nil && magic.Key.UUID == c.uuid && magic.Key.Transition == c.transition
-	if ours {
-		if _, sent := c.run.orders[magic.Key.Action]; sent {
-			if c.asExpected(magic) {
-				c.confirm(magic.Key.Action, transition.Succeeded)
+	key, err := transition.ParseKey(op.Key())
+	if err == nil && c.run != nil && key.UUID == c.uuid && key.Transition == c.transition {
+		if _, sent := c.run.orders[key.Action]; sent {
+			if asExpected(op, key) {
+				c.confirm(key.Action, transition.Succeeded)
 				return ""
 			}
-			c.logEvent(Info, "unexpected result", "node", node, "rsc", resource, "op", op.Get("operation"),
-				"rc", int(magic.RC), "want", int(magic.Key.TargetRC), "status", int(magic.Status), "reason", op.Get("exit-reason"))
-			c.confirm(magic.Key.Action, transition.ActionFailed)
+			c.logEvent(Info, "unexpected result", "node", node, "rsc", resource, "op", string(op.Action()),
+				"rc", int(op.Code()), "want", int(key.TargetRC), "status", int(op.Status()), "reason", op.Reason())
+			c.confirm(key.Action, transition.ActionFailed)
 		}
 	}
-	if by := op.Get("operation"); err == nil && magic.Key.UUID == NoTransition && (by == string(resources.ActionStop) || by == string(resources.ActionDemote)) {
+	if by := op.Action(); err == nil && key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
 		c.giveUpMonitors(node, resource)
 	}
-	return fmt.Sprintf("%s of %s on %s gave %s", op.Get("operation"), resource, node, op.Get("rc-code"))
+	return fmt.Sprintf("%s of %s on %s gave %d", op.Action(), resource, node, op.Code())
 }
 
 // asExpected says whether the plan expected this result. A degraded
 // service counts as running.
-func (c *Controller) asExpected(m transition.Magic) bool {
-	rc := m.RC
+func asExpected(op command.Operation, key transition.Key) bool {
+	rc := op.Code()
 	switch rc {
 	case resources.Degraded:
 		rc = resources.OK
 	case resources.DegradedPromoted:
 		rc = resources.RunningPromoted
 	}
-	return m.Status == resources.StatusDone && rc == m.Key.TargetRC
+	return op.Status() == resources.StatusDone && rc == key.TargetRC
 }
 
 // confirmCancel confirms that a recurring operation was cancelled: its record has disappeared from the CIB.
-func (c *Controller) confirmCancel(node, resource string, op *cib.Element) bool {
+func (c *Controller) confirmCancel(node, resource string, op command.Operation) bool {
 	if c.run == nil {
 		return false
 	}
 	for _, p := range c.run.InFlight() {
 		a := p.Action
-		if a.Task == transition.TaskCancel && a.Node == node && a.Resource != nil && a.Resource.ID == resource && a.Meta("interval") == op.Get("interval") {
+		if a.Task == transition.TaskCancel && a.Node == node && a.Resource != nil && a.Resource.ID == resource && metaMillis(a, "interval") == op.Interval() {
 			return c.run.Confirm(a.ID, transition.Succeeded)
 		}
 	}
@@ -327,17 +284,8 @@ func (c *Controller) confirmFenced() {
 		if p.Action.Task != transition.TaskFence {
 			continue
 		}
-		if m := c.nodes[p.Action.Node]; m != nil && m.fenced && Gone(c.cib, p.Action.Node) {
+		if m := c.nodes[p.Action.Node]; m != nil && m.fenced && c.record(p.Action.Node).Gone() {
 			c.run.Confirm(p.Action.ID, transition.Succeeded)
 		}
 	}
-}
-
-// byKey indexes children by an attribute; parent may be nil.
-func byKey(parent *cib.Element, tag, attr string) map[string]*cib.Element {
-	out := map[string]*cib.Element{}
-	for e := range parent.Each(tag) {
-		out[e.Get(attr)] = e
-	}
-	return out
 }

@@ -24,31 +24,7 @@ type Propose struct {
 type Change interface{ change() }
 
 // NodeState writes what the DC knows about a node.
-type NodeState struct {
-	Node, NodeID  string
-	InCCM, Online bool
-	// Expected says whether the node should be a member. A node that is lost while it
-	// should be a member is unclean.
-	Expected bool
-	// Unproven marks a lost node that may still run something.
-	Unproven bool
-	// Behind marks a node that left while an unmanaged resource ran there.
-	Behind bool
-	// ProofBy is the value of the attribute AttrProofBy.
-	ProofBy string
-	// Fenced and FencedBy are the values of AttrFenced and AttrFencedBy. If Fenced is "", both attributes stay as they are.
-	Fenced, FencedBy string
-	// Forget deletes the node's operation history: the node must be probed again.
-	Forget bool
-	// Gone deletes the operation history and the transient attributes: nothing runs there any more.
-	Gone bool
-	// Restarted says that the daemon was started again. If the earlier run had asked
-	// to leave the cluster, that request is deleted.
-	Restarted bool
-	// Incarnation, Policy, GiveUp and Restart are what the node says about itself (see NodeReady); Lease is the longest
-	// lease that it may have been granted. "" leaves the recorded value.
-	Incarnation, Policy, GiveUp, Restart, Lease string
-}
+type NodeState struct{ command.NodeUpdate }
 
 // Pending records operations that are about to be ordered.
 type Pending struct{ Orders []Order }

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"strconv"
 
 	"systole/crm/cib"
 	"systole/crm/command"
@@ -16,7 +15,7 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 	e := stamp
 	switch ch := ch.(type) {
 	case NodeState:
-		return nodeEntries(ch, stamp)
+		return ch.Entries(stamp)
 	case Pending:
 		e.Kind = command.KindResult
 		for _, o := range ch.Orders {
@@ -37,7 +36,7 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, Operation: ch.Operation,
 			IntervalMS: ch.Interval.Milliseconds(), FailuresOnly: true}
 	case ForgetHistory:
-		return []command.Entry{deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", ch.NodeID, ch.Resource), stamp)}
+		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, stamp)}
 	case NewDC:
 		root := cib.New("cib", "have-quorum", "1", "dc-uuid", ch.NodeID)
 		e.Kind = command.KindCIB
@@ -46,57 +45,6 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 		panic(fmt.Sprintf("change %T has no entry", ch))
 	}
 	return []command.Entry{e}
-}
-
-func deletion(xpath string, stamp command.Entry) command.Entry {
-	e := stamp
-	e.Kind = command.KindCIB
-	e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpDelete, XPath: xpath}}}
-	return e
-}
-
-func nodeEntries(s NodeState, stamp command.Entry) []command.Entry {
-	e := stamp
-	e.Kind = command.KindNode
-	e.Node = &command.Node{
-		Name: s.Node, ID: s.NodeID, Incarnation: s.Incarnation, Clear: s.Gone,
-		Set: map[string]string{
-			"in_ccm": strconv.FormatBool(s.InCCM), "crmd": choose(s.Online, "online", "offline"),
-			"join": choose(s.Online, "member", "down"), "expected": choose(s.Expected, "member", "down"),
-			"crm-debug-origin":   "systoled",
-			command.AttrUnproven: choose(s.Unproven, "true", ""), command.AttrBehind: choose(s.Behind, "true", ""), AttrProofBy: s.ProofBy,
-		},
-	}
-	if s.Policy != "" {
-		e.Node.Set[command.AttrPolicy] = s.Policy
-		e.Node.Set[AttrGiveUp] = s.GiveUp
-		e.Node.Set[command.AttrRestartGrant] = s.Restart
-		e.Node.Set[AttrLease] = s.Lease
-	}
-	if s.Fenced != "" {
-		e.Node.Set[AttrFenced], e.Node.Set[AttrFencedBy] = s.Fenced, s.FencedBy
-	}
-	if s.Incarnation != "" {
-		e.Node.Set[AttrIncarnation] = s.Incarnation
-	}
-	var before []command.Entry
-	if s.Forget {
-		before = append(before, deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", s.NodeID), stamp))
-	}
-	if s.Restarted {
-		wish := stamp
-		wish.Kind = command.KindAttrs
-		wish.Attrs = &command.Attrs{Node: s.Node, ID: s.NodeID, Changes: []command.AttrChange{{Name: "shutdown", Delete: true}}}
-		before = append(before, wish)
-	}
-	return append(before, e)
-}
-
-func choose(b bool, yes, no string) string {
-	if b {
-		return yes
-	}
-	return no
 }
 
 // pendingResult is the "pending" record of an operation that is about to be ordered.

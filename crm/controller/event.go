@@ -5,6 +5,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/transition"
 )
 
@@ -33,21 +34,16 @@ type CIBChanged struct {
 // NodeReady: the node sends beats and has acknowledged the term.
 type NodeReady struct {
 	Node        string
-	Incarnation string
-	// Policy is the no-quorum-policy that the node follows when its lease ends. The others are durations, "" for none:
-	// GiveUp is how long the node may need to stop everything, Restart the restart grant that it asks for,
-	// Lease the longest other lease that it may have been granted.
-	Policy, GiveUp, Restart, Lease string
+	Incarnation uint64
+	// Promise is how the node behaves without a lease; its restart grant is the one that the node asks for.
+	Promise lease.Record
 	// QuorumWithout says that the cluster keeps its quorum while this node is away.
 	QuorumWithout bool
 }
 
 // NodeRecord: the node says something new about itself, or asks for a restart grant. This must be
 // committed before the DC relies on it.
-type NodeRecord struct {
-	Node, Incarnation, Policy, GiveUp, Restart, Lease string
-	QuorumWithout                                     bool // as in [NodeReady]
-}
+type NodeRecord NodeReady
 
 // NodeLoad: how busy a node is. Nodes say so in their answers to orders.
 type NodeLoad struct {
@@ -103,12 +99,12 @@ type FenceDone struct {
 	OK         bool
 	On         bool // the target was switched on (unfencing), not off
 	// Run is the last known incarnation of the target's daemon when the fencing began. The fencing has
-	// ended every run of that boot, but no run of a later boot. "" means that it has ended all of them.
-	Run    string
+	// ended every run of that boot, but no run of a later boot. 0 means that it has ended all of them.
+	Run    uint64
 	Reason string
 	// Answers says that nothing was done, because the target answers. That is no fault of a device.
 	Answers bool
-	// By is the value of the attribute AttrFencedBy.
+	// By is the value for [command.Fencing.By].
 	By string
 }
 

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
 	"systole/crm/command"
@@ -50,12 +49,11 @@ func (c *Controller) fenced(e FenceDone) {
 		if e.Action == 0 || why == "" {
 			why = "an administrator asked for it"
 		}
-		m.fencing = strconv.FormatInt(c.now.Unix(), 10) + " " + why
-		m.fencedBy = e.By
+		m.fencing = command.Fencing{At: c.now, Cause: why, By: e.By}
 		facts = append(facts, "cause", why)
 	}
 	c.logEvent(Info, "fenced", facts...)
-	if !e.On && (m.found != ready || !laterBoot(m.incarnation, e.Run)) {
+	if !e.On && (m.found != ready || e.Run == 0 || boot(m.incarnation) <= boot(e.Run)) {
 		m.found, m.proven, m.fenced = lost, true, true
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)

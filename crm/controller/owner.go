@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -21,14 +21,15 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 		return false
 	}
 	had := false
-	for n := range c.cib.Section("nodes").Each("node") {
+	for n := range command.ClusterNodes(c.cib) {
 		name := n.Get("uname")
-		last := lastOperation(nodeState(c.cib, name), op.Instance)
+		r := c.record(name)
+		last := r.History(op.Instance).Last()
 		switch {
-		case Gone(c.cib, name):
+		case r.Gone():
 			had = had || c.nodes[name] != nil && c.nodes[name].ran[op.Instance]
-		case last == nil && IsWitness(n):
-		case !stopped(last):
+		case !last.Exists() && command.IsWitness(n):
+		case !last.Stopped():
 			return false
 		default:
 			m := c.nodes[name]
@@ -39,9 +40,9 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 }
 
 // stoppedNow says whether an operation is a stop that belongs to the running transition.
-func (c *Controller) stoppedNow(op *cib.Element) bool {
-	k, err := transition.ParseKey(op.Get("transition-key"))
-	return err == nil && op.Get("operation") == string(resources.ActionStop) && k.UUID == c.uuid && k.Transition == c.transition
+func (c *Controller) stoppedNow(op command.Operation) bool {
+	k, err := transition.ParseKey(op.Key())
+	return err == nil && op.Action() == resources.ActionStop && k.UUID == c.uuid && k.Transition == c.transition
 }
 
 // rememberOwned notes what a lost node may have been running, because its history is deleted as soon as there is proof.
@@ -51,10 +52,8 @@ func (c *Controller) rememberOwned(node string) {
 		return
 	}
 	m.ran = map[string]bool{}
-	for r := range histories(nodeState(c.cib, node)) {
-		if last := lastOf(r); last != nil && !stopped(last) {
-			m.ran[r.ID()] = true
-		}
+	for _, id := range c.record(node).MayRun() {
+		m.ran[id] = true
 	}
 }
 
@@ -62,46 +61,8 @@ func (c *Controller) rememberOwned(node string) {
 // did not start again has had no owner since.
 func (c *Controller) forgetOwned() {
 	for name, m := range c.nodes {
-		if Gone(c.cib, name) {
+		if c.record(name).Gone() {
 			m.ran = nil
 		}
 	}
-}
-
-// lastOperation is the newest operation of a resource that was not a recurring monitor; nil without one.
-func lastOperation(state *cib.Element, resource string) *cib.Element {
-	return lastOf(historyOf(state, resource))
-}
-
-// lastOf is the same by the resource's history, nil if that is nil.
-func lastOf(history *cib.Element) *cib.Element {
-	if history == nil {
-		return nil
-	}
-	return history.Find(history.ID() + "_last_0")
-}
-
-// stopped says whether the resource was stopped after this operation.
-func stopped(op *cib.Element) bool {
-	if op == nil || op.Get("op-status") != "0" {
-		return false
-	}
-	switch op.Get("operation") {
-	case string(resources.ActionStop):
-		return op.Get("rc-code") == "0"
-	case string(resources.ActionMonitor):
-		return op.Get("rc-code") == "7"
-	}
-	return false
-}
-
-// IsWitness says whether a node, given by its element in the CIB's nodes section, only votes. A witness starts nothing
-// and is never probed.
-func IsWitness(node *cib.Element) bool {
-	for pair := range cib.Pairs(node, "instance_attributes") {
-		if pair.Get("name") == "witness" && pair.Get("value") == "true" {
-			return true
-		}
-	}
-	return false
 }

@@ -82,8 +82,8 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 
 // recorded says whether the CIB has a record of the recurring operation that an action cancels.
 func (c *Controller) recorded(a *transition.Action) bool {
-	for op := range historyOf(nodeState(c.cib, a.Node), a.Resource.ID).Each("lrm_rsc_op") {
-		if op.Get("interval") == a.Meta("interval") && op.Get("interval") != "0" {
+	for op := range c.record(a.Node).History(a.Resource.ID).Operations() {
+		if op.Interval() > 0 && op.Interval() == metaMillis(a, "interval") {
 			return true
 		}
 	}

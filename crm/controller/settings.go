@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/transition"
 )
 
@@ -36,25 +37,9 @@ func (c *Controller) concerned() bool {
 		return true
 	}
 	c.run.basis.reviews++
-	status := c.run.basis.cib.Status()
-	for i, s := range status.Children() {
-		if node := s.Get("uname"); s.Name() == "node_state" && !c.expectedDown(node) {
-			status = status.ReplaceChild(i, withAttributes(s, nodeState(c.cib, node).Child("transient_attributes")))
-		}
-	}
-	p, err := c.plan(c.cib.WithStatus(status), c.run.basis.at)
+	then := c.cib.WithStatus(c.run.basis.cib.Status())
+	p, err := c.plan(command.WithAttributesOf(then, c.cib, c.expectedDown), c.run.basis.at)
 	return err != nil || !sameGraph(p.Graph, c.run.graph)
-}
-
-// withAttributes returns a node_state with other transient attributes; nil for none.
-func withAttributes(state, attributes *cib.Element) *cib.Element {
-	if i := state.IndexFunc(func(e *cib.Element) bool { return e.Name() == "transient_attributes" }); i >= 0 {
-		state = state.RemoveChild(i)
-	}
-	if attributes == nil {
-		return state
-	}
-	return state.Append(attributes)
 }
 
 func sameGraph(a, b *transition.Graph) bool {

@@ -51,7 +51,7 @@ func (c *Controller) tellDecision(intents []transition.Intent) {
 
 // mayBeJoining says whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.
 func (c *Controller) mayBeJoining(nodes []string) bool {
-	return !slices.ContainsFunc(nodes, func(n string) bool { return Seen(c.cib, n) })
+	return !slices.ContainsFunc(nodes, func(n string) bool { return c.record(n).Seen })
 }
 
 // tellBlocked reports once what needs an administrator. It reports nothing while the cluster waits for the proof that a lost

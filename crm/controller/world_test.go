@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -110,7 +111,7 @@ func line(ch Change) string {
 		for _, f := range []struct {
 			on   bool
 			name string
-		}{{ch.Online, "online"}, {ch.Expected, "expected"}, {ch.Unproven, "unproven"}, {ch.Forget, "forget"}, {ch.Gone, "gone"}} {
+		}{{ch.Online, "online"}, {ch.Expected, "expected"}, {ch.Unproven, "unproven"}, {ch.Forget, "forget"}, {ch.Clear, "gone"}} {
 			if f.on {
 				flags = append(flags, f.name)
 			}
@@ -195,7 +196,7 @@ func (s *script) elect(ready ...string) {
 }
 
 func (s *script) ready(node string) {
-	s.step(NodeReady{Node: node, Incarnation: "65536", Policy: "stop"})
+	s.step(NodeReady{Node: node, Incarnation: 65536, Promise: lease.Record{Policy: lease.PolicyStop}})
 }
 
 // saw returns the effects since it was last called, and forgets them.

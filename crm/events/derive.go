@@ -18,7 +18,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/controller"
 	"systole/crm/secret"
 	"systole/resources"
 )
@@ -91,12 +90,11 @@ func (s *story) dc(before, after *cib.CIB) {
 
 // states tells of proofs that a lost node is silent. A fencing tells so itself.
 func (s *story) states(before, after *cib.CIB) {
-	for old, n := range cib.Changes(before.Status(), after.Status()) {
-		if old == nil || n == nil || old.Get(command.AttrUnproven) != "true" || n.Get(command.AttrUnproven) == "true" ||
-			n.Get("crmd") == "online" || old.Get(controller.AttrFenced) != n.Get(controller.AttrFenced) {
+	for was, is := range command.ChangedRecords(before, after) {
+		if !is.Exists() || !was.Unproven || is.Unproven || is.Online || was.Fenced != is.Fenced {
 			continue
 		}
-		name := n.Get("uname")
+		name := is.Name
 		s.tell(api.HistoryEvent{Kind: api.EventNode, Nodes: []string{name}},
 			"Node %s is proved silent: its lease, and the time to stop everything, are over. What it ran may start elsewhere", name)
 	}
@@ -137,10 +135,7 @@ func (s *story) happened(a alerts.Event) {
 
 // proofBy says what is waited for until what a lost node ran may start elsewhere.
 func (s *story) proofBy(node string) string {
-	for n := range s.cib.Status().Each("node_state") {
-		if n.Get("uname") != node || n.Get(command.AttrUnproven) != "true" {
-			continue
-		}
+	if command.RecordOf(s.cib, node).Unproven {
 		return "What it ran starts elsewhere when it is proved silent"
 	}
 	return ""

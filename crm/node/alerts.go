@@ -3,6 +3,7 @@ package node
 import (
 	"systole/crm/alerts"
 	"systole/crm/cib"
+	"systole/crm/command"
 )
 
 // This file connects the node with the alert agents (crm/alerts).
@@ -13,7 +14,7 @@ func (n *Node) newTeller(t *alerts.Teller) *alerts.Teller {
 		return nil
 	}
 	t.Node, t.Cluster, t.Deliver, t.Log = n.cfg.Name, n.cfg.Cluster, n.cfg.Alerts, n.log
-	t.Began = func(c *cib.CIB) bool { return recordedIncarnation(c, n.cfg.Name) == n.incarnation }
+	t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, n.cfg.Name).Incarnation == n.incarnation }
 	t.DC = func() bool { return n.store.DC().Active }
 	return t
 }

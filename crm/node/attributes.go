@@ -31,7 +31,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	if u.Node == "" {
 		u.Node = a.name
 	}
-	if u.Node != a.name && !slices.Contains(nodeNames(a.gateway.store.Snapshot().CIB), u.Node) { // at boot the CIB may not have this node yet
+	if u.Node != a.name && !slices.Contains(command.NodeNames(a.gateway.store.Snapshot().CIB), u.Node) { // at boot the CIB may not have this node yet
 		return &api.Error{Code: api.CodeNoSuch, Message: "node " + u.Node + " is not in this cluster"}
 	}
 	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private}
@@ -149,9 +149,9 @@ func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[
 // attributesOf are all transient attributes of a CIB.
 func attributesOf(c *cib.CIB) map[attrs.Key]string {
 	found := map[attrs.Key]string{}
-	for s := range c.Status().Each("node_state") {
-		for nv := range cib.Pairs(s.Child("transient_attributes"), "instance_attributes") {
-			found[attrs.Key{Node: s.Get("uname"), Name: nv.Get("name")}] = nv.Get("value")
+	for r := range command.Records(c) {
+		for name, value := range r.Attributes() {
+			found[attrs.Key{Node: r.Name, Name: name}] = value
 		}
 	}
 	return found

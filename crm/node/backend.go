@@ -53,10 +53,8 @@ func (b backend) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 // large says whether the histories in a CIB take more than about a megabyte.
 func large(c *cib.CIB) bool {
 	histories := 0
-	for s := range c.Status().Each("node_state") {
-		if all := s.Path("lrm", "lrm_resources"); all != nil {
-			histories += len(all.Children())
-		}
+	for r := range command.Records(c) {
+		histories += r.HistoryCount()
 	}
 	return histories > 1500
 }
@@ -177,7 +175,7 @@ func (b backend) Status(ctx context.Context) (api.Status, error) {
 		Cluster: n.cfg.Cluster, Node: n.cfg.Name, NodeID: nodeID(s.CIB, n.cfg.Name), Version: n.cfg.Version,
 		Index: s.Index, Uptime: api.FromDuration(time.Since(n.started)),
 		LeaseRemaining: api.FromDuration(n.Remaining()),
-		RestartGrant:   api.FromDuration(recordOf(s.CIB, n.cfg.Name).Restart),
+		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, n.cfg.Name).Promise.Restart),
 		Warnings:       n.warnings(ctx),
 	}
 	if dc, term := n.right.dc(); n.Remaining() > 0 || d.Active {
@@ -194,13 +192,9 @@ func (b backend) Status(ctx context.Context) (api.Status, error) {
 	seen := n.asSeen(s.CIB)
 	for e := range s.CIB.Section("nodes").Each("node") {
 		name := e.Get("uname")
-		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: addresses[name], Witness: controller.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
+		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: addresses[name], Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
 		ns.Voter = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Voter })
-		for st := range seen.Status().Each("node_state") {
-			if st.ID() == e.ID() {
-				ns.Online = st.Get("crmd") == "online"
-			}
-		}
+		ns.Online = command.RecordOf(seen, name).Online
 		if heard != nil {
 			if h, ok := (*heard)[name]; ok {
 				ns.LastBeat = api.FromDuration(h.silent)

@@ -11,7 +11,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -21,7 +21,7 @@ func TestAPIOnAFollower(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		c.runsOn("r1", "a")
 		c.until("b and c have their leases, and the CIB says so", func() bool {
-			return c.nodes["b"].Remaining() > 0 && c.settled() && !controller.Gone(c.dc().CIB(), "c")
+			return c.nodes["b"].Remaining() > 0 && c.settled() && !command.RecordOf(c.dc().CIB(), "c").Gone()
 		})
 		b := c.nodes["b"].backend()
 		ctx := t.Context()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/transition"
 )
@@ -39,7 +40,7 @@ func (d *driver) order(o controller.Order) {
 	}
 	c := d.n.CIB()
 	d.toNode(o.Node).post(&parcel{losses: d.losses[o.Node], orderMessage: orderMessage{
-		Incarnation: recordedIncarnation(c, o.Node),
+		Incarnation: command.RecordOf(c, o.Node).Incarnation,
 		DC:          d.n.cfg.Name, Term: o.Term, Transition: o.Transition, Action: int(o.Action), Key: o.Key.String(),
 		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: stopTimeout(d.n.defined(c), o.Op),
 		StartDelay: time.Duration(number(o.Op.Meta["start_delay"])) * time.Millisecond,

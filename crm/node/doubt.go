@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/transport"
 )
@@ -26,9 +26,9 @@ func (n *Node) doubtful(target string) bool {
 		return true
 	}
 	c := n.CIB()
-	for _, other := range nodeNames(c) {
+	for _, other := range command.NodeNames(c) {
 		// The silence of a former DC counts from the election, so it may be as short as that of a node that is well.
-		if other == target || other == n.cfg.Name || controller.Gone(c, other) || !n.silentFor(other, n.cfg.Timing.DetectWithin/2) {
+		if other == target || other == n.cfg.Name || command.RecordOf(c, other).Gone() || !n.silentFor(other, n.cfg.Timing.DetectWithin/2) {
 			continue
 		}
 		if apart := n.silence(other) - since; apart.Abs() < n.cfg.Timing.DetectWithin/2 {

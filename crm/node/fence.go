@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/alerts"
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/fencing"
 	"systole/resources"
@@ -30,7 +31,7 @@ type fencedRun struct {
 // lastRun returns the highest incarnation that the present boot of a node can have. Fencing ends the boot, with every
 // run of the daemon in it.
 func (n *Node) lastRun(node string) fencedRun {
-	run := recordedIncarnation(n.CIB(), node)
+	run := command.RecordOf(n.CIB(), node).Incarnation
 	if heard := n.heard.Load(); heard != nil {
 		if h, ok := (*heard)[node]; ok {
 			run = h.incarnation
@@ -106,9 +107,9 @@ func (f fenceRunner) Run(ctx context.Context, call fencing.Call) (resources.Resu
 // that are online. The target is never one of them.
 func (f fenceRunner) candidates(call fencing.Call) []string {
 	names := []string{f.n.cfg.Name}
-	for s := range f.c.Status().Each("node_state") {
-		if name := s.Get("uname"); name != f.n.cfg.Name && s.Get("crmd") == "online" {
-			names = append(names, name)
+	for r := range command.Records(f.c) {
+		if r.Name != f.n.cfg.Name && r.Online {
+			names = append(names, r.Name)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool {

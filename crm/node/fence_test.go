@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/transport"
 	"systole/integration/sim/fabric"
@@ -95,7 +95,7 @@ func TestBackBeforeTheDeviceAnswers(t *testing.T) {
 		})
 		time.Sleep(10 * time.Second)
 		c.until("settled", c.settled)
-		if s := recordOf(c.dc().CIB(), n.name); controller.Gone(c.dc().CIB(), n.name) || s.Policy != lease.PolicyStop || n.Remaining() == 0 {
+		if s := command.RecordOf(c.dc().CIB(), n.name).Promise; command.RecordOf(c.dc().CIB(), n.name).Gone() || s.Policy != lease.PolicyStop || n.Remaining() == 0 {
 			t.Errorf("%s is not online again\n%s", n.name, c.dump())
 		}
 		if fenced := c.world.count("fence " + n.name); fenced != 1 {
@@ -111,7 +111,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 		c := grow(t, 3, 1)
 		n := c.holder("r1")
 		_, term := n.right.dc()
-		late := lease.Encode(lease.Beat{Node: n.name, Incarnation: n.incarnation, Seq: 1 << 40, Term: term, Record: recordOf(n.CIB(), n.name)})
+		late := lease.Encode(lease.Beat{Node: n.name, Incarnation: n.incarnation, Seq: 1 << 40, Term: term, Record: command.RecordOf(n.CIB(), n.name).Promise})
 		n.powerOff()
 		c.until("fenced", func() bool { return c.world.count("fence "+n.name) == 1 })
 		var other *testNode
@@ -124,7 +124,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 			if err := other.fabric.Send(c.dc().addr(), transport.ChannelBeat, late); err != nil {
 				t.Fatal(err)
 			}
-			if !controller.Gone(c.dc().CIB(), n.name) && len(c.world.where("r1")) > 0 {
+			if !command.RecordOf(c.dc().CIB(), n.name).Gone() && len(c.world.where("r1")) > 0 {
 				t.Fatal("the dead node is back in the cluster")
 			}
 			return len(c.world.where("r1")) == 1 && c.settled()
@@ -133,7 +133,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 			if err := other.fabric.Send(c.dc().addr(), transport.ChannelBeat, late); err != nil {
 				t.Fatal(err)
 			}
-			if !controller.Gone(c.dc().CIB(), n.name) {
+			if !command.RecordOf(c.dc().CIB(), n.name).Gone() {
 				t.Fatal("the dead node is back in the cluster")
 			}
 		}

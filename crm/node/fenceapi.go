@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/alerts"
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/fencing"
 )
@@ -28,7 +29,7 @@ func (b backend) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 		if err != nil {
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: err.Error()}
 		}
-		b.n.driver.post(controller.FenceDone{Target: r.Target, OK: true, On: r.Action == "on", Run: incarnationText(run.incarnation), By: alerts.By(e)})
+		b.n.driver.post(controller.FenceDone{Target: r.Target, OK: true, On: r.Action == "on", Run: run.incarnation, By: alerts.By(e)})
 		return api.FenceEvent{Target: r.Target, Action: r.Action, State: string(fencing.Success), Delegate: delegate,
 			Client: e.Client, Origin: e.Origin, Reason: r.Reason, Completed: time.Now()}, nil
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
@@ -54,7 +55,7 @@ func fenceEvent(e fencing.Event) api.FenceEvent {
 // fence device.
 func (b backend) ConfirmFence(ctx context.Context, target string) error {
 	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
-		if !slices.Contains(nodeNames(b.n.CIB()), target) {
+		if !slices.Contains(command.NodeNames(b.n.CIB()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
 		if !b.n.silent(target) {
@@ -109,7 +110,7 @@ func (b backend) FenceDevices(_ context.Context, target string) ([]api.FenceDevi
 			continue
 		}
 		dev := api.FenceDevice{Name: d.ID, Agent: "stonith:" + d.Agent, Level: level[d.ID]}
-		for _, name := range nodeNames(c) {
+		for _, name := range command.NodeNames(c) {
 			if d.Knows(name) == fencing.Yes {
 				dev.Targets = append(dev.Targets, name)
 			}

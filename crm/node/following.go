@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"systole/crm/command"
 )
 
 // This file notices nodes that are online but do not apply the changes of the CIB.
@@ -50,7 +52,7 @@ func (n *Node) stalled(name string) time.Duration {
 // stallWarnings returns a sentence for each node that stands still.
 func (n *Node) stallWarnings() []string {
 	var out []string
-	for _, name := range nodeNames(n.CIB()) {
+	for _, name := range command.NodeNames(n.CIB()) {
 		if took := n.stalled(name); took > 0 {
 			out = append(out, fmt.Sprintf("Node %s is online, but has not taken over any change of the CIB for %v. The log of systoled there or on the DC says why.", name, took.Round(time.Second)))
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/command"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -37,7 +38,7 @@ func (n *Node) giveUp() time.Duration {
 	c := n.CIB()
 	active, all := n.stops(n.defined(c))
 	least := n.cfg.Timing.GiveUp
-	return n.bound.promise(recordOf(c, n.cfg.Name).GiveUp, least+active, least+coarse(all))
+	return n.bound.promise(command.RecordOf(c, n.cfg.Name).Promise.GiveUp, least+active, least+coarse(all))
 }
 
 // promise changes the promise to the wanted one, but not while the last change is on its way: the node could not tell
@@ -70,7 +71,7 @@ func (n *Node) stopIsCovered(op resources.Op) bool {
 	}
 	n.bound.ordered[cmp.Or(op.Instance, op.Resource)] = ordered{op, time.Now().Add(orderPatience)}
 	c := n.CIB()
-	if _, all := n.stops(n.defined(c)); n.bound.covers(recordOf(c, n.cfg.Name).GiveUp, n.cfg.Timing.GiveUp+all) {
+	if _, all := n.stops(n.defined(c)); n.bound.covers(command.RecordOf(c, n.cfg.Name).Promise.GiveUp, n.cfg.Timing.GiveUp+all) {
 		return true
 	}
 	nudge(n.hurry)

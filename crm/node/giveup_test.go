@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -56,10 +57,10 @@ func TestLeaseOutlastsASlowPlan(t *testing.T) {
 				c.allIn()
 				c.dc().change(t, create(slow("db")), on("db", "b"))
 				c.runsOn("db", "b")
-				before := recordOf(c.dc().CIB(), "b")
+				before := command.RecordOf(c.dc().CIB(), "b").Promise
 				c.planning.Store(int64(2 * time.Second))
 				c.dc().change(t, change)
-				c.until("the promise is recorded", func() bool { return recordOf(c.dc().CIB(), "b") != before && c.settled() })
+				c.until("the promise is recorded", func() bool { return command.RecordOf(c.dc().CIB(), "b").Promise != before && c.settled() })
 				if slices.Contains(c.world.calls, "stop db b") {
 					t.Errorf("db was stopped: %v", c.world.calls)
 				}
@@ -78,10 +79,10 @@ func TestOrdersCountEachOther(t *testing.T) {
 		}
 		c.until("the first is covered", func() bool { return covered("one") })
 		if covered("two") {
-			t.Errorf("a bound of %v covers two stops of 20s", recordOf(c.dc().CIB(), "b").GiveUp)
+			t.Errorf("a bound of %v covers two stops of 20s", command.RecordOf(c.dc().CIB(), "b").Promise.GiveUp)
 		}
 		c.until("both are covered", func() bool { return covered("two") })
-		c.until("the bound is short again", func() bool { return recordOf(c.dc().CIB(), "b").GiveUp < time.Second })
+		c.until("the bound is short again", func() bool { return command.RecordOf(c.dc().CIB(), "b").Promise.GiveUp < time.Second })
 	})
 }
 

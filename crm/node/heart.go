@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/lease"
@@ -192,7 +193,7 @@ func (h *heart) read() {
 
 // learn takes over what the CIB says about nodes and options.
 func (h *heart) learn() {
-	h.peers, h.nodes = h.n.addresses(), nodeNames(h.snap.CIB)
+	h.peers, h.nodes = h.n.addresses(), command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
 	h.promise()
 	h.n.changed()
@@ -201,7 +202,7 @@ func (h *heart) learn() {
 	}
 	h.detector.Fencing(h.options.Fencing())
 	for _, name := range h.nodes {
-		now := expectation{recordOf(h.snap.CIB, name), controller.Gone(h.snap.CIB, name)}
+		now := expectation{command.RecordOf(h.snap.CIB, name).Promise, command.RecordOf(h.snap.CIB, name).Gone()}
 		h.detector.Expect(name, now.record, now.gone)
 		if before, known := h.expected[name]; known && before != now && !now.gone {
 			// The node may get a lease now. Ask for a beat at once, so that it need not wait.
@@ -366,11 +367,9 @@ func (h *heart) detect() {
 func (h *heart) event(e lease.Event) controller.Event {
 	switch e.Kind {
 	case lease.NodeReady:
-		return controller.NodeReady{Node: e.Node, Incarnation: incarnationText(e.Incarnation),
-			Policy: e.Record.Policy.String(), GiveUp: spanText(e.Record.GiveUp), Restart: spanText(e.Record.Restart), Lease: spanText(e.Record.Lease), QuorumWithout: h.quorumWithout(e.Node)}
+		return controller.NodeReady{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeRecord:
-		return controller.NodeRecord{Node: e.Node, Incarnation: incarnationText(e.Incarnation),
-			Policy: e.Record.Policy.String(), GiveUp: spanText(e.Record.GiveUp), Restart: spanText(e.Record.Restart), Lease: spanText(e.Record.Lease), QuorumWithout: h.quorumWithout(e.Node)}
+		return controller.NodeRecord{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
 		return controller.NodeLost{Node: e.Node, Proof: e.Proof}
@@ -393,44 +392,6 @@ func (h *heart) quorumWithout(node string) bool {
 		_, at, heard := h.detector.Heard(voter)
 		return voter == h.n.cfg.Name || heard && now-at < h.timing.DetectWithin
 	})
-}
-
-// nodeNames returns the configured cluster nodes, without remote and ping nodes.
-func nodeNames(c *cib.CIB) []string {
-	var out []string
-	for e := range c.Section("nodes").Each("node") {
-		if t := e.Get("type"); t == "" || t == "member" || t == "normal" {
-			out = append(out, e.Get("uname"))
-		}
-	}
-	return out
-}
-
-// recordOf reads from the CIB what a node has promised.
-func recordOf(c *cib.CIB, node string) lease.Record {
-	for s := range c.Status().Each("node_state") {
-		if s.Get("uname") == node {
-			p, _ := lease.ParsePolicy(s.Get("no-quorum-policy"))
-			return lease.Record{Policy: p, GiveUp: spanOf(s.Get(controller.AttrGiveUp)), Restart: spanOf(s.Get("restart-grant")), Lease: spanOf(s.Get(controller.AttrLease))}
-		}
-	}
-	return lease.Record{}
-}
-
-// spanText writes a duration as node_state attributes have it, spanOf reads it; 0 is "".
-func spanText(d time.Duration) string {
-	if d == 0 {
-		return ""
-	}
-	return d.String()
-}
-
-func spanOf(s string) time.Duration {
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 {
-		return 0
-	}
-	return d
 }
 
 // endPolicy is what a node must do when its lease ends. In maintenance it does nothing, because nothing is

@@ -12,7 +12,6 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cluster"
 	"systole/crm/command"
-	"systole/crm/controller"
 	"systole/crm/exit"
 	"systole/crm/store"
 )
@@ -44,21 +43,14 @@ func (h host) Members(ctx context.Context) ([]cluster.Member, error) {
 	}
 	c, servers := s.CIB, h.n.store.Servers()
 	var out []cluster.Member
-	for e := range c.Section("nodes").Each("node") {
-		if !slices.Contains(nodeNames(c), e.Get("uname")) {
-			continue
-		}
-		m := cluster.Member{Name: e.Get("uname"), Witness: controller.IsWitness(e)}
+	for e := range command.ClusterNodes(c) {
+		m := cluster.Member{Name: e.Get("uname"), Witness: command.IsWitness(e)}
 		for _, s := range servers {
 			if s.Node == m.Name {
 				m.Addr, m.RaftID, m.Voter = s.Addr, s.ID, s.Voter
 			}
 		}
-		for s := range c.Status().Each("node_state") {
-			if s.ID() == e.ID() {
-				m.Online = s.Get("crmd") == "online"
-			}
-		}
+		m.Online = command.RecordOf(c, m.Name).Online
 		out = append(out, m)
 	}
 	slices.SortFunc(out, func(a, b cluster.Member) int { return strings.Compare(a.Name, b.Name) })
@@ -117,7 +109,7 @@ func (n *Node) configure(ctx context.Context, e cluster.Entrant) error {
 				op.Kind, node = cib.OpReplace, known
 			}
 		}
-		if op.Kind == cib.OpReplace && controller.IsWitness(node) == e.Witness {
+		if op.Kind == cib.OpReplace && command.IsWitness(node) == e.Witness {
 			return nil
 		}
 		op.Data = asWitness(node, e.Witness).String()
@@ -169,7 +161,7 @@ func asWitness(node *cib.Element, witness bool) *cib.Element {
 func (n *Node) markWitness(ctx context.Context) {
 	for sleep(ctx, voterInterval) {
 		for e := range n.CIB().Section("nodes").Each("node") {
-			if e.Get("uname") == n.cfg.Name && controller.IsWitness(e) != n.cfg.Witness && (n.cfg.Witness || e.Find(witnessSet(e)) != nil) {
+			if e.Get("uname") == n.cfg.Name && command.IsWitness(e) != n.cfg.Witness && (n.cfg.Witness || e.Find(witnessSet(e)) != nil) {
 				_ = n.configure(ctx, cluster.Entrant{Name: n.cfg.Name, Witness: n.cfg.Witness}) // tried again in the next round
 			}
 		}

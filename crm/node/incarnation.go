@@ -3,7 +3,7 @@ package node
 import (
 	"strconv"
 
-	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/controller"
 )
 
@@ -12,23 +12,12 @@ import (
 // over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in
 // milliseconds, because a virtual machine may boot twice in a second.
 func (n *Node) nextIncarnation(kept Kept, sameBoot bool) (uint64, error) {
-	recorded := recordedIncarnation(n.CIB(), n.cfg.Name)
+	recorded := command.RecordOf(n.CIB(), n.cfg.Name).Incarnation
 	if sameBoot && kept.Incarnation >= recorded {
 		return kept.Incarnation + 1, nil
 	}
 	boot, err := n.store.NumberBoot(max(uint64(max(n.started.UnixMilli(), 0)), recorded>>controller.RestartBits+1))
 	return boot << controller.RestartBits, err
-}
-
-// recordedIncarnation returns a node's incarnation in the CIB, 0 for none.
-func recordedIncarnation(c *cib.CIB, node string) uint64 {
-	for s := range c.Status().Each("node_state") {
-		if s.Get("uname") == node {
-			n, _ := strconv.ParseUint(s.Get(controller.AttrIncarnation), 10, 64)
-			return n
-		}
-	}
-	return 0
 }
 
 func incarnationText(n uint64) string { return strconv.FormatUint(n, 10) }

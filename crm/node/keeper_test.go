@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -39,7 +40,7 @@ func TestForceBeforeTheGiveUpBound(t *testing.T) {
 					n := c.nodes[c.world.where("web")[0]]
 					if test.what == "has less time than at its start" {
 						c.dc().change(t, api.CIBOperation{Op: api.OpModify, Section: "resources", XML: `<op id="db-s" timeout="5s"/>`})
-						c.until("the bound is shorter", func() bool { return recordOf(c.dc().CIB(), n.name).GiveUp < 10*time.Second })
+						c.until("the bound is shorter", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Promise.GiveUp < 10*time.Second })
 					}
 					test.mood(c.world, n.name)
 					if dead {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"systole/crm/alerts"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/fencing"
 )
@@ -13,7 +14,7 @@ import (
 // fence fences a node and hands the outcome to the controller as an event.
 func (d *driver) fence(f controller.Fence) {
 	term := d.term
-	answers := controller.Online(d.n.CIB(), f.Target) // the node answers: it is fenced for another reason than silence
+	answers := command.RecordOf(d.n.CIB(), f.Target).Online // the node answers: it is fenced for another reason than silence
 	d.wait.Go(func() {
 		e := fencing.Event{Target: f.Target, Action: f.Action, Client: "systoled", Origin: d.n.cfg.Name, Reason: f.Reason}
 		done := controller.FenceDone{Target: f.Target, Transition: f.Transition, Action: f.ID, On: f.Action == "on", By: alerts.By(e)}
@@ -28,7 +29,7 @@ func (d *driver) fence(f controller.Fence) {
 		if term.Err() != nil {
 			return
 		}
-		done.OK, done.Run = err == nil, incarnationText(run.incarnation)
+		done.OK, done.Run = err == nil, run.incarnation
 		if err != nil {
 			done.Reason = err.Error()
 		}
@@ -42,7 +43,7 @@ func (d *driver) fence(f controller.Fence) {
 // is fenced because it could not stop a resource, or because somebody asked for it; its beats do not prevent that.
 func (d *driver) mayFence(term context.Context, target string, answers bool) bool {
 	if !d.n.hearsMinority() {
-		if !controller.Seen(d.n.CIB(), target) {
+		if !command.RecordOf(d.n.CIB(), target).Seen {
 			return d.n.stillSilent(term, target, arrival) // its daemon may be starting
 		}
 		if answers || !d.n.doubtful(target) || d.n.cfg.rules.noDoubt {

@@ -13,7 +13,7 @@ import (
 	"systole/crm/attrs"
 	"systole/crm/cib"
 	"systole/crm/cluster"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -153,7 +153,7 @@ func TestRestartGrant(t *testing.T) {
 		if got := c.world.count("start r1 " + n.name); got != starts {
 			t.Errorf("%d starts, want none", got-starts)
 		}
-		if r := recordOf(c.dc().CIB(), n.name); r.Restart != 0 {
+		if r := command.RecordOf(c.dc().CIB(), n.name).Promise; r.Restart != 0 {
 			t.Errorf("the grant stands after the return: %v", r)
 		}
 	})
@@ -327,7 +327,7 @@ func TestWitnessOfAKnownName(t *testing.T) {
 		t.Fatal(err)
 	}
 	witness := asWitness(node, true)
-	if !controller.IsWitness(witness) || controller.IsWitness(asWitness(witness, false)) {
+	if !command.IsWitness(witness) || command.IsWitness(asWitness(witness, false)) {
 		t.Errorf("as a witness: %s; no longer: %s", witness, asWitness(witness, false))
 	}
 	if back := asWitness(witness, false); back.String() != node.String() {
@@ -342,7 +342,7 @@ func TestWitnessOfAKnownName(t *testing.T) {
 		c.until("c is a witness", func() bool {
 			for e := range c.dc().CIB().Section("nodes").Each("node") {
 				if e.Get("uname") == "c" {
-					return controller.IsWitness(e) && e.ID() == "3"
+					return command.IsWitness(e) && e.ID() == "3"
 				}
 			}
 			return false
@@ -532,7 +532,7 @@ func TestExclusiveResourceMovesAfterItsStopTimeout(t *testing.T) {
 			t.Fatalf("propose: %+v, %v", r, err)
 		}
 		c.until("r1 is being started", func() bool { return len(c.world.where("r1")) == 1 })
-		if g := recordOf(c.dc().CIB(), c.world.where("r1")[0]).GiveUp; g < 5*time.Second {
+		if g := command.RecordOf(c.dc().CIB(), c.world.where("r1")[0]).Promise.GiveUp; g < 5*time.Second {
 			t.Errorf("the recorded give-up bound was %v when r1 was started", g)
 		}
 		n := c.holder("r1")
@@ -562,7 +562,7 @@ func TestLostDCDelaysOnlyWhatItRan(t *testing.T) {
 		c.runsOn("r1", "a")
 		change(api.OpCreate, `<primitive id="r2" class="ocf" provider="test" type="Toy"><meta_attributes id="r2-m"><nvpair id="r2-m-t" name="target-role" value="Stopped"/></meta_attributes></primitive>`)
 		c.until("all hold leases", func() bool { return c.nodes["b"].Remaining() > 0 && c.nodes["c"].Remaining() > 0 && c.settled() })
-		c.until("the bound is recorded", func() bool { return recordOf(c.dc().CIB(), "a").GiveUp > 20*time.Second })
+		c.until("the bound is recorded", func() bool { return command.RecordOf(c.dc().CIB(), "a").Promise.GiveUp > 20*time.Second })
 		c.nodes["a"].powerOff()
 		c.until("another DC", func() bool { return c.dc() != nil && c.dc().name != "a" })
 		change(api.OpModify, `<nvpair id="r2-m-t" name="target-role" value="Started"/>`)

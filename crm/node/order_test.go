@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/resources"
 )
@@ -48,7 +49,7 @@ func TestLateOrderIsRefused(t *testing.T) {
 			t.Fatal(r)
 		}
 		c.net.Isolate(n.addr())
-		c.until("it is lost", func() bool { return controller.Gone(c.dc().CIB(), n.name) })
+		c.until("it is lost", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Gone() })
 		c.net.HealAll()
 		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })
 		if r := n.accept(t.Context(), late); r == nil {

@@ -115,7 +115,7 @@ func TestMembersStay(t *testing.T) {
 					t.Fatalf("%+v, want code %d", r, code)
 				}
 				time.Sleep(5 * time.Second)
-				if names := nodeNames(c.dc().CIB()); len(names) != 3 {
+				if names := command.NodeNames(c.dc().CIB()); len(names) != 3 {
 					t.Errorf("nodes are %v", names)
 				}
 				if on := c.world.where("r1"); how != "erase" && !slices.Equal(on, []string{n.name}) {
@@ -208,6 +208,6 @@ func TestMembersArePutBack(t *testing.T) {
 		if _, err := d.Store().Propose(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
-		c.until("all are back", func() bool { return c.dc() != nil && len(nodeNames(c.dc().CIB())) == 3 && c.settled() })
+		c.until("all are back", func() bool { return c.dc() != nil && len(command.NodeNames(c.dc().CIB())) == 3 && c.settled() })
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"systole/crm/cluster"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -26,7 +26,7 @@ func (n *Node) keepRecord(ctx context.Context) {
 		var again []string
 		for _, a := range n.forgotten() {
 			// A resource that counts as stopped may have been started by hand. The cluster's own monitors notice that.
-			if a.InFlight != "" || a.Role < executor.RoleStarted || !controller.Online(n.CIB(), n.cfg.Name) {
+			if a.InFlight != "" || a.Role < executor.RoleStarted || !command.RecordOf(n.CIB(), n.cfg.Name).Online {
 				continue
 			}
 			again = append(again, a.ID)
@@ -68,7 +68,7 @@ var errStillRuns = errors.New("it may still run here: stop it by hand")
 // forgotten returns the resources that run here and are not in this node's history, in the order in which they were started.
 func (n *Node) forgotten() []*executor.Active {
 	c := n.CIB()
-	return slices.DeleteFunc(slices.Clone(n.exec.Active()), func(a *executor.Active) bool { return controller.Recorded(c, n.cfg.Name, a.ID) })
+	return slices.DeleteFunc(slices.Clone(n.exec.Active()), func(a *executor.Active) bool { return command.RecordOf(c, n.cfg.Name).History(a.ID).Last().Exists() })
 }
 
 // once turns an operation of a resource into another one that runs once, such as a probe or a stop.
@@ -79,7 +79,7 @@ func once(op resources.Op, a resources.Action) resources.Op {
 
 // keepMembers adds nodes to the CIB that have a copy of the log and are missing there. Only the DC calls it.
 func (n *Node) keepMembers(ctx context.Context) {
-	known := nodeNames(n.CIB())
+	known := command.NodeNames(n.CIB())
 	for _, name := range n.gateway.members() {
 		if slices.Contains(known, name) {
 			continue

@@ -10,7 +10,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/controller"
 	"systole/crm/lease"
 	"systole/crm/status"
 )
@@ -29,13 +28,13 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 	var lost time.Time
 	for {
 		s := n.store.Snapshot()
-		online := controller.Online(s.CIB, name)
+		online := command.RecordOf(s.CIB, name).Online
 		switch {
 		case !n.store.DC().Active:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is not the DC any more: try again"}
-		case silent(s.CIB, name):
+		case command.RecordOf(s.CIB, name).Silent():
 			release := n.unleased.add(name)
-			if silent(n.CIB(), name) {
+			if command.RecordOf(n.CIB(), name).Silent() {
 				return release, nil
 			}
 			release() // the node has come back at this moment
@@ -64,16 +63,6 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 	}
 }
 
-// silent says whether it is certain that nothing runs on a node, not even an unmanaged resource.
-func silent(c *cib.CIB, name string) bool {
-	for s := range c.Status().Each("node_state") {
-		if s.Get("uname") == name {
-			return command.Silent(s)
-		}
-	}
-	return true
-}
-
 // refuseUnmanaged returns an error if unmanaged resources run on a node. The cluster would not stop them and would then
 // not know about them.
 func refuseUnmanaged(c *cib.CIB, name string) error {
@@ -93,7 +82,7 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 
 // proofDue is how long after its loss a node is proved silent without fencing; 0 if waiting does not prove it.
 func proofDue(c *cib.CIB, name string) time.Duration {
-	r := recordOf(c, name)
+	r := command.RecordOf(c, name).Promise
 	if optionsOf(c).Fencing() || !r.Policy.Proves() {
 		return 0
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -37,7 +38,7 @@ func TestRemoveOnline(t *testing.T) {
 		if err := c.remove(n.name); err != nil {
 			t.Fatal(err)
 		}
-		if slices.Contains(nodeNames(c.dc().CIB()), n.name) {
+		if slices.Contains(command.NodeNames(c.dc().CIB()), n.name) {
 			t.Errorf("%s is still a node", n.name)
 		}
 		c.until("r1 runs elsewhere", func() bool { w := c.world.where("r1"); return len(w) == 1 && w[0] != n.name && c.settled() })

@@ -108,7 +108,7 @@ func (n *Node) result(ctx context.Context, c *cib.CIB, r executor.Report) comman
 	out.Failure = failure(c, r)
 	out.Extra = extra(r.Op, n.agentRules.of(ctx, r.Op.Agent))
 	if n.harmless(r.Op.Agent) {
-		out.Extra[controller.AttrSilenced] = r.Incarnation
+		out.Extra[command.AttrSilenced] = r.Incarnation
 	}
 	if r.Op.Action == resources.ActionReload || r.Op.Action == resources.ActionReloadAgent {
 		out.Operation = string(afterReload(r.Result))

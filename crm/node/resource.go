@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +23,7 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 	c := b.n.CIB()
 	nodes := []string{r.Node}
 	if r.Node == "" {
-		nodes = nodeNames(c)
+		nodes = command.NodeNames(c)
 	}
 	targets := []string{r.Resource}
 	if r.Resource != "" && !r.Force {
@@ -120,17 +119,8 @@ func failedByHand(c *cib.CIB, node, resource string) command.Result {
 
 // lastCall returns the highest call id in a resource's history on a node.
 func lastCall(c *cib.CIB, node, resource string) (last int) {
-	for state := range c.Status().Each("node_state") {
-		if state.Get("uname") != node {
-			continue
-		}
-		for r := range state.Path("lrm", "lrm_resources").Each("lrm_resource") {
-			for op := range r.Each("lrm_rsc_op") {
-				if n, err := strconv.Atoi(op.Get("call-id")); err == nil && r.ID() == resource {
-					last = max(last, n)
-				}
-			}
-		}
+	for op := range command.RecordOf(c, node).History(resource).Operations() {
+		last = max(last, op.Call())
 	}
 	return last
 }

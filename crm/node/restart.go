@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/crm/lease"
 )
 
@@ -88,11 +88,11 @@ func (d *departure) restartObstacle() string {
 	}
 	c := d.store.Snapshot().CIB
 	for _, s := range d.store.Servers() {
-		if s.Node != d.name && recordOf(c, s.Node).Restart > 0 && !controller.Gone(c, s.Node) {
+		if s.Node != d.name && command.RecordOf(c, s.Node).Promise.Restart > 0 && !command.RecordOf(c, s.Node).Gone() {
 			return "node " + s.Node + " restarts first"
 		}
 	}
-	online := func(voter string) bool { return voter == d.name || controller.Online(c, voter) }
+	online := func(voter string) bool { return voter == d.name || command.RecordOf(c, voter).Online }
 	if voters := d.store.Voters(); !voters.MetWithout(d.name, online) {
 		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
 	}
@@ -113,7 +113,7 @@ func (d *departure) onlyVoter() bool {
 func (n *Node) restarting() (names []string) {
 	if heard := n.heard.Load(); heard != nil {
 		for name, h := range *heard {
-			if h.restart || recordOf(n.CIB(), name).Restart > 0 && !controller.Gone(n.CIB(), name) {
+			if h.restart || command.RecordOf(n.CIB(), name).Promise.Restart > 0 && !command.RecordOf(n.CIB(), name).Gone() {
 				names = append(names, name)
 			}
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/membership"
 )
 
@@ -21,15 +22,11 @@ func (n *Node) asSeen(c *cib.CIB) *cib.CIB {
 	}
 	root := c.Root().With("have-quorum", "0").With("dc-uuid", "")
 	if state := root.Child("status"); state != nil {
-		var nodes []*cib.Element
-		for _, e := range state.Children() {
-			opinion, known := gossip[e.Get("uname")]
-			if e.Name() == "node_state" && known && opinion != string(membership.StateAlive) {
-				e = e.With("in_ccm", "false").With("crmd", "offline").With("join", "down")
-			}
-			nodes = append(nodes, e)
-		}
-		root = root.ReplaceChild(root.IndexFunc(func(e *cib.Element) bool { return e == state }), state.WithChildren(nodes...))
+		shown := command.ShownOffline(state, func(node string) bool {
+			opinion, known := gossip[node]
+			return known && opinion != string(membership.StateAlive)
+		})
+		root = root.ReplaceChild(root.IndexFunc(func(e *cib.Element) bool { return e == state }), shown)
 	}
 	seen, err := cib.FromRoot(root)
 	if err != nil {

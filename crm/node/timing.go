@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/controller"
+	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/store"
 )
@@ -95,7 +95,7 @@ func (n *Node) measured() lease.Measured {
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
 	m.Voters = len(n.store.Voters())
 	for _, v := range n.store.Servers() { // a node that has just joined gets its vote in a moment
-		if !v.Voter && m.Voters < cmp.Or(n.cfg.Voters, store.DefaultVoters) && controller.Online(n.CIB(), v.Node) {
+		if !v.Voter && m.Voters < cmp.Or(n.cfg.Voters, store.DefaultVoters) && command.RecordOf(n.CIB(), v.Node).Online {
 			m.Voters++
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/controller"
 	"systole/crm/isotime"
 	"systole/crm/lease"
 )
@@ -24,29 +23,15 @@ import (
 // How long that takes, each node itself writes into its node_state. The DC must never rely on the option have-watchdog: it is
 // only a summary for people and the scheduler.
 
-// attrWatchdog is the node_state attribute with the time-out of the node's watchdog. It is missing if the node has no
-// watchdog.
-const attrWatchdog = "watchdog"
-
-// watchdogOf returns the time-out of a node's watchdog as the CIB has it; 0 for none.
-func watchdogOf(c *cib.CIB, node string) time.Duration {
-	for s := range c.Status().Each("node_state") {
-		if s.Get("uname") == node {
-			return spanOf(s.Get(attrWatchdog))
-		}
-	}
-	return 0
-}
-
 // WatchdogCounts says whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
 func (n *Node) WatchdogCounts() bool {
-	return watchdogOf(n.CIB(), n.cfg.Name) > 0 && !n.Ignoring() && len(n.exec.Active()) > 0
+	return command.RecordOf(n.CIB(), n.cfg.Name).Watchdog > 0 && !n.Ignoring() && len(n.exec.Active()) > 0
 }
 
 // watchdogTold says whether this node's watchdog is at least as quick as the CIB says. Otherwise nothing may be started
 // here.
 func (n *Node) watchdogTold() bool {
-	told := watchdogOf(n.CIB(), n.cfg.Name)
+	told := command.RecordOf(n.CIB(), n.cfg.Name).Watchdog
 	return told == 0 || n.cfg.Watchdog > 0 && n.cfg.Watchdog <= told
 }
 
@@ -83,11 +68,11 @@ func (n *Node) tellWatchdogs(ctx context.Context) {
 
 // watchdogEntry makes the log entry with this node's watchdog; nil if the CIB has it already.
 func (n *Node) watchdogEntry(c *cib.CIB) *command.Entry {
-	if watchdogOf(c, n.cfg.Name) == n.cfg.Watchdog || !slices.Contains(nodeNames(c), n.cfg.Name) {
+	if command.RecordOf(c, n.cfg.Name).Watchdog == n.cfg.Watchdog || !slices.Contains(command.NodeNames(c), n.cfg.Name) {
 		return nil
 	}
 	e := n.gateway.entry(command.KindNode)
-	e.Node = &command.Node{Name: n.cfg.Name, Set: map[string]string{attrWatchdog: spanText(n.cfg.Watchdog)}}
+	e.Node = command.SetWatchdog(n.cfg.Name, n.cfg.Watchdog)
 	return &e
 }
 
@@ -110,11 +95,11 @@ func (n *Node) haveWatchdogEntry(c *cib.CIB) *command.Entry {
 // watchdogsEverywhere says whether every node that may run something has a watchdog.
 func watchdogsEverywhere(c *cib.CIB) bool {
 	have := false
-	for e := range c.Section("nodes").Each("node") {
-		if !slices.Contains(nodeNames(c), e.Get("uname")) || controller.IsWitness(e) {
+	for e := range command.ClusterNodes(c) {
+		if command.IsWitness(e) {
 			continue
 		}
-		if watchdogOf(c, e.Get("uname")) == 0 {
+		if command.RecordOf(c, e.Get("uname")).Watchdog == 0 {
 			return false
 		}
 		have = true
@@ -126,7 +111,7 @@ func watchdogsEverywhere(c *cib.CIB) bool {
 // stonith-watchdog-timeout, or twice the watchdog's own time-out if that is longer or the option is negative: the
 // daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant adds to it.
 func watchdogWait(c *cib.CIB, target string) (time.Duration, error) {
-	own := watchdogOf(c, target)
+	own := command.RecordOf(c, target).Watchdog
 	text := optionsOf(c).Text("stonith-watchdog-timeout")
 	wait, err := isotime.ParseInterval(text)
 	if number(text) >= 0 && (err != nil || wait == 0) {
@@ -135,10 +120,10 @@ func watchdogWait(c *cib.CIB, target string) (time.Duration, error) {
 	if own == 0 {
 		return 0, fmt.Errorf("%s has no watchdog (watchdog in its systole.conf)", target)
 	}
-	if recordOf(c, target).Policy == lease.PolicyIgnore {
+	if command.RecordOf(c, target).Promise.Policy == lease.PolicyIgnore {
 		return 0, fmt.Errorf("%s does not need a lease (no-quorum-policy=ignore, or maintenance), so its watchdog does not reset it", target)
 	}
-	return max(wait, 2*own) + lease.Stretch(recordOf(c, target).Restart), nil
+	return max(wait, 2*own) + lease.Stretch(command.RecordOf(c, target).Promise.Restart), nil
 }
 
 // watchdogTooShort refuses a change that sets stonith-watchdog-timeout to less than a node's watchdog needs. The DC would
@@ -153,8 +138,8 @@ func (n *Node) watchdogTooShort(e command.Entry) error {
 	if err != nil || wait <= 0 || optionsOf(c).Text(name) == optionsOf(n.CIB()).Text(name) {
 		return nil
 	}
-	for _, node := range nodeNames(c) {
-		if own := watchdogOf(c, node); wait < 2*own {
+	for _, node := range command.NodeNames(c) {
+		if own := command.RecordOf(c, node).Watchdog; wait < 2*own {
 			return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf(
 				"%s=%s is too short: the watchdog of %s needs %v; set at least that, or -1 for what the watchdogs need", name, optionsOf(c).Text(name), node, 2*own)}
 		}

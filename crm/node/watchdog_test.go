@@ -120,7 +120,7 @@ func TestWatchdogProvesNothingOfAnIgnoringNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := growDogs(t, 5*time.Second, "no-quorum-policy", "ignore")
 		n := c.holder("r1")
-		c.until("its policy is on record", func() bool { return recordOf(c.dc().CIB(), n.name).Policy == lease.PolicyIgnore })
+		c.until("its policy is on record", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Promise.Policy == lease.PolicyIgnore })
 		n.kernel.timer.Stop()
 		n.kill()
 		time.Sleep(time.Minute)

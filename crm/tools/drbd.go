@@ -135,7 +135,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 		return change, 0, err
 	}
 	for pl := range places(s, top) {
-		if n, _ := s.Node(pl.node); pl.promoted && pl.node != m.own && !entry.Silent(n.State) {
+		if n, _ := s.Node(pl.node); pl.promoted && pl.node != m.own && !entry.ReadRecord(n.State).Silent() {
 			return change, 0, exit.Errorf(exit.TempFail, "%s may be promoted on %s, and nobody has proved that it is silent", top.BaseID, pl.node)
 		}
 	}
@@ -144,7 +144,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 		answer = peerOutdated
 	}
 	for _, peer := range m.peers {
-		if n, known := s.Node(peer); !known || n.State == nil || !entry.Silent(n.State) {
+		if n, known := s.Node(peer); !known || n.State == nil || !entry.ReadRecord(n.State).Silent() {
 			answer = peerOutdated
 		}
 	}

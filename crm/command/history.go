@@ -1,0 +1,213 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/resources"
+)
+
+// This file reads the operation history in the record of a node, which result.go writes. A node may have thousands of
+// histories, so these types decode only what is asked for.
+
+// AttrSilenced is the key in [Result.Extra] that marks a resource as harmless as soon as its node's lease ends: the kernel
+// guard silences it, or it may run on two nodes. The value is the incarnation of the daemon that says so; another run
+// of the daemon may not have a kernel guard.
+const AttrSilenced = "silenced-by-lease"
+
+// History is the recorded operations of one resource on one node. The zero value has none.
+type History struct{ element *cib.Element }
+
+// Operation is one recorded operation. The zero value does not exist: it has no action, and neither runs nor is stopped.
+// Equal values are the same unchanged record.
+type Operation struct{ element *cib.Element }
+
+func (r NodeRecord) histories() *cib.Element { return r.state.Child("lrm").Child("lrm_resources") }
+
+// HasHistory says whether anything was recorded since the node was last probed from scratch.
+func (r NodeRecord) HasHistory() bool { return r.state.Child("lrm") != nil }
+
+// HistoryCount is the number of resources that have a history on the node.
+func (r NodeRecord) HistoryCount() int {
+	if all := r.histories(); all != nil {
+		return len(all.Children())
+	}
+	return 0
+}
+
+// History returns the history of one resource.
+func (r NodeRecord) History(resource string) History { return History{r.histories().Find(resource)} }
+
+// Histories yields the histories of all resources, in document order.
+func (r NodeRecord) Histories() iter.Seq[History] {
+	return func(yield func(History) bool) {
+		for e := range r.histories().Each("lrm_resource") {
+			if !yield(History{e}) {
+				return
+			}
+		}
+	}
+}
+
+// ChangedHistories yields each history that differs between two versions of a record, as it was and as it is. One of the two may not exist.
+func ChangedHistories(before, after NodeRecord) iter.Seq2[History, History] {
+	return func(yield func(was, is History) bool) {
+		if before.histories() == after.histories() {
+			return
+		}
+		for was, is := range cib.Changes(before.histories(), after.histories()) {
+			if !yield(History{was}, History{is}) {
+				return
+			}
+		}
+	}
+}
+
+// MayRun lists the resources that are recorded on the node, but not as stopped.
+func (r NodeRecord) MayRun() (ids []string) {
+	for h := range r.Histories() {
+		if last := h.Last(); last.Exists() && !last.Stopped() {
+			ids = append(ids, h.Resource())
+		}
+	}
+	return ids
+}
+
+// ForgetHistory returns the entry that deletes the history of a resource on a node.
+func ForgetHistory(nodeID, resource string, stamp Entry) Entry {
+	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm/lrm_resources/lrm_resource[@id='%s']", nodeID, resource), stamp)
+}
+
+// Exists says whether the resource has a history on the node.
+func (h History) Exists() bool { return h.element != nil }
+
+// Resource is the id of the resource. The history must exist.
+func (h History) Resource() string { return h.element.ID() }
+
+// Operations yields all recorded operations.
+func (h History) Operations() iter.Seq[Operation] {
+	return func(yield func(Operation) bool) {
+		for e := range h.element.Each("lrm_rsc_op") {
+			if !yield(Operation{e}) {
+				return
+			}
+		}
+	}
+}
+
+// Last is the newest operation that was neither recurring nor a migration.
+func (h History) Last() Operation { return h.find("_last_0") }
+
+// LastFailure is the newest operation that failed.
+func (h History) LastFailure() Operation { return h.find("_last_failure_0") }
+
+func (h History) find(suffix string) Operation {
+	if !h.Exists() {
+		return Operation{}
+	}
+	return Operation{h.element.Find(h.Resource() + suffix)}
+}
+
+// Migration is the record of one half of a live migration that no start or stop has settled since.
+func (h History) Migration(half resources.Action) Operation {
+	for op := range h.Operations() {
+		if op.Action() == half && !strings.HasSuffix(op.ID(), "_last_failure_0") {
+			return op
+		}
+	}
+	return Operation{}
+}
+
+// SilencedBy says whether this run of the node's daemon has marked the resource with [AttrSilenced].
+func (h History) SilencedBy(incarnation uint64) bool {
+	run := strconv.FormatUint(incarnation, 10)
+	for op := range h.Operations() {
+		if incarnation != 0 && op.get(AttrSilenced) == run {
+			return true
+		}
+	}
+	return false
+}
+
+func (o Operation) get(name string) string {
+	if !o.Exists() {
+		return ""
+	}
+	return o.element.Get(name)
+}
+
+// number reads an attribute; what is missing or is no number gives otherwise.
+func (o Operation) number(name string, otherwise int64) int64 {
+	n, err := strconv.ParseInt(o.get(name), 10, 64)
+	if err != nil {
+		return otherwise
+	}
+	return n
+}
+
+// Exists says whether there is such a record.
+func (o Operation) Exists() bool { return o.element != nil }
+
+// ID names the place of the record in its history: a newer operation with the same ID replaces it.
+func (o Operation) ID() string { return o.get("id") }
+
+// Action is what the agent was asked to do.
+func (o Operation) Action() resources.Action { return resources.Action(o.get("operation")) }
+
+// Interval is 0 unless the operation recurs.
+func (o Operation) Interval() time.Duration {
+	return time.Duration(o.number("interval", 0)) * time.Millisecond
+}
+
+// Call is the number that the node gave the operation.
+func (o Operation) Call() int { return int(o.number("call-id", 0)) }
+
+// Key is the transition key.
+func (o Operation) Key() string { return o.get("transition-key") }
+
+// Status says whether the agent ran to its end.
+func (o Operation) Status() resources.Status {
+	return resources.Status(o.number("op-status", int64(resources.StatusError)))
+}
+
+// Code is the agent's exit status.
+func (o Operation) Code() resources.Code {
+	return resources.Code(o.number("rc-code", int64(resources.CodeNone)))
+}
+
+// Reason is the agent's explanation of a failure.
+func (o Operation) Reason() string { return o.get("exit-reason") }
+
+// Changed is when the outcome last changed, in whole seconds.
+func (o Operation) Changed() time.Time { return readSecond(cmp.Or(o.get("last-rc-change"), "0")) }
+
+// MigrationTarget is the node that a live migration goes to.
+func (o Operation) MigrationTarget() string { return o.get("migrate_target") }
+
+// Pending says that the operation was ordered and has no result yet.
+func (o Operation) Pending() bool { return o.Status() == resources.StatusPending }
+
+func (o Operation) gave(a resources.Action, code resources.Code) bool {
+	return o.Action() == a && o.Status() == resources.StatusDone && o.Code() == code
+}
+
+// Stopped says that the operation left or found its resource stopped.
+func (o Operation) Stopped() bool {
+	return o.gave(resources.ActionStop, resources.OK) || o.gave(resources.ActionMonitor, resources.NotRunning)
+}
+
+// Running says that the operation left or found its resource running.
+func (o Operation) Running() bool {
+	a := o.Action()
+	return a != resources.ActionStop && a != resources.ActionMigrateTo && o.gave(a, resources.OK) || o.Promoted()
+}
+
+// Promoted says that the operation left or found its resource promoted.
+func (o Operation) Promoted() bool {
+	return o.gave(resources.ActionPromote, resources.OK) || o.gave(resources.ActionMonitor, resources.RunningPromoted)
+}

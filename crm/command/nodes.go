@@ -1,0 +1,48 @@
+package command
+
+import (
+	"iter"
+
+	"systole/crm/cib"
+)
+
+// This file says which nodes a configuration has.
+
+// ClusterNodes yields the elements of the configured nodes that run a daemon: all except for remote and ping nodes.
+func ClusterNodes(c *cib.CIB) iter.Seq[*cib.Element] {
+	return func(yield func(*cib.Element) bool) {
+		for node := range c.Section("nodes").Each("node") {
+			if t := node.Get("type"); t != "remote" && t != "ping" && !yield(node) {
+				return
+			}
+		}
+	}
+}
+
+// NodeNames returns the names of the [ClusterNodes], in document order.
+func NodeNames(c *cib.CIB) (names []string) {
+	for node := range ClusterNodes(c) {
+		names = append(names, node.Get("uname"))
+	}
+	return names
+}
+
+// NodeID returns the id that the configuration gives a node. Any other node, such as a remote one, has its name for an id.
+func NodeID(c *cib.CIB, name string) string {
+	for node := range c.Section("nodes").Each("node") {
+		if node.Get("uname") == name {
+			return node.ID()
+		}
+	}
+	return name
+}
+
+// IsWitness says whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed.
+func IsWitness(node *cib.Element) bool {
+	for pair := range cib.Pairs(node, "instance_attributes") {
+		if pair.Get("name") == "witness" && pair.Get("value") == "true" {
+			return true
+		}
+	}
+	return false
+}

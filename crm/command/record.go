@@ -1,0 +1,310 @@
+package command
+
+import (
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/lease"
+)
+
+// This file has the typed record of a node: its only reader, and the entries that write it. The CIB stores the record as
+// a node_state element.
+
+// The attributes of a node_state that Pacemaker does not have.
+const (
+	attrUnproven    = "unproven"
+	attrBehind      = "left-behind"
+	attrProofBy     = "proof-by" // Unix seconds
+	attrIncarnation = "incarnation"
+	attrPolicy      = "no-quorum-policy"
+	attrGiveUp      = "give-up"
+	attrRestart     = "restart-grant"
+	attrLease       = "node-lease"
+	attrWatchdog    = "watchdog"
+	attrFenced      = "fenced" // Unix seconds, a space, the cause
+	attrFencedBy    = "fenced-by"
+)
+
+// NodeRecord is what the cluster has recorded about one node. A node without a record has the zero value, with its name.
+type NodeRecord struct {
+	Name, ID string
+	// Seen says that a DC has written the node's standing. Until then the record has attributes at most.
+	Seen bool
+	Standing
+	// Incarnation names the run of the node's daemon; 0 if none has joined yet.
+	Incarnation uint64
+	// Promise is how the node behaves without a lease: its policy, give-up bound, restart grant and longest lease.
+	Promise lease.Record
+	// Watchdog is the timeout of the node's watchdog, 0 if it has none. The node writes it itself.
+	Watchdog time.Duration
+	Fenced   Fencing
+
+	state *cib.Element
+}
+
+// Standing is the DC's verdict on a node.
+type Standing struct {
+	// Online says that the node takes orders.
+	Online bool
+	// Expected says that the node should be online. If it is not, it is unclean.
+	Expected bool
+	// Unproven marks a lost node that may still run something, in a cluster without fencing.
+	Unproven bool
+	// Behind marks a node that left while an unmanaged resource ran there.
+	Behind bool
+	// ProofBy tells people when an unproven node will be proved silent, in whole seconds by the DC's clock. It is zero if
+	// only fencing or an administrator can prove that.
+	ProofBy time.Time
+}
+
+// Fencing is the last successful fencing of a node; the zero value if there was none.
+type Fencing struct {
+	At    time.Time // in whole seconds
+	Cause string
+	// By has the action, the program that asked for it and that program's node, separated by spaces.
+	By string
+}
+
+// RecordOf returns the record of a node.
+func RecordOf(c *cib.CIB, node string) NodeRecord {
+	for state := range c.Status().Each("node_state") {
+		if state.Get("uname") == node {
+			return ReadRecord(state)
+		}
+	}
+	return NodeRecord{Name: node}
+}
+
+// Records yields the records of all nodes that have one, in document order.
+func Records(c *cib.CIB) iter.Seq[NodeRecord] {
+	return func(yield func(NodeRecord) bool) {
+		for state := range c.Status().Each("node_state") {
+			if !yield(ReadRecord(state)) {
+				return
+			}
+		}
+	}
+}
+
+// ChangedRecords yields each record that differs between two CIBs, as it was and as it is. One of the two may not exist.
+func ChangedRecords(before, after *cib.CIB) iter.Seq2[NodeRecord, NodeRecord] {
+	return func(yield func(was, is NodeRecord) bool) {
+		for old, state := range cib.Changes(before.Status(), after.Status()) {
+			if was, is := ReadRecord(old), ReadRecord(state); (was.Exists() || is.Exists()) && !yield(was, is) {
+				return
+			}
+		}
+	}
+}
+
+// ReadRecord reads a node_state. Any other element, and nil, gives the zero value. So does each attribute that cannot be read.
+func ReadRecord(state *cib.Element) NodeRecord {
+	if state == nil || state.Name() != "node_state" {
+		return NodeRecord{}
+	}
+	r := NodeRecord{state: state}
+	for _, a := range state.AttrList() {
+		switch a.Name {
+		case "id":
+			r.ID = a.Value
+		case "uname":
+			r.Name = a.Value
+		case "crmd":
+			r.Seen, r.Online = a.Value != "", a.Value == "online"
+		case "expected":
+			r.Expected = a.Value == "member"
+		case attrUnproven:
+			r.Unproven = cib.True(a.Value)
+		case attrBehind:
+			r.Behind = cib.True(a.Value)
+		case attrProofBy:
+			r.ProofBy = readSecond(a.Value)
+		case attrIncarnation:
+			r.Incarnation, _ = strconv.ParseUint(a.Value, 10, 64)
+		case attrPolicy:
+			r.Promise.Policy, _ = lease.ParsePolicy(a.Value)
+		case attrGiveUp:
+			r.Promise.GiveUp = readSpan(a.Value)
+		case attrRestart:
+			r.Promise.Restart = readSpan(a.Value)
+		case attrLease:
+			r.Promise.Lease = readSpan(a.Value)
+		case attrWatchdog:
+			r.Watchdog = readSpan(a.Value)
+		case attrFenced:
+			at, cause, _ := strings.Cut(a.Value, " ")
+			r.Fenced.At, r.Fenced.Cause = readSecond(at), cause
+		case attrFencedBy:
+			r.Fenced.By = a.Value
+		}
+	}
+	return r
+}
+
+// Exists says whether the CIB has a record of the node.
+func (r NodeRecord) Exists() bool { return r.state != nil }
+
+// Dismissed says that the node was told to leave after everything had stopped there, or has left.
+func (r NodeRecord) Dismissed() bool { return r.Exists() && r.state.Get("expected") == "down" }
+
+// Silent says that nothing runs on the node: it was never seen, it has left, or its loss is proven. Such a node has had no
+// orders since, because a DC records a node as online before it orders anything there.
+func (r NodeRecord) Silent() bool {
+	return !r.Exists() || !cib.True(r.state.Get("in_ccm")) && !r.Online && !r.Expected && !r.Unproven && !r.Behind
+}
+
+// Gone says that the node runs nothing that the cluster manages: it is silent, or it left unmanaged resources behind that
+// no plan wants to start elsewhere.
+func (r NodeRecord) Gone() bool { return r.Silent() || r.Behind && !r.Expected }
+
+// Attribute returns the value of one transient attribute, "" if it is not set.
+func (r NodeRecord) Attribute(name string) string {
+	return cib.Written(r.state.Child("transient_attributes"), "instance_attributes", name)
+}
+
+// Attributes yields the names and values of the transient attributes.
+func (r NodeRecord) Attributes() iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for pair := range cib.Pairs(r.state.Child("transient_attributes"), "instance_attributes") {
+			if !yield(pair.Get("name"), pair.Get("value")) {
+				return
+			}
+		}
+	}
+}
+
+// SameAttributes says, without comparing them one by one, that the transient attributes were not touched between two versions of a record.
+func (r NodeRecord) SameAttributes(other NodeRecord) bool {
+	return r.state.Child("transient_attributes") == other.state.Child("transient_attributes")
+}
+
+// NodeUpdate is what the DC writes into the record of a node.
+type NodeUpdate struct {
+	Node, NodeID string
+	Standing
+	// Incarnation, Promise and Fenced leave the recorded value as it is if they are zero.
+	Incarnation uint64
+	Promise     lease.Record
+	Fenced      Fencing
+	// Forget deletes the operation history: the node must be probed again.
+	Forget bool
+	// Clear deletes the operation history and the transient attributes: nothing that ran there runs any more.
+	Clear bool
+	// Restarted says that the daemon was started again. If the earlier run had asked to leave, that request is deleted.
+	Restarted bool
+}
+
+// Entries returns the log entries of the update, in the order in which they must be committed. They have time, user, client and
+// origin of stamp.
+func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
+	if u.Forget {
+		entries = append(entries, deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", u.NodeID), stamp))
+	}
+	if u.Restarted {
+		e := stamp
+		e.Kind, e.Attrs = KindAttrs, &Attrs{Node: u.Node, ID: u.NodeID, Changes: []AttrChange{{Name: "shutdown", Delete: true}}}
+		entries = append(entries, e)
+	}
+	n := &Node{Name: u.Node, ID: u.NodeID, Clear: u.Clear, Set: map[string]string{
+		"in_ccm": strconv.FormatBool(u.Online), "crmd": choose(u.Online, "online", "offline"),
+		"join": choose(u.Online, "member", "down"), "expected": choose(u.Expected, "member", "down"),
+		"crm-debug-origin": "systoled",
+		attrUnproven:       choose(u.Unproven, "true", ""), attrBehind: choose(u.Behind, "true", ""), attrProofBy: secondText(u.ProofBy),
+	}}
+	if p := u.Promise; p.Policy != lease.NoPolicy {
+		n.Set[attrPolicy], n.Set[attrGiveUp] = p.Policy.String(), spanText(p.GiveUp)
+		n.Set[attrRestart], n.Set[attrLease] = spanText(p.Restart), spanText(p.Lease)
+	}
+	if f := u.Fenced; !f.At.IsZero() {
+		n.Set[attrFenced], n.Set[attrFencedBy] = secondText(f.At)+" "+f.Cause, f.By
+	}
+	if u.Incarnation != 0 {
+		n.Incarnation = strconv.FormatUint(u.Incarnation, 10)
+		n.Set[attrIncarnation] = n.Incarnation
+	}
+	stamp.Kind, stamp.Node = KindNode, n
+	return append(entries, stamp)
+}
+
+// Shows says whether the record has the update already.
+func (r NodeRecord) Shows(u NodeUpdate) bool {
+	fenced := !u.Fenced.At.IsZero()
+	switch {
+	case !r.Exists():
+		return !u.Online && u.Clear && !fenced
+	case r.Online != u.Online || cib.True(r.state.Get("in_ccm")) != u.Online,
+		r.Expected != u.Expected || r.Unproven != u.Unproven || r.Behind != u.Behind,
+		fenced && (r.Fenced.At.Unix() != u.Fenced.At.Unix() || r.Fenced.Cause != cib.Clean(u.Fenced.Cause)):
+		return false
+	case u.Clear && !u.Online:
+		return !r.HasHistory() && r.state.Child("transient_attributes") == nil
+	}
+	return !u.Clear && !u.Forget && r.ProofBy.Unix() == u.ProofBy.Unix() &&
+		(u.Incarnation == 0 || r.Incarnation == u.Incarnation) && (u.Promise.Policy == lease.NoPolicy || r.Promise == u.Promise)
+}
+
+// SetWatchdog returns the content of the entry with which a node records the timeout of its watchdog, 0 for none.
+func SetWatchdog(node string, timeout time.Duration) *Node {
+	return &Node{Name: node, Set: map[string]string{attrWatchdog: spanText(timeout)}}
+}
+
+// WithAttributesOf returns a CIB whose records have the transient attributes that they have in another one, except for the nodes
+// that keep returns true for.
+func WithAttributesOf(c, other *cib.CIB, keep func(node string) bool) *cib.CIB {
+	status := c.Status()
+	for i, state := range status.Children() {
+		r := ReadRecord(state)
+		if !r.Exists() || keep(r.Name) {
+			continue
+		}
+		state = without(state, func(e *cib.Element) bool { return e.Name() == "transient_attributes" })
+		if attributes := RecordOf(other, r.Name).state.Child("transient_attributes"); attributes != nil {
+			state = state.Append(attributes)
+		}
+		status = status.ReplaceChild(i, state)
+	}
+	return c.WithStatus(status)
+}
+
+// ShownOffline returns a status section in which the nodes that unheard returns true for are offline. It is for display only.
+func ShownOffline(status *cib.Element, unheard func(node string) bool) *cib.Element {
+	for i, state := range status.Children() {
+		if r := ReadRecord(state); r.Exists() && unheard(r.Name) {
+			status = status.ReplaceChild(i, state.With("in_ccm", "false").With("crmd", "offline").With("join", "down"))
+		}
+	}
+	return status
+}
+
+func deletion(xpath string, stamp Entry) Entry {
+	stamp.Kind, stamp.Change = KindCIB, &Change{Ops: []Op{{Kind: cib.OpDelete, XPath: xpath}}}
+	return stamp
+}
+
+func choose(b bool, yes, no string) string {
+	if b {
+		return yes
+	}
+	return no
+}
+
+func spanText(d time.Duration) string { return choose(d == 0, "", d.String()) }
+
+func readSpan(text string) time.Duration {
+	d, _ := time.ParseDuration(text)
+	return max(d, 0)
+}
+
+func secondText(t time.Time) string { return choose(t.IsZero(), "", strconv.FormatInt(t.Unix(), 10)) }
+
+func readSecond(text string) time.Time {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Unix(n, 0).UTC()
+}
