@@ -61,7 +61,7 @@ type daemon struct {
 	dir    *cluster.Dir
 	id     cluster.Identity
 	timing lease.Timing
-	fabric *transport.Secure
+	fabric *transport.Mesh
 	guard  *guard.Guard // nil where the kernel offers none
 	deputy *deputy      // nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
@@ -126,10 +126,17 @@ type unusable struct{ error }
 
 // openNetwork opens the port for the other nodes.
 func (d *daemon) openNetwork() (err error) {
-	d.fabric, err = transport.Open(transport.Options{
+	wire, err := transport.Open(transport.Options{
 		Bind: d.conf.Bind.String(), Advertise: d.advertised(), Credentials: d.dir.Credentials(), Log: d.log.With("part", "transport"),
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	d.fabric = transport.NewMesh(wire, d.id.Node)
+	for name, addr := range d.peers() {
+		d.fabric.Introduce(name, addr)
+	}
+	return nil
 }
 
 func (d *daemon) socket() string { return filepath.Join(d.conf.RunDir, "api.sock") }
@@ -201,9 +208,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
 		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(planner()), Log: d.log,
-		Load:  new(processors).load,
-		Store: store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
-		Peers: d.peers, Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings,
+		Load:   new(processors).load,
+		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
+		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets}, Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State: d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
@@ -277,7 +284,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) err
 
 // peerClient asks other nodes by name.
 func (d *daemon) peerClient() *http.Client {
-	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC, d.resolve)}
+	return &http.Client{Transport: transport.RoundTripper(d.fabric, transport.ProtoRPC)}
 }
 
 // members are the nodes of the cluster now; the directory may know of one that has just joined some seconds later.
@@ -373,17 +380,6 @@ func (d *daemon) warnings(ctx context.Context) []string {
 		return out
 	}
 	return append(out, d.admin.Warnings(ctx)...)
-}
-
-// resolve finds a node's address for the administration.
-func (d *daemon) resolve(name string) (string, bool) {
-	for _, s := range d.node.Store().Servers() {
-		if s.Node == name {
-			return s.Addr, true
-		}
-	}
-	addr, ok := d.peers()[name]
-	return addr, ok
 }
 
 // serve runs everything until a signal, the cluster or a failure ends it.

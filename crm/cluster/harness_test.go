@@ -127,7 +127,7 @@ func (w *world) start(path string) *testNode {
 	if n.fabric, err = transport.Open(transport.Options{Bind: id.Addr, Credentials: dir.Credentials(), Log: slog.New(slog.NewTextHandler(io.Discard, nil))}); err != nil {
 		w.t.Fatal(err)
 	}
-	peers := transport.RoundTripper(n.fabric, transport.ProtoRPC, n.resolve)
+	peers := transport.RoundTripper(finding{transport.NewMesh(n.fabric, n.name), n}, transport.ProtoRPC)
 	n.server = NewServer(ServerOptions{Dir: dir, Host: (*testHost)(n), Reload: n.fabric.Reload, Peers: &http.Client{Transport: peers}, Now: w.now, Log: log})
 	mux := http.NewServeMux()
 	mux.Handle(PeerPrefix, n.server.PeerHandler())
@@ -159,13 +159,17 @@ func (w *world) start(path string) *testNode {
 	return n
 }
 
-func (n *testNode) resolve(node string) (string, bool) {
-	for _, m := range slices.Concat(n.dir.Members(), n.world.list()) {
-		if m.Name == node {
-			return m.Addr, true
-		}
+// finding is a Fabric that knows all members of a node's world, as raft would introduce them.
+type finding struct {
+	transport.Fabric
+	n *testNode
+}
+
+func (f finding) Dial(ctx context.Context, node string, p transport.Proto) (net.Conn, error) {
+	if m, ok := find(slices.Concat(f.n.dir.Members(), f.n.world.list()), node); ok {
+		f.Introduce(node, m.Addr)
 	}
-	return "", false
+	return f.Fabric.Dial(ctx, node, p)
 }
 
 func (n *testNode) token() string {
@@ -179,7 +183,7 @@ func (n *testNode) token() string {
 
 // reaches says how a dial from one node to another ends.
 func (n *testNode) reaches(other *testNode) error {
-	c, err := n.fabric.Dial(n.world.t.Context(), other.fabric.Addr(), other.name, transport.ProtoRPC)
+	c, err := n.fabric.DialAddr(n.world.t.Context(), other.fabric.Addr(), other.name, transport.ProtoRPC)
 	if err != nil {
 		return err
 	}

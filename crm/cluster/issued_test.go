@@ -43,7 +43,7 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer fabric.Close()
-	peers := &http.Client{Transport: transport.RoundTripper(fabric, transport.ProtoRPC, b.resolve)}
+	peers := &http.Client{Transport: transport.RoundTripper(finding{transport.NewMesh(fabric, "n3"), b}, transport.ProtoRPC)}
 	defer peers.CloseIdleConnections()
 	wantRefusal(t, api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbToken, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
 	if err := api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbHello, maxPeerBody, struct{}{}, nil); err != nil {
@@ -53,7 +53,7 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 	if _, err := a.server.remove(t.Context(), RemoveRequest{Node: "n3"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := fabric.Dial(t.Context(), b.fabric.Addr(), "n2", transport.ProtoRPC); !errors.Is(err, transport.ErrRevoked) {
+	if _, err := fabric.DialAddr(t.Context(), b.fabric.Addr(), "n2", transport.ProtoRPC); !errors.Is(err, transport.ErrRevoked) {
 		t.Errorf("after the removal n3 gets %v", err)
 	}
 	if st, err := a.server.status(t.Context(), struct{}{}); err != nil || len(st.Outside) != 0 {

@@ -38,7 +38,7 @@ func wantAllConnected(t *testing.T, nodes ...*testNode) {
 			if err := from.reaches(to); err != nil {
 				t.Errorf("%s to %s: %v", from.name, to.name, err)
 			}
-			if err := from.fabric.Send(to.fabric.Addr(), transport.ChannelBeat, []byte(from.name)); err != nil {
+			if err := from.fabric.SendTo(to.fabric.Addr(), transport.ChannelBeat, []byte(from.name)); err != nil {
 				t.Error(err)
 			}
 			select {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -53,7 +54,7 @@ func (c *carrier) pumpPackets() {
 			if !ok {
 				return
 			}
-			from, err := netip.ParseAddrPort(d.From)
+			from, err := netip.ParseAddrPort(d.Addr)
 			if err != nil {
 				continue // a Fabric always gives ip:port; anything else is not from a node
 			}
@@ -92,13 +93,29 @@ func (c *carrier) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 
 // WriteTo implements memberlist.Transport.
 func (c *carrier) WriteTo(b []byte, addr string) (time.Time, error) {
-	err := c.fabric.Send(addr, transport.ChannelGossip, slices.Clone(b))
+	return c.WriteToAddress(b, memberlist.Address{Addr: addr})
+}
+
+// WriteToAddress implements memberlist.NodeAwareTransport. What goes to an unknown node is lost.
+func (c *carrier) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+	err := c.fabric.Send(c.nameOf(a), transport.ChannelGossip, slices.Clone(b))
+	if errors.Is(err, transport.ErrUnknownNode) {
+		err = nil
+	}
 	return time.Now(), err
 }
 
-// WriteToAddress implements memberlist.NodeAwareTransport.
-func (c *carrier) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	return c.WriteTo(b, a.Addr)
+// nameOf is the node that memberlist means. The Fabric chooses the link, so the address counts only where memberlist gives no name.
+func (c *carrier) nameOf(a memberlist.Address) string {
+	if a.Name != "" {
+		return a.Name
+	}
+	for _, name := range c.fabric.Peers() {
+		if slices.ContainsFunc(c.fabric.Peer(name).Links, func(l transport.Link) bool { return l.Addr == a.Addr }) {
+			return name
+		}
+	}
+	return ""
 }
 
 // PacketCh implements memberlist.Transport.
@@ -116,7 +133,7 @@ func (c *carrier) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 func (c *carrier) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
-	return c.fabric.Dial(ctx, a.Addr, a.Name, transport.ProtoGossip)
+	return c.fabric.Dial(ctx, c.nameOf(a), transport.ProtoGossip)
 }
 
 // Shutdown implements memberlist.Transport; it returns when both goroutines have ended.

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -15,12 +16,13 @@ import (
 type wire struct {
 	mu    sync.Mutex
 	ends  map[string]*end
+	homes map[string]string // the newest address of each name
 	cut   map[[2]string]bool
 	pipes map[*pipe]struct{}
 }
 
 func newWire() *wire {
-	return &wire{ends: map[string]*end{}, cut: map[[2]string]bool{}, pipes: map[*pipe]struct{}{}}
+	return &wire{homes: map[string]string{}, ends: map[string]*end{}, cut: map[[2]string]bool{}, pipes: map[*pipe]struct{}{}}
 }
 
 // end is one node's Fabric.
@@ -50,7 +52,7 @@ func (w *wire) attach(name, addr string) *end {
 	defer w.mu.Unlock()
 	e := &end{wire: w, name: name, addr: addr, streams: make(chan net.Conn, 16),
 		packets: make(chan transport.Datagram, 64), done: make(chan struct{})}
-	w.ends[addr] = e
+	w.ends[addr], w.homes[name] = e, addr
 	return e
 }
 
@@ -82,7 +84,22 @@ func (e *end) Listener(transport.Proto) net.Listener                 { return (*
 func (e *end) Datagrams(transport.Channel) <-chan transport.Datagram { return e.packets }
 func (e *end) Serve(transport.Channel, func([]transport.Datagram))   {}
 
-func (e *end) Dial(ctx context.Context, addr, name string, _ transport.Proto) (net.Conn, error) {
+func (e *end) Introduce(_, _ string) {}
+
+func (e *end) Peers() []string {
+	e.wire.mu.Lock()
+	defer e.wire.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.wire.homes)), func(name string) bool { return name == e.name })
+}
+
+func (e *end) Peer(name string) transport.Peer {
+	e.wire.mu.Lock()
+	defer e.wire.mu.Unlock()
+	return transport.Peer{Links: []transport.Link{{Addr: e.wire.homes[name]}}}
+}
+
+func (e *end) Dial(ctx context.Context, name string, _ transport.Proto) (net.Conn, error) {
+	addr := e.Peer(name).Addr()
 	to := e.wire.peer(e.addr, addr)
 	if to == nil || name != "" && to.name != name {
 		return nil, fmt.Errorf("dial %s at %s: nobody there", name, addr)
@@ -102,17 +119,17 @@ func (e *end) Dial(ctx context.Context, addr, name string, _ transport.Proto) (n
 	}
 }
 
-func (e *end) Send(addr string, _ transport.Channel, payload []byte) error {
+func (e *end) Send(name string, _ transport.Channel, payload []byte) error {
 	if len(payload) > transport.MaxDatagram {
 		return transport.ErrTooLarge
 	}
-	to := e.wire.peer(e.addr, addr)
+	to := e.wire.peer(e.addr, e.Peer(name).Addr())
 	if to == nil {
 		return nil
 	}
 	select {
 	case <-to.done:
-	case to.packets <- transport.Datagram{From: e.addr, Payload: slices.Clone(payload)}:
+	case to.packets <- transport.Datagram{From: e.name, Addr: e.addr, Payload: slices.Clone(payload)}:
 	default: // a full queue loses the newest here; gossip does not care which
 	}
 	return nil

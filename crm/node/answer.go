@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strings"
 
 	"systole/crm/lease"
 	"systole/crm/transport"
@@ -22,10 +23,10 @@ func (h *heart) receive(all []transport.Datagram) {
 	for _, d := range all {
 		messages, err := lease.Decode(d.Payload)
 		if err != nil {
-			h.log.Debug("a datagram could not be read", "from", d.From, "err", err)
+			h.log.Debug("a datagram could not be read", "from", d.Addr, "err", err)
 		}
 		for _, m := range messages {
-			h.take(m, d.From)
+			h.take(m)
 		}
 	}
 	for _, r := range h.replies {
@@ -34,10 +35,10 @@ func (h *heart) receive(all []transport.Datagram) {
 	h.replies = h.replies[:0]
 }
 
-func (h *heart) take(m lease.Message, from string) {
+func (h *heart) take(m lease.Message) {
 	switch m := m.(type) {
 	case lease.Beat:
-		h.answer(m, from)
+		h.answer(m)
 	case lease.Grant:
 		h.contact = h.n.cfg.Clock()
 		h.n.meter.granted(m.Seq, h.contact)
@@ -48,7 +49,7 @@ func (h *heart) take(m lease.Message, from string) {
 			h.beat()
 		}
 	case lease.Renew:
-		h.promiseTo(m, from)
+		h.promiseTo(m)
 	case lease.Renewed:
 		h.n.store.Promised(m)
 		if m.Since > 0 {
@@ -69,13 +70,14 @@ func (h *heart) learnAnswered() {
 
 // promiseTo answers a leader that asks for this voter's promise. If the leader is also this node's DC, the
 // next beat is sent in the same datagram. That saves both nodes a wake-up.
-func (h *heart) promiseTo(m lease.Renew, from string) {
+func (h *heart) promiseTo(m lease.Renew) {
 	promise, ok := h.n.store.Promise(m)
 	if !ok {
 		return
 	}
 	dc, term := h.n.right.dc()
-	if h.detector != nil || term != m.Term || h.peers[dc] != from || h.n.right.mustSettle() {
+	from, _, _ := strings.Cut(m.Leader, "/") // a raft id begins with the node's name
+	if h.detector != nil || term != m.Term || dc != from || h.n.right.mustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}
@@ -85,7 +87,7 @@ func (h *heart) promiseTo(m lease.Renew, from string) {
 }
 
 // answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
-func (h *heart) answer(b lease.Beat, from string) {
+func (h *heart) answer(b lease.Beat) {
 	h.noteFenced()
 	if h.detector == nil || h.n.unleased.has(b.Node) {
 		return
@@ -95,11 +97,7 @@ func (h *heart) answer(b lease.Beat, from string) {
 	if !ok {
 		return
 	}
-	addr, known := h.peers[b.Node]
-	if !known {
-		addr = from
-	}
 	_, grant := msg.(lease.Grant)
-	h.replies = slices.DeleteFunc(h.replies, func(r reply) bool { return r.to == addr && r.grant == grant })
-	h.replies = append(h.replies, reply{addr, grant, msg})
+	h.replies = slices.DeleteFunc(h.replies, func(r reply) bool { return r.to == b.Node && r.grant == grant })
+	h.replies = append(h.replies, reply{b.Node, grant, msg})
 }

@@ -26,7 +26,7 @@ const pathArrival = "/rpc/arrival"
 // confirmed it. If it returns an error, the migration must not begin.
 func (n *Node) announce(ctx context.Context, o executor.Order) error {
 	target := o.Op.Meta["migrate_target"]
-	if _, member := n.resolve(target); !member || n.cfg.rules.silent {
+	if len(n.cfg.Fabric.Peer(target).Links) == 0 || n.cfg.rules.silent {
 		return nil // no daemon runs there that could be told
 	}
 	m := arrivalMessage{Op: o.Op, StopTimeout: o.StopTimeout}

@@ -187,12 +187,10 @@ func (b backend) Status(ctx context.Context) (api.Status, error) {
 	if n.cfg.Gossip != nil {
 		gossip = n.cfg.Gossip()
 	}
-	addresses := n.addresses()
-	addresses[n.cfg.Name] = n.cfg.Fabric.Addr()
 	seen := n.asSeen(s.CIB)
 	for e := range s.CIB.Section("nodes").Each("node") {
 		name := e.Get("uname")
-		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: addresses[name], Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
+		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: n.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
 		ns.Voter = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Voter })
 		ns.Online = command.RecordOf(seen, name).Online
 		if heard != nil {

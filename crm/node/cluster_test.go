@@ -320,18 +320,14 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 	n.endDeputy()
 	n.fabric = n.c.net.Attach(n.addr(), n.name)
 	n.cause = make(chan string, 1)
-	peers := map[string]string{}
-	for _, p := range n.c.nodes {
-		peers[p.name] = p.addr()
-	}
 	log := slog.New(slog.DiscardHandler)
 	if os.Getenv("SYSTOLE_TEST_LOG") != "" {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", n.name)
 	}
 	nd, err := New(Config{
 		Name: n.name, Fabric: n.fabric, Timing: halfSecond(), Planner: n.c.plan, Log: log,
-		Clock: func() time.Duration { return time.Hour + time.Since(n.c.born) },
-		Store: store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap}, Peers: func() map[string]string { return peers },
+		Clock:    func() time.Duration { return time.Hour + time.Since(n.c.born) },
+		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },
 		Harmless: func(id resources.AgentID) bool { return !n.exclusive.Load() && id.Type != "Slow" }, Fencer: n.c.world, Kill: n.c.world.Kill,
 		Alerts:  n.c.told(n.name),

@@ -65,9 +65,7 @@ func (n *Node) silence(node string) time.Duration {
 func (n *Node) stillSilent(ctx context.Context, node string, while time.Duration) bool {
 	hello := lease.Encode(lease.Hello{DC: n.cfg.Name, Term: n.store.DC().Term})
 	for end := n.cfg.Clock() + while; n.cfg.Clock() < end; {
-		if addr := n.addresses()[node]; addr != "" {
-			_ = n.cfg.Fabric.Send(addr, transport.ChannelBeat, hello) // a lost datagram is repeated in the next round
-		}
+		_ = n.cfg.Fabric.Send(node, transport.ChannelBeat, hello) // a lost datagram is repeated in the next round
 		if !sleep(ctx, n.cfg.Timing.Beat) || !n.silentFor(node, n.cfg.Timing.DetectWithin) {
 			return false
 		}

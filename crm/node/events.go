@@ -94,7 +94,7 @@ func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	c := api.NewClientDialer("node "+s.Node, func(ctx context.Context) (net.Conn, error) {
-		return h.gateway.fabric.Dial(ctx, s.Addr, s.Node, transport.ProtoAPI)
+		return h.gateway.fabric.Dial(ctx, s.Node, transport.ProtoAPI)
 	})
 	defer c.Close()
 	known, err := c.Events(ctx, api.EventQuery{After: after})

@@ -16,27 +16,7 @@ import (
 	"systole/resources"
 )
 
-// This file has small functions with facts that several parts of the node need: addresses, ages of beats, digests.
-
-// addresses returns the addresses of the other nodes by name. Those in raft's configuration count before
-// those that this node was given at its start.
-func (n *Node) addresses() map[string]string {
-	out := map[string]string{}
-	if n.cfg.Peers != nil {
-		maps.Copy(out, n.cfg.Peers())
-	}
-	for _, s := range n.store.Servers() {
-		out[s.Node] = s.Addr
-	}
-	delete(out, n.cfg.Name)
-	return out
-}
-
-// resolve returns the address of one node.
-func (n *Node) resolve(node string) (string, bool) {
-	addr, ok := n.addresses()[node]
-	return addr, ok
-}
+// This file has small functions with facts that several parts of the node need: ages of beats, digests.
 
 // termUUID makes the UUID for a term of this node as DC. It is part of all transition keys.
 func (n *Node) termUUID() string {

@@ -121,7 +121,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 			}
 		}
 		c.until("settled elsewhere", func() bool {
-			if err := other.fabric.Send(c.dc().addr(), transport.ChannelBeat, late); err != nil {
+			if err := other.fabric.Send(c.dc().name, transport.ChannelBeat, late); err != nil {
 				t.Fatal(err)
 			}
 			if !command.RecordOf(c.dc().CIB(), n.name).Gone() && len(c.world.where("r1")) > 0 {
@@ -130,7 +130,7 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 			return len(c.world.where("r1")) == 1 && c.settled()
 		})
 		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-			if err := other.fabric.Send(c.dc().addr(), transport.ChannelBeat, late); err != nil {
+			if err := other.fabric.Send(c.dc().name, transport.ChannelBeat, late); err != nil {
 				t.Fatal(err)
 			}
 			if !command.RecordOf(c.dc().CIB(), n.name).Gone() {

@@ -211,7 +211,7 @@ const patience = 10 * time.Second
 
 // leader is a client for the API of the node that leads.
 type leader struct {
-	name, addr string
+	name string
 	*api.Client
 }
 
@@ -226,11 +226,11 @@ func (g *gateway) dc() (*leader, error) {
 		return nil, &api.Error{Code: api.CodeNoDC, Message: errNoDC.Error()}
 	}
 	known := g.leader.Load()
-	if known != nil && known.name == d.Leader && known.addr == d.Addr {
+	if known != nil && known.name == d.Leader {
 		return known, nil
 	}
-	c := &leader{d.Leader, d.Addr, api.NewClientDialer("DC "+d.Leader, func(ctx context.Context) (net.Conn, error) {
-		return g.fabric.Dial(ctx, d.Addr, d.Leader, transport.ProtoAPI)
+	c := &leader{d.Leader, api.NewClientDialer("DC "+d.Leader, func(ctx context.Context) (net.Conn, error) {
+		return g.fabric.Dial(ctx, d.Leader, transport.ProtoAPI)
 	})}
 	if old := g.leader.Swap(c); old != nil {
 		old.Close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -34,9 +33,8 @@ type heart struct {
 	next   Alarm         // for this node's next beat
 	mark   chan struct{} // wakes markTerm: a term as DC has begun
 
-	mu       sync.Mutex        // protects the fields below
-	beating  bool              // between the beginning and the end of run
-	peers    map[string]string // node name → fabric address, this node not among them
+	mu       sync.Mutex // protects the fields below
+	beating  bool       // between the beginning and the end of run
 	snap     store.Snapshot
 	options  options.Options // of snap
 	dc       store.DC
@@ -193,7 +191,7 @@ func (h *heart) read() {
 
 // learn takes over what the CIB says about nodes and options.
 func (h *heart) learn() {
-	h.peers, h.nodes = h.n.addresses(), command.NodeNames(h.snap.CIB)
+	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
 	h.promise()
 	h.n.changed()
@@ -209,7 +207,7 @@ func (h *heart) learn() {
 			if name == h.n.cfg.Name {
 				defer h.beat()
 			}
-			h.send(h.peers[name], lease.Encode(lease.Hello{DC: h.n.cfg.Name, Term: h.term}))
+			h.send(name, lease.Encode(lease.Hello{DC: h.n.cfg.Name, Term: h.term}))
 		}
 		h.expected[name] = now
 	}
@@ -256,26 +254,24 @@ func (h *heart) beat() {
 	}
 	msg := lease.Encode(b)
 	dc, _ := h.n.right.dc()
-	addr, known := h.peers[dc]
-	leader := h.dc.Addr
-	if known && h.answered() && (leader == "" || leader == addr) {
-		h.send(addr, msg)
+	if leader := h.dc.Leader; dc != "" && dc != h.n.cfg.Name && h.answered() && (leader == "" || leader == dc) {
+		h.send(dc, msg)
 		return
 	}
-	for _, addr := range h.peers {
-		h.send(addr, msg)
+	for _, name := range h.fabric.Peers() {
+		h.send(name, msg)
 	}
 }
 
 // answered says whether the DC was heard recently.
 func (h *heart) answered() bool { return h.n.cfg.Clock()-h.contact < 2*h.timing.Beat }
 
-func (h *heart) send(addr string, msg []byte) {
-	if addr == "" {
-		return // this node itself, or one whose address is not known yet
+func (h *heart) send(node string, msg []byte) {
+	if node == h.n.cfg.Name {
+		return
 	}
-	if err := h.fabric.Send(addr, transport.ChannelBeat, msg); err != nil && !errors.Is(err, net.ErrClosed) {
-		h.log.Debug("a datagram could not be sent", "addr", addr, "err", err)
+	if err := h.fabric.Send(node, transport.ChannelBeat, msg); err != nil && !errors.Is(err, net.ErrClosed) {
+		h.log.Debug("a datagram could not be sent", "peer", node, "err", err)
 	}
 }
 
@@ -334,8 +330,8 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.n.driver.post(controller.Elected{Term: h.term, UUID: h.n.termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
 	h.beat()
 	hello := lease.Encode(lease.Hello{DC: h.n.cfg.Name, Term: h.term})
-	for _, name := range slices.Sorted(maps.Keys(h.peers)) {
-		h.send(h.peers[name], hello)
+	for _, name := range h.fabric.Peers() {
+		h.send(name, hello)
 	}
 	nudge(h.mark)
 }

@@ -66,9 +66,6 @@ type Config struct {
 	// Store says where the log is kept. Node, Fabric, Timing, Clock and Log are
 	// filled in by [New].
 	Store store.Config
-	// Peers returns names and addresses of other nodes, for those that raft's configuration
-	// does not have yet; may be nil.
-	Peers func() map[string]string
 	// Gossip returns the state of each node according to crm/membership, Warnings further sentences. Both are
 	// only for the status and may be nil.
 	Gossip   func() map[string]string
@@ -267,8 +264,8 @@ func New(cfg Config) (*Node, error) {
 	n.driver = newDriver(n, forDriver)
 	n.heart = newHeart(n)
 	n.snapshot.Store(&controller.Snapshot{})
-	n.rpc = caller{&http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)}}
-	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC, n.resolve)
+	n.rpc = caller{&http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)}}
+	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	n.slow = caller{&http.Client{Transport: slow}}
 	n.gateway = &gateway{name: cfg.Name, store: st, fabric: cfg.Fabric, rpc: n.rpc, lag: cfg.Timing.DetectWithin}

@@ -50,6 +50,7 @@ func (s *Store) members() *members {
 	}
 	known = &members{of: of, all: servers(f.Configuration())}
 	for _, v := range known.all {
+		s.cfg.Fabric.Introduce(v.Node, v.Addr)
 		if v.Voter {
 			known.voters, known.nodes = append(known.voters, v.ID), append(known.nodes, v.Node)
 		}

@@ -24,7 +24,7 @@ func (s *Store) Renew() {
 	ask := lease.Encode(lease.Renew{Leader: string(s.id), Term: r.term, Sent: s.cfg.Clock(), Lease: s.cfg.Timing.DCLease})
 	for _, v := range s.members().all {
 		if v.ID != string(s.id) {
-			s.cfg.Fabric.Send(v.Addr, transport.ChannelBeat, ask) // one that is lost is not sent again
+			s.cfg.Fabric.Send(v.Node, transport.ChannelBeat, ask) // one that is lost is not sent again
 		}
 	}
 	s.gate.countRenewal()

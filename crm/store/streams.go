@@ -145,7 +145,9 @@ func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
 // dial opens a stream to a target and says what it is for.
 func (s *streams) dial(ctx context.Context, to raft.ServerAddress, purpose byte) (net.Conn, error) {
 	id, addr, _ := strings.Cut(string(to), "@")
-	c, err := s.fabric.Dial(ctx, addr, nodeOf(raft.ServerID(id)), transport.ProtoRaft)
+	node := nodeOf(raft.ServerID(id))
+	s.fabric.Introduce(node, addr)
+	c, err := s.fabric.Dial(ctx, node, transport.ProtoRaft)
 	if err != nil {
 		return nil, err
 	}

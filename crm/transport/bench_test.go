@@ -47,7 +47,7 @@ func BenchmarkDial(b *testing.B) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for b.Loop() {
-		c, err := near.Dial(ctx, far.Addr(), "b", ProtoRPC)
+		c, err := near.DialAddr(ctx, far.Addr(), "b", ProtoRPC)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -22,8 +22,8 @@ const readAtOnce = 256
 // ErrTooLarge means that a payload has more than MaxDatagram bytes.
 var ErrTooLarge = fmt.Errorf("datagram is larger than %d bytes", MaxDatagram)
 
-// Send implements Fabric. It returns no error if the network loses the datagram, or if there is no route.
-func (s *Secure) Send(addr string, ch Channel, payload []byte) error {
+// SendTo sends a datagram to an address. It returns no error if the network loses the datagram, or if there is no route.
+func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	if len(payload) > MaxDatagram {
 		return fmt.Errorf("send to %s: %w", addr, ErrTooLarge)
 	}
@@ -88,7 +88,7 @@ func (s *Secure) receive() {
 				return
 			}
 			s.counters.received.Add(1)
-			d := Datagram{netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), payload}
+			d := Datagram{Addr: netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), Payload: payload}
 			if s.taker.Load() != nil && ch == ChannelBeat {
 				beats = append(beats, d)
 			} else {

@@ -25,22 +25,22 @@ func TestDatagrams(t *testing.T) {
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	for _, ch := range []Channel{ChannelBeat, ChannelGossip} {
 		for _, payload := range [][]byte{{}, []byte("x"), bytes.Repeat([]byte("y"), MaxDatagram)} {
-			if err := a.Send(b.Addr(), ch, payload); err != nil {
+			if err := a.SendTo(b.Addr(), ch, payload); err != nil {
 				t.Fatal(err)
 			}
 			d := receiveOne(t, b, ch)
-			if d.From != a.Addr() || !bytes.Equal(d.Payload, payload) {
-				t.Errorf("channel %d: got %d bytes from %s, want %d from %s", ch, len(d.Payload), d.From, len(payload), a.Addr())
+			if d.Addr != a.Addr() || !bytes.Equal(d.Payload, payload) {
+				t.Errorf("channel %d: got %d bytes from %s, want %d from %s", ch, len(d.Payload), d.Addr, len(payload), a.Addr())
 			}
 		}
 	}
-	if err := a.Send(b.Addr(), ChannelBeat, make([]byte, MaxDatagram+1)); !errors.Is(err, ErrTooLarge) {
+	if err := a.SendTo(b.Addr(), ChannelBeat, make([]byte, MaxDatagram+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("too large: %v", err)
 	}
-	if err := a.Send("node2:1", ChannelBeat, nil); err == nil {
+	if err := a.SendTo("node2:1", ChannelBeat, nil); err == nil {
 		t.Error("a host name was taken for an address")
 	}
-	if err := a.Send(b.Addr(), 9, nil); err == nil {
+	if err := a.SendTo(b.Addr(), 9, nil); err == nil {
 		t.Error("a datagram was sent on an unknown channel")
 	}
 }
@@ -54,7 +54,7 @@ func TestKeyRotation(t *testing.T) {
 	both := func(step string) {
 		t.Helper()
 		for _, way := range [][2]*Secure{{a, b}, {b, a}} {
-			if err := way[0].Send(way[1].Addr(), ChannelBeat, []byte(step)); err != nil {
+			if err := way[0].SendTo(way[1].Addr(), ChannelBeat, []byte(step)); err != nil {
 				t.Fatal(err)
 			}
 			if d := receiveOne(t, way[1], ChannelBeat); string(d.Payload) != step {
@@ -82,10 +82,10 @@ func TestKeyRotation(t *testing.T) {
 	}
 
 	with(a, oldKey)
-	if err := a.Send(b.Addr(), ChannelBeat, []byte("old")); err != nil {
+	if err := a.SendTo(b.Addr(), ChannelBeat, []byte("old")); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Send(b.Addr(), ChannelBeat, []byte("marker")); err != nil {
+	if err := b.SendTo(b.Addr(), ChannelBeat, []byte("marker")); err != nil {
 		t.Fatal(err)
 	}
 	if d := receiveOne(t, b, ChannelBeat); string(d.Payload) != "marker" {
@@ -167,13 +167,13 @@ func TestServeTakesAllThatWaits(t *testing.T) {
 	counts, first := make(chan int, 11), true
 	take := func(all []Datagram) {
 		for i := 0; first && i < 10; i++ {
-			a.Send(b.Addr(), ChannelBeat, nil)
+			a.SendTo(b.Addr(), ChannelBeat, nil)
 		}
 		first = false
 		counts <- len(all)
 	}
 	b.taker.Store(&take)
-	a.Send(b.Addr(), ChannelBeat, nil)
+	a.SendTo(b.Addr(), ChannelBeat, nil)
 	calls := 0
 	for got := 0; got < 11; calls++ {
 		select {

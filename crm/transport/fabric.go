@@ -1,9 +1,9 @@
 // Package transport is the network between the nodes: streams for raft, node RPC, the API and gossip, and
 // datagrams for beats and gossip. Only nodes of the same cluster can connect.
 //
-// All other packages use the interface [Fabric] and never see certificates, keys or sockets. The daemon's
-// Fabric is [Secure]: one TLS 1.3 port, where both sides show a certificate and the ALPN name selects the
-// protocol, and one UDP port with the same number. The simulation has a Fabric in memory.
+// All other packages use the interface [Fabric], which knows nodes by name, and never see certificates, keys or sockets.
+// The daemon's Fabric is a [Mesh], which chooses among the links to each peer. Below it is [Secure]: a TLS 1.3 port, where
+// both sides show a certificate and the ALPN name selects the protocol, and a UDP port with the same number.
 package transport
 
 import (
@@ -39,24 +39,31 @@ const MaxDatagram = 1400
 
 // Datagram is one received packet. Payload belongs to the receiver.
 type Datagram struct {
-	From    string // "ip:port" of the sender's fabric
+	// From is the name of the node that sent it. It is "" if that is not known: for a node that nobody has introduced yet, and for
+	// a node of an older release whose packets leave from another address than its own. Beats of a copy of a member never arrive.
+	From    string
+	Addr    string // the "ip:port" that it came from
 	Payload []byte
 }
 
-// Fabric connects this node to the others. All methods are safe for concurrent
-// use. Addresses are "ip:port" of a peer's fabric.
+// Fabric connects this node to the others, which it knows by name. All methods are safe for concurrent use.
 type Fabric interface {
-	// Addr is this node's own address as others dial it.
+	// Addr is the "ip:port" of this node's first link, which raft's configuration records.
 	Addr() string
+	// Introduce says which address raft's configuration records for a node. It never waits.
+	Introduce(node, addr string)
+	// Peers names the other nodes whose addresses are known, in order.
+	Peers() []string
+	// Peer describes the links to a node.
+	Peer(node string) Peer
 	// Listener accepts the incoming streams of one protocol. Call it only once for each.
 	Listener(Proto) net.Listener
-	// Dial opens a stream. If name is not empty, the peer's certificate must be for
-	// the node of that name.
-	Dial(ctx context.Context, addr, name string, p Proto) (net.Conn, error)
-	// Send sends a datagram. It may be lost or arrive out of order. Only local problems (too
-	// large, closed) are errors. Beats are encrypted with the cluster key; memberlist encrypts
-	// gossip itself.
-	Send(addr string, ch Channel, payload []byte) error
+	// Dial opens a stream to a node over a link that works. The stream ends when that link fails and another works.
+	Dial(ctx context.Context, node string, p Proto) (net.Conn, error)
+	// Send sends a datagram: a beat over all links at once, gossip over the best one. It may be lost, arrive out of order, or
+	// arrive once for each link. Only local problems (too large, closed, unknown node) are errors. Beats are encrypted with the
+	// cluster key; memberlist encrypts gossip itself. Send never waits.
+	Send(node string, ch Channel, payload []byte) error
 	// Datagrams is the queue of received datagrams. When it is full, the oldest is dropped.
 	Datagrams(Channel) <-chan Datagram
 	// Serve calls take with the datagrams of the channel that have arrived, instead of queueing them. The goroutine that

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 )
@@ -24,20 +23,15 @@ func RequestPeer(r *http.Request) string {
 	return name
 }
 
-// RoundTripper sends HTTP requests through f. The host of the URL is a node's name ("http://node2/rpc/order"); resolve
-// returns its address. The other end must have the certificate of that node.
-func RoundTripper(f Fabric, p Proto, resolve func(node string) (addr string, ok bool)) *http.Transport {
+// RoundTripper sends HTTP requests through f. The host of the URL is a node's name ("http://node2/rpc/order").
+func RoundTripper(f Fabric, p Proto) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, hostport string) (net.Conn, error) {
 			node, _, err := net.SplitHostPort(hostport)
 			if err != nil {
 				return nil, err
 			}
-			addr, ok := resolve(node)
-			if !ok {
-				return nil, fmt.Errorf("the address of node %s is not known", node)
-			}
-			return f.Dial(ctx, addr, node, p)
+			return f.Dial(ctx, node, p)
 		},
 		MaxConnsPerHost:     connsPerPeer,
 		MaxIdleConnsPerHost: connsPerPeer,

@@ -15,17 +15,26 @@ var _ Fabric = Offline("")
 // Addr implements Fabric.
 func (o Offline) Addr() string { return string(o) }
 
+// Introduce implements Fabric and does nothing.
+func (o Offline) Introduce(_, _ string) {}
+
+// Peers implements Fabric; there are none.
+func (o Offline) Peers() []string { return nil }
+
+// Peer implements Fabric; there is none.
+func (o Offline) Peer(string) Peer { return Peer{} }
+
 // Listener implements Fabric; it is closed from the start.
 func (o Offline) Listener(Proto) net.Listener { return offlineListener{o} }
 
 // Dial implements Fabric and fails.
-func (o Offline) Dial(_ context.Context, addr, _ string, _ Proto) (net.Conn, error) {
-	return nil, fmt.Errorf("dial %s: this node is not running: %w", addr, net.ErrClosed)
+func (o Offline) Dial(_ context.Context, node string, _ Proto) (net.Conn, error) {
+	return nil, fmt.Errorf("dial %s: this node is not running: %w", node, net.ErrClosed)
 }
 
 // Send implements Fabric and fails.
-func (o Offline) Send(addr string, _ Channel, _ []byte) error {
-	return fmt.Errorf("send to %s: this node is not running: %w", addr, net.ErrClosed)
+func (o Offline) Send(node string, _ Channel, _ []byte) error {
+	return fmt.Errorf("send to %s: this node is not running: %w", node, net.ErrClosed)
 }
 
 // Datagrams implements Fabric; the channel is closed.

@@ -218,9 +218,9 @@ func (s *Secure) CertificateEnds(peer string) (ends time.Time, ok bool) {
 	return ends, ok
 }
 
-// Dial implements Fabric. It returns after the other node has accepted this node's certificate. If that
+// DialAddr opens a stream. If name is not empty, the certificate at the other end must be that node's. It returns after the other node has accepted this node's certificate. If that
 // refuses it, the error says why.
-func (s *Secure) Dial(ctx context.Context, addr, name string, p Proto) (net.Conn, error) {
+func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error) {
 	select {
 	case <-s.closed:
 		return nil, fmt.Errorf("dial %s: %w", addr, net.ErrClosed)

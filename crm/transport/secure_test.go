@@ -56,7 +56,7 @@ func TestStreamKnowsBothNames(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestStrangersTakeFewConnections(t *testing.T) {
 	if len(first) != maxJoiners {
 		t.Errorf("%d strangers are served at once, want %d", len(first), maxJoiners)
 	}
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,7 +196,7 @@ func TestExpiredCertificateServesOn(t *testing.T) {
 	b := openLogged(t, ca.issue("b", 1, time.Now().AddDate(0, -2, 0)), &log)
 	echo(t, b, ProtoRPC)
 	for range 2 {
-		c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+		c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +214,7 @@ func TestReload(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +227,7 @@ func TestReload(t *testing.T) {
 	if got, err := say(c, "hello"); err != nil || got != "a: hello" {
 		t.Fatalf("after a renewal the open connection gives %q, %v", got, err)
 	}
-	c2, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c2, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,13 +243,13 @@ func TestReload(t *testing.T) {
 	if got, err := say(c, "hello"); err == nil {
 		t.Errorf("after a's removal its connection still answers %q", got)
 	}
-	if _, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, ErrRevoked) {
+	if _, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, ErrRevoked) {
 		t.Errorf("dial of a removed node: got %v, want ErrRevoked", err)
 	}
 	if err := a.Reload(ca.issue("a", 2, time.Now().AddDate(1, 0, 0))); err != nil {
 		t.Fatal(err)
 	}
-	c3, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c3, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatalf("a has joined again, yet: %v", err)
 	}
@@ -265,7 +265,7 @@ func TestReloadOfAnotherCA(t *testing.T) {
 	ca, next := newTestCA(t), newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +276,7 @@ func TestReloadOfAnotherCA(t *testing.T) {
 	if got, err := say(c, "hello"); err != nil || got != "a: hello" {
 		t.Errorf("the open connection: %q, %v", got, err)
 	}
-	if _, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, ErrWrongCluster) {
+	if _, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, ErrWrongCluster) {
 		t.Errorf("a new connection under the former CA: %v", err)
 	}
 	removed := next.node("b")
@@ -295,7 +295,7 @@ func TestHandshakeFlood(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -314,7 +314,7 @@ func TestHandshakeFlood(t *testing.T) {
 	if got, err := say(c, "hello"); err != nil || got != "a: hello" {
 		t.Errorf("the open stream: %q, %v", got, err)
 	}
-	if err := a.Send(b.Addr(), ChannelBeat, []byte("beat")); err != nil {
+	if err := a.SendTo(b.Addr(), ChannelBeat, []byte("beat")); err != nil {
 		t.Fatal(err)
 	}
 	if d := receiveOne(t, b, ChannelBeat); string(d.Payload) != "beat" {
@@ -324,7 +324,7 @@ func TestHandshakeFlood(t *testing.T) {
 		s.Close()
 	}
 	for ctx := t.Context(); ; {
-		c, err := a.Dial(ctx, b.Addr(), "b", ProtoRPC)
+		c, err := a.DialAddr(ctx, b.Addr(), "b", ProtoRPC)
 		if err == nil {
 			c.Close()
 			return
@@ -344,7 +344,7 @@ func TestHTTP(t *testing.T) {
 	go srv.Serve(b.Listener(ProtoRPC))
 	t.Cleanup(func() { srv.Close() })
 
-	client := &http.Client{Transport: RoundTripper(a, ProtoRPC, func(node string) (string, bool) { return b.Addr(), node == "b" })}
+	client := &http.Client{Transport: RoundTripper(knowing(t, a, b), ProtoRPC)}
 	t.Cleanup(client.CloseIdleConnections)
 	resp, err := client.Get("http://b/rpc/order")
 	if err != nil {
@@ -354,7 +354,7 @@ func TestHTTP(t *testing.T) {
 	if got, _ := io.ReadAll(resp.Body); string(got) != "a asked /rpc/order" {
 		t.Errorf("got %q", got)
 	}
-	if _, err := client.Get("http://nobody/"); err == nil || !strings.Contains(err.Error(), "address of node nobody is not known") {
+	if _, err := client.Get("http://nobody/"); !errors.Is(err, ErrUnknownNode) {
 		t.Errorf("unknown node: got %v", err)
 	}
 }
@@ -370,7 +370,7 @@ func TestBurstSharesConnections(t *testing.T) {
 	}
 	go srv.Serve(b.Listener(ProtoRPC))
 	t.Cleanup(func() { srv.Close() })
-	client := &http.Client{Transport: RoundTripper(a, ProtoRPC, func(string) (string, bool) { return b.Addr(), true })}
+	client := &http.Client{Transport: RoundTripper(knowing(t, a, b), ProtoRPC)}
 	t.Cleanup(client.CloseIdleConnections)
 	var wait sync.WaitGroup
 	for range 200 {
@@ -394,7 +394,7 @@ func TestDeadPeerFailsFast(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -411,7 +411,7 @@ func TestDeadPeerFailsFast(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := a.Dial(ctx, b.Addr(), "b", ProtoRPC); !errors.Is(err, context.Canceled) {
+	if _, err := a.DialAddr(ctx, b.Addr(), "b", ProtoRPC); !errors.Is(err, context.Canceled) {
 		t.Errorf("dial with a cancelled context: %v", err)
 	}
 }
@@ -420,7 +420,7 @@ func TestCloseEndsEverything(t *testing.T) {
 	ca := newTestCA(t)
 	a, b := open(t, ca.node("a")), open(t, ca.node("b"))
 	echo(t, b, ProtoRPC)
-	c, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC)
+	c, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -438,10 +438,10 @@ func TestCloseEndsEverything(t *testing.T) {
 	}
 	for range a.Datagrams(ChannelGossip) {
 	}
-	if err := a.Send(b.Addr(), ChannelBeat, nil); !errors.Is(err, net.ErrClosed) {
+	if err := a.SendTo(b.Addr(), ChannelBeat, nil); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("send: %v", err)
 	}
-	if _, err := a.Dial(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, net.ErrClosed) {
+	if _, err := a.DialAddr(t.Context(), b.Addr(), "b", ProtoRPC); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("dial: %v", err)
 	}
 }
@@ -490,8 +490,8 @@ func TestOfflineDoesNothing(t *testing.T) {
 		t.Errorf("address %s", f.Addr())
 	}
 	_, accept := f.Listener(ProtoRPC).Accept()
-	_, dial := f.Dial(t.Context(), "10.0.0.2:7737", "b", ProtoRPC)
-	for what, err := range map[string]error{"accept": accept, "dial": dial, "send": f.Send("10.0.0.2:7737", ChannelBeat, nil)} {
+	_, dial := f.Dial(t.Context(), "b", ProtoRPC)
+	for what, err := range map[string]error{"accept": accept, "dial": dial, "send": f.Send("b", ChannelBeat, nil)} {
 		if !errors.Is(err, net.ErrClosed) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -499,4 +499,12 @@ func TestOfflineDoesNothing(t *testing.T) {
 	if _, open := <-f.Datagrams(ChannelBeat); open {
 		t.Error("a stopped node received a datagram")
 	}
+}
+
+// knowing is the Fabric of a, to which b was introduced.
+func knowing(t *testing.T, a, b *Secure) *Mesh {
+	m := NewMesh(a, "a")
+	t.Cleanup(func() { m.Close() })
+	m.Introduce("b", b.Addr())
+	return m
 }

@@ -159,14 +159,6 @@ func (c *cluster) failed() bool {
 	return len(c.problems) > 0
 }
 
-func (c *cluster) addresses() map[string]string {
-	out := make(map[string]string)
-	for _, n := range c.names {
-		out[n] = n + ":1"
-	}
-	return out
-}
-
 // form boots the machines and makes all of them voters.
 func (c *cluster) form(ctx context.Context) {
 	for i, n := range c.names {

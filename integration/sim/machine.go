@@ -209,8 +209,8 @@ func (m *machine) start(first *cib.CIB) {
 	}
 	nc := node.Config{
 		Name: m.name, Cluster: "sim", Fabric: net, Clock: m.clock, Timing: m.nextTiming(), Planner: planner(),
-		Log:   slog.New(&listener{m: m}),
-		Store: sc, Peers: c.addresses,
+		Log:      slog.New(&listener{m: m}),
+		Store:    sc,
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
 		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },
 		Fencer:   fencer{c.world}, Guard: m.guard,

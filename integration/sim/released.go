@@ -48,9 +48,9 @@ func (c *cluster) mixed() bool {
 type oldFabric struct{ *fabric.Node }
 
 // Send removes the fields that the previous release did not send.
-func (f oldFabric) Send(addr string, ch transport.Channel, payload []byte) error {
+func (f oldFabric) Send(node string, ch transport.Channel, payload []byte) error {
 	if ch != transport.ChannelBeat {
-		return f.Node.Send(addr, ch, payload)
+		return f.Node.Send(node, ch, payload)
 	}
 	messages, err := lease.Decode(payload)
 	if err != nil {
@@ -69,5 +69,5 @@ func (f oldFabric) Send(addr string, ch transport.Channel, payload []byte) error
 			messages[i] = m
 		}
 	}
-	return f.Node.Send(addr, ch, lease.Encode(messages...))
+	return f.Node.Send(node, ch, lease.Encode(messages...))
 }

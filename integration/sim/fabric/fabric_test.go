@@ -19,7 +19,7 @@ func pair(t *testing.T, n *Network) (a, b *Node, near, far net.Conn) {
 	t.Helper()
 	a, b = n.Attach("a:1", "a"), n.Attach("b:1", "b")
 	l := b.Listener(transport.ProtoRaft)
-	near, err := a.Dial(t.Context(), "b:1", "b", transport.ProtoRaft)
+	near, err := a.DialAddr(t.Context(), "b:1", "b", transport.ProtoRaft)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,14 +112,14 @@ func TestDialThroughACutEndsWithItsContext(t *testing.T) {
 		n.Isolate("b:1")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := a.Dial(ctx, "b:1", "", transport.ProtoRPC); err == nil {
+		if _, err := a.DialAddr(ctx, "b:1", "", transport.ProtoRPC); err == nil {
 			t.Fatal("dialled through a cut")
 		}
 		n.HealAll()
-		if _, err := a.Dial(t.Context(), "b:1", "z", transport.ProtoRPC); err == nil {
+		if _, err := a.DialAddr(t.Context(), "b:1", "z", transport.ProtoRPC); err == nil {
 			t.Fatal("dialled b as z")
 		}
-		c, err := a.Dial(t.Context(), "b:1", "b", transport.ProtoRPC)
+		c, err := a.DialAddr(t.Context(), "b:1", "b", transport.ProtoRPC)
 		if err != nil || transport.PeerName(c) != "b" {
 			t.Fatalf("dial: %v", err)
 		}
@@ -134,7 +134,7 @@ func TestDatagrams(t *testing.T) {
 		in := b.Datagrams(transport.ChannelBeat)
 		n.SetFaults(Faults{Delay: time.Millisecond, Loss: 0.5, Duplicate: 0.1})
 		for range 200 {
-			if err := a.Send("b:1", transport.ChannelBeat, []byte("beat")); err != nil {
+			if err := a.SendTo("b:1", transport.ChannelBeat, []byte("beat")); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -142,7 +142,7 @@ func TestDatagrams(t *testing.T) {
 		if got := len(in); got < 70 || got > 150 {
 			t.Errorf("%d of 200 arrived at half loss and a tenth doubled", got)
 		}
-		if err := a.Send("b:1", transport.ChannelBeat, make([]byte, transport.MaxDatagram+1)); err == nil {
+		if err := a.SendTo("b:1", transport.ChannelBeat, make([]byte, transport.MaxDatagram+1)); err == nil {
 			t.Error("a datagram above the limit was taken")
 		}
 		b.Close()

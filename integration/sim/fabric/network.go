@@ -39,6 +39,7 @@ type Network struct {
 	rand   *rand.Rand
 	faults Faults
 	nodes  map[string]*Node
+	homes  map[string]string // the address at which each name was first attached
 	cuts   map[link]bool
 	holds  map[link]bool
 	barred map[string]bool // addresses whose connections peers refuse
@@ -52,6 +53,7 @@ func New(seed uint64) *Network {
 	return &Network{
 		rand:  rand.New(rand.NewPCG(seed, 0x5e5701e)),
 		nodes: make(map[string]*Node),
+		homes: make(map[string]string),
 		cuts:  make(map[link]bool),
 		holds: make(map[link]bool), barred: make(map[string]bool),
 		conns: make(map[*conn]bool),
@@ -72,6 +74,9 @@ func (n *Network) Attach(addr, name string) *Node {
 		panic(fmt.Sprintf("fabric: %s is still attached at %s", old.name, addr))
 	}
 	n.nodes[addr] = node
+	if n.homes[name] == "" {
+		n.homes[name] = addr
+	}
 	n.mu.Unlock()
 	n.wake()
 	return node

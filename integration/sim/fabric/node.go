@@ -41,8 +41,8 @@ func (n *Node) Listener(p transport.Proto) net.Listener {
 	return l
 }
 
-// Dial implements transport.Fabric. It waits while there is a cut, until ctx ends.
-func (n *Node) Dial(ctx context.Context, addr, name string, p transport.Proto) (net.Conn, error) {
+// DialAddr opens a stream to an address. It waits while there is a cut, until ctx ends.
+func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Proto) (net.Conn, error) {
 	fail := func(why string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "fabric", Addr: address(addr), Err: fmt.Errorf("%s: %s", p, why)}
 	}
@@ -109,8 +109,8 @@ func (n *Node) accept(from *Node, p transport.Proto) (net.Conn, error) {
 	return nil, refused
 }
 
-// Send implements transport.Fabric.
-func (n *Node) Send(addr string, ch transport.Channel, payload []byte) error {
+// SendTo sends a datagram to an address.
+func (n *Node) SendTo(addr string, ch transport.Channel, payload []byte) error {
 	if len(payload) > transport.MaxDatagram {
 		return fmt.Errorf("a datagram to %s has %d bytes; the limit is %d", addr, len(payload), transport.MaxDatagram)
 	}
@@ -135,10 +135,10 @@ func (n *Network) deliver(from, to string, ch transport.Channel, payload []byte,
 	arrive := func() {
 		n.mu.Lock()
 		peer := n.nodes[to]
-		through := n.open(from, to)
+		through, sender := n.open(from, to), n.nameAt(from)
 		n.mu.Unlock()
 		if peer != nil && through {
-			peer.queue(ch).put(transport.Datagram{From: from, Payload: payload})
+			peer.queue(ch).put(transport.Datagram{From: sender, Addr: from, Payload: payload})
 		}
 	}
 	if after == 0 {
