@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -150,7 +151,7 @@ func (v *View) summaryElement() *cib.Element {
 
 // fencingTimeout is the property in milliseconds.
 func fencingTimeout(o status.Options) int64 {
-	if ms, ok := status.Millis(o.Text("fencing-timeout")); ok {
+	if ms, ok := effective.Millis(o.Text("fencing-timeout")); ok {
 		return ms
 	}
 	return transition.DefaultFencingTimeout.Milliseconds()

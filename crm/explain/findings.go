@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -264,7 +265,7 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 		return "this part of the cluster has no quorum"
 	}
 	for _, c := range s.Config.Constraints {
-		if k, is := c.(*model.Ticket); is && k.Resource == s.Resources[clone].BaseID && status.ParseRole(k.Role) == status.RolePromoted && !t.granted(k.Ticket) {
+		if k, is := c.(*model.Ticket); is && k.Resource == s.Resources[clone].BaseID && effective.ParseRole(k.Role) == status.RolePromoted && !t.granted(k.Ticket) {
 			return "ticket " + k.Ticket + " is not granted (" + k.ID + ")"
 		}
 	}
@@ -282,11 +283,11 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	for _, c := range s.Config.Constraints {
 		switch c := c.(type) {
 		case *model.Location:
-			if c.Resource == s.Resources[clone].BaseID && status.ParseRole(c.Role) == status.RolePromoted && (c.Node == "" || c.Node == s.Nodes[n].Name) {
+			if c.Resource == s.Resources[clone].BaseID && effective.ParseRole(c.Role) == status.RolePromoted && (c.Node == "" || c.Node == s.Nodes[n].Name) {
 				about = append(about, "location "+c.ID)
 			}
 		case *model.Colocation:
-			if c.Dependent == s.Resources[clone].BaseID && status.ParseRole(c.DependentRole) == status.RolePromoted {
+			if c.Dependent == s.Resources[clone].BaseID && effective.ParseRole(c.DependentRole) == status.RolePromoted {
 				about = append(about, "colocation "+c.ID)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/status"
 	"systole/crm/tools"
@@ -297,7 +298,7 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 		ms := int64(0)
 		if len(op) > 1 {
 			var ok bool
-			if ms, ok = status.Millis(op[1]); !ok {
+			if ms, ok = effective.Millis(op[1]); !ok {
 				return exit.Errorf(exit.Usage, "%q is not an interval; write it in seconds", op[1])
 			}
 		}

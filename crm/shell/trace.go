@@ -7,8 +7,8 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 )
 
 // resourceTrace has an agent's operations write traces, or ends that.
@@ -31,7 +31,7 @@ func resourceTrace(on bool) func(context.Context, *call) error {
 		if actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}; op != "" && !slices.Contains(actions, op) {
 			return exit.Errorf(exit.Usage, "%q is not an operation of an agent%s", op, didYouMean(op, actions))
 		}
-		if _, ok := status.Millis(interval); interval != "" && !ok {
+		if _, ok := effective.Millis(interval); interval != "" && !ok {
 			return exit.Errorf(exit.Usage, "%q is not an interval; write 10s, or 10", interval)
 		}
 		var mute []string // resources whose agents write no traces
@@ -59,8 +59,8 @@ func resourceTrace(on bool) func(context.Context, *call) error {
 
 // sameInterval compares times: 10, 10s and 10000ms are one interval.
 func sameInterval(a, b string) bool {
-	x, ok1 := status.Millis(a)
-	y, ok2 := status.Millis(b)
+	x, ok1 := effective.Millis(a)
+	y, ok2 := effective.Millis(b)
 	return ok1 && ok2 && x == y
 }
 

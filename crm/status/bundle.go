@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 )
 
@@ -26,9 +27,9 @@ const (
 func (m *maker) bundle(id ResID) {
 	c := m.Resources[id].Config
 	spec := c.Bundle
-	b := &BundleState{PerHost: max(limit(spec.ReplicasPerHost, 1), 1), PromotedMax: limit(spec.PromotedMax, 0), Image: spec.Image, Member: NoRes}
+	b := &BundleState{PerHost: max(effective.Limit(spec.ReplicasPerHost, 1), 1), PromotedMax: effective.Limit(spec.PromotedMax, 0), Image: spec.Image, Member: NoRes}
 	m.Resources[id].Bundle = b
-	replicas := max(limit(spec.Replicas, b.PromotedMax), 1)
+	replicas := max(effective.Limit(spec.Replicas, b.PromotedMax), 1)
 	if replicas > cib.MaxReplicas {
 		m.problem("bundle %s: replicas is %d, made %d", c.ID, replicas, cib.MaxReplicas)
 		replicas = cib.MaxReplicas
@@ -198,7 +199,7 @@ func containerParams(spec *model.BundleSpec, bundle string, i int, addresses []s
 	}
 	run.WriteString(" ")
 	for j, address := range addresses {
-		if truthOr(spec.AddHost, true) {
+		if effective.TruthOr(spec.AddHost, true) {
 			option("--add-host=%s-%d:%s", bundle, j, address)
 		} else {
 			option("--hosts-entry=%s=%s-%d", address, bundle, j)
@@ -233,17 +234,14 @@ func addressRange(first string, count int) []string {
 	return out
 }
 
-// guestConnection is the connection to the guest node that a resource says it is, nil for none. Only what is written in the resource itself counts.
+// guestConnection is the connection to the guest node that a resource says it is, nil for none.
 func (m *maker) guestConnection(r *model.Resource) *model.Resource {
-	own := map[string]string{}
-	for pair := range cib.Pairs(r.Source, "meta_attributes") {
-		own[pair.Get("name")] = pair.Get("value")
-	}
+	own := effective.Guest(r)
 	name := own["remote-node"]
 	if name == "" {
 		return nil
 	}
-	if within(m.Config.Resources, func(r *model.Resource) bool { return r.ID == name }) {
+	if effective.Any(m.Config.Resources, func(r *model.Resource) bool { return r.ID == name }) {
 		m.problem("%s: no guest node %s, as a resource has that name", r.ID, name)
 		return nil
 	}

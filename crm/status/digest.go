@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/transition"
 )
 
@@ -39,7 +40,7 @@ func DigestOf(params map[string]string) string {
 
 // CompareDigests compares the parameters a history entry ran with to the present ones.
 func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests {
-	ms, _ := Millis(op.Get("interval") + "ms")
+	ms, _ := effective.Millis(op.Get("interval") + "ms")
 	task := op.Get("operation")
 	meta := ev.OpMeta(r, task, uint32(ms), false)
 	own := ev.OpParams(meta.Config, n)

@@ -2,13 +2,15 @@ package status
 
 import (
 	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
 	"systole/crm/rules"
 )
 
 // Evaluator answers questions about a [Status] whose answers depend on rules: parameters on a node, the effective meta
 // attributes of an operation. It notes when an answer may change; an Evaluator belongs to one goroutine.
 type Evaluator struct {
-	*rules.Sets
+	*effective.View
 	// BundleHost finds the node on which the container behind a bundle's connection is or will be; nil while nothing is placed.
 	BundleHost func(ResID) (string, bool)
 	// Memory spares it what an earlier run has found out; may be nil.
@@ -21,7 +23,7 @@ type Evaluator struct {
 
 // Evaluator makes a new one.
 func (s *Status) Evaluator() *Evaluator {
-	return &Evaluator{Sets: rules.NewSets(s.Source.Child("configuration")), s: s,
+	return &Evaluator{View: effective.Of(s.Config, s.Now), s: s,
 		history: map[NodeID]map[string]*cib.Element{}, fails: map[NodeID]map[string][]failure{}}
 }
 
@@ -37,12 +39,6 @@ func (ev *Evaluator) History(n NodeID, name string) *cib.Element {
 	return ev.history[n][name]
 }
 
-// InEffect tells whether an element's lifetime, if it has one, covers the present.
-func (ev *Evaluator) InEffect(e *cib.Element) bool {
-	lifetime := e.Child("lifetime")
-	return lifetime == nil || ev.Holds(rules.EvalAll(lifetime, rules.Facts{Now: ev.s.Now, Sets: ev.Sets}))
-}
-
 // RuleHolds evaluates a location rule for a resource on a node. The submatches are the groups of a resource pattern.
 func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches []string) bool {
 	var known *ruling
@@ -52,10 +48,10 @@ func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches 
 		}
 	}
 	own := false // the answer may be another one for another resource
-	facts := ev.facts(n)
+	facts := ev.Facts(ev.on(n))
 	facts.Submatches = submatches
-	facts.Meta = func(name string) (string, bool) { own = true; return lookup(ev.s.Resources[r].Meta)(name) }
-	facts.Param = func(name string) (string, bool) { own = true; return lookup(ev.Params(r, n))(name) }
+	facts.Meta = func(name string) (string, bool) { own = true; return effective.Lookup(ev.s.Resources[r].Meta)(name) }
+	facts.Param = func(name string) (string, bool) { own = true; return effective.Lookup(ev.Params(r, n))(name) }
 	answer := rules.Eval(rule, facts)
 	if known != nil {
 		known.known[n], known.holds[n] = !own && answer.Next.IsZero(), answer.Holds()
@@ -63,34 +59,19 @@ func (ev *Evaluator) RuleHolds(rule *cib.Element, r ResID, n NodeID, submatches 
 	return ev.Holds(answer)
 }
 
-// facts are what rules may know about a node.
-func (ev *Evaluator) facts(n NodeID) rules.Facts {
-	facts := rules.Facts{Now: ev.s.Now, Sets: ev.Sets}
-	if n != NoNode {
-		facts.Attr = lookup(ev.s.Nodes[n].Attributes)
+// on are the attributes of a node, nil for NoNode.
+func (ev *Evaluator) on(n NodeID) effective.Attributes {
+	if n == NoNode {
+		return nil
 	}
-	return facts
-}
-
-func lookup(values map[string]string) func(string) (string, bool) {
-	return func(name string) (string, bool) {
-		v, ok := values[name]
-		return v, ok
-	}
+	return ev.s.Nodes[n].Attributes
 }
 
 // Params are the instance attributes of a resource and its ancestors on a node (NoNode: as without any node).
 func (ev *Evaluator) Params(r ResID, node NodeID) map[string]string {
-	values := map[string]string{}
-	for p := r; p != NoRes; p = ev.s.Resources[p].Parent {
-		ev.Collect(values, ev.s.Resources[p].Config.Params, ev.facts(node))
+	var within []*model.Resource
+	for p := ev.s.Resources[r].Parent; p != NoRes; p = ev.s.Resources[p].Parent {
+		within = append(within, ev.s.Resources[p].Config)
 	}
-	return values
-}
-
-// values are what sets say on a node (NoNode: as without any node).
-func (ev *Evaluator) values(sets []*cib.Element, node NodeID) map[string]string {
-	values := map[string]string{}
-	ev.Collect(values, sets, ev.facts(node))
-	return values
+	return ev.View.Params(effective.Resource{Resource: ev.s.Resources[r].Config, Within: within}, ev.on(node))
 }

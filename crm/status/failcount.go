@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/score"
 	"systole/resources"
 )
@@ -87,7 +88,7 @@ func (ev *Evaluator) blocks(r ResID, n NodeID, entry *cib.Element) bool {
 	rsc := &ev.s.Resources[r]
 	blocks := func(entry *cib.Element) bool {
 		e := readEntry(entry)
-		op := FindOp(rsc.Config, string(e.task), e.interval, true)
+		op := effective.FindOp(rsc.Config, string(e.task), e.interval, true)
 		return op != nil && strings.EqualFold(op.Source.Get("on-fail"), "block") &&
 			e.valid() && !e.running() && (e.status != resources.StatusDone || e.code != e.expected)
 	}

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/isotime"
 	"systole/crm/model"
-	"systole/crm/rules"
 	"systole/crm/score"
 )
 
@@ -31,7 +31,7 @@ func (m *maker) make() {
 	for _, r := range m.Config.Resources {
 		m.impliedNodes(r)
 	}
-	m.Unfencing = within(m.Config.Resources, func(r *model.Resource) bool { return r.Class == "stonith" && m.meta(r, nil)["provides"] == "unfencing" })
+	m.Unfencing = effective.Any(m.Config.Resources, func(r *model.Resource) bool { return r.Class == "stonith" && m.meta(r, nil)["provides"] == "unfencing" })
 	m.HaveFencing = m.Options.Truth("have-watchdog")
 	for _, r := range append(slices.Clone(m.Config.Resources), m.guests...) {
 		m.resource(r, NoRes, "")
@@ -40,11 +40,6 @@ func (m *maker) make() {
 		m.HaveFencing = m.HaveFencing || m.Resources[i].FenceDevice
 		m.contain(&m.Resources[i])
 	}
-}
-
-// within tells whether one of the resources, or of those in them, is such.
-func within(resources []*model.Resource, such func(*model.Resource) bool) bool {
-	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return such(r) || within(r.Members, such) })
 }
 
 var nodeKinds = map[string]NodeKind{"remote": Remote, "ping": Ping}
@@ -145,15 +140,6 @@ func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 // clone makes a clone's instances, at least one: what is looked for must have a name.
 func (m *maker) clone(id ResID) {
 	r := &m.Resources[id]
-	member := r.Config.Members[0]
-	r.Clone = &CloneOptions{
-		Max: limit(r.Meta["clone-max"], max(len(m.Nodes), 1)), NodeMax: limit(r.Meta["clone-node-max"], 1),
-		Ordered: cib.True(r.Meta["ordered"]), Interleave: cib.True(r.Meta["interleave"]), Member: member,
-	}
-	if r.Promotable {
-		r.Clone.PromotedMax = limit(cmp.Or(r.Meta["promoted-max"], r.Meta["master-max"]), 1)
-		r.Clone.PromotedNodeMax = limit(cmp.Or(r.Meta["promoted-node-max"], r.Meta["master-node-max"]), 1)
-	}
 	if most := max(cib.MaxCloneInstances, len(m.Nodes)); r.Clone.Max > most {
 		m.problem("clone %s: clone-max is %d, made %d", r.ID, r.Clone.Max, most)
 		r.Clone.Max = most
@@ -172,27 +158,12 @@ func (m *maker) instance(clone ResID, number int) ResID {
 	return m.resource(m.Resources[clone].Clone.Member, clone, strconv.Itoa(number))
 }
 
-// meta are the meta attributes in force: the resource's own, those of what it is in, the defaults. What the element itself
-// says, as its id and agent, counts as its own.
+// meta are the meta attributes in force for a resource in a parent, which may be nil.
 func (m *maker) meta(c *model.Resource, parent *Resource) map[string]string {
-	meta := map[string]string{}
-	for _, a := range c.Source.Attrs() {
-		meta[a.Name] = a.Value
+	if parent == nil {
+		return m.ev.Inherit(c, nil, nil)
 	}
-	facts := rules.Facts{Now: m.Now}
-	if c.Kind == model.Primitive {
-		facts.Agent = &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type}
-	}
-	m.ev.Collect(meta, c.Meta, facts)
-	if parent != nil {
-		for name, value := range parent.Meta {
-			if _, own := meta[name]; !own && parent.Config.Source.Get(name) != value {
-				meta[name] = value
-			}
-		}
-	}
-	m.ev.Collect(meta, m.Config.ResourceDefaults, facts)
-	return meta
+	return m.ev.Inherit(c, parent.Config, parent.Meta)
 }
 
 // describe reads a resource's properties out of its meta attributes.
@@ -206,39 +177,39 @@ func (m *maker) describe(r *Resource, parent *Resource) {
 	}
 	r.FailureTimeout, _ = isotime.ParseInterval(meta["failure-timeout"])
 	r.MultipleActive = multipleActive[strings.ToLower(meta["multiple-active"])]
-	r.Managed = truthOr(meta["is-managed"], truthOr(m.Options.All["is-managed-default"], true))
+	r.Managed = effective.TruthOr(meta["is-managed"], effective.TruthOr(m.Options.All["is-managed-default"], true))
 	if m.Options.Maintenance || cib.True(meta["maintenance"]) {
 		r.Maintenance, r.Managed = true, false
 	}
-	r.Critical = truthOr(meta["critical"], true)
+	r.Critical = effective.TruthOr(meta["critical"], true)
 	r.Notify = cib.True(meta["notify"])
 	r.Internal = cib.True(meta["internal"]) && r.Kind == model.Primitive
 	if r.Kind == model.Clone {
-		r.Promotable = cib.True(meta["promotable"]) || c.OldPromotable
+		r.Clone = &CloneOptions{effective.ReadClone(c, meta, len(m.Nodes)), c.Members[0]}
+		r.Promotable = r.Clone.Promotable
 	} else if parent != nil {
-		r.Promotable = parent.Promotable && truthOr(meta["promotable"], true)
+		r.Promotable = parent.Promotable && effective.TruthOr(meta["promotable"], true)
 	}
 	r.FenceDevice = c.Class == "stonith"
 	r.RemoteConnection = r.Kind == model.Primitive && isConnection(c)
-	r.AllowMigrate = truthOr(meta["allow-migrate"], r.RemoteConnection && meta["container"] == "")
+	r.AllowMigrate = effective.TruthOr(meta["allow-migrate"], r.RemoteConnection && meta["container"] == "")
 	r.Unique = true
 	switch {
 	case r.Kind == model.Clone:
-		r.Unique = truthOr(meta["globally-unique"], leadingNumber(meta["clone-node-max"]) > 1) &&
-			!within(c.Members, func(r *model.Resource) bool { return r.Class == "lsb" }) // init scripts cannot tell two instances apart
+		r.Unique = r.Clone.Unique
 	case r.Kind == model.Bundle:
-		r.Unique = leadingNumber(c.Bundle.ReplicasPerHost) > 1
+		r.Unique = effective.Number(c.Bundle.ReplicasPerHost) > 1
 	case parent != nil && parent.Kind != model.Bundle:
 		r.Unique = parent.Unique
 	}
 	m.requirements(r)
 	if r.RemoteConnection {
-		if text := m.ev.values(c.Params, NoNode)["reconnect_interval"]; text != "" {
+		if text := m.ev.View.Params(effective.Resource{Resource: c}, nil)["reconnect_interval"]; text != "" {
 			r.ReconnectInterval, _ = isotime.ParseInterval(text)
 			r.FailureTimeout = r.ReconnectInterval
 		}
 	}
-	r.Utilization = amounts(m.ev.values(c.Utilization, NoNode))
+	r.Utilization = amounts(m.ev.Utilization(c))
 	r.NextRole = r.cap()
 	if r.NextRole != RoleUnknown {
 		r.NextRoleReason = "target-role"
@@ -252,7 +223,7 @@ func unpromotable(c *model.Resource) bool {
 
 // cap is the role that target-role keeps a resource from exceeding, RoleUnknown for no cap.
 func (r *Resource) cap() Role {
-	switch role := ParseRole(r.Meta["target-role"]); {
+	switch role := effective.TargetRole(r.Meta); {
 	case role == RoleStopped, role == RoleUnpromoted && r.Promotable:
 		return role
 	}

@@ -2,13 +2,13 @@ package status
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/score"
 )
 
@@ -178,39 +178,15 @@ func (m *maker) fence(n *Node, why string) {
 	n.Unclean, n.UncleanReason = true, cmp.Or(n.UncleanReason, why)
 }
 
-// attributes puts together what is known of a node: its configuration, over it what holds until it restarts, and what it is.
+// attributes reads those of a node, and what they say about its state.
 func (m *maker) attributes(n *Node) {
 	kind := cmp.Or(map[NodeKind]string{Remote: "remote", Guest: "container"}[n.Kind], "cluster")
 	n.IsDC = n.ID != "" && n.ID == m.Source.Get("dc-uuid")
 	if n.IsDC {
 		m.DC = n.Index
 	}
-	n.Attributes = map[string]string{"#uname": n.Name, "#id": n.ID, "#kind": kind, "#is_dc": strconv.FormatBool(n.IsDC)}
-	facts := m.ev.facts(n.Index)
-	own := map[string]string{}
-	amount := map[string]string{}
-	transient := n.State.Child("transient_attributes")
-	for set := range transient.Each("instance_attributes") {
-		m.ev.Pairs(own, set)
-	}
-	for set := range transient.Each("utilization") {
-		m.ev.Pairs(amount, set)
-	}
-	for i := range m.Config.Nodes {
-		if c := &m.Config.Nodes[i]; c.Name == n.Name {
-			m.ev.Collect(own, c.Attributes, facts)
-			m.ev.Collect(amount, c.Utilization, facts)
-			break
-		}
-	}
-	n.Utilization = amounts(amount)
-	maps.Copy(n.Attributes, own)
-	if cluster := m.Options.All["cluster-name"]; cluster != "" {
-		n.Attributes["#cluster-name"], n.Attributes["#site-name"] = cluster, cluster
-	}
-	if site, set := own["site-name"]; set {
-		n.Attributes["#site-name"] = site
-	}
+	own, amount := m.ev.Describe(effective.Node{ID: n.ID, Name: n.Name, Kind: kind, State: n.State}, m.Options.All["cluster-name"])
+	n.Attributes, n.Utilization = own, amounts(amount)
 	n.Standby = cib.True(own["standby"])
 	n.Maintenance = cib.True(own["maintenance"])
 	n.RemoteWasFenced = n.IsRemote() && n.State != nil && cib.True(n.State.Get("node_fenced"))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/resources"
 )
 
@@ -111,7 +112,7 @@ func (ev *Evaluator) Agrees(r ResID, n NodeID, history *cib.Element) bool {
 
 func (ev *Evaluator) agrees(r ResID, n NodeID, entries []entry) bool {
 	return !slices.ContainsFunc(sinceStart(entries), func(e entry) bool {
-		if e.recurring() && FindOp(ev.s.Resources[r].Config, string(e.task), e.interval, false) == nil {
+		if e.recurring() && effective.FindOp(ev.s.Resources[r].Config, string(e.task), e.interval, false) == nil {
 			return true
 		}
 		return (e.recurring() || Establishes(string(e.task))) && ev.CompareDigests(r, n, e.op).Change != Unchanged

@@ -3,9 +3,9 @@ package status
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
+	"systole/crm/effective"
 	"systole/crm/model"
 )
 
@@ -94,9 +94,7 @@ func (r *Resource) ActiveOn(n NodeID) bool { return slices.Contains(r.Active, n)
 
 // CloneOptions are a clone's numbers.
 type CloneOptions struct {
-	Max, NodeMax                 int
-	PromotedMax, PromotedNodeMax int
-	Ordered, Interleave          bool
+	effective.Clone
 	// Member is the configured resource that is cloned.
 	Member *model.Resource
 }
@@ -133,26 +131,13 @@ const (
 var multipleActive = map[string]MultipleActive{"stop_only": StopOnly, "block": BlockMultiple, "stop_unexpected": StopUnexpected}
 
 // Role is the role of a resource instance.
-type Role uint8
+type Role = effective.Role
 
-// The roles. Started is what a resource without roles has when active.
+// The roles.
 const (
-	RoleUnknown Role = iota
-	RoleStopped
-	RoleStarted
-	RoleUnpromoted
-	RolePromoted
+	RoleUnknown    = effective.RoleUnknown
+	RoleStopped    = effective.RoleStopped
+	RoleStarted    = effective.RoleStarted
+	RoleUnpromoted = effective.RoleUnpromoted
+	RolePromoted   = effective.RolePromoted
 )
-
-var roleNames = [...]string{"Unknown", "Stopped", "Started", "Unpromoted", "Promoted"}
-
-// roles are by present and former names.
-var roles = map[string]Role{
-	"stopped": RoleStopped, "started": RoleStarted, "unpromoted": RoleUnpromoted, "slave": RoleUnpromoted, "promoted": RolePromoted, "master": RolePromoted,
-}
-
-// String is the role's present-day name.
-func (r Role) String() string { return roleNames[r] }
-
-// ParseRole reads a role by its present or former name, in any case; RoleUnknown for anything else.
-func ParseRole(s string) Role { return roles[strings.ToLower(s)] }

@@ -2,30 +2,10 @@ package status
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 
-	"systole/crm/cib"
-	"systole/crm/isotime"
+	"systole/crm/effective"
 )
-
-// truthOr reads a boolean, otherwise if it is none.
-func truthOr(s string, otherwise bool) bool {
-	if v, ok := cib.ParseBool(s); ok {
-		return v
-	}
-	return otherwise
-}
-
-// Millis reads a length of time as the CIB writes them ("10s", "5min", "PT1H", a bare number of seconds), in
-// milliseconds; ok is false for anything else.
-func Millis(s string) (ms int64, ok bool) {
-	d, err := isotime.ParseInterval(s)
-	if rest, iso := strings.CutPrefix(s, "P"); err != nil && iso { // P10S, without the T, is what some tools write
-		d, err = isotime.ParseInterval("PT" + rest)
-	}
-	return d.Milliseconds(), err == nil
-}
 
 // BaseName is a resource name without an instance number: "web" for "web:3".
 func BaseName(id string) string {
@@ -86,24 +66,9 @@ func MergeSort[T any](list []T, compare func(a, b T) int) {
 func amounts(values map[string]string) map[string]int {
 	out := make(map[string]int, len(values))
 	for name, value := range values {
-		out[name] = leadingNumber(value)
+		out[name] = effective.Number(value)
 	}
 	return out
-}
-
-// leadingNumber is the whole number that a text begins with, 0 without one.
-func leadingNumber(s string) int {
-	rest := strings.TrimLeft(strings.TrimLeft(s, "+-"), digits)
-	n, _ := strconv.Atoi(s[:len(s)-len(rest)])
-	return n
-}
-
-// limit reads how many there may be of something.
-func limit(s string, otherwise int) int {
-	if s == "" {
-		return otherwise
-	}
-	return max(leadingNumber(s), 0)
 }
 
 // FalseFirst compares two facts for a sort: what is not so comes first.

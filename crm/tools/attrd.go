@@ -4,10 +4,11 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 	"systole/crm/tools/call"
 )
 
@@ -72,7 +73,7 @@ var AttrdUpdater = call.Tool{
 				}
 			}
 			if hasDelay {
-				ms, ok := status.Millis(*delay)
+				ms, ok := effective.Millis(*delay)
 				if !ok {
 					return exit.Errorf(exit.Usage, "%q is not a time; write 5s or a number of seconds", *delay)
 				}

@@ -7,11 +7,12 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/score"
-	"systole/crm/status"
 	"systole/crm/tools/call"
 )
 
@@ -162,7 +163,7 @@ func askFailcount(p *program, rsc, node, op, interval string, quiet bool) error 
 	}
 	shown := "fail-count-" + rsc
 	if op != "" {
-		ms, _ := status.Millis(interval)
+		ms, _ := effective.Millis(interval)
 		shown += fmt.Sprintf("#%s_%d", op, ms)
 	}
 	total := score.Score(0)

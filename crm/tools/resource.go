@@ -5,8 +5,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 	"systole/crm/tools/call"
 )
 
@@ -33,7 +34,7 @@ func failureOf(part, op, interval string) bool {
 	if i := strings.LastIndexByte(part, '_'); i >= 0 {
 		name, ms = part[:i], part[i+1:]
 	}
-	want, _ := status.Millis(interval)
+	want, _ := effective.Millis(interval)
 	return name == op && ms == strconv.FormatInt(want, 10)
 }
 

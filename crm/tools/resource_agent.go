@@ -10,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/status"
 	"systole/crm/tools/call"
@@ -32,7 +33,7 @@ func (a *resourceCall) forceAction(p *program, action string) error {
 	}
 	req := api.ForceRequest{Resource: a.resource, Action: real}
 	fmt.Sscanf(a.checkLevel, "%d", &req.Level)
-	if ms, ok := status.Millis(a.timeout); ok {
+	if ms, ok := effective.Millis(a.timeout); ok {
 		req.Timeout = api.Millis(ms)
 	}
 	reply, err := client.Force(p.Ctx, req)

@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/rules"
@@ -242,7 +243,7 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 	if refresh {
 		r.Verb = api.ResourceRefresh
 	}
-	if ms, ok := status.Millis(a.interval); ok {
+	if ms, ok := effective.Millis(a.interval); ok {
 		r.Interval = api.Millis(ms)
 	}
 	reply, err := client.Resource(p.Ctx, r)

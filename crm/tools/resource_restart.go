@@ -9,8 +9,8 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 )
 
 // wait waits until the cluster has nothing to do.
@@ -21,7 +21,7 @@ func (a *resourceCall) wait(p *program) error {
 	}
 	var limit time.Duration
 	if a.timeout != "" {
-		ms, ok := status.Millis(a.timeout)
+		ms, ok := effective.Millis(a.timeout)
 		if !ok {
 			return exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", a.timeout)
 		}

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 	"systole/crm/tools/call"
 	"systole/resources"
 )
@@ -114,7 +115,7 @@ func (a *stonithCall) fence(p *program, client *api.Client, action, target, tag 
 		if t.text == "" {
 			continue
 		}
-		ms, ok := status.Millis(t.text)
+		ms, ok := effective.Millis(t.text)
 		if !ok {
 			return exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", t.text)
 		}

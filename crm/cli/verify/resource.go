@@ -7,9 +7,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/options"
-	"systole/crm/status"
 	"systole/resources"
 )
 
@@ -166,7 +166,7 @@ func (c *checker) operations(e *cib.Element) {
 	for op := range e.Child("operations").Each("op") {
 		for _, attr := range []string{"interval", "timeout"} {
 			value := op.Get(attr)
-			if _, ok := status.Millis(value); !ok && value != "" {
+			if _, ok := effective.Millis(value); !ok && value != "" {
 				c.told[op.ID()] = true
 				c.add(cib.Error, e.ID(), "op %s: %s %q is not a time; write 10s, 5min or a number of seconds", op.Get("name"), attr, value)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/fencing"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -43,7 +44,7 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 		}
 		var gets, write []string
 		for _, l := range limits {
-			if want, _ := status.Millis(l.advised); l.gets < time.Duration(want)*time.Millisecond {
+			if want, _ := effective.Millis(l.advised); l.gets < time.Duration(want)*time.Millisecond {
 				gets, write = append(gets, fmt.Sprintf("%s %gs", l.action, l.gets.Seconds())), append(write, l.setting+l.advised)
 			}
 		}
@@ -82,8 +83,8 @@ func operationLimits(ev *status.Evaluator, r *status.Resource, m *resources.Meta
 	implied(r.Notify && r.Instance != "", "notify")
 	implied(r.AllowMigrate, "migrate_to", "migrate_from")
 	for _, op := range r.Config.Ops {
-		millis, _ := status.Millis(op.Interval)
-		if k := (key{op.Name, millis}); !slices.Contains(keys, k) && status.FindOp(r.Config, op.Name, uint32(millis), false) != nil {
+		millis, _ := effective.Millis(op.Interval)
+		if k := (key{op.Name, millis}); !slices.Contains(keys, k) && effective.FindOp(r.Config, op.Name, uint32(millis), false) != nil {
 			keys = append(keys, k)
 		}
 	}
@@ -125,7 +126,7 @@ func fenceLimits(params map[string]string, whole time.Duration, m *resources.Met
 // one for the role.
 func Advised(m *resources.Metadata, action, role, level string) string {
 	depth := func(text string) int { n, _ := strconv.Atoi(text); return n }
-	promoted := func(text string) bool { return status.ParseRole(text) == status.RolePromoted }
+	promoted := func(text string) bool { return effective.ParseRole(text) == status.RolePromoted }
 	fit := func(a resources.ActionSpec) []int {
 		byDepth, byRole := depth(a.Depth), 0
 		if byDepth > depth(level) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -85,7 +86,7 @@ func (p *planner) attributes(s *step, a *transition.Action) []cib.Attr {
 		}
 		m[meta+"op_target_rc"] = strconv.Itoa(int(expected[role]))
 	case recurring:
-		if want := expected[status.ParseRole(op.Values["role"])]; want != resources.OK {
+		if want := expected[effective.ParseRole(op.Values["role"])]; want != resources.OK {
 			m[meta+"op_target_rc"] = strconv.Itoa(int(want))
 		}
 	case leave, arrive:

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -62,11 +63,11 @@ func (p *planner) changed(r *status.Resource, n status.NodeID, entry *cib.Elemen
 }
 
 func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) {
-	ms, _ := status.Millis(op.Get("interval") + "ms")
+	ms, _ := effective.Millis(op.Get("interval") + "ms")
 	place := p.node[r.Index]
 	task := op.Get("operation")
 	if ms > 0 {
-		switch removed := status.FindOp(r.Config, task, uint32(ms), false) == nil; {
+		switch removed := effective.FindOp(r.Config, task, uint32(ms), false) == nil; {
 		case removed && p.s.Options.Truth("cancel-removed-actions"):
 			x := p.cancel(r, n, task, uint32(ms), "orphan")
 			p.steps[x].impossible = place != n // it ends with the stop

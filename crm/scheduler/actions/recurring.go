@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -28,7 +29,7 @@ func (p *planner) recurring(r *status.Resource) {
 	}
 	for i := range r.Config.Ops {
 		op := &r.Config.Ops[i]
-		ms, ok := status.Millis(op.Interval)
+		ms, ok := effective.Millis(op.Interval)
 		if !ok || ms <= 0 || slices.Contains(tasks[:running], op.Name) || twice(r.Config, i) {
 			continue
 		}
@@ -36,7 +37,7 @@ func (p *planner) recurring(r *status.Resource) {
 		if v, there := meta.Values["enabled"]; there && !cib.True(v) {
 			continue
 		}
-		switch on := status.ParseRole(meta.Values["role"]); {
+		switch on := effective.ParseRole(meta.Values["role"]); {
 		case on == status.RoleStopped:
 			p.watchAbsence(r, op.Name, uint32(ms), place)
 		case place == status.NoNode:
@@ -106,9 +107,9 @@ func (p *planner) running(r status.ResID, n status.NodeID, task string, interval
 
 // twice tells whether another operation has the same name and interval: then nobody could tell their results apart.
 func twice(c *model.Resource, i int) bool {
-	ms, _ := status.Millis(c.Ops[i].Interval)
+	ms, _ := effective.Millis(c.Ops[i].Interval)
 	for j := range c.Ops {
-		if other, _ := status.Millis(c.Ops[j].Interval); j != i && other == ms && c.Ops[j].Name == c.Ops[i].Name {
+		if other, _ := effective.Millis(c.Ops[j].Interval); j != i && other == ms && c.Ops[j].Name == c.Ops[i].Name {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/score"
 	"systole/crm/status"
@@ -135,7 +136,7 @@ func (p *run) bind(c *model.Colocation, dependents, primaries model.Set, points 
 
 // limit is a role that a constraint is for; Started is no limit.
 func limit(role string) status.Role {
-	if r := status.ParseRole(role); r > status.RoleStarted {
+	if r := effective.ParseRole(role); r > status.RoleStarted {
 		return r
 	}
 	return status.RoleUnknown
@@ -170,28 +171,20 @@ func (p *run) imply(why string, dependent, primary status.ResID, points int32, i
 	}
 }
 
-// meant are the resources a name in a constraint stands for, which may be a tag or a template. What is inside a clone or a bundle
-// cannot be named.
-func (p *run) meant(name string) []status.ResID {
-	if p.names == nil {
-		p.names = map[string][]status.ResID{}
+// meant are the resources that a name in a constraint stands for.
+func (p *run) meant(name string) (out []status.ResID) {
+	if p.made == nil {
+		p.made = map[*model.Resource]status.ResID{}
 		for i := range p.s.Resources {
-			r, top := &p.s.Resources[i], p.outermost(status.ResID(i))
-			if r.Orphan || r.Internal || top != r.Index && p.s.Resources[top].Kind != model.Group {
-				continue
-			}
-			p.names[r.ID] = append(p.names[r.ID], r.Index)
-			if r.Config != nil && r.Config.Template != "" {
-				p.names[r.Config.Template] = append(p.names[r.Config.Template], r.Index)
+			if r := &p.s.Resources[i]; !r.Orphan && !r.Internal && r.Instance == "" {
+				p.made[r.Config] = r.Index
 			}
 		}
 	}
-	if found := p.names[name]; found != nil {
-		return found
-	}
-	var out []status.ResID
-	for _, tagged := range p.s.Config.Tags[name] {
-		out = append(out, p.names[tagged]...)
+	for _, c := range p.ev.Named(name) {
+		if r, ok := p.made[c]; ok {
+			out = append(out, r)
+		}
 	}
 	return out
 }

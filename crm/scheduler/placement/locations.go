@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/score"
 	"systole/crm/status"
@@ -52,26 +53,19 @@ func (p *run) location(l *model.Location) {
 		if how == "exclusive" {
 			p.Discovery[t.r][status.NoNode] = "never"
 		}
-		put := func(n status.NodeID, points int32, role string) {
-			if status.ParseRole(role) == status.RolePromoted {
-				p.promotedWishes = append(p.promotedWishes, Wish{t.r, n, points, l.ID})
-				return
-			}
-			p.wish(t.r, n, points, p.s.Nodes[n].ConfigScore, l.ID)
-			if special {
-				p.Discovery[t.r][n] = how
-			}
-		}
-		for n := range p.s.Nodes {
-			if len(l.Rules) == 0 && strings.EqualFold(p.s.Nodes[n].Name, l.Node) {
-				put(status.NodeID(n), int32(score.ParseOr(l.Score, 0)), t.role)
-			}
-			for _, rule := range l.Rules {
-				rule = p.ev.Resolve(rule)
-				if points, ok := p.ruled(rule, t, status.NodeID(n)); ok {
-					put(status.NodeID(n), points, cmp.Or(rule.Get("role"), t.role))
+		for i := range p.s.Nodes {
+			n, node := status.NodeID(i), &p.s.Nodes[i]
+			holds := func(rule *cib.Element) bool { return p.ev.RuleHolds(rule, t.r, n, t.matches) }
+			p.ev.Points(l, effective.Subject{Role: t.role, Matches: t.matches}, node.Name, node.Attributes, holds, func(points score.Score, role status.Role) {
+				if role == status.RolePromoted {
+					p.promotedWishes = append(p.promotedWishes, Wish{t.r, n, int32(points), l.ID})
+					return
 				}
-			}
+				p.wish(t.r, n, int32(points), node.ConfigScore, l.ID)
+				if special {
+					p.Discovery[t.r][n] = how
+				}
+			})
 		}
 	}
 }
@@ -108,20 +102,4 @@ func (p *run) located(l *model.Location) []target {
 		}
 	}
 	return out
-}
-
-// ruled is what a rule gives a node, if it holds there.
-func (p *run) ruled(rule *cib.Element, t target, n status.NodeID) (points int32, ok bool) {
-	if !p.ev.RuleHolds(rule, t.r, n, t.matches) {
-		return 0, false
-	}
-	name := rule.Get("score-attribute")
-	if name == "" {
-		return int32(score.ParseOr(rule.Get("score"), 0)), true
-	}
-	for i, m := range t.matches {
-		name = strings.ReplaceAll(name, "%"+string(rune('0'+i)), m)
-	}
-	v, err := score.Parse(p.s.Nodes[n].Attributes[name])
-	return int32(v), err == nil
 }

@@ -152,17 +152,17 @@ type run struct {
 	load   []int32          // primitives placed on each node so far
 	free   []map[string]int // capacity left on each node
 
-	names           map[string][]status.ResID // what names in constraints stand for
-	obeyed, pulling [][]*Bond                 // the bonds that bear on a resource's choice as dependent and as primary, most important first
-	claims          []int32                   // what an instance has to say for being promoted; in the end with what all others say for its node
-	ranks           []ranks                   // of the instances of a clone
-	enough          []bool                    // clones that have as many instances placed as they may
-	staying         bool                      // an instance tries to stay: among equal nodes its own is the best
-	crowded         bool                      // no node has room for a resource and all that has to be with it
-	gathered        map[*Bond]*gathered       // while the instances of a clone choose
-	promotedWishes  []Wish                    // locations for role Promoted
-	asked           []bool                    // primitives for which others have looked for room
-	noPromotion     []bool                    // clones whose promotion needs a ticket that is lost
+	made            map[*model.Resource]status.ResID // what has become of the resources that constraints can name
+	obeyed, pulling [][]*Bond                        // the bonds that bear on a resource's choice as dependent and as primary, most important first
+	claims          []int32                          // what an instance has to say for being promoted; in the end with what all others say for its node
+	ranks           []ranks                          // of the instances of a clone
+	enough          []bool                           // clones that have as many instances placed as they may
+	staying         bool                             // an instance tries to stay: among equal nodes its own is the best
+	crowded         bool                             // no node has room for a resource and all that has to be with it
+	gathered        map[*Bond]*gathered              // while the instances of a clone choose
+	promotedWishes  []Wish                           // locations for role Promoted
+	asked           []bool                           // primitives for which others have looked for room
+	noPromotion     []bool                           // clones whose promotion needs a ticket that is lost
 }
 
 // state says how far a resource's placement is.

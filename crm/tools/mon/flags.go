@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"systole/crm/display"
+	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/status"
 )
 
 // request is a parsed command line.
@@ -120,7 +120,7 @@ func parse(args []string) (request, error) {
 		s.steps = append(s.steps, add(display.ShowOperations))
 		r.options.Timing = true
 	}
-	ms, ok := status.Millis(*interval)
+	ms, ok := effective.Millis(*interval)
 	if !ok || ms <= 0 {
 		return r, exit.Errorf(exit.Usage, "--interval %q is not a length of time; try 5s", *interval)
 	}

@@ -1,0 +1,135 @@
+// Package effective says what a configuration means: the parameters of a resource on a node, its meta attributes, the
+// settings of an operation, the attributes of a node, and where a resource is banned.
+//
+// The CIB can spell one fact in many ways: in a template, behind an id-ref, in one of several sets with scores and rules, in
+// rsc_defaults or op_defaults, in the group or clone around a resource. This package is the only reader of these spellings.
+// The scheduler, fencing, the daemon and the tools all ask it, so they cannot disagree; integration/structure enforces that.
+//
+// It is pure, and it reads no history of operations: that is left to crm/status. Cluster properties are read by crm/options.
+package effective
+
+import (
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/options"
+	"systole/crm/rules"
+	"systole/resources"
+)
+
+// View is a configuration at one moment. It notes in RecheckBy when one of the answers that it gave may change. It builds its
+// indexes when they are first needed, so it belongs to one goroutine.
+type View struct {
+	*rules.Sets
+	Config *model.Config
+	Now    time.Time
+
+	root  *cib.Element // has the transient attributes of the nodes
+	all   []Resource
+	byID  map[string]Resource
+	named map[string][]*model.Resource
+}
+
+// Read makes the view of a cib element.
+func Read(root *cib.Element, now time.Time) *View { return Of(model.Decode(root), now) }
+
+// Of makes the view of a configuration that is decoded already.
+func Of(c *model.Config, now time.Time) *View {
+	return &View{Sets: rules.NewSets(c.Source.Child("configuration")), Config: c, Now: now, root: c.Source}
+}
+
+// Follow moves the view to another version of the CIB and another moment, if that version has the same configuration. Otherwise,
+// and if v is nil, it makes a new view. The result same says that all earlier answers still hold, except those about nodes.
+func (v *View) Follow(root *cib.Element, now time.Time) (next *View, same bool) {
+	if v == nil || v.root.Child("configuration") != root.Child("configuration") {
+		next = Read(root, now)
+		next.root = root // not the upgraded copy of an outdated document
+		return next, false
+	}
+	same = now.Unix() >= v.Now.Unix() && (v.RecheckBy.IsZero() || now.Before(v.RecheckBy))
+	if !same {
+		v.RecheckBy = time.Time{}
+	}
+	v.root, v.Now = root, now
+	return v, same
+}
+
+// Options are the cluster properties.
+func (v *View) Options() options.Options {
+	return options.Read(v.Config.Source.Child("configuration"), v.Now)
+}
+
+// Resource is a configured resource in its place.
+type Resource struct {
+	*model.Resource
+	// Within are the group, clone or bundle around it, the innermost first.
+	Within []*model.Resource
+}
+
+// Agent is that of a primitive.
+func (r Resource) Agent() resources.AgentID {
+	return resources.AgentID{Class: resources.Class(r.Class), Provider: r.Provider, Type: r.Type}
+}
+
+// Resources are all configured resources in document order, each before its members.
+func (v *View) Resources() []Resource {
+	if v.all == nil {
+		v.list(v.Config.Resources, nil)
+	}
+	return v.all
+}
+
+func (v *View) list(members, within []*model.Resource) {
+	for _, m := range members {
+		v.all = append(v.all, Resource{m, within})
+		if len(m.Members) > 0 {
+			v.list(m.Members, append([]*model.Resource{m}, within...))
+		}
+	}
+}
+
+// Resource finds a resource by its id, or by the name of one of its instances ("web:1").
+func (v *View) Resource(id string) (Resource, bool) {
+	if v.byID == nil {
+		v.byID = make(map[string]Resource, len(v.Resources()))
+		for _, r := range v.Resources() {
+			v.byID[r.ID] = r
+		}
+	}
+	r, ok := v.byID[id]
+	if i := strings.LastIndexByte(id, ':'); !ok && i > 0 {
+		r, ok = v.byID[id[:i]]
+	}
+	return r, ok
+}
+
+// Values are what the attribute sets of an element with this tag say, without a node and without inheritance. It is for
+// elements that are not resources, such as an alert.
+func (v *View) Values(e *cib.Element, tag string) map[string]string {
+	return v.values(model.Sets(e, tag), nil)
+}
+
+func (v *View) values(sets []*cib.Element, on Attributes) map[string]string {
+	values := map[string]string{}
+	v.Collect(values, sets, v.Facts(on))
+	return values
+}
+
+// Facts are what rules may know about a node.
+func (v *View) Facts(on Attributes) rules.Facts {
+	facts := rules.Facts{Now: v.Now, Sets: v.Sets}
+	if on != nil {
+		facts.Attr = Lookup(on)
+	}
+	return facts
+}
+
+// Lookup lets a rule ask for values.
+func Lookup(values map[string]string) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		v, ok := values[name]
+		return v, ok
+	}
+}

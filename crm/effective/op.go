@@ -1,0 +1,147 @@
+package effective
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/isotime"
+	"systole/crm/model"
+	"systole/crm/rules"
+	"systole/resources"
+)
+
+// Op is an operation with its settings.
+type Op struct {
+	// Config is the op element used, nil when the operation is not configured.
+	Config *model.Op
+	// Values are the meta attributes with interval, timeout and start-delay in milliseconds, as they go into the graph.
+	Values map[string]string
+}
+
+// Op finds the settings of an operation. What is done to notify has those of the notification unless it has its own.
+func (v *View) Op(c *model.Resource, task string, intervalMillis uint32, notify bool) Op {
+	op := Op{Config: FindOp(c, task, intervalMillis, true)}
+	if op.Config == nil && notify {
+		op.Config = FindOp(c, string(resources.ActionNotify), 0, true)
+	}
+	op.Values = v.opValues(c, op.Config, task, intervalMillis)
+	if task == string(resources.ActionDemote) && op.Values["on-fail"] == "" {
+		if text := promotedMonitorOnFail(c); text != "" {
+			op.Values["on-fail"] = text
+		}
+	}
+	return op
+}
+
+// Timeout is the time that the operation has.
+func (op Op) Timeout() time.Duration {
+	return time.Duration(Number(op.Values["timeout"])) * time.Millisecond
+}
+
+// OpParams are the parameters that one configured operation has beside those of its resource, on a node. op may be nil.
+func (v *View) OpParams(op *model.Op, on Attributes) map[string]string {
+	if op == nil {
+		return map[string]string{}
+	}
+	return v.values(model.Sets(op.Source, "instance_attributes"), on)
+}
+
+// defaultTimeout is that of an operation for which nobody set any, in milliseconds.
+const defaultTimeout = 20_000
+
+// FindOp is the configured operation with the name and interval, nil if there is none. Disabled ones count on request.
+func FindOp(c *model.Resource, name string, intervalMillis uint32, disabled bool) *model.Op {
+	for i := range c.Ops {
+		op := &c.Ops[i]
+		if op.Name == name && intervalOf(op) == intervalMillis && (disabled || enabled(op)) {
+			return op
+		}
+	}
+	return nil
+}
+
+func intervalOf(op *model.Op) uint32 {
+	ms, _ := Millis(op.Interval)
+	return uint32(ms)
+}
+
+func enabled(op *model.Op) bool { return TruthOr(op.Source.Get("enabled"), true) }
+
+// opValues are the attributes of the op element, then its meta_attributes, then the defaults of all operations.
+func (v *View) opValues(c *model.Resource, op *model.Op, task string, intervalMillis uint32) map[string]string {
+	values := map[string]string{}
+	facts := rules.Facts{
+		Now: v.Now, Agent: &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type},
+		Op: &rules.Op{Name: task, Interval: time.Duration(intervalMillis) * time.Millisecond},
+	}
+	if op != nil {
+		for _, a := range op.Source.Attrs() {
+			values[a.Name] = a.Value
+		}
+		delete(values, "id")
+		v.Collect(values, model.Sets(op.Source, "meta_attributes"), facts)
+	} else if probe := mostFrequentMonitor(c); task == string(resources.ActionMonitor) && intervalMillis == 0 && probe != nil {
+		if timeout := probe.Source.Get("timeout"); timeout != "" {
+			values["timeout"] = timeout
+		}
+	}
+	v.Collect(values, v.Config.OpDefaults, facts)
+
+	if c.Class == "stonith" && intervalMillis == 0 && (task == string(resources.ActionStart) || task == string(resources.ActionMonitor)) {
+		if timeout := v.values(c.Params, nil)["pcmk_monitor_timeout"]; timeout != "" {
+			values["timeout"] = timeout
+		}
+	}
+	timeout, _ := Millis(values["timeout"])
+	if timeout <= 0 {
+		timeout = defaultTimeout
+	}
+	values["timeout"] = strconv.FormatInt(timeout, 10)
+	delete(values, "interval")
+	if intervalMillis > 0 {
+		values["interval"] = strconv.FormatUint(uint64(intervalMillis), 10)
+	}
+	v.startDelay(values, int64(intervalMillis))
+	return values
+}
+
+// mostFrequentMonitor is the one whose timeout a probe has that is not configured itself.
+func mostFrequentMonitor(c *model.Resource) (found *model.Op) {
+	for i := range c.Ops {
+		op := &c.Ops[i]
+		if ms := intervalOf(op); op.Name == string(resources.ActionMonitor) && ms > 0 && enabled(op) && (found == nil || ms < intervalOf(found)) {
+			found = op
+		}
+	}
+	return found
+}
+
+// startDelay puts the delay before an operation into milliseconds. With an origin it is the time until the next
+// moment that lies a whole number of intervals from there.
+func (v *View) startDelay(values map[string]string, interval int64) {
+	if text, set := values["start-delay"]; set {
+		delay, _ := Millis(text)
+		values["start-delay"] = strconv.FormatInt(delay, 10)
+		return
+	}
+	origin, err := isotime.Parse(values["interval-origin"], v.Now)
+	if err != nil || interval == 0 {
+		return
+	}
+	past := v.Now.Truncate(time.Second).Sub(origin).Milliseconds() % interval
+	values["start-delay"] = strconv.FormatInt((interval-past)%interval, 10)
+}
+
+// promotedMonitorOnFail is what a failed demotion leads to when nobody said: the same as a failure of the monitor that
+// watches the promoted role. Of several the last counts.
+func promotedMonitorOnFail(c *model.Resource) (text string) {
+	for i := range c.Ops {
+		op := &c.Ops[i]
+		watches := op.Name == string(resources.ActionMonitor) && intervalOf(op) > 0 && enabled(op) && ParseRole(op.Source.Get("role")) == RolePromoted
+		if own := op.Source.Get("on-fail"); watches && own != "" && !strings.EqualFold(own, "demote") {
+			text = own
+		}
+	}
+	return text
+}

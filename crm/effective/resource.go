@@ -1,0 +1,110 @@
+package effective
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/rules"
+)
+
+// Params are the parameters that a resource's agent gets on a node: the resource's own, then those of what it is in.
+func (v *View) Params(r Resource, on Attributes) map[string]string {
+	values := v.values(r.Params, on)
+	for _, outer := range r.Within {
+		v.Collect(values, outer.Params, v.Facts(on))
+	}
+	return values
+}
+
+// Varies tells whether rules choose among the parameters of a resource, so that they may depend on the node or the time.
+func (v *View) Varies(r Resource) bool {
+	return slices.ContainsFunc(append([]*model.Resource{r.Resource}, r.Within...), func(c *model.Resource) bool {
+		return slices.ContainsFunc(c.Params, func(set *cib.Element) bool { return v.Resolve(set).Child("rule") != nil })
+	})
+}
+
+// Utilization is what a resource needs of a node's capacity.
+func (v *View) Utilization(c *model.Resource) map[string]string { return v.values(c.Utilization, nil) }
+
+// Meta are the meta attributes in force for a resource.
+func (v *View) Meta(r Resource) map[string]string {
+	if len(r.Within) == 0 {
+		return v.Inherit(r.Resource, nil, nil)
+	}
+	return v.Inherit(r.Resource, r.Within[0], v.Meta(Resource{r.Within[0], r.Within[1:]}))
+}
+
+// Inherit is [View.Meta] for a caller who has the meta attributes of the parent already: the resource's own, then its parent's,
+// then the defaults. What the element itself says, such as its id and agent, counts as its own and is not inherited.
+func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) map[string]string {
+	meta := map[string]string{}
+	for _, a := range c.Source.Attrs() {
+		meta[a.Name] = a.Value
+	}
+	facts := rules.Facts{Now: v.Now}
+	if c.Kind == model.Primitive {
+		facts.Agent = &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type}
+	}
+	v.Collect(meta, c.Meta, facts)
+	for name, value := range ofParent {
+		if _, own := meta[name]; !own && parent.Source.Get(name) != value {
+			meta[name] = value
+		}
+	}
+	v.Collect(meta, v.Config.ResourceDefaults, facts)
+	return meta
+}
+
+// TargetRole is the role that meta attributes ask for, RoleUnknown if they ask for none.
+func TargetRole(meta map[string]string) Role { return ParseRole(meta["target-role"]) }
+
+// Guest are the meta attributes by which a resource says that it is a guest node (remote-node and its kin). Only what is written
+// in the resource or its template counts: nodes must be known before rules can be evaluated.
+func Guest(c *model.Resource) map[string]string {
+	own := map[string]string{}
+	for pair := range cib.Pairs(c.Source, "meta_attributes") {
+		own[pair.Get("name")] = pair.Get("value")
+	}
+	return own
+}
+
+// Clone is what the meta attributes of a clone say about its instances.
+type Clone struct {
+	Max, NodeMax                 int
+	PromotedMax, PromotedNodeMax int // 0 unless it is promotable
+	Ordered, Interleave          bool
+	Promotable, Unique           bool
+}
+
+// ReadClone reads the meta attributes of a clone in a cluster with so many nodes.
+func ReadClone(c *model.Resource, meta map[string]string, nodes int) Clone {
+	out := Clone{
+		Max: Limit(meta["clone-max"], max(nodes, 1)), NodeMax: Limit(meta["clone-node-max"], 1),
+		Ordered: cib.True(meta["ordered"]), Interleave: cib.True(meta["interleave"]),
+		Promotable: cib.True(meta["promotable"]) || c.OldPromotable,
+	}
+	out.Unique = TruthOr(meta["globally-unique"], out.NodeMax > 1) &&
+		!Any(c.Members, func(r *model.Resource) bool { return r.Class == "lsb" }) // init scripts cannot tell two instances apart
+	if out.Promotable {
+		out.PromotedMax = Limit(cmp.Or(meta["promoted-max"], meta["master-max"]), 1)
+		out.PromotedNodeMax = Limit(cmp.Or(meta["promoted-node-max"], meta["master-node-max"]), 1)
+	}
+	return out
+}
+
+// Cloned reads the clone that a resource is in; false if it is in none.
+func (v *View) Cloned(r Resource) (Clone, bool) {
+	for i, c := range r.Within {
+		if c.Kind == model.Clone {
+			return ReadClone(c, v.Meta(Resource{c, r.Within[i+1:]}), len(v.Config.Nodes)), true
+		}
+	}
+	return Clone{}, false
+}
+
+// Any tells whether one of the resources, or of those in them, is such.
+func Any(resources []*model.Resource, such func(*model.Resource) bool) bool {
+	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return such(r) || Any(r.Members, such) })
+}

@@ -1,0 +1,67 @@
+package effective
+
+import (
+	"strconv"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/isotime"
+)
+
+// TruthOr reads a boolean, otherwise if it is none.
+func TruthOr(s string, otherwise bool) bool {
+	if v, ok := cib.ParseBool(s); ok {
+		return v
+	}
+	return otherwise
+}
+
+// Millis reads a length of time as the CIB writes them ("10s", "5min", "PT1H", a bare number of seconds), in
+// milliseconds; ok is false for anything else.
+func Millis(s string) (ms int64, ok bool) {
+	d, err := isotime.ParseInterval(s)
+	if rest, iso := strings.CutPrefix(s, "P"); err != nil && iso { // P10S, without the T, is what some tools write
+		d, err = isotime.ParseInterval("PT" + rest)
+	}
+	return d.Milliseconds(), err == nil
+}
+
+// Number is the whole number that a text begins with, 0 without one.
+func Number(s string) int {
+	rest := strings.TrimLeft(strings.TrimLeft(s, "+-"), "0123456789")
+	n, _ := strconv.Atoi(s[:len(s)-len(rest)])
+	return n
+}
+
+// Limit reads how many there may be of something.
+func Limit(s string, otherwise int) int {
+	if s == "" {
+		return otherwise
+	}
+	return max(Number(s), 0)
+}
+
+// Role is the role of a resource instance.
+type Role uint8
+
+// The roles. Started is what a resource without roles has when active.
+const (
+	RoleUnknown Role = iota
+	RoleStopped
+	RoleStarted
+	RoleUnpromoted
+	RolePromoted
+)
+
+var roleNames = [...]string{"Unknown", "Stopped", "Started", "Unpromoted", "Promoted"}
+
+// roles are by present and former names.
+var roles = map[string]Role{
+	"stopped": RoleStopped, "started": RoleStarted, "unpromoted": RoleUnpromoted, "slave": RoleUnpromoted, "promoted": RolePromoted, "master": RolePromoted,
+}
+
+// String is the role's present-day name.
+func (r Role) String() string { return roleNames[r] }
+
+// ParseRole reads a role by its present or former name, in any case; RoleUnknown for anything else.
+func ParseRole(s string) Role { return roles[strings.ToLower(s)] }
