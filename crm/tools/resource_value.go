@@ -5,7 +5,9 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
+	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/status"
 )
 
 // getParameter prints a parameter or meta attribute as it is in force for the resource.
@@ -14,13 +16,35 @@ func (a *resourceCall) getParameter(p *program, name string) error {
 	if err != nil {
 		return err
 	}
-	root := s.Config.Source // in the present vocabulary, whatever the file's is
-	e, _ := change.Resource(root, a.resource)
-	if e == nil {
+	v := s.Evaluator().View
+	r, ok := v.Resource(a.resource)
+	if !ok {
 		return exit.Errorf(exit.NoSuch, textNoResource, a.resource)
 	}
-	value, ok := effective(root, e, a.tag(), name)
+	var values map[string]string
+	switch {
+	case a.meta:
+		values = v.Meta(r)
+	case a.utilization:
+		values = v.Utilization(r.Resource)
+	default:
+		values = v.Params(r, a.where(s))
+	}
+	value, ok := values[name]
 	return a.answer(p, "attributes", name, value, ok)
+}
+
+// where are the attributes of the node whose parameters are meant: the node given by --node, else one that runs the resource.
+func (a *resourceCall) where(s *status.Status) effective.Attributes {
+	if n, ok := s.Node(a.node); ok {
+		return n.Attributes
+	}
+	for i := range s.Resources {
+		if r := &s.Resources[i]; (r.ID == a.resource || r.BaseID == a.resource) && r.IsActive() {
+			return s.Nodes[s.CurrentNode(r.Index)].Attributes
+		}
+	}
+	return nil
 }
 
 // getProperty prints an attribute of the resource's element itself.
@@ -63,30 +87,4 @@ func (a *resourceCall) tag() string {
 		return "utilization"
 	}
 	return "instance_attributes"
-}
-
-// effective is the value of an attribute: the resource's own, its template's, a
-// meta attribute also its container's and the default.
-func effective(root, e *cib.Element, tag, name string) (string, bool) {
-	at := change.Attr{Tag: tag, Name: name}
-	for e != nil {
-		if f := change.Find(e, at); len(f) > 0 {
-			return f[0].Value, true
-		}
-		if t := cib.FindID(root, e.Get("template")); t != nil {
-			if f := change.Find(t, at); len(f) > 0 {
-				return f[0].Value, true
-			}
-		}
-		if tag != "meta_attributes" {
-			return "", false
-		}
-		_, e = change.Resource(root, e.ID())
-	}
-	if defaults := root.Path("configuration", "rsc_defaults"); defaults != nil {
-		if f := change.Find(defaults, at); len(f) > 0 {
-			return f[0].Value, true
-		}
-	}
-	return "", false
 }
