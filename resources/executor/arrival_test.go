@@ -30,6 +30,7 @@ func TestWhatArrivesIsStoppedAsItRuns(t *testing.T) {
 		{name: "it is stopped too early", early: []string{"stop a"}, late: []string{"stop a"}, want: []string{"stop a ip=1"}},
 		{name: "a probe with newer parameters", late: []string{"monitor a ip=2"}, want: []string{"monitor a ip=1"}},
 		{name: "it was changed meanwhile", late: []string{"migrate_from a ip=2", "stop a"}, want: []string{"migrate_from a ip=1", "stop a ip=1"}},
+		{name: "it was changed, and found", late: []string{"monitor a ip=2", "migrate_from a ip=2"}, want: []string{"monitor a ip=1", "migrate_from a ip=1"}},
 		{name: "another one is started in its place", late: []string{"start a ip=2"}, want: []string{"stop a ip=1", "start a ip=2"}},
 		{name: "nobody asks any more", early: []string{"stop a"}, after: time.Minute, late: []string{"stop a"}, want: []string{"stop a ip=1"}},
 	} {
@@ -89,6 +90,23 @@ func TestArrivalAfterAPolicyStop(t *testing.T) {
 			w.set(func() { w.up["a ip=1"] = resources.OK })
 		}
 		want(t, "told", w.told())
+	})
+}
+
+// Once the DC has been told that the guest runs here, it must learn of its stop too: nothing else would start it again.
+func TestPolicyStopAfterTheArrival(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.boot("i1", nil, 0)
+		if err := n.arrives("a ip=1"); err != nil {
+			t.Fatal(err)
+		}
+		w.set(func() { w.up["a ip=1"] = resources.OK })
+		n.run("monitor a ip=1")
+		if err := n.StopAll(t.Context(), "the lease has ended"); err != nil {
+			t.Error(err)
+		}
+		synctest.Wait()
+		want(t, "told", w.told(), "1 monitor a rc=0 status=0", "2 stop a rc=0 status=0")
 	})
 }
 

@@ -23,7 +23,7 @@ func (r *resource) asRun(o Order) resources.Op {
 	switch {
 	case r.seq == 0 && !r.mayArrive(): // nothing runs here
 		return op
-	case op.Action == resources.ActionMigrateFrom && r.mayArrive(): // it runs with the parameters of its source
+	case op.Action == resources.ActionMigrateFrom && (r.mayArrive() || r.role > RoleUnknown): // it runs with the parameters of its source
 	case (starts(op.Action) || op.Action == resources.ActionMigrateTo) && (r.role != RoleStopped || r.mayArrive()) && r.differs(o):
 		// The resource runs with other parameters than those ordered, so it must be stopped first; see instead. A live
 		// migration with other parameters fails after this stop, and the resource is then started on the target.

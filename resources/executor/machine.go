@@ -366,6 +366,9 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	if r.role != was || j.monitor == nil {
 		m.touch(r)
 	}
+	if r.role > RoleUnknown {
+		r.expected = time.Time{} // it has arrived
+	}
 	if r.role > RoleUnknown && r.seq == 0 { // found running by a probe
 		m.seq++
 		r.seq, r.op = m.seq, j.runsWith()
