@@ -230,7 +230,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		if d.deputy, err = d.openDeputy(); err != nil {
 			return err
 		}
-		c.Deputy = d.deputy.instruct
+		c.Deputy = d.deputy
 	}
 	if d.node, err = node.New(c); err != nil {
 		return err

@@ -43,9 +43,15 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	return &deputy{file: file, log: d.log}, err
 }
 
-// instruct is node.Config.Deputy. The file is in memory, and its text always as long.
-func (d *deputy) instruct(less time.Duration) {
+// Save implements right.Note. The file is in memory, and its text always as long.
+func (d *deputy) Save(less time.Duration) {
 	_, _ = d.file.WriteAt(fmt.Appendf(nil, "%20d\n", less), 0)
+}
+
+// Load implements right.Note.
+func (d *deputy) Load() (less time.Duration) {
+	_, _ = fmt.Fscan(io.NewSectionReader(d.file, 0, 64), &less) // a daemon that had not begun has told nothing
+	return less
 }
 
 // The length of a lock says who has it.
@@ -157,8 +163,6 @@ func (d *daemon) standIn() error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", post.file.Name(), err)
 	}
-	var less time.Duration
-	_, _ = fmt.Fscan(post.file, &less) // a daemon that had not begun has told nothing
 	d.dir, err = cluster.OpenDir(d.conf.ClusterDir)
 	if errors.Is(err, cluster.ErrNoCluster) {
 		return nil // this node was removed, and that has stopped everything
@@ -174,8 +178,8 @@ func (d *daemon) standIn() error {
 		return err
 	}
 	return node.StandIn(context.Background(), node.Config{
-		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(),
+		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Harmless: harmless(true, d.agents.Runs), // if there was no guard, force comes too early and not too late
-	}, less)
+	})
 }

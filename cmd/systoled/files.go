@@ -22,6 +22,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/lease"
 	"systole/crm/node"
+	"systole/crm/right"
 )
 
 // lateNode is the node before there is one: agents and the guard are made first.
@@ -57,19 +58,19 @@ type rightWords [4]uint64
 
 const rightSize = int(unsafe.Sizeof(rightWords{}))
 
-// Load implements node.Keeper.
-func (f *rightFile) Load() (node.Kept, bool) {
+// Load implements right.Store.
+func (f *rightFile) Load() (right.Kept, bool) {
 	b, err := os.ReadFile(f.path)
 	if err != nil || len(b) != rightSize {
-		return node.Kept{}, false
+		return right.Kept{}, false
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
-	k := node.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
+	k := right.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
 	return k, k.Incarnation > 0 // or a daemon was killed before it wrote
 }
 
-// Save implements node.Keeper.
-func (f *rightFile) Save(k node.Kept) error {
+// Save implements right.Store.
+func (f *rightFile) Save(k right.Kept) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
 			return fmt.Errorf("keep the lease in %s: %w", f.path, err)

@@ -5,23 +5,23 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/node"
+	"systole/crm/right"
 )
 
 // "systemctl reload" returns when the node has a new lease, not when a new program runs.
 func TestBackWithALeaseOfItsOwn(t *testing.T) {
-	before := node.Kept{Incarnation: 7, End: 10 * time.Second}
+	before := right.Kept{Incarnation: 7, End: 10 * time.Second}
 	var w watch
 	for _, step := range []struct {
 		what string
-		now  node.Kept
+		now  right.Kept
 		want bool
 	}{
 		{"nothing has happened", before, false},
-		{"the old run has its grant", node.Kept{Incarnation: 7, End: 40 * time.Second}, false},
-		{"the new run has taken it over", node.Kept{Incarnation: 8, End: 40 * time.Second}, false},
-		{"its first beat cuts it", node.Kept{Incarnation: 8, End: 12 * time.Second}, false},
-		{"the DC has answered", node.Kept{Incarnation: 8, End: 13 * time.Second}, true},
+		{"the old run has its grant", right.Kept{Incarnation: 7, End: 40 * time.Second}, false},
+		{"the new run has taken it over", right.Kept{Incarnation: 8, End: 40 * time.Second}, false},
+		{"its first beat cuts it", right.Kept{Incarnation: 8, End: 12 * time.Second}, false},
+		{"the DC has answered", right.Kept{Incarnation: 8, End: 13 * time.Second}, true},
 	} {
 		if got := w.sees(before, step.now); got != step.want {
 			t.Errorf("%s: back is %v, want %v", step.what, got, step.want)

@@ -14,7 +14,7 @@ import (
 	"systole/conf"
 	"systole/crm/api"
 	"systole/crm/exit"
-	"systole/crm/node"
+	"systole/crm/right"
 	"systole/crm/store"
 )
 
@@ -33,8 +33,8 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	}
 	const refused = "reload refused, and the daemon goes on as it was: %s"
 	d := &daemon{conf: cfg}
-	right := d.right()
-	before, known := right.Load()
+	saved := d.right()
+	before, known := saved.Load()
 	socket, err := os.Stat(d.socket())
 	if err != nil && !known {
 		return say(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; a new run-dir needs "systemctl restart systoled"`)
@@ -61,7 +61,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 			obstacle = why
 			say(exit.OK, "the reload waits: %s", why)
 		}
-		if now, ok := right.Load(); ok && back.sees(before, now) {
+		if now, ok := saved.Load(); ok && back.sees(before, now) {
 			return int(exit.OK)
 		}
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
@@ -122,9 +122,9 @@ func untilTurn(s api.Status) (wait time.Duration) {
 
 // watch tells when another run of the daemon has got a lease of its own: what it has from the
 // one before only becomes shorter.
-type watch struct{ last node.Kept }
+type watch struct{ last right.Kept }
 
-func (w *watch) sees(before, now node.Kept) bool {
+func (w *watch) sees(before, now right.Kept) bool {
 	longer := now.Incarnation == w.last.Incarnation && now.End > w.last.End
 	w.last = now
 	return longer && now.Incarnation != before.Incarnation

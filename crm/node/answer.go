@@ -42,9 +42,9 @@ func (h *heart) take(m lease.Message) {
 	case lease.Grant:
 		h.contact = h.n.cfg.Clock()
 		h.n.meter.granted(m.Seq, h.contact)
-		h.n.right.granted(m)
+		h.n.right.Granted(m)
 	case lease.Hello:
-		if h.n.right.hello(m) {
+		if h.n.right.Hello(m) {
 			h.contact = 0 // beats go to all nodes until the new DC has answered
 			h.beat()
 		}
@@ -75,14 +75,14 @@ func (h *heart) promiseTo(m lease.Renew) {
 	if !ok {
 		return
 	}
-	dc, term := h.n.right.dc()
+	dc, term := h.n.right.DC()
 	from, _, _ := strings.Cut(m.Leader, "/") // a raft id begins with the node's name
-	if h.detector != nil || term != m.Term || dc != from || h.n.right.mustSettle() {
+	if h.detector != nil || term != m.Term || dc != from || h.n.right.MustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}
 	h.contact = h.n.cfg.Clock() // if its grants are late, beats to all nodes would only add to its work
-	h.next.Set(h.n.right.pace() * 3 / 2)
+	h.next.Set(h.n.right.Pace() * 3 / 2)
 	h.send(from, lease.Encode(promise, h.nextBeat()))
 }
 

@@ -40,7 +40,7 @@ func TestOnlyTheNewestBeatGetsAGrant(t *testing.T) {
 		c.allIn()
 		h, b := c.dc().heart, c.nodes["b"]
 		h.do(func() {
-			old, other, newest := b.right.beat(0), c.nodes["c"].right.beat(0), b.right.beat(0)
+			old, other, newest := b.right.Beat(0), c.nodes["c"].right.Beat(0), b.right.Beat(0)
 			var got []uint64
 			for _, m := range h.answers(b.addr(), old, other, newest) {
 				got = append(got, m.(lease.Grant).Seq)

@@ -178,7 +178,7 @@ func (b backend) Status(ctx context.Context) (api.Status, error) {
 		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, n.cfg.Name).Promise.Restart),
 		Warnings:       n.warnings(ctx),
 	}
-	if dc, term := n.right.dc(); n.Remaining() > 0 || d.Active {
+	if dc, term := n.right.DC(); n.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true
 	}
 	servers := n.store.Servers()
@@ -306,7 +306,7 @@ func (b backend) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event, e
 		for {
 			next := b.n.news.wait()
 			s := b.n.store.Snapshot()
-			dc, _ := b.n.right.dc()
+			dc, _ := b.n.right.DC()
 			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: b.n.Remaining() > 0}
 			if b.n.store.DC().Active {
 				e.Transition = string(transitionStatus(b.n.Controller()).State)

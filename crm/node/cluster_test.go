@@ -17,6 +17,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/fencing"
 	"systole/crm/lease"
+	"systole/crm/right"
 	"systole/crm/scheduler"
 	"systole/crm/store"
 	"systole/integration/sim/fabric"
@@ -49,8 +50,8 @@ type testNode struct {
 	// exclusive resources have no guard here.
 	exclusive atomic.Bool
 	watchdog  time.Duration // see watchdog_test.go
-	told      atomic.Int64  // to the deputy
-	deputy    func()        // ends it; nil without one
+	note      *memoryNote
+	deputy    func() // ends it; nil without one
 	witness   bool
 	waiting   atomic.Value // the last text for the service manager
 	*Node
@@ -212,15 +213,20 @@ type memoryState struct {
 func (m *memoryState) Load() ([]byte, error) { time.Sleep(m.slow); return m.b, nil }
 func (m *memoryState) Save(b []byte) error   { m.b = b; return nil }
 
-type memoryKeeper struct{ kept atomic.Pointer[Kept] }
+type memoryKeeper struct{ kept atomic.Pointer[right.Kept] }
 
-func (m *memoryKeeper) Load() (Kept, bool) {
+func (m *memoryKeeper) Load() (right.Kept, bool) {
 	if k := m.kept.Load(); k != nil {
 		return *k, true
 	}
-	return Kept{}, false
+	return right.Kept{}, false
 }
-func (m *memoryKeeper) Save(k Kept) error { m.kept.Store(&k); return nil }
+func (m *memoryKeeper) Save(k right.Kept) error { m.kept.Store(&k); return nil }
+
+type memoryNote struct{ less atomic.Int64 }
+
+func (m *memoryNote) Load() time.Duration     { return time.Duration(m.less.Load()) }
+func (m *memoryNote) Save(less time.Duration) { m.less.Store(int64(less)) }
 
 // grow starts n nodes a, b, c … with resources r1, r2 …
 func grow(t *testing.T, n, rsc int, options ...string) *testCluster {
@@ -309,7 +315,7 @@ func (n *testNode) addr() string { return n.name + ":1" }
 
 // start boots the machine (a fresh /run) with its daemon.
 func (n *testNode) start(bootstrap *cib.CIB) {
-	n.state, n.kept = &memoryState{}, &memoryKeeper{}
+	n.state, n.kept, n.note = &memoryState{}, &memoryKeeper{}, &memoryNote{}
 	n.daemon(bootstrap)
 }
 
@@ -333,7 +339,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Alerts:  n.c.told(n.name),
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
-		Deputy: func(less time.Duration) { n.told.Store(int64(less)) },
+		Deputy: n.note,
 		Stop: func(cause string) {
 			select {
 			case n.cause <- cause:
@@ -363,7 +369,7 @@ func (g *kernelGuard) Renew(remaining time.Duration) {
 	g.timer.Reset(remaining)
 }
 
-func (n *testNode) guard() Guard {
+func (n *testNode) guard() right.Guard {
 	if n.kernel == nil {
 		n.kernel = &kernelGuard{timer: time.AfterFunc(time.Hour, func() { n.c.world.silence(n.name) })}
 	}
@@ -408,7 +414,7 @@ func (n *testNode) halt() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	cfg := n.cfg
-	go func() { ended <- StandIn(ctx, cfg, time.Duration(n.told.Load())) }()
+	go func() { ended <- StandIn(ctx, cfg) }()
 	n.deputy = func() { cancel(); <-ended }
 }
 

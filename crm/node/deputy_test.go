@@ -56,7 +56,7 @@ func TestDeputyKnowsOfTheLastStart(t *testing.T) {
 		c, n := growSlow(t, 3)
 		c.world.change(func() { c.world.hang = "stop db " + n.name })
 		n.stop()
-		n.told.Store(0)
+		n.note.Save(0)
 		n.kill()
 		c.until("db runs elsewhere", func() bool {
 			return slices.ContainsFunc(c.world.where("db"), func(on string) bool { return on != n.name })
@@ -127,7 +127,7 @@ func TestDeputyOfTheOnlyNode(t *testing.T) {
 func TestDeputyLeavesALivingDaemonAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, n := growSlow(t, 3)
-		if err := StandIn(t.Context(), n.cfg, 0); err != nil {
+		if err := StandIn(t.Context(), n.cfg); err != nil {
 			t.Fatal(err)
 		}
 		if stops := c.world.count("stop db " + n.name); stops > 0 {

@@ -85,24 +85,3 @@ func TestOrdersCountEachOther(t *testing.T) {
 		c.until("the bound is short again", func() bool { return command.RecordOf(c.dc().CIB(), "b").Promise.GiveUp < time.Second })
 	})
 }
-
-// A stop has made the bound shorter, and the next start comes before that is committed.
-func TestBoundOnItsWayDown(t *testing.T) {
-	b := bound{promised: 20}
-	for _, step := range []struct {
-		recorded, active, wanted, promised time.Duration
-		covers                             bool // a need of 20
-	}{
-		{20, 0, 0, 0, false},
-		{20, 0, 20, 0, false}, // the CIB will say 0 next
-		{0, 0, 20, 20, false},
-		{0, 0, 0, 20, false}, // the CIB will say 20 next
-		{20, 0, 40, 40, true},
-		{20, 60, 60, 60, true}, // a probe has found more
-	} {
-		promised := b.promise(step.recorded, step.active, step.wanted)
-		if covers := b.covers(step.recorded, 20); promised != step.promised || covers != step.covers {
-			t.Fatalf("%+v: promised %v, covers %t", step, promised, covers)
-		}
-	}
-}

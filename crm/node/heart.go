@@ -15,6 +15,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/options"
+	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
 )
@@ -30,7 +31,7 @@ type heart struct {
 	log    *slog.Logger
 	fabric transport.Fabric
 	timing lease.Timing
-	next   Alarm         // for this node's next beat
+	next   right.Alarm   // for this node's next beat
 	mark   chan struct{} // wakes markTerm: a term as DC has begun
 
 	mu       sync.Mutex // protects the fields below
@@ -58,7 +59,7 @@ type expectation struct {
 func newHeart(n *Node) *heart {
 	alarm := n.cfg.Alarm
 	if alarm == nil {
-		alarm = newTimerAlarm()
+		alarm = right.NewTimerAlarm()
 	}
 	return &heart{n: n, log: n.log, fabric: n.cfg.Fabric, timing: n.cfg.Timing, next: alarm, mark: make(chan struct{}, 1)}
 }
@@ -129,8 +130,7 @@ func (h *heart) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.beating = true
-	h.giveUp = h.n.giveUp()
-	h.n.instruct()
+	h.giveUp = h.n.keeper.GiveUp(h.n.boundFacts)
 	h.snap, h.dc = h.n.store.Snapshot(), h.n.store.DC()
 	h.learn()
 	h.follow()
@@ -158,8 +158,7 @@ func (h *heart) do(something func()) {
 
 // weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
 func (h *heart) weigh(something func()) {
-	giveUp := h.n.giveUp()
-	h.n.instruct() // before the DC may rely on shorter stops
+	giveUp := h.n.keeper.GiveUp(h.n.boundFacts)
 	h.do(func() {
 		h.giveUp = giveUp
 		something()
@@ -180,7 +179,7 @@ func (h *heart) tick() {
 		h.learn() // a rule about the date has changed an option
 	}
 	h.beat()
-	h.n.right.tick()
+	h.n.right.Tick()
 }
 
 // read reads the newest CIB.
@@ -222,7 +221,7 @@ func (h *heart) learn() {
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
-	h.n.right.promise(lease.Record{
+	h.n.right.Promise(lease.Record{
 		Policy:  endPolicy(h.options),
 		GiveUp:  h.giveUp,
 		Restart: time.Duration(h.n.departure.restart.Load()),
@@ -231,7 +230,7 @@ func (h *heart) promise() {
 
 // nextBeat makes the next beat.
 func (h *heart) nextBeat() lease.Beat {
-	b := h.n.right.beat(h.snap.Index)
+	b := h.n.right.Beat(h.snap.Index)
 	b.Leaving = h.n.departure.at(announced)
 	h.n.meter.beat(b.Seq, h.n.cfg.Clock(), h.timing.Beat)
 	return b
@@ -239,21 +238,21 @@ func (h *heart) nextBeat() lease.Beat {
 
 // beat sends a beat to the DC, or to all nodes as long as the DC does not answer.
 func (h *heart) beat() {
-	h.next.Set(h.n.right.pace())
+	h.next.Set(h.n.right.Pace())
 	b := h.nextBeat()
 	if h.detector != nil { // this node is the DC: it answers its own beat, so that its record is kept too
 		if m, ok := h.detector.Beat(h.n.cfg.Clock(), b, true); ok {
 			if g, ok := m.(lease.Grant); ok {
-				h.n.right.granted(g)
+				h.n.right.Granted(g)
 			}
 		}
 		return
 	}
-	if h.n.right.mustSettle() {
+	if h.n.right.MustSettle() {
 		return // the node must first do what it promised for the end of its lease, before it asks for a new one
 	}
 	msg := lease.Encode(b)
-	dc, _ := h.n.right.dc()
+	dc, _ := h.n.right.DC()
 	if leader := h.dc.Leader; dc != "" && dc != h.n.cfg.Name && h.answered() && (leader == "" || leader == dc) {
 		h.send(dc, msg)
 		return
@@ -297,12 +296,12 @@ func (h *heart) follow() {
 		h.log.Info("DC lease ended", "term", h.term)
 		h.detector = nil
 		h.n.driver.post(controller.Deposed{Cause: "the DC lease ended"})
-		h.n.right.follow()
+		h.n.right.Follow()
 	}
 	if !active {
 		return
 	}
-	h.n.right.lead(h.dc.Term, end)
+	h.n.right.Lead(h.dc.Term, end)
 	if h.detector != nil {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/lease"
+	"systole/crm/right"
 	"systole/crm/store"
 	"systole/resources/executor"
 )
@@ -53,7 +54,7 @@ type departure struct {
 	store   *store.Store
 	gateway *gateway
 	exec    *executor.Executor
-	right   *right
+	right   *right.Right
 
 	hurry         chan struct{}               // tells the heart to send a beat at once
 	stop          func(cause string)          // Config.Stop
@@ -78,7 +79,7 @@ func (d *departure) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, leavePatience, errors.New("the cluster did not move all resources to other nodes in time"))
 	defer cancel()
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
-	if optionsOf(d.store.Snapshot().CIB).Maintenance() && d.right.policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
+	if optionsOf(d.store.Snapshot().CIB).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
 		return d.leaveRunning(ctx)
 	}
 	quiet := d.remind(ctx)
@@ -91,7 +92,7 @@ func (d *departure) leave(ctx context.Context) error {
 		return err
 	}
 	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
-		d.right.rest()
+		d.right.Rest()
 	}
 	return d.sayLeaving(ctx)
 }
@@ -194,7 +195,7 @@ func (d *departure) idleWithoutLease() bool {
 // has more time to get its first one.
 func (d *departure) abandoned() bool {
 	span := d.timing.DetectWithin
-	return d.clock() >= d.right.end()+2*span && time.Since(d.started) >= 10*span
+	return d.clock() >= d.right.End()+2*span && time.Since(d.started) >= 10*span
 }
 
 // unless returns a context that ends with errNoDC as soon as gone says so.

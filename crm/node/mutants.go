@@ -15,7 +15,7 @@ func Break(cfg *Config, rule string) {
 	case "a migration comes unannounced":
 		cfg.rules.silent = true
 	case "nobody acts for a dead daemon":
-		cfg.rules.deserted = true
+		cfg.rules.right.Deserted = true
 	case "a lapsed DC forgets its grants":
 		cfg.rules.forgetful = true
 	default:

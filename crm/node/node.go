@@ -13,7 +13,7 @@
 //	servers     answer other nodes, the API, and nodes that want to join
 //	store, executor: see these packages
 //
-// They share one value, the node's lease (crm/lease.NodeLease). The type right protects it with a lock; nobody may wait for
+// They share one value, the node's lease (crm/lease.NodeLease). crm/right protects it with a lock; nobody may wait for
 // anything while holding that lock. DESIGN.md says how the parts work together and what happens when each fails.
 package node
 
@@ -36,6 +36,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/fencing"
 	"systole/crm/lease"
+	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
 	"systole/resources"
@@ -58,7 +59,7 @@ type Config struct {
 	Clock  lease.Clock
 	Timing lease.Timing
 	// Alarm is the timer for the beats, Ending that for the end of this node's lease; nil means one of the Go runtime.
-	Alarm, Ending Alarm
+	Alarm, Ending right.Alarm
 	// Planner is the scheduler.
 	Planner controller.Planner
 	Log     *slog.Logger
@@ -85,7 +86,7 @@ type Config struct {
 	Fencer Fencer
 	// Guard silences addresses when the lease ends, even if this process hangs or is
 	// dead; nil means that there is none.
-	Guard Guard
+	Guard right.Guard
 	// Watchdog is the time-out of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
@@ -94,12 +95,11 @@ type Config struct {
 	// State keeps the executor's list of running resources across a restart of the daemon, Right keeps
 	// the lease. Both must be empty after a boot. nil keeps nothing.
 	State executor.Store
-	Right Keeper
+	Right right.Store
 	// Kill ends by force what a resource's stop has not ended in time, as executor.Config has it.
 	Kill func(ctx context.Context, op resources.Op) error
-	// Deputy tells whoever calls [StandIn] if this process dies how much less time the stops have then than the executor's record says,
-	// or [LeaveAlone]. It must return at once. nil means that there is nobody.
-	Deputy func(less time.Duration)
+	// Deputy keeps a note for whoever calls [StandIn] if this process dies; nil means that there is nobody.
+	Deputy right.Note
 	// Outlived finds operations that still run after the daemon was killed; see executor.Config.
 	Outlived func(prefix string) map[string]func(context.Context) error
 	// Alerts runs one alert program (crm/alerts); nil means no alerts.
@@ -125,38 +125,6 @@ type Config struct {
 	Stop func(cause string)
 
 	rules rules // safety rules that tests switch off
-}
-
-// Guard makes the kernel silence this node's addresses when the lease ends. Renew sets for how long from now they may go on
-// answering; [Forever] means without end. It must return at once. If the new end is only a little later, Renew may
-// ignore the call: the same end is set once more soon.
-type Guard interface {
-	Renew(remaining time.Duration)
-}
-
-// Forever means that the end of the lease must not silence the addresses, because this node goes on without a
-// lease ([lease.Policy.Keeps]).
-const Forever = 365 * 24 * time.Hour
-
-// Keeper keeps the node's lease for the next run of the daemon. It must be empty after a reboot.
-type Keeper interface {
-	// Load returns what was saved last; false after a reboot.
-	Load() (Kept, bool)
-	// Save is called very often, for every grant. It must be quick and must not wait for a disk.
-	Save(Kept) error
-}
-
-// Kept is what one run of the daemon saves for the next one.
-type Kept struct {
-	Incarnation uint64
-	// End of the lease on Config.Clock.
-	End time.Duration
-	// Usual is the usual length of this node's leases, without restart grants; 0 from an older release.
-	Usual time.Duration
-	// Policy is what the node must do when the lease ends.
-	Policy lease.Policy
-	// Index is the log index of the CIB that had this policy. An older CIB must not change the policy.
-	Index uint64
 }
 
 // Inputs keeps the scheduler's inputs.
@@ -195,7 +163,8 @@ type Node struct {
 	log        *slog.Logger
 	store      *store.Store
 	exec       *executor.Executor
-	right      *right
+	right      *right.Right
+	keeper     *right.Keeper
 	driver     *driver
 	heart      *heart
 	gateway    *gateway
@@ -223,11 +192,8 @@ type Node struct {
 	dcSince     atomic.Int64                        // on Clock, when this node became DC
 	late        atomic.Int64                        // on Clock, when this DC was last held up, or without a lease
 
-	bound bound
-
-	hurry      chan struct{} // tells the heart to send a beat at once: a promise has changed
-	leaseMoved chan struct{} // tells the keeper that the lease now ends at another time
-	news       broadcast     // wakes those who wait for changes
+	hurry chan struct{} // tells the heart to send a beat at once: a promise has changed
+	news  broadcast     // wakes those who wait for changes
 }
 
 // New makes a node and opens its store. The node does nothing before Run.
@@ -255,7 +221,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, dead: newQueue[fencedRun](), agentRules: newAgentRules(),
-		hurry: make(chan struct{}, 1), leaseMoved: make(chan struct{}, 1),
+		hurry: make(chan struct{}, 1),
 	}
 	if n.right, err = n.newRight(); err != nil {
 		return nil, err
@@ -271,11 +237,11 @@ func New(cfg Config) (*Node, error) {
 	n.gateway = &gateway{name: cfg.Name, store: st, fabric: cfg.Fabric, rpc: n.rpc, lag: cfg.Timing.DetectWithin}
 	n.attrs = &attributes{name: cfg.Name, gateway: n.gateway, log: n.log, due: make(chan struct{}, 1)}
 	n.history = &history{name: cfg.Name, events: recorder, gateway: n.gateway, log: n.log, toRemember: newQueue[command.Told]()}
-	n.exec = executor.New(executor.Config{
-		Node: cfg.Name, Incarnation: incarnationText(n.incarnation), Lookup: cfg.Lookup,
-		Sink: n.report, Lease: n.right, State: cfg.State, Log: cfg.Log, Outlived: cfg.Outlived, Kill: cfg.Kill, Announce: n.announce, Vouches: n.harmless,
-		Fresh: n.incarnation&(1<<controller.RestartBits-1) == 0,
-	})
+	e := cfg.executor()
+	e.Incarnation, e.Fresh = incarnationText(n.incarnation), n.incarnation&(1<<controller.RestartBits-1) == 0
+	e.Sink, e.Lease, e.Announce, e.Vouches = n.report, n.right, n.announce, cfg.harmless
+	n.exec = executor.New(e)
+	n.keeper = right.NewKeeper(n.right, n.exec)
 	n.departure = &departure{
 		name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, started: n.started, log: n.log,
 		store: st, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
@@ -286,9 +252,9 @@ func New(cfg Config) (*Node, error) {
 
 // newRight makes the node's lease. If the daemon was only restarted, it takes over the rest of the earlier
 // run's lease.
-func (n *Node) newRight() (*right, error) {
+func (n *Node) newRight() (*right.Right, error) {
 	c := n.store.Snapshot().CIB
-	kept, ok := Kept{}, false
+	kept, ok := right.Kept{}, false
 	if n.cfg.Right != nil {
 		kept, ok = n.cfg.Right.Load()
 	}
@@ -296,17 +262,7 @@ func (n *Node) newRight() (*right, error) {
 	if n.incarnation, err = n.nextIncarnation(kept, ok); err != nil {
 		return nil, err
 	}
-	record := lease.Record{Policy: endPolicy(optionsOf(c)), GiveUp: n.cfg.Timing.GiveUp}
-	r := &right{clock: n.cfg.Clock, guard: n.cfg.Guard, keep: n.cfg.Right, moved: n.signalLeaseMoved, incarnation: n.incarnation,
-		lease: lease.NewNodeLease(n.cfg.Timing, n.cfg.Name, n.incarnation, record), ending: n.cfg.Ending}
-	if r.ending == nil {
-		r.ending = newTimerAlarm()
-	}
-	if ok {
-		r.lease.Adopt(kept.End, kept.Usual, kept.Policy)
-		r.index, r.promised, r.policyIndex = kept.Index, kept.Policy, kept.Index
-	}
-	return r, nil
+	return right.New(n.cfg.right(), n.incarnation, endPolicy(optionsOf(c)), kept), nil
 }
 
 // Mount adds the handlers of crm/cluster. Call it before Run. It is separate from New because crm/cluster needs the
@@ -329,11 +285,10 @@ func (n *Node) Run(ctx context.Context) error {
 	never := func(f func(context.Context)) func(context.Context) error {
 		return func(ctx context.Context) error { f(ctx); return nil }
 	}
-	k := &keeper{log: n.log, clock: n.cfg.Clock, right: n.right, exec: n.exec, leaseMoved: n.leaseMoved, die: n.cfg.Suicide, patience: n.patience}
 	part("heart", never(n.heart.run)) // first, because a restarted node must send beats before raft is ready
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
-	part("keeper", never(k.run))
+	part("keeper", never(n.keeper.Run))
 	part("driver", never(n.driver.run))
 	part("inputs", never(n.inputs.run))
 	part("attributes", never(n.attrs.run))
@@ -379,7 +334,7 @@ func (n *Node) Controller() controller.Snapshot { return *n.snapshot.Load() }
 func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
 
 // Ignoring says whether this node goes on with all its resources when its lease ends.
-func (n *Node) Ignoring() bool { return n.right.policy() == lease.PolicyIgnore }
+func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }
 
 // nudge sends on a channel with one place. If the place is taken, it does nothing.
 func nudge(c chan struct{}) {
@@ -388,9 +343,6 @@ func nudge(c chan struct{}) {
 	default:
 	}
 }
-
-// signalLeaseMoved tells the keeper that the lease now ends at another time.
-func (n *Node) signalLeaseMoved() { nudge(n.leaseMoved) }
 
 // changed wakes everybody who waits for a change of this node's state.
 func (n *Node) changed() { n.news.tell() }

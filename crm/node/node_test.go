@@ -228,7 +228,7 @@ func TestOrderOfAnOlderTermIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)
 		n := c.holder("r1")
-		_, term := n.right.dc()
+		_, term := n.right.DC()
 		r := n.accept(t.Context(), orderMessage{DC: "a", Term: term - 1, Op: resources.Op{Resource: "r1", Action: resources.ActionStop}})
 		if r == nil || r.Term != term || r.Later {
 			t.Errorf("got %+v, want a refusal that names term %d", r, term)
@@ -575,24 +575,6 @@ func TestLostDCDelaysOnlyWhatItRan(t *testing.T) {
 		c.until("r1 runs", func() bool { return len(c.world.where("r1")) == 1 })
 		c.neverTwice()
 	})
-}
-
-func TestCoarse(t *testing.T) {
-	for _, c := range []struct{ d, want time.Duration }{
-		{0, 0}, {1, time.Second}, {4 * time.Second, 4 * time.Second}, {5 * time.Second, 6 * time.Second},
-		{20 * time.Second, 24 * time.Second}, {40 * time.Second, 48 * time.Second},
-	} {
-		if got := coarse(c.d); got != c.want || got < c.d {
-			t.Errorf("coarse(%v) = %v, want %v", c.d, got, c.want)
-		}
-	}
-	values := map[time.Duration]bool{}
-	for n := range 100 {
-		values[coarse(time.Duration(n)*20*time.Second)] = true
-	}
-	if len(values) > 40 {
-		t.Errorf("%d different bounds while 100 resources start", len(values))
-	}
 }
 
 // transient is a node's transient attribute in the CIB.

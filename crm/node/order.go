@@ -85,7 +85,7 @@ func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Incarnation != 0 && m.Incarnation != n.incarnation {
 		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (%d) on %s; it has been restarted since (%d)", m.Incarnation, n.cfg.Name, n.incarnation)}
 	}
-	if err := n.right.order(m.DC, m.Term, m.Beat); err != nil && !(n.cfg.rules.endless && errors.Is(err, lease.ErrStale)) {
+	if err := n.right.Order(m.DC, m.Term, m.Beat); err != nil && !(n.cfg.rules.endless && errors.Is(err, lease.ErrStale)) {
 		if old, ok := errors.AsType[lease.OldTermError](err); ok {
 			return &refusal{Reason: err.Error(), Term: old.Acknowledged}
 		}

@@ -107,7 +107,7 @@ func (n *Node) result(ctx context.Context, c *cib.CIB, r executor.Report) comman
 	}
 	out.Failure = failure(c, r)
 	out.Extra = extra(r.Op, n.agentRules.of(ctx, r.Op.Agent))
-	if n.harmless(r.Op.Agent) {
+	if n.cfg.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
 	}
 	if r.Op.Action == resources.ActionReload || r.Op.Action == resources.ActionReloadAgent {

@@ -113,7 +113,7 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", b.n.giveUp()), value("give-up of addresses", t.GiveUp),
+			value("stall-bound", t.Stall), value("give-up", b.n.keeper.GiveUp(b.n.boundFacts)), value("give-up of addresses", t.GiveUp),
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),

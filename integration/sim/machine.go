@@ -14,6 +14,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/node"
+	"systole/crm/right"
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/store"
@@ -40,6 +41,7 @@ type machine struct {
 	run struct { // the files in /run: a power cut deletes them
 		state runState
 		kept  runKeeper
+		note  runNote
 	}
 
 	mu     sync.Mutex // guards what follows; never held while waiting
@@ -63,7 +65,6 @@ type daemon struct {
 	life   context.Context
 	stop   context.CancelFunc
 	ended  chan error
-	told   *atomic.Int64 // to its deputy
 	config node.Config
 	dead   *atomic.Bool // it was killed; scripts that it started may go on
 }
@@ -110,7 +111,7 @@ func (m *machine) drive() *store.Memory {
 
 // powerOn switches the machine on and starts its daemon. first is the CIB of a new cluster, or nil.
 func (m *machine) powerOn(first *cib.CIB) {
-	m.run.state, m.run.kept = runState{}, runKeeper{}
+	m.run.state, m.run.kept, m.run.note = runState{}, runKeeper{}, runNote{}
 	w := m.c.world
 	w.mu.Lock()
 	m.on = true
@@ -148,7 +149,7 @@ func (m *machine) depute(d *daemon) (end func()) {
 	dead, ended := new(atomic.Bool), make(chan error, 1)
 	c := d.config
 	c.Lookup = func(resources.AgentID) (resources.Agent, error) { return agent{m.c.world, m, dead}, nil }
-	go func() { ended <- node.StandIn(ctx, c, time.Duration(d.told.Load())) }()
+	go func() { ended <- node.StandIn(ctx, c) }()
 	return func() { dead.Store(true); cancel(); <-ended }
 }
 
@@ -202,7 +203,7 @@ func (m *machine) start(first *cib.CIB) {
 	if c.breaks != nil {
 		c.breaks(&sc)
 	}
-	dead, told := new(atomic.Bool), new(atomic.Int64)
+	dead := new(atomic.Bool)
 	var net transport.Fabric = f
 	if m.outdated() {
 		net = oldFabric{f}
@@ -215,7 +216,7 @@ func (m *machine) start(first *cib.CIB) {
 		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },
 		Fencer:   fencer{c.world}, Guard: m.guard,
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
-		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: func(less time.Duration) { told.Store(int64(less)) },
+		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
 		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause) },
 	}
 	if b := c.opts.breakN; b != nil {
@@ -228,7 +229,7 @@ func (m *machine) start(first *cib.CIB) {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, told: told, config: nc}
+	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, config: nc}
 	go func() { d.ended <- n.Run(ctx) }()
 	m.mu.Lock()
 	m.daemon, m.due = d, time.Time{}
@@ -269,22 +270,27 @@ func (s *runState) Save(b []byte) error {
 
 type runKeeper struct {
 	mu   sync.Mutex
-	kept node.Kept
+	kept right.Kept
 	ok   bool
 }
 
-func (k *runKeeper) Load() (node.Kept, bool) {
+func (k *runKeeper) Load() (right.Kept, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.kept, k.ok
 }
 
-func (k *runKeeper) Save(kept node.Kept) error {
+func (k *runKeeper) Save(kept right.Kept) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.kept, k.ok = kept, true
 	return nil
 }
+
+type runNote struct{ less atomic.Int64 }
+
+func (n *runNote) Load() time.Duration     { return time.Duration(n.less.Load()) }
+func (n *runNote) Save(less time.Duration) { n.less.Store(int64(less)) }
 
 // listener receives the daemon's log, copies it to the trace and counts some decisions.
 type listener struct {

@@ -150,7 +150,7 @@ type kernelGuard struct {
 	timer *time.Timer
 }
 
-// Renew implements node.Guard.
+// Renew implements right.Guard.
 func (g *kernelGuard) Renew(remaining time.Duration) {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()

@@ -209,9 +209,12 @@ func (e *Executor) Loaded(ctx context.Context) bool {
 
 // Settled waits until no operation is running or waiting and every report is delivered.
 func (e *Executor) Settled(ctx context.Context) error {
-	done := make(chan struct{})
+	var done chan struct{}
 	if err := e.ask(ctx, func(m *machine, _ time.Time) {
-		m.idle = append(m.idle, func() { close(done) })
+		if m.idle == nil {
+			m.idle = make(chan struct{})
+		}
+		done = m.idle
 	}); err != nil {
 		return err
 	}

@@ -148,10 +148,8 @@ func (l *loop) perform(answers []chan struct{}) []chan struct{} {
 	m.interrupt, m.launch = nil, nil
 	l.watch(now)
 	l.deliver()
-	if len(m.idle) > 0 && m.settled() {
-		for _, idle := range m.idle {
-			idle()
-		}
+	if m.idle != nil && m.settled() {
+		close(m.idle)
 		m.idle = nil
 	}
 	return answers[:0]

@@ -28,7 +28,7 @@ type machine struct {
 	keys      keyRing
 	frozen    bool
 	policy    *policyRun
-	idle      []func() // callers of Settled
+	idle      chan struct{} // callers of Settled wait for it; nil without any
 	vouches   func(resources.AgentID) bool
 
 	launch    []*job    // to begin

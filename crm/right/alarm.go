@@ -1,11 +1,11 @@
-package node
+package right
 
 import (
 	"sync"
 	"time"
 )
 
-// Alarm is a timer for the beats. It rings once after Set and must then be set again. The daemon (cmd/systoled) uses a
+// Alarm is a timer for the beats and for the end of the lease. It rings once after Set and must then be set again. The daemon (cmd/systoled) uses a
 // timer of the kernel, which needs less CPU time than one of the Go runtime.
 type Alarm interface {
 	// Set makes it ring after d. An earlier setting is dropped.
@@ -22,7 +22,8 @@ type timerAlarm struct {
 	closed chan struct{}
 }
 
-func newTimerAlarm() *timerAlarm {
+// NewTimerAlarm makes an Alarm of the Go runtime.
+func NewTimerAlarm() Alarm {
 	a := &timerAlarm{Timer: time.NewTimer(time.Hour), closed: make(chan struct{})}
 	a.Stop()
 	return a

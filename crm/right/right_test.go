@@ -1,4 +1,4 @@
-package node
+package right
 
 import (
 	"slices"
@@ -17,13 +17,12 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 	now := time.Duration(0)
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := &right{clock: func() time.Duration { return now }, guard: guard, moved: func() {},
-		lease: lease.NewNodeLease(timing, "a", 1, lease.Record{Policy: lease.PolicyStop})}
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Kept{})
 	grant := func(b lease.Beat) lease.Grant {
 		return lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease}
 	}
 
-	r.granted(grant(r.beat(0)))
+	r.Granted(grant(r.Beat(0)))
 	if r.Remaining() != timing.NodeLease {
 		t.Fatalf("remaining after the first grant: %v, want %v", r.Remaining(), timing.NodeLease)
 	}
@@ -31,24 +30,24 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 	// The node was asleep. The first thing it gets to read is a fresh grant.
 	now = timing.NodeLease + time.Second
 	renewals := len(guard.renewals)
-	r.granted(grant(r.beat(0)))
+	r.Granted(grant(r.Beat(0)))
 	if r.Remaining() != 0 || len(guard.renewals) != renewals {
 		t.Errorf("a grant after the end, with nothing done about the end: remaining %v, guard renewed %v; want neither",
 			r.Remaining(), guard.renewals[renewals:])
 	}
-	if !r.mustSettle() {
+	if !r.MustSettle() {
 		t.Error("the node does not owe what it promised for the end of its lease")
 	}
 
-	r.settle()
-	r.granted(grant(r.beat(0)))
+	r.settle(lease.PolicyStop)
+	r.Granted(grant(r.Beat(0)))
 	if r.Remaining() != timing.NodeLease {
 		t.Errorf("after the policy was carried out, remaining %v, want %v", r.Remaining(), timing.NodeLease)
 	}
 
 	// At the next end of the lease the node must act again.
 	now += 2 * timing.NodeLease
-	if !r.mustSettle() {
+	if !r.MustSettle() {
 		t.Error("a second end of the lease is not owed")
 	}
 }
@@ -58,10 +57,9 @@ func TestGrantAfterTheEndWakesNothing(t *testing.T) {
 func TestFirstBeatCutsARestartGrant(t *testing.T) {
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := &right{clock: func() time.Duration { return time.Hour }, guard: guard, moved: func() {},
-		lease: lease.NewNodeLease(timing, "a", 2, lease.Record{Policy: lease.PolicyStop})}
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 2, lease.PolicyStop, Kept{})
 	r.lease.Adopt(time.Hour+time.Minute, 0, lease.PolicyStop)
-	r.beat(0)
+	r.Beat(0)
 	if len(guard.renewals) != 1 || guard.renewals[0] != timing.NodeLease || r.Remaining() != timing.NodeLease {
 		t.Errorf("the guard was told %v, remaining %v; want %v", guard.renewals, r.Remaining(), timing.NodeLease)
 	}
@@ -73,15 +71,14 @@ func TestGuardFollowsThePromise(t *testing.T) {
 	guard := &recordingGuard{}
 	timing := halfSecond()
 	frozen := lease.Record{Policy: lease.PolicyFreeze}
-	r := &right{clock: func() time.Duration { return time.Hour }, guard: guard, moved: func() {},
-		lease: lease.NewNodeLease(timing, "a", 1, frozen)}
-	r.promise(frozen, 1)
-	b := r.beat(1)
-	r.granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return time.Hour }, Guard: guard}, 1, frozen.Policy, Kept{})
+	r.Promise(frozen, 1)
+	b := r.Beat(1)
+	r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
 	if last := guard.renewals[len(guard.renewals)-1]; last != Forever {
 		t.Errorf("with freeze the guard is open for %v", last)
 	}
-	r.promise(lease.Record{Policy: lease.PolicyStop}, 2)
+	r.Promise(lease.Record{Policy: lease.PolicyStop}, 2)
 	if last := guard.renewals[len(guard.renewals)-1]; last != timing.NodeLease {
 		t.Errorf("after the promise to stop the guard is open for %v, want %v", last, timing.NodeLease)
 	}
@@ -92,19 +89,18 @@ func TestGuardIsToldOfAnEndThatStays(t *testing.T) {
 	now := time.Hour
 	guard := &recordingGuard{}
 	timing := halfSecond()
-	r := &right{clock: func() time.Duration { return now }, guard: guard, moved: func() {},
-		lease: lease.NewNodeLease(timing, "a", 1, lease.Record{Policy: lease.PolicyStop})}
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Guard: guard}, 1, lease.PolicyStop, Kept{})
 	told := func(what string, want ...time.Duration) {
 		t.Helper()
-		r.tick()
+		r.Tick()
 		if !slices.Equal(guard.renewals, want) {
 			t.Errorf("%s: told %v, want %v", what, guard.renewals, want)
 		}
 		guard.renewals = nil
 	}
 	told("before the first grant")
-	b := r.beat(0)
-	r.granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
+	b := r.Beat(0)
+	r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
 	told("after a grant", timing.NodeLease)
 	now += timing.Beat
 	told("a beat later", timing.NodeLease-timing.Beat)
@@ -125,15 +121,22 @@ func TestGrantMovesTheEndingAlarm(t *testing.T) {
 	now := time.Hour
 	alarm := &recordingAlarm{}
 	timing := halfSecond()
-	r := &right{clock: func() time.Duration { return now }, ending: alarm, moved: func() {},
-		lease: lease.NewNodeLease(timing, "a", 1, lease.Record{Policy: lease.PolicyStop})}
+	r := New(Config{Node: "a", Timing: timing, Clock: func() time.Duration { return now }, Ending: alarm}, 1, lease.PolicyStop, Kept{})
 	for range 3 {
-		b := r.beat(0)
+		b := r.Beat(0)
 		now += time.Millisecond
-		r.granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
+		r.Granted(lease.Grant{DC: "b", Term: 1, Node: "a", Incarnation: 1, Seq: b.Seq, Length: timing.NodeLease})
 		if want := timing.NodeLease - time.Millisecond; alarm.set != want {
 			t.Errorf("the alarm rings after %v, want %v", alarm.set, want)
 		}
 		now += timing.Beat
 	}
+}
+
+func halfSecond() lease.Timing {
+	t, err := lease.Derive(500 * time.Millisecond)
+	if err != nil {
+		panic(err)
+	}
+	return t
 }

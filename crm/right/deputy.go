@@ -1,0 +1,62 @@
+package right
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"systole/resources/executor"
+)
+
+// This file is for the case that the daemon is dead when the node's lease ends, and no other has been started. DESIGN.md
+// says how its deputy, another process, takes its place.
+
+// Note keeps for the deputy, and for the next run of the daemon, what they cannot read in the executor's record: by how much the
+// stops have less time than it says, or [LeaveAlone]. So a start needs no word to the deputy. It must be 0 after a reboot, and never wait.
+type Note interface {
+	Load() (less time.Duration)
+	Save(less time.Duration)
+}
+
+// LeaveAlone tells the deputy to stop nothing.
+const LeaveAlone time.Duration = -1
+
+// StandIn is what a deputy does when its daemon is dead: it waits for the end of the lease, and then does what the node has
+// promised for that moment. It returns when that is done. The results stay in the executor's record, for the next daemon.
+func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
+	kept, ok := cfg.Store.Load()
+	if cfg.Broken.Deserted || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
+		return nil
+	}
+	for left := kept.End - cfg.Clock(); left > 0; left = kept.End - cfg.Clock() {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(min(left, lookAgain)):
+		}
+		if now, _ := cfg.Store.Load(); now.Incarnation != kept.Incarnation || now.End > kept.End {
+			return nil // a daemon of an earlier release, which has no deputies, has taken over; it may have done so before the first look
+		}
+	}
+	cfg.Log.Warn("the daemon is dead, and its node's lease has ended: the deputy acts in its place")
+	r := New(cfg, kept.Incarnation, kept.Policy, kept)
+	e.Incarnation, e.Lease = strconv.FormatUint(kept.Incarnation, 10), r
+	e.Sink = func(ctx context.Context, _ []executor.Report) error {
+		<-ctx.Done()
+		return context.Cause(ctx)
+	}
+	k := NewKeeper(r, executor.New(e))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- k.exec.Run(ctx) }()
+	for !k.act(ctx, r.look()) {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(k.pause()):
+		}
+	}
+	cancel()
+	return <-ended
+}
