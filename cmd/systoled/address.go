@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"systole/crm/transport"
 )
 
 // advertised is the address that the other nodes dial.
@@ -24,7 +26,7 @@ func (d *daemon) reachable() error {
 	if !onInterface(addr.Addr()) {
 		return fmt.Errorf("its address %s is on no interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
 	}
-	if !covers(d.conf.Bind, addr) {
+	if !transport.Covers(d.conf.Bind, addr) {
 		return fmt.Errorf("its address is %s, but it listens on %s; make bind and advertise in systole.conf agree", addr, d.conf.Bind)
 	}
 	return nil
@@ -38,14 +40,9 @@ func onInterface(ip netip.Addr) bool {
 	})
 }
 
-// covers says whether a listener gets what is sent to an address.
-func covers(listener, addr netip.AddrPort) bool {
-	return listener.IsValid() && listener.Port() == addr.Port() && (listener.Addr().IsUnspecified() || listener.Addr().Unmap() == addr.Addr().Unmap())
-}
-
 // overlap says whether two listeners cannot both be open.
 func overlap(a, b netip.AddrPort) bool {
-	return a.IsValid() && b.IsValid() && (covers(a, b) || covers(b, a))
+	return a.IsValid() && b.IsValid() && (transport.Covers(a, b) || transport.Covers(b, a))
 }
 
 // listenAt listens where a key of the configuration says.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -61,6 +60,7 @@ type daemon struct {
 	dir    *cluster.Dir
 	id     cluster.Identity
 	timing lease.Timing
+	wire   *transport.Secure
 	fabric *transport.Mesh
 	guard  *guard.Guard // nil where the kernel offers none
 	deputy *deputy      // nil on a witness
@@ -124,18 +124,23 @@ func (d *daemon) identify() (err error) {
 // unusable is a fault that a second start would find again.
 type unusable struct{ error }
 
-// openNetwork opens the port for the other nodes.
-func (d *daemon) openNetwork() (err error) {
-	wire, err := transport.Open(transport.Options{
-		Bind: d.conf.Bind.String(), Advertise: d.advertised(), Credentials: d.dir.Credentials(), Log: d.log.With("part", "transport"),
-	})
-	if err != nil {
+// openWire opens the port for the other nodes. Nothing is sent yet.
+func (d *daemon) openWire() (err error) {
+	d.wire, err = transport.Open(transport.Options{Bind: d.conf.Bind.String(), Credentials: d.dir.Credentials(), Log: d.log.With("part", "transport")})
+	return err
+}
+
+// openNetwork opens all links to the other nodes. Only the first must be there.
+func (d *daemon) openNetwork() error {
+	if err := d.openWire(); err != nil {
 		return err
 	}
-	d.fabric = transport.NewMesh(wire, d.id.Node)
-	for name, addr := range d.peers() {
-		d.fabric.Introduce(name, addr)
+	known, first := d.dir.Addresses(), d.advertised()
+	more := slices.DeleteFunc(known[d.id.Node][1:], func(addr string) bool { return addr == first })
+	if err := d.wire.ListenAlso(more); err != nil {
+		d.log.Warn("a link cannot be used yet", "err", err)
 	}
+	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: append([]string{first}, more...), Peers: known})
 	return nil
 }
 
@@ -243,7 +248,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		return err
 	}
 	d.admin = cluster.NewServer(cluster.ServerOptions{
-		Dir: d.dir, Host: d.node.Host(), Reload: d.reload, Log: d.log.With("part", "cluster"), Peers: d.peerClient(), Secrets: d.vault.Export,
+		Dir: d.dir, Host: d.node.Host(), Network: network{d.fabric, d}, Reload: d.reload, Log: d.log.With("part", "cluster"), Peers: d.peerClient(), Secrets: d.vault.Export,
 		SyncSecrets: d.secrets.Sync, Events: d.node.Backend().Events,
 	})
 	lvs := doctor.NewServer(doctor.ServerOptions{Node: d.id.Node, Members: d.members, Peers: d.peerClient()})
@@ -319,12 +324,11 @@ func (d *daemon) openGossip(witness bool) (err error) {
 
 // seeds are the addresses of the other nodes.
 func (d *daemon) seeds() []string {
-	known := d.peers()
-	for _, s := range d.node.Store().Servers() {
-		known[s.Node] = s.Addr
+	var all []string
+	for _, node := range d.fabric.Peers() {
+		all = append(all, d.fabric.Peer(node).Addr())
 	}
-	delete(known, d.id.Node)
-	return slices.Sorted(maps.Values(known))
+	return all
 }
 
 // opinions are what gossip thinks of each node.
@@ -341,7 +345,7 @@ func (d *daemon) opinions() map[string]string {
 
 // reload hands new credentials to everything that uses them.
 func (d *daemon) reload(c transport.Credentials) error {
-	return errors.Join(d.fabric.Reload(c), d.gossip.SetKeys(c.Keys), d.vault.Rekey(c.Keys), d.dir.Reseal(d.vault.Rekey))
+	return errors.Join(d.wire.Reload(c), d.gossip.SetKeys(c.Keys), d.vault.Rekey(c.Keys), d.dir.Reseal(d.vault.Rekey))
 }
 
 func (d *daemon) firstCIB() (*cib.CIB, error) {
@@ -359,15 +363,6 @@ func (d *daemon) restoreEvents() error {
 		return err
 	}
 	return events.File(d.dir.EventsPath()).Replace(earlier)
-}
-
-// peers are the nodes this one was told of when it joined, or knew last.
-func (d *daemon) peers() map[string]string {
-	out := map[string]string{}
-	for _, m := range d.dir.Members() {
-		out[m.Name] = m.Addr
-	}
-	return out
 }
 
 // warnings are about this node's address, and the administration's, for status.
@@ -395,7 +390,8 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	part(d.node.Run)
 	part(d.admin.Run)
 	part(d.secrets.Run)
-	part(d.enter)
+	part(d.keepLinks)
+	part(d.tellLinks)
 	if d.conf.Metrics.IsValid() {
 		part(d.keepServing("the metrics are not served", d.serveMetrics))
 	}

@@ -13,11 +13,12 @@ import (
 	"systole/conf/release"
 	"systole/crm/lvs/directors"
 	"systole/crm/metrics"
+	"systole/crm/transport"
 )
 
 // source is what /metrics shows, gathered at each scrape.
 func (d *daemon) source() metrics.Source {
-	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.fabric.Stats()
+	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.wire.Stats()
 	s := metrics.Source{
 		Now: time.Now(), CIB: d.node.CIB(),
 		Node: d.id.Node, DC: dc.Leader, Cluster: d.id.Cluster, Version: release.Version(),
@@ -36,7 +37,12 @@ func (d *daemon) source() metrics.Source {
 	}
 	for _, v := range d.node.Store().Servers() {
 		s.Servers = append(s.Servers, metrics.Server{Node: v.Node, Addr: v.Addr, Voter: v.Voter, Online: online[v.Node]})
-		if ends, ok := d.fabric.CertificateEnds(v.Node); ok {
+		for _, l := range d.fabric.Peer(v.Node).Links {
+			if v.Node != d.id.Node && l.State != transport.LinkUnknown {
+				s.Links = append(s.Links, metrics.Link{Node: v.Node, Addr: l.Addr, Up: l.State == transport.LinkUp})
+			}
+		}
+		if ends, ok := d.wire.CertificateEnds(v.Node); ok {
 			s.CertificateEnds[v.Node] = ends
 		}
 	}

@@ -129,8 +129,8 @@ func stays(key, before, now string) error {
 }
 
 func (p predecessor) tryNetwork(d *daemon) error {
-	if err := d.openNetwork(); err == nil {
-		d.fabric.Close()
+	if err := d.openWire(); err == nil {
+		d.wire.Close()
 	} else if !p.holds(d.conf.Bind, err) {
 		return err
 	}

@@ -38,6 +38,8 @@ const (
 	// Server is a real server of a director, or the quorum of its service. Pacemaker has none of
 	// these; its alert agents pass over kinds that they do not know.
 	Server Kind = "server"
+	// Link is a link between two nodes that broke or works again. The node at its near end reports it.
+	Link Kind = "link"
 )
 
 // Event is one thing that happened.
@@ -222,7 +224,7 @@ func (e Event) Failed() bool {
 	switch e.Kind {
 	case Resource:
 		return e.Status != resources.StatusDone || e.RC != e.TargetRC
-	case Fencing, Server:
+	case Fencing, Server, Link:
 		return e.RC != 0
 	}
 	return e.Kind == Node && e.Desc == "lost" && e.Reason == ""
@@ -261,7 +263,7 @@ func (e Event) Text() string {
 		if e.Desc == "deleted" {
 			text = fmt.Sprintf("Attribute %s of node %s was deleted", e.Attribute, e.Node)
 		}
-	case Server:
+	case Server, Link:
 		text = e.Desc
 	}
 	if e.Reason != "" {

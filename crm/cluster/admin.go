@@ -124,6 +124,8 @@ const (
 	pathLeave  = api.PathCluster + "leave"
 	pathRemove = api.PathCluster + "remove"
 	pathRotate = api.PathCluster + "rotate-keys"
+	pathLinks  = api.PathCluster + "links"
+	pathLink   = api.PathCluster + "link"
 	pathBackup = api.PathCluster + "backup"
 )
 

@@ -33,6 +33,8 @@ type manifest struct {
 	Nodes map[string]string `json:"nodes,omitempty"`
 	// Events are the history of events; earlier releases did not write it.
 	Events []api.HistoryEvent `json:"events,omitempty"`
+	// Links are all addresses of all nodes; earlier releases did not write it.
+	Links Addresses `json:"links,omitempty"`
 }
 
 const (
@@ -78,7 +80,7 @@ func (s *Server) backup(ctx context.Context, r backupRequest) (backupReply, erro
 		}
 	}
 	id := s.o.Dir.Identity()
-	b, err := archive(manifest{backupFormat, id.Cluster, id.Node, s.o.Now().UTC().Truncate(time.Second), nodes, events}, xml, secrets)
+	b, err := archive(manifest{backupFormat, id.Cluster, id.Node, s.o.Now().UTC().Truncate(time.Second), nodes, events, s.o.Dir.Addresses()}, xml, secrets)
 	return backupReply{b, count}, err
 }
 
@@ -154,6 +156,8 @@ func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err erro
 type RestoreOptions struct {
 	Dir  string // must hold no cluster
 	Addr string // "ip:port" others reach this node at
+	// More are the addresses of further links. With nil they are those of the backup, if that has Addr for this node.
+	More []string
 	Node string // this node's name
 	User string // who does it, for the audit record
 	Now  time.Time
@@ -188,14 +192,17 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	if err := CheckName(m.Cluster); err != nil {
 		return Report{}, refuse(int(exit.DataErr), "backup: cluster name: %v", err)
 	}
+	if own := m.Links[o.Node]; o.More == nil && slices.Contains(own, o.Addr) {
+		o.More = slices.DeleteFunc(slices.Clone(own), func(a string) bool { return a == o.Addr })
+	}
 	if !o.Force {
-		if err := oldClusterIsGone(ctx, m.Nodes, o.Addr); err != nil {
+		if err := oldClusterIsGone(ctx, m, append([]string{o.Addr}, o.More...)); err != nil {
 			return Report{}, err
 		}
 	}
 	doc, others := alone(doc, o.Node)
 	report, err := begin(InitOptions{
-		Dir: o.Dir, Cluster: m.Cluster, Node: o.Node, Addr: o.Addr, User: o.User, Now: o.Now,
+		Dir: o.Dir, Cluster: m.Cluster, Node: o.Node, Addr: o.Addr, More: o.More, User: o.User, Now: o.Now,
 	}, doc.AppendXML(nil), "restore", func(d *Dir, t Trust) error {
 		if err := d.writeJSON(fileFirstEvents, beforeTheLog(m.Events)); err != nil || secrets == nil {
 			return err
@@ -219,13 +226,12 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 
 // oldClusterIsGone asks where the nodes were. This node has no certificate that they
 // would accept, but any systoled shows its own.
-func oldClusterIsGone(ctx context.Context, nodes map[string]string, self string) error {
+func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 	var others []Member
-	for name, addr := range nodes {
-		if addr != self && addr != "" {
-			others = append(others, Member{Name: name, Addr: addr})
-		}
+	for name, addr := range old.Nodes {
+		others = append(others, Member{Name: name, Addr: addr})
 	}
+	others = slices.DeleteFunc(everywhere(others, old.Links), func(m Member) bool { return m.Addr == "" || slices.Contains(self, m.Addr) })
 	alive := answering(ctx, others, func(ctx context.Context, m Member) error {
 		c, err := transport.DialJoin(ctx, m.Addr, transport.Fingerprint{})
 		if errors.Is(err, transport.ErrWrongCA) {

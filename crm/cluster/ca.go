@@ -110,7 +110,8 @@ func serial() *big.Int {
 // renewalDue says whether a node's certificate should be replaced: near its end,
 // or signed by a CA that is on its way out.
 func renewalDue(cert, issuer *x509.Certificate, now time.Time) bool {
-	return now.After(cert.NotAfter.Add(-renewBefore)) || cert.CheckSignatureFrom(issuer) != nil
+	// A certificate from the future was made while a clock was wrong.
+	return now.After(cert.NotAfter.Add(-renewBefore)) || now.Before(cert.NotBefore) || cert.CheckSignatureFrom(issuer) != nil
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"strings"
 	"time"
 
 	"systole/crm/api"
@@ -15,11 +16,12 @@ import (
 
 // InitOptions of [Init].
 type InitOptions struct {
-	Dir     string // cluster directory; must hold no cluster yet
-	Cluster string // name of the cluster, for people
-	Node    string // this node's name
-	Addr    string // "ip:port" others reach it at
-	User    string // who does it, for the audit record
+	Dir     string   // cluster directory; must hold no cluster yet
+	Cluster string   // name of the cluster, for people
+	Node    string   // this node's name
+	Addr    string   // "ip:port" others reach it at
+	More    []string // the addresses of further links
+	User    string   // who does it, for the audit record
 	Now     time.Time
 }
 
@@ -35,7 +37,8 @@ func Init(o InitOptions) (Report, error) {
 
 // begin makes the files of a cluster of one node that starts from a CIB. furnish adds to them before the node is in the cluster.
 func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) error) (Report, error) {
-	if err := checkNode(o.Node, o.Addr); err != nil {
+	own := append([]string{o.Addr}, o.More...)
+	if err := (Addresses{o.Node: own}).check(); err != nil {
 		return Report{}, err
 	}
 	ca, err := newAuthority(o.Cluster, o.Now)
@@ -70,6 +73,9 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 	if err := d.write(fileFirstCIB, cib); err != nil {
 		return Report{}, err
 	}
+	if err := d.setAddresses(Addresses{o.Node: own}); err != nil {
+		return Report{}, err
+	}
 	if err := furnish(d, trust); err != nil {
 		return Report{}, err
 	}
@@ -85,7 +91,7 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 	}
 	return Report{Done: []string{
 		fmt.Sprintf("Made cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
-		fmt.Sprintf("Start it: systemctl enable --now systoled. Node %s then answers at %s, TCP and UDP.", o.Node, o.Addr),
+		fmt.Sprintf("Start it: systemctl enable --now systoled. Node %s then answers at %s, TCP and UDP.", o.Node, strings.Join(own, " and ")),
 		"Add a node: run \"crm cluster token\" here and \"crm cluster join HOST\" there.",
 		"Two nodes cannot outvote each other: with two, the loss of either stops the cluster. Make it three, or let a small third machine be a witness (crm cluster join --witness).",
 	}}, nil
@@ -136,7 +142,7 @@ func makeDir(path string) (*Dir, error) {
 	if err := os.RemoveAll(d.StorePath()); err != nil {
 		return nil, fmt.Errorf("clear away the store of the cluster this node left: %w", err)
 	}
-	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLeft) // also of a restore that was cut short
+	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileLeft) // also of a restore that was cut short
 }
 
 func checkNode(name, addr string) error {

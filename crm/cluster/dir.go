@@ -33,6 +33,7 @@ const (
 	fileFormer      = "former-keys.json" // until the secrets are sealed with the present key
 	dirSecrets      = "secrets"
 	fileMembers     = "members.json"
+	fileLinks       = "links.json"
 	fileLeft        = "left"
 	fileAudit       = "audit.log" // appended to
 )
@@ -67,6 +68,7 @@ type Dir struct {
 	ca       *authority // nil where the CA key is not
 	tokens   []issued
 	members  []Member
+	links    Addresses
 	certs    certificates
 }
 
@@ -88,6 +90,7 @@ func OpenDir(path string) (*Dir, error) {
 		func() error { return d.readJSON(fileFormer, &d.former) },
 		func() error { return d.readJSON(fileTokens, &d.tokens) },
 		func() error { return d.readJSON(fileMembers, &d.members) },
+		func() error { return d.readJSON(fileLinks, &d.links) },
 		func() error { return d.readJSON(fileIssued, &d.certs) },
 	}
 	for _, step := range steps {

@@ -106,6 +106,9 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
 		return enterReply{}, refuse(api.CodeExists, "a node %s is running already at %s, this one is at %s: two machines have one name; take this one out (delete its cluster directory) and join it under another", e.Name, m.Addr, e.Addr)
 	}
+	if s.elsewhere(e.Name, e.Addr) {
+		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at another address than %s: is this machine a copy of it?", e.Name, e.Addr)
+	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
 		return enterReply{}, err
 	}

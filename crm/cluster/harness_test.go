@@ -127,7 +127,7 @@ func (w *world) start(path string) *testNode {
 	if n.fabric, err = transport.Open(transport.Options{Bind: id.Addr, Credentials: dir.Credentials(), Log: slog.New(slog.NewTextHandler(io.Discard, nil))}); err != nil {
 		w.t.Fatal(err)
 	}
-	peers := transport.RoundTripper(finding{transport.NewMesh(n.fabric, n.name), n}, transport.ProtoRPC)
+	peers := transport.RoundTripper(finding{wire: n.fabric, n: n}, transport.ProtoRPC)
 	n.server = NewServer(ServerOptions{Dir: dir, Host: (*testHost)(n), Reload: n.fabric.Reload, Peers: &http.Client{Transport: peers}, Now: w.now, Log: log})
 	mux := http.NewServeMux()
 	mux.Handle(PeerPrefix, n.server.PeerHandler())
@@ -162,14 +162,15 @@ func (w *world) start(path string) *testNode {
 // finding is a Fabric that knows all members of a node's world, as raft would introduce them.
 type finding struct {
 	transport.Fabric
-	n *testNode
+	wire *transport.Secure
+	n    *testNode
 }
 
 func (f finding) Dial(ctx context.Context, node string, p transport.Proto) (net.Conn, error) {
 	if m, ok := find(slices.Concat(f.n.dir.Members(), f.n.world.list()), node); ok {
-		f.Introduce(node, m.Addr)
+		return f.wire.DialAddr(ctx, m.Addr, node, p)
 	}
-	return f.Fabric.Dial(ctx, node, p)
+	return nil, transport.ErrUnknownNode
 }
 
 func (n *testNode) token() string {

@@ -43,7 +43,7 @@ func TestMachineThatJoinedAndNeverStarted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer fabric.Close()
-	peers := &http.Client{Transport: transport.RoundTripper(finding{transport.NewMesh(fabric, "n3"), b}, transport.ProtoRPC)}
+	peers := &http.Client{Transport: transport.RoundTripper(finding{wire: fabric, n: b}, transport.ProtoRPC)}
 	defer peers.CloseIdleConnections()
 	wantRefusal(t, api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbToken, maxPeerBody, TokenRequest{}, nil), api.CodePrivilege, "n3", "not in the cluster")
 	if err := api.AskNode(t.Context(), peers, "n1", PeerPrefix+verbHello, maxPeerBody, struct{}{}, nil); err != nil {

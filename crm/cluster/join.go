@@ -24,9 +24,10 @@ type JoinOptions struct {
 	Dir     string // cluster directory; must hold no cluster yet
 	Host    string // "host" or "host:port" of any node of the cluster
 	Token   string
-	Node    string // this node's name
-	Addr    string // "ip:port" others reach it at; empty: the address towards Host, with DefaultPort
-	Version string // of the program
+	Node    string   // this node's name
+	Addr    string   // "ip:port" others reach it at; empty: the address towards Host, with DefaultPort
+	More    []string // the addresses of further links
+	Version string   // of the program
 	Witness bool
 	User    string // who does it, for the audit record
 	Now     func() time.Time
@@ -83,7 +84,8 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 			return Report{}, err
 		}
 	}
-	if err := checkNode(o.Node, o.Addr); err != nil {
+	own := append([]string{o.Addr}, o.More...)
+	if err := (Addresses{o.Node: own}).check(); err != nil {
 		return Report{}, err
 	}
 	d, err := makeDir(o.Dir) // before the token is spent
@@ -109,6 +111,9 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	if err != nil {
 		return Report{}, fmt.Errorf("answer of %s: %w", host, err)
 	}
+	if err := d.setAddresses(Addresses{o.Node: own}); err != nil {
+		return Report{}, err
+	}
 	if err := d.setMembers(reply.Members); err != nil {
 		return Report{}, err
 	}
@@ -124,7 +129,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}
 	return Report{Done: []string{
 		fmt.Sprintf("Node %s belongs to cluster %s now; its files are in %s.", o.Node, reply.Cluster, o.Dir),
-		fmt.Sprintf("Start it: systemctl enable --now systoled. The others then reach it at %s, TCP and UDP.", o.Addr),
+		fmt.Sprintf("Start it: systemctl enable --now systoled. The others then reach it at %s, TCP and UDP.", strings.Join(own, " and ")),
 	}}, nil
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/ecdsa"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"time"
@@ -81,6 +82,9 @@ func (s *Server) renew(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("renew the certificate: %w", err)
+	}
+	if cert, err := x509.ParseCertificate(der); err == nil && now.Before(cert.NotBefore) && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil {
+		return errors.New("renew the certificate: the new one is not valid yet either: the clock of this node, or of the one that signs, is wrong")
 	}
 	return s.install(der, key)
 }

@@ -117,7 +117,7 @@ func namedLost(others []Member, lost []string) error {
 }
 
 func nobodyAnswers(ctx context.Context, d *Dir, members []Member) error {
-	alive := answering(ctx, members, func(ctx context.Context, m Member) error { return sayHello(ctx, d.Credentials(), m) })
+	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) error { return sayHello(ctx, d.Credentials(), m) })
 	if len(alive) > 0 {
 		return refuse(api.CodeUnsafe, "refused: %s answers. A node that answers is not lost: if it and others make a majority, start systoled here instead; else stop systoled there first", strings.Join(alive, ", "))
 	}
@@ -141,7 +141,7 @@ func answering(ctx context.Context, members []Member, hello func(context.Context
 	}
 	wg.Wait()
 	slices.Sort(alive)
-	return alive
+	return slices.Compact(alive)
 }
 
 // sayHello is nil if the node answers.

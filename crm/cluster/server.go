@@ -17,6 +17,8 @@ import (
 type ServerOptions struct {
 	Dir  *Dir
 	Host Host
+	// Network has the links; nil only in tests that do not ask for them.
+	Network Network
 	// Reload is called with new credentials, in order: give them to the fabric
 	// (Secure.Reload) and the keys to membership (SetKeys).
 	Reload func(transport.Credentials) error
@@ -38,10 +40,11 @@ type ServerOptions struct {
 // trust in order. Its state is the [Dir]'s.
 type Server struct {
 	o         ServerOptions
-	changing  sync.Mutex  // one change of the cluster's trust at a time; handlers that find it taken refuse
-	removed   atomic.Bool // the other nodes refuse this one
-	disowned  atomic.Bool // one of them has gone on without this one; see disowned.go
-	reloading sync.Mutex  // keeps Reload calls in the order of what they hand over
+	changing  sync.Mutex                                      // one change of the cluster's trust at a time; handlers that find it taken refuse
+	removed   atomic.Bool                                     // the other nodes refuse this one
+	disowned  atomic.Bool                                     // one of them has gone on without this one; see disowned.go
+	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported
+	reloading sync.Mutex                                      // keeps Reload calls in the order of what they hand over
 }
 
 // NewServer makes a Server; mount its handlers and call Run.
@@ -85,6 +88,8 @@ func (s *Server) PeerHandler() http.Handler {
 	answer(verbRemove, s.MembersOnly(api.Endpoint(maxPeerBody, s.remove)))
 	answer(verbRotate, s.MembersOnly(api.Endpoint(maxPeerBody, s.rotate)))
 	answer(verbWelcome, s.MembersOnly(api.Endpoint(maxPeerBody, s.welcomeHere)))
+	answer(verbLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.ownLinks)))
+	answer(verbUseLinks, s.MembersOnly(api.Endpoint(maxPeerBody, s.useLinks)))
 	return withPeer(mux)
 }
 
@@ -92,11 +97,13 @@ func (s *Server) PeerHandler() http.Handler {
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+pathStatus, api.Endpoint(maxPeerBody, s.status))
+	mux.Handle("POST "+pathLinks, api.Endpoint(maxPeerBody, s.links))
 	for path, h := range map[string]http.Handler{
 		pathToken:  api.Endpoint(maxPeerBody, s.token),
 		pathLeave:  api.Endpoint(maxPeerBody, s.leave),
 		pathRemove: api.Endpoint(maxPeerBody, s.remove),
 		pathRotate: api.Endpoint(maxPeerBody, s.rotate),
+		pathLink:   api.Endpoint(maxPeerBody, s.changeLinks),
 		pathBackup: api.Endpoint(maxPeerBody, s.backup),
 	} {
 		mux.Handle("POST "+path, api.RootOnly("change the cluster", h))
@@ -106,17 +113,19 @@ func (s *Server) AdminHandler() http.Handler {
 
 // The verbs of PeerHandler.
 const (
-	verbHello   = "hello"
-	verbTrust   = "trust"
-	verbAdopt   = "adopt"
-	verbRenew   = "renew"
-	verbCAKey   = "ca-key"
-	verbEnter   = "enter"
-	verbDepart  = "depart"
-	verbToken   = "token"
-	verbRemove  = "remove"
-	verbRotate  = "rotate-keys"
-	verbWelcome = "welcome"
+	verbHello    = "hello"
+	verbTrust    = "trust"
+	verbAdopt    = "adopt"
+	verbRenew    = "renew"
+	verbCAKey    = "ca-key"
+	verbEnter    = "enter"
+	verbDepart   = "depart"
+	verbToken    = "token"
+	verbRemove   = "remove"
+	verbRotate   = "rotate-keys"
+	verbLinks    = "links"
+	verbUseLinks = "use-links"
+	verbWelcome  = "welcome"
 )
 
 type peerName struct{}

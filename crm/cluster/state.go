@@ -248,7 +248,7 @@ func (d *Dir) retire(cause string) error {
 	if err := d.write(fileLeft, []byte(cause)); err != nil {
 		return err
 	}
-	return d.remove(fileIdentity, fileNode, fileCAKey, fileTrust, fileFormer, fileTokens, fileMembers, fileIssued, fileFirstCIB, fileFirstEvents, dirSecrets)
+	return d.remove(fileIdentity, fileNode, fileCAKey, fileTrust, fileFormer, fileTokens, fileMembers, fileLinks, fileIssued, fileFirstCIB, fileFirstEvents, dirSecrets)
 }
 
 // remove deletes those of the files that are there, durably.

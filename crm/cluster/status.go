@@ -71,7 +71,7 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, which goes on without it: the others refuse it. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}
 		return st, nil
 	}
-	st.Warnings = warnings(st, trust, s.o.Dir.Certificate(), s.o.Now())
+	st.Warnings = append(warnings(st, trust, s.o.Dir.Certificate(), s.o.Now()), s.linkWarnings()...)
 	return st, nil
 }
 

@@ -42,6 +42,8 @@ type Source struct {
 	CertificateEnds map[string]time.Time
 	// BeatAge is how long ago the DC heard each node; only on the DC.
 	BeatAge map[string]time.Duration
+	// Links are those from this node to the others, as far as their state is known.
+	Links []Link
 	// Directors are the IPVS directors that run on this node.
 	Directors []Director
 }
@@ -51,6 +53,12 @@ type Server struct {
 	Node, Addr string
 	Voter      bool
 	Online     bool
+}
+
+// Link is the path to one address of another node.
+type Link struct {
+	Node, Addr string
+	Up         bool
 }
 
 // Datagrams are counts since the daemon's start.

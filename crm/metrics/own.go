@@ -36,6 +36,7 @@ var (
 	datagrams      = counter("systole_datagrams_total", "Datagrams since the start: sent, received, dropped from a full queue, refused as not sealed by a key of ours.", "result")
 	handshakes     = counter("systole_failed_handshakes_total", "Connections refused since the start.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "When the certificate of a node runs out, in seconds since 1970.", "node")
+	linkUp         = gauge("systole_link_up", "Whether the link from the answering node to an address of another node carries TCP and full-sized UDP packets.", "node", "address")
 	beatAge        = gauge("systole_beat_age_seconds", "How long ago the DC heard each node; only on the DC.", "node")
 )
 
@@ -56,6 +57,9 @@ func own(out *series, s Source) {
 	out.add(handshakes, float64(s.FailedHandshakes))
 	for _, node := range slices.Sorted(maps.Keys(s.CertificateEnds)) {
 		out.add(certificate, float64(s.CertificateEnds[node].Unix()), node)
+	}
+	for _, l := range s.Links {
+		out.add(linkUp, truth(l.Up), l.Node, l.Addr)
 	}
 	for _, node := range slices.Sorted(maps.Keys(s.BeatAge)) {
 		out.add(beatAge, s.BeatAge[node].Seconds(), node)

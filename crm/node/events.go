@@ -37,6 +37,17 @@ func (h *history) remember(t command.Told) {
 	}
 }
 
+// Remember writes an event that only this node knows of into the log, through the DC. Without a DC it is lost.
+func (n *Node) Remember(ctx context.Context, t command.Told) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	e := n.gateway.entry(command.KindTold)
+	e.Ignorable, e.Told = true, []command.Told{t}
+	if _, err := n.gateway.propose(ctx, e); err != nil {
+		n.log.Debug("an event is missing in the history", "err", err)
+	}
+}
+
 // writeRemembered commits these events. Nothing else waits for that. What this node cannot commit, because it is no
 // longer DC, is lost.
 func (h *history) writeRemembered(ctx context.Context) {

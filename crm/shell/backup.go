@@ -90,8 +90,7 @@ func clusterRestore(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	bind, _ := c.flags.GetString("bind")
-	addr, err := c.address(ctx, cfg, bind)
+	addr, more, err := c.addresses(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -116,7 +115,7 @@ func clusterRestore(ctx context.Context, c *call) error {
 		defer f.Close()
 		in = f
 	}
-	return c.said(cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, Node: node, User: who(), Now: c.now(),
+	return c.said(cluster.Restore(ctx, in, cluster.RestoreOptions{Dir: cfg.ClusterDir, Addr: addr, More: more, Node: node, User: who(), Now: c.now(),
 		Passphrase: key, NoSecrets: without, Force: c.set.force,
 		KeepSecrets: func(plain cluster.Secret, keys [][]byte) error { return secret.Import(cfg.ClusterDir, plain, keys) }}))
 }

@@ -18,6 +18,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/exit"
+	"systole/crm/transport"
 )
 
 // confEnv names another configuration file of the daemon.
@@ -64,17 +65,30 @@ func (c *call) address(ctx context.Context, cfg conf.Config, bind string) (strin
 		}
 		return cluster.OwnAddr(ctx)
 	}
-	ip, _, err := net.SplitHostPort(bind)
+	bind, err := transport.ParseAddr(bind, cluster.DefaultPort)
 	if err != nil {
-		if ip = bind; net.ParseIP(ip) == nil {
-			return "", exit.Errorf(exit.Usage, "--bind %q is not a valid address; write IP or IP:PORT", bind)
-		}
-		bind = net.JoinHostPort(ip, strconv.Itoa(cluster.DefaultPort))
+		return "", exit.Errorf(exit.Usage, "--bind %w", err)
 	}
+	ip, _, _ := net.SplitHostPort(bind)
 	if notHere(ip) {
 		c.warn("this machine does not have the address %s. Unless it is translated (NAT), no other node will reach this one: write the right address into systole.conf (advertise = IP) before systoled starts", ip)
 	}
 	return bind, nil
+}
+
+// addresses are those of all --bind flags; more is nil without any.
+func (c *call) addresses(ctx context.Context, cfg conf.Config) (first string, more []string, err error) {
+	binds, _ := c.flags.GetStringArray("bind")
+	if len(binds) == 0 {
+		first, err = c.address(ctx, cfg, "")
+		return first, nil, err
+	}
+	for i := range binds {
+		if binds[i], err = c.address(ctx, cfg, binds[i]); err != nil {
+			return "", nil, err
+		}
+	}
+	return binds[0], binds[1:], nil
 }
 
 // notHere says that no interface has the address: the kernel refuses a socket there. Nothing is sent.
@@ -88,7 +102,7 @@ func notHere(ip string) bool {
 
 func initFlags(fs *pflag.FlagSet) {
 	fs.String("name", "", "name of the cluster, for people")
-	fs.String("bind", "", "address others reach this node at, `IP[:PORT]`")
+	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
 	fs.String("node", "", "name of this node")
 }
 
@@ -97,8 +111,7 @@ func clusterInit(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	bind, _ := c.flags.GetString("bind")
-	addr, err := c.address(ctx, cfg, bind)
+	addr, more, err := c.addresses(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -110,7 +123,7 @@ func clusterInit(ctx context.Context, c *call) error {
 	if name == "" {
 		name = "systole"
 	}
-	return c.said(cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, User: who(), Now: c.now()}))
+	return c.said(cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()}))
 }
 
 func tokenFlags(fs *pflag.FlagSet) {
@@ -143,7 +156,7 @@ func clusterToken(ctx context.Context, c *call) error {
 
 func joinFlags(fs *pflag.FlagSet) {
 	fs.String("token-file", "", "read the token from `FILE`, - for standard input")
-	fs.String("bind", "", "address others reach this node at, `IP[:PORT]`")
+	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
 	fs.String("node", "", "name of this node")
 	fs.Bool("witness", false, "vote, and run nothing")
 }
@@ -158,8 +171,8 @@ func clusterJoin(ctx context.Context, c *call) error {
 		return err
 	}
 	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: c.args[0], Token: token, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.now}
-	if bind, _ := c.flags.GetString("bind"); bind != "" || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
-		if o.Addr, err = c.address(ctx, cfg, bind); err != nil {
+	if c.flags.Changed("bind") || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
+		if o.Addr, o.More, err = c.addresses(ctx, cfg); err != nil {
 			return err
 		}
 	}

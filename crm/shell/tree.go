@@ -198,13 +198,17 @@ func clusterCommands() []*command {
 		fs.String("node", "", "name of this node")
 	}
 	return []*command{
-		{name: "init", args: "[--name NAME] [--bind ADDR]", short: "Begin a cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
+		{name: "init", args: "[--name NAME] [--bind ADDR]…", short: "Begin a cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
 		{name: "token", short: "Make a token with which one machine can join", flags: tokenFlags, run: clusterToken},
 		{name: "join", args: "HOST [--token-file FILE]", short: "Join the cluster HOST is in", min: 1, max: 1, flags: joinFlags, run: clusterJoin,
 			long: "The token is asked for, or read from standard input or a file; it never stands in a command line.", example: "crm cluster join a"},
 		{name: "leave", short: "Take this node out of the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Take another node out of the cluster", min: 1, max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", short: "Say who is in the cluster and how it is", shows: showsBeside(tellClusterStatus, clusterStatus)},
+		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, run: clusterLink,
+			long: "An address without a name is this node's. A link is not removed if that would cut a node off.", example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
+		{name: "address", args: "[NODE=]ADDRESS[,ADDRESS…]…", short: "Tell a stopped node the new addresses of itself and of the others", min: 1, max: 32 * 4, run: clusterAddress,
+			long: "The addresses replace all that the named nodes had. An address without a name is this node's.", example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
 		{name: "timing", short: "Show derived and measured times", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write an archive for restore", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,

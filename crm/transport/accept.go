@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -32,7 +33,7 @@ type listener struct {
 	done   chan struct{} // closed by Close
 }
 
-// Listener implements Fabric. It panics if it is called twice for one protocol, because then two callers would share
+// Listener implements Wire. It panics if it is called twice for one protocol, because then two callers would share
 // its streams.
 func (s *Secure) Listener(p Proto) net.Listener {
 	s.mu.Lock()
@@ -69,13 +70,13 @@ func (l *listener) Close() error {
 }
 
 // Addr implements net.Listener.
-func (l *listener) Addr() net.Addr { return l.fabric.tcp.Addr() }
+func (l *listener) Addr() net.Addr { return (*l.fabric.ports.Load())[0].tcp.Addr() }
 
 // accept takes connections until the port is closed.
-func (s *Secure) accept() {
+func (s *Secure) accept(tcp *net.TCPListener) {
 	slots := make(chan struct{}, maxHandshakes)
 	for {
-		raw, err := s.tcp.AcceptTCP()
+		raw, err := tcp.AcceptTCP()
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -151,6 +152,9 @@ func (s *Secure) handshake(raw *net.TCPConn) (*conn, *listener, error) {
 	state := tc.ConnectionState()
 	proto := Proto(strings.TrimPrefix(state.NegotiatedProtocol, alpnPrefix))
 	c := &conn{Conn: tc}
+	if run, ok := strings.CutPrefix(state.ServerName, runPrefix); ok {
+		c.run, _ = strconv.ParseUint(run, 16, 64) // 0 for anything else
+	}
 	var refusal error
 	if proto != ProtoJoin {
 		c.cert = state.PeerCertificates[0] // configFor required one
@@ -196,7 +200,7 @@ func (s *Secure) configFor(tr *trust, hello *tls.ClientHelloInfo) (*tls.Config, 
 		cfg.NextProtos = hello.SupportedProtos
 		return cfg, nil
 	}
-	for _, p := range []Proto{ProtoRaft, ProtoRPC, ProtoAPI, ProtoGossip} {
+	for _, p := range []Proto{ProtoRaft, ProtoRPC, ProtoAPI, ProtoGossip, ProtoProbe} {
 		cfg.NextProtos = append(cfg.NextProtos, alpn(p))
 	}
 	if len(hello.SupportedProtos) == 0 {

@@ -11,7 +11,7 @@ import (
 
 func BenchmarkSealAndOpen(b *testing.B) {
 	key := bytes.Repeat([]byte{1}, KeySize)
-	s, o := newSealer(key), newOpener([][]byte{key})
+	s, o := newSealer(key, Sender{}), newOpener([][]byte{key})
 	payload := make([]byte, 120) // about a beat
 	for b.Loop() {
 		if _, _, ok := o.unwrap(s.seal([]byte{byte(ChannelBeat)}, payload)); !ok {

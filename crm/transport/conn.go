@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -19,6 +20,7 @@ import (
 type conn struct {
 	net.Conn
 	peer    string
+	run     uint64            // of the daemon that has dialled
 	cert    *x509.Certificate // nil on ProtoJoin
 	once    sync.Once
 	release func() // removes it from its Secure; nil before register
@@ -26,6 +28,12 @@ type conn struct {
 
 // PeerName makes [PeerName] work.
 func (c *conn) PeerName() string { return c.peer }
+
+// PeerRun is the run of the daemon that has dialled the stream.
+func (c *conn) PeerRun() uint64 { return c.run }
+
+// runPrefix begins the TLS server name in which a daemon says its run. Older releases ignore that name.
+const runPrefix = "run-"
 
 // Close implements net.Conn; repeated calls are harmless.
 func (c *conn) Close() (err error) {
@@ -136,12 +144,13 @@ type dialling struct {
 	creds    *Credentials
 	local    netip.Addr
 	deadPeer time.Duration
+	run      uint64
 }
 
-// DialPeer opens a stream like [Fabric.Dial]. It is for programs that have a node's
+// DialPeer opens a stream like [Secure.DialAddr]. It is for programs that have a node's
 // credentials but are not the daemon.
 func DialPeer(ctx context.Context, creds Credentials, addr, name string, p Proto) (net.Conn, error) {
-	return dial(ctx, dialling{&creds, netip.Addr{}, DefaultDeadPeer}, addr, name, p)
+	return dial(ctx, dialling{&creds, netip.Addr{}, DefaultDeadPeer, 0}, addr, name, p)
 }
 
 func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, error) {
@@ -149,6 +158,7 @@ func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, e
 	cfg := &tls.Config{
 		MinVersion:         tls.VersionTLS13,
 		NextProtos:         []string{alpn(p)},
+		ServerName:         runPrefix + strconv.FormatUint(d.run, 16),
 		Certificates:       []tls.Certificate{d.creds.Certificate},
 		InsecureSkipVerify: true, // VerifyConnection verifies instead; a node's certificate has no host name, and its dates do not count
 		VerifyConnection: func(cs tls.ConnectionState) (err error) {

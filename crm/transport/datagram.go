@@ -34,14 +34,14 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	packet := make([]byte, 1, 1+sealOverhead+len(payload))
 	packet[0] = byte(ch)
 	switch ch {
-	case ChannelBeat:
+	case ChannelBeat, ChannelProbe:
 		packet = s.trust.Load().seal(packet, payload)
 	case ChannelGossip:
 		packet = append(packet, payload...)
 	default:
 		return fmt.Errorf("send to %s: there is no channel %d", addr, ch)
 	}
-	err = s.udp.send(packet, to)
+	err = s.portFor(to.Addr()).udp.send(packet, to)
 	switch {
 	case err == nil:
 		s.counters.sent.Add(1)
@@ -53,7 +53,7 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	return nil
 }
 
-// Datagrams implements Fabric.
+// Datagrams implements Wire.
 func (s *Secure) Datagrams(ch Channel) <-chan Datagram {
 	switch ch {
 	case ChannelBeat:
@@ -64,32 +64,26 @@ func (s *Secure) Datagrams(ch Channel) <-chan Datagram {
 	panic(fmt.Sprintf("transport: channel %d is unknown", ch))
 }
 
-// Serve implements Fabric.
-func (s *Secure) Serve(ch Channel, take func([]Datagram)) {
-	if ch != ChannelBeat {
-		panic(fmt.Sprintf("transport: channel %d is queued", ch))
-	}
-	s.taker.Store(&take)
-	<-s.received
-}
+// Receive implements Wire.
+func (s *Secure) Receive(take func([]Datagram)) { s.taker.Store(&take) }
 
-// receive reads datagrams until the port is closed. Only this goroutine writes to the queues.
-func (s *Secure) receive() {
-	defer close(s.received)
-	defer close(s.beats)
-	defer close(s.gossip)
+// receive reads datagrams until the socket is closed.
+func (s *Secure) receive(udp *udpSocket) {
 	buf := make([]byte, 1+sealOverhead+MaxDatagram+1) // one byte more than allowed: a packet that fills it is too long
 	var beats []Datagram
 	for {
-		err := s.udp.receive(buf, readAtOnce, func(packet []byte, from netip.AddrPort) {
+		err := udp.receive(buf, readAtOnce, func(packet []byte, from netip.AddrPort) {
+			s.opening.Lock()
 			ch, payload, ok := s.trust.Load().unwrap(packet)
+			s.opening.Unlock()
 			if !ok || len(packet) == len(buf) {
 				s.counters.refused.Add(1)
 				return
 			}
 			s.counters.received.Add(1)
-			d := Datagram{Addr: netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), Payload: payload}
-			if s.taker.Load() != nil && ch == ChannelBeat {
+			d := Datagram{Addr: netip.AddrPortFrom(from.Addr().Unmap(), from.Port()).String(), Channel: ch, Payload: payload}
+			if s.taker.Load() != nil && ch != ChannelGossip {
+				d.Sender = senderOf(packet[1:])
 				beats = append(beats, d)
 			} else {
 				s.deliver(ch, d)
@@ -115,7 +109,7 @@ func (o *opener) unwrap(packet []byte) (ch Channel, payload []byte, ok bool) {
 		return 0, nil, false
 	}
 	switch ch = Channel(packet[0]); ch {
-	case ChannelBeat:
+	case ChannelBeat, ChannelProbe:
 		payload, ok = o.open(packet[:1], packet[1:])
 	case ChannelGossip:
 		payload, ok = append([]byte{}, packet[1:]...), true

@@ -113,7 +113,7 @@ func TestNonceNeverRepeats(t *testing.T) {
 	key := bytes.Repeat([]byte{1}, KeySize)
 	seen := map[string]bool{}
 	for range 4 {
-		s := newSealer(key)
+		s := newSealer(key, Sender{})
 		for range 1000 {
 			out := s.seal([]byte{1}, nil)
 			id := string(out[1 : 1+saltSize+nonceSize])
@@ -129,13 +129,13 @@ func TestNonceNeverRepeats(t *testing.T) {
 // nothing panics.
 func FuzzOpen(f *testing.F) {
 	key := bytes.Repeat([]byte{1}, KeySize)
-	s := newSealer(key)
+	s := newSealer(key, Sender{})
 	f.Add([]byte{})
 	f.Add([]byte{1})
 	f.Add([]byte{2, 3})
 	f.Add([]byte{9, 9, 9})
 	f.Add(s.seal([]byte{1}, []byte("beat")))
-	f.Add(newSealer(bytes.Repeat([]byte{2}, KeySize)).seal([]byte{1}, []byte("foreign")))
+	f.Add(newSealer(bytes.Repeat([]byte{2}, KeySize), Sender{}).seal([]byte{1}, []byte("foreign")))
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		o := newOpener([][]byte{bytes.Repeat([]byte{3}, KeySize)})
 		ch, payload, ok := o.unwrap(packet)

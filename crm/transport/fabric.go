@@ -21,7 +21,8 @@ const (
 	ProtoRPC    Proto = "rpc"
 	ProtoAPI    Proto = "api"
 	ProtoGossip Proto = "gossip"
-	ProtoJoin   Proto = "join" // the only one for peers without a certificate
+	ProtoProbe  Proto = "probe" // only for this package
+	ProtoJoin   Proto = "join"  // the only one for peers without a certificate
 )
 
 // Channel says what a datagram is for; it is the datagram's first byte.
@@ -31,6 +32,7 @@ type Channel byte
 const (
 	ChannelBeat   Channel = 1
 	ChannelGossip Channel = 2
+	ChannelProbe  Channel = 3 // only for this package
 )
 
 // MaxDatagram is the largest payload of a datagram: the usual MTU of 1500 bytes
@@ -39,10 +41,12 @@ const MaxDatagram = 1400
 
 // Datagram is one received packet. Payload belongs to the receiver.
 type Datagram struct {
-	// From is the name of the node that sent it. It is "" if that is not known: for a node that nobody has introduced yet, and for
+	// From is the name of the node that sent it. It is "" for gossip, for a node that nobody has introduced yet, and for
 	// a node of an older release whose packets leave from another address than its own. Beats of a copy of a member never arrive.
 	From    string
 	Addr    string // the "ip:port" that it came from
+	Channel Channel
+	Sender  Sender // for the Mesh; zero for gossip
 	Payload []byte
 }
 

@@ -20,6 +20,8 @@ type Peer struct {
 	Links []Link
 	// Copy is the address of a second machine that uses the node's name and is ignored; "" if none is heard.
 	Copy string
+	// Disowns says that the node ignores this machine, because another one has its name.
+	Disowns bool
 }
 
 // Link is the path to one address of a peer.

@@ -13,7 +13,7 @@ import (
 //	channel 1 | salt 16 | nonce 12 | AES-256-GCM(payload) | tag 16
 //
 // under the key DeriveKey(cluster key, salt, "beat"), with the channel as
-// additional data. Every sealer has a random salt, so two processes never use the same key. The nonce is 32
+// additional data. The salt has 64 random bits of the process and a count of its sealers, so no two use the same key. The nonce is 32
 // random bits and a 64-bit counter that starts at zero, so one process never uses a nonce
 // twice. A virtual machine that is resumed twice from one snapshot repeats the counter; the random
 // bits then differ, except with a chance of one in 2³². A key that all nodes shared would
@@ -38,9 +38,26 @@ type sealer struct {
 	count atomic.Uint64
 }
 
-func newSealer(clusterKey []byte) *sealer {
+// newSender chooses the number of this run.
+func newSender(name string) Sender {
+	var run [8]byte
+	rand.Read(run[:]) // never fails (crypto/rand)
+	return Sender{MarkOf(name), max(binary.BigEndian.Uint64(run[:]), 1)}
+}
+
+// sealers counts the sealers of this process.
+var sealers atomic.Uint32
+
+// senderOf reads the sender from a salt.
+func senderOf(salt []byte) Sender {
+	return Sender{binary.BigEndian.Uint32(salt), binary.BigEndian.Uint64(salt[4:])}
+}
+
+func newSealer(clusterKey []byte, from Sender) *sealer {
 	s := &sealer{}
-	rand.Read(s.salt[:]) // never fails (crypto/rand)
+	binary.BigEndian.PutUint32(s.salt[:], from.Mark)
+	binary.BigEndian.PutUint64(s.salt[4:], from.Run)
+	binary.BigEndian.PutUint32(s.salt[12:], sealers.Add(1))
 	s.aead = newAEAD(clusterKey, s.salt[:])
 	return s
 }
@@ -56,7 +73,7 @@ func (s *sealer) seal(head, payload []byte) []byte {
 }
 
 // opener decrypts datagrams of everybody who has one of its keys. It is not safe for
-// concurrent use; only the goroutine that reads datagrams uses it.
+// concurrent use; see Secure.opening.
 type opener struct {
 	keys  [][]byte
 	known map[[saltSize]byte]cipher.AEAD

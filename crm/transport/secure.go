@@ -14,14 +14,12 @@ import (
 	"time"
 )
 
-// This file opens the node's port and implements Fabric for real nodes: TLS for streams, sealed datagrams for beats.
+// This file opens the node's port and implements Wire for real nodes: TLS for streams, sealed datagrams for beats.
 
 // Options of [Open].
 type Options struct {
 	// Bind is the "ip:port" to listen on, for TCP and UDP. Port 0 means any port that is free for both.
 	Bind string
-	// Advertise is the "ip:port" that other nodes connect to. If it is empty, Bind is used and must have an address.
-	Advertise string
 	// Credentials at the start; [Secure.Reload] replaces them.
 	Credentials Credentials
 	// DeadPeer is how long a peer may fail to acknowledge data before the connection ends; 0 means DefaultDeadPeer.
@@ -33,24 +31,20 @@ type Options struct {
 // retransmissions and much shorter than the timeout of any operation.
 const DefaultDeadPeer = 3 * time.Second
 
-// Secure is the daemon's Fabric: one TLS 1.3 port and the UDP port with the same
-// number. It has a goroutine that accepts connections, a short one for each handshake,
-// and one that reads datagrams. Close ends them and waits for that.
+// Secure is the daemon's Wire: a TLS 1.3 port and the UDP port with the same number. For each such pair it has a goroutine
+// that accepts connections and one that reads datagrams, and it has a short one for each handshake. Close ends them and waits for that.
 type Secure struct {
 	log      *slog.Logger
-	addr     string     // advertised
-	local    netip.Addr // source of dialled streams; unspecified lets the kernel choose
+	sender   Sender
 	deadPeer time.Duration
-
-	tcp *net.TCPListener
-	udp *udpSocket
+	ports    atomic.Pointer[[]*port] // that of Options.Bind first
+	opening  sync.Mutex              // held while the trust's opener is used
 
 	trust    atomic.Pointer[trust]
 	counters counters
 	gossip   chan Datagram
 	beats    chan Datagram
-	taker    atomic.Pointer[func([]Datagram)] // the function given to Serve for beats
-	received chan struct{}                    // closed when nothing is received any more
+	taker    atomic.Pointer[func([]Datagram)] // the function given to Receive
 
 	closed  chan struct{}
 	running sync.WaitGroup
@@ -70,11 +64,8 @@ type trust struct {
 	*opener
 }
 
-func newTrust(c Credentials) (*trust, error) {
-	if err := c.validate(); err != nil {
-		return nil, err
-	}
-	return &trust{c, newSealer(c.Keys[0]), newOpener(c.Keys)}, nil
+func newTrust(c Credentials, from Sender) *trust {
+	return &trust{c, newSealer(c.Keys[0], from), newOpener(c.Keys)}
 }
 
 // counters of a Secure, for [Stats].
@@ -91,42 +82,31 @@ type Stats struct {
 
 // Open begins to listen for other nodes. The caller must call Close at the end.
 func Open(o Options) (*Secure, error) {
-	tr, err := newTrust(o.Credentials)
-	if err != nil {
+	if err := o.Credentials.validate(); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
+	sender := newSender(o.Credentials.Certificate.Leaf.Subject.CommonName)
 	bind, err := netip.ParseAddrPort(o.Bind)
 	if err != nil {
 		return nil, fmt.Errorf("transport: bind %q is not ip:port", o.Bind)
 	}
-	tcp, udp, err := listenBoth(bind)
+	first, err := openPort(bind)
 	if err != nil {
 		return nil, err
 	}
-	socket, err := newUDPSocket(udp)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("transport: %w", err), tcp.Close(), udp.Close())
-	}
 	s := &Secure{
-		log: o.Log, addr: o.Advertise, local: bind.Addr(), deadPeer: o.DeadPeer,
-		tcp: tcp, udp: socket,
+		log: o.Log, sender: sender, deadPeer: o.DeadPeer,
 		gossip: make(chan Datagram, gossipQueue), beats: make(chan Datagram, beatQueue),
-		received: make(chan struct{}), closed: make(chan struct{}),
+		closed:    make(chan struct{}),
 		listeners: map[Proto]*listener{}, conns: map[*conn]struct{}{},
 		seen: map[string]time.Time{}, warned: map[string]bool{},
 	}
 	if s.deadPeer == 0 {
 		s.deadPeer = DefaultDeadPeer
 	}
-	if s.addr == "" {
-		s.addr = tcp.Addr().String()
-		if bind.Addr().IsUnspecified() {
-			return nil, errors.Join(fmt.Errorf("transport: bind %s has no address: set advertise to an address of this node", bind), tcp.Close(), udp.Close())
-		}
-	}
-	s.trust.Store(tr)
-	s.running.Go(s.accept)
-	s.running.Go(s.receive)
+	s.trust.Store(newTrust(o.Credentials, sender))
+	s.ports.Store(&[]*port{first})
+	s.serve(first)
 	return s, nil
 }
 
@@ -175,10 +155,10 @@ func listenError(bind netip.AddrPort, err error) error {
 // closed within one to two minutes, so that a stolen CA key becomes useless; the delay lets
 // requests end, and raft's streams do not all break at the same moment.
 func (s *Secure) Reload(c Credentials) error {
-	tr, err := newTrust(c)
-	if err != nil {
+	if err := c.validate(); err != nil {
 		return fmt.Errorf("transport: reload: %w", err)
 	}
+	tr := newTrust(c, s.sender)
 	s.trust.Store(tr)
 	for _, c := range s.connections() {
 		if c.cert == nil {
@@ -201,8 +181,8 @@ func (s *Secure) Reload(c Credentials) error {
 // staleGrace is how long a connection that relies on a removed CA stays open at least; no request takes longer.
 const staleGrace = time.Minute
 
-// Addr implements Fabric.
-func (s *Secure) Addr() string { return s.addr }
+// Addr is where the port of Options.Bind listens.
+func (s *Secure) Addr() string { return (*s.ports.Load())[0].bind.String() }
 
 // Stats are the counts since Open.
 func (s *Secure) Stats() Stats {
@@ -226,14 +206,15 @@ func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.
 		return nil, fmt.Errorf("dial %s: %w", addr, net.ErrClosed)
 	default:
 	}
-	c, err := dial(ctx, dialling{&s.trust.Load().Credentials, s.local, s.deadPeer}, addr, name, p)
+	to, _ := netip.ParseAddrPort(addr) // dial reports a bad address
+	c, err := dial(ctx, dialling{&s.trust.Load().Credentials, s.portFor(to.Addr()).bind.Addr(), s.deadPeer, s.sender.Run}, addr, name, p)
 	if err != nil {
 		return nil, err
 	}
 	return c, s.register(c)
 }
 
-// Close implements Fabric.
+// Close implements Wire.
 func (s *Secure) Close() error {
 	s.mu.Lock()
 	select {
@@ -244,10 +225,15 @@ func (s *Secure) Close() error {
 	}
 	close(s.closed)
 	s.mu.Unlock()
-	err := errors.Join(s.tcp.Close(), s.udp.Close())
+	var err error
+	for _, p := range *s.ports.Load() {
+		err = errors.Join(err, p.close())
+	}
 	for _, c := range s.connections() {
 		c.Close()
 	}
 	s.running.Wait()
+	close(s.beats)
+	close(s.gossip)
 	return err
 }

@@ -453,7 +453,6 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		{"localhost", "not ip:port"},
 		{taken.Addr(), "another systoled may be running"},
 		{"192.0.2.1:0", "this machine does not have this address"},
-		{"0.0.0.0:0", "set advertise"},
 	}
 	for _, r := range rows {
 		s, err := Open(Options{Bind: r.bind, Credentials: ca.node("b"), Log: nil})
@@ -503,7 +502,7 @@ func TestOfflineDoesNothing(t *testing.T) {
 
 // knowing is the Fabric of a, to which b was introduced.
 func knowing(t *testing.T, a, b *Secure) *Mesh {
-	m := NewMesh(a, "a")
+	m := OpenMesh(a, MeshOptions{Name: "a", Own: []string{a.Addr()}})
 	t.Cleanup(func() { m.Close() })
 	m.Introduce("b", b.Addr())
 	return m

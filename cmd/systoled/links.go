@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"systole/crm/alerts"
+	"systole/crm/api"
+	"systole/crm/cluster"
+	"systole/crm/command"
+	"systole/crm/transport"
+)
+
+// This file connects the links (crm/transport) with the daemon's configuration, log, events and alerts.
+
+// network is the daemon's cluster.Network.
+type network struct {
+	*transport.Mesh
+	d *daemon
+}
+
+// Use implements cluster.Network. The first address is subject to bind and advertise in systole.conf.
+func (n network) Use(addrs []string) error {
+	c, before := n.d.conf, n.Own()
+	for i, text := range addrs {
+		addr, err := netip.ParseAddrPort(text)
+		switch {
+		case err != nil:
+			return err
+		case !slices.Contains(before, text) && !onInterface(addr.Addr()):
+			return fmt.Errorf("the address %s is on no interface of that machine", addr.Addr())
+		case i == 0 && text != before[0] && (c.Advertise.IsValid() || !transport.Covers(c.Bind, addr)):
+			return fmt.Errorf("its systole.conf ties it to %s: remove advertise, set bind = [::]:%d, and reload systoled first", before[0], addr.Port())
+		}
+	}
+	if err := n.d.wire.ListenAlso(addrs[1:]); err != nil {
+		_ = n.d.wire.ListenAlso(before[1:]) // as it was
+		return err
+	}
+	n.Announce(addrs)
+	return nil
+}
+
+// listenAgain is the pause between two attempts to listen on a link whose NIC is missing.
+const listenAgain = 15 * time.Second
+
+// keepLinks listens on all links, also on one that appears later, and keeps this node's first address in raft's configuration.
+func (d *daemon) keepLinks(ctx context.Context) error {
+	for entered := ""; ; {
+		if addr := d.fabric.Addr(); addr != entered {
+			if err := d.enter(ctx); err != nil {
+				return err
+			}
+			entered = addr
+		}
+		select {
+		case <-time.After(listenAgain):
+		case <-ctx.Done():
+			return nil
+		}
+		_ = d.wire.ListenAlso(d.fabric.Own()[1:]) // logged at the start; the other nodes report the link as down
+	}
+}
+
+// tellLinks makes a line in the log, an alert and an event of each change of the links.
+func (d *daemon) tellLinks(ctx context.Context) error {
+	d.admin.WatchLinks(ctx, func(n cluster.LinkNews) {
+		e, log := alerts.Event{Kind: alerts.Link, Time: time.Now(), Node: d.id.Node, Desc: n.Text}, d.log.Info
+		if n.Broken {
+			e.RC, log = 1, d.log.Warn
+		}
+		log("links have changed", "reason", n.Text)
+		d.node.Tell(e)
+		d.node.Remember(ctx, command.Told{Kind: string(api.EventNode), Time: e.Time, Warning: n.Broken, Text: n.Text, Nodes: append(n.Nodes, d.id.Node)})
+	})
+	return nil
+}

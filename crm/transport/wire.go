@@ -1,0 +1,44 @@
+package transport
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"net"
+)
+
+// Wire is the network below a [Mesh]. It knows addresses ("ip:port"), and nothing of links. All methods are safe for concurrent use.
+type Wire interface {
+	// Listener accepts the incoming streams of one protocol. They have the methods PeerName and PeerRun.
+	Listener(Proto) net.Listener
+	// DialAddr opens a stream. If name is not empty, the certificate at the other end must be that node's.
+	DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error)
+	// SendTo sends a datagram. It never waits.
+	SendTo(addr string, ch Channel, payload []byte) error
+	// Receive has take called with the beats and probes that arrive from now on, as [Fabric.Serve] does. It returns at once.
+	Receive(take func([]Datagram))
+	// Datagrams is the queue of all other datagrams.
+	Datagrams(Channel) <-chan Datagram
+	// Close ends listeners, connections and the queue channels.
+	Close() error
+}
+
+// Sender says which run of which daemon has sent a sealed datagram. Older releases have random bits in its place.
+type Sender struct {
+	Mark uint32 // MarkOf the node's name
+	Run  uint64 // random, and never 0
+}
+
+// MarkOf is a short hash of a node's name.
+func MarkOf(name string) uint32 {
+	sum := sha256.Sum256([]byte(name))
+	return binary.BigEndian.Uint32(sum[:])
+}
+
+// peerRun is the run of the daemon that has dialled a stream; 0 for older releases and for programs that are not the daemon.
+func peerRun(c net.Conn) uint64 {
+	if r, ok := c.(interface{ PeerRun() uint64 }); ok {
+		return r.PeerRun()
+	}
+	return 0
+}
