@@ -94,6 +94,9 @@ func selected(choice *cib.Element) (kinds []Kind, names []string) {
 	if slices.Contains(kinds, Resource) { // the schema has no word for servers
 		kinds = append(kinds, Server)
 	}
+	if slices.Contains(kinds, Node) { // nor for links
+		kinds = append(kinds, Link)
+	}
 	return kinds, names
 }
 

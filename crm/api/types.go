@@ -144,8 +144,16 @@ type NodeStatus struct {
 	// Stalled is for how long the node has been online without applying changes of the CIB.
 	Stalled Millis `json:"stalled_ms,omitempty"`
 	Version string `json:"version,omitempty"`
+	// Links has an entry for each address of the node.
+	Links []LinkStatus `json:"links,omitempty"`
 	// CertificateExpires is zero when not known here.
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
+}
+
+// LinkStatus is the link from the answering node to one address of a node.
+type LinkStatus struct {
+	Address string `json:"address"`
+	State   string `json:"state"` // up, down, no-udp, no-tcp, small-packets-only or unknown
 }
 
 // TransitionState is what the DC does now.

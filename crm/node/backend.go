@@ -167,7 +167,20 @@ func replyOf(p proposal) api.ProposeReply {
 	return api.ProposeReply{Code: int(p.Reply.Code), Message: p.Reply.Msg, Version: p.Reply.Version.String(), Index: p.Index}
 }
 
+// Status implements api.Backend. The links are those of this node, even if the rest is the DC's.
 func (b backend) Status(ctx context.Context) (api.Status, error) {
+	out, err := b.status(ctx)
+	for i := range out.Nodes {
+		ns := &out.Nodes[i]
+		ns.Links = nil
+		for _, l := range b.n.cfg.Fabric.Peer(ns.Name).Links {
+			ns.Links = append(ns.Links, api.LinkStatus{Address: l.Addr, State: string(l.State)})
+		}
+	}
+	return out, err
+}
+
+func (b backend) status(ctx context.Context) (api.Status, error) {
 	n := b.n
 	s := n.store.Snapshot()
 	d := n.store.DC()

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strings"
 
@@ -27,24 +28,39 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 // CorosyncCfgtool is corosync-cfgtool -s: the links of this node.
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) {
-		stdio.Printf("Local node ID %d, transport systole\nLINK ID 0 systole\n", number(st, st.Node))
+		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {
-				host, _, _ := strings.Cut(n.Address, ":")
-				stdio.Printf("\taddr\t= %s\n\tstatus:\n", host)
+				for id, own := range linksOf(n) {
+					printLink(stdio, st, id, own.Address)
+				}
 			}
-		}
-		for _, n := range st.Nodes {
-			state := "disconnected"
-			switch {
-			case n.Name == st.Node:
-				state = "localhost"
-			case n.Online:
-				state = "connected"
-			}
-			stdio.Printf("\t\tnodeid: %10d:\t%s\n", number(st, n.Name), state)
 		}
 	})
+}
+
+// linksOf are the links to a node. A daemon of an older release says only the one address.
+func linksOf(n api.NodeStatus) []api.LinkStatus {
+	if len(n.Links) == 0 {
+		return []api.LinkStatus{{Address: n.Address, State: "unknown"}}
+	}
+	return n.Links
+}
+
+// printLink shows the links to the addresses that have the given place in each node's list.
+func printLink(stdio *cli.IO, st api.Status, id int, own string) {
+	host, _, _ := net.SplitHostPort(own)
+	stdio.Printf("LINK ID %d systole\n\taddr\t= %s\n\tstatus:\n", id, host)
+	for _, n := range st.Nodes {
+		state := "disconnected"
+		switch links := linksOf(n); {
+		case n.Name == st.Node:
+			state = "localhost"
+		case id < len(links) && n.Online && (links[id].State == "up" || links[id].State == "unknown"):
+			state = "connected"
+		}
+		stdio.Printf("\t\tnodeid: %10d:\t%s\n", number(st, n.Name), state)
+	}
 }
 
 // corosyncHelp is what the two say of themselves.

@@ -60,11 +60,11 @@ func decodeProbe(b []byte) (p probe, ok bool) {
 // ParseAddr reads "IP" or "IP:PORT", and returns the one spelling of it that nodes compare.
 func ParseAddr(text string, defaultPort uint16) (string, error) {
 	a, err := netip.ParseAddrPort(text)
-	if ip, bad := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")); bad == nil {
+	if ip, bad := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(text, "["), "]")); bad == nil && err != nil {
 		a, err = netip.AddrPortFrom(ip, defaultPort), nil
 	}
 	const maxZone = 15 // the name of an interface
-	if ip := a.Addr().Unmap(); err == nil && a.Port() != 0 && !ip.IsUnspecified() && !ip.IsMulticast() && len(ip.Zone()) <= maxZone {
+	if ip := a.Addr().Unmap(); err == nil && a.Port() != 0 && !ip.IsUnspecified() && !ip.IsMulticast() && len(ip.Zone()) <= maxZone && !strings.ContainsAny(ip.Zone(), "[]:%") {
 		return netip.AddrPortFrom(ip, a.Port()).String(), nil
 	}
 	return "", fmt.Errorf("%q is not a valid address of a node; write IP or IP:PORT, such as 192.168.1.11 or [fd00::11]:%d", text, defaultPort)

@@ -1,0 +1,105 @@
+package transport
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+)
+
+// meshOf starts a node on a free port.
+func meshOf(t *testing.T, c Credentials, peers map[string][]string) (*Mesh, <-chan Datagram) {
+	s := open(t, c)
+	m := OpenMesh(s, MeshOptions{Name: c.Certificate.Leaf.Subject.CommonName, Own: []string{s.Addr()}, Peers: peers})
+	t.Cleanup(func() { m.Close() })
+	beats := make(chan Datagram, 100)
+	m.taker.Store(new(func(all []Datagram) {
+		for _, d := range all {
+			beats <- d
+		}
+	}))
+	return m, beats
+}
+
+// eventually has a node probe its peers until something holds.
+func eventually(t *testing.T, prober *Mesh, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("never: %s", what)
+		}
+		prober.Announce(prober.Own())
+	}
+}
+
+func TestCopyIsNamedAndIgnoredUntilItIsTheOnlyOne(t *testing.T) {
+	t.Parallel()
+	ca := newTestCA(t)
+	a, beats := meshOf(t, ca.node("a"), nil)
+	creds, others := ca.node("b"), map[string][]string{"a": a.Own()}
+	b, _ := meshOf(t, creds, others)
+	a.Introduce("b", b.Addr())
+	eventually(t, b, "b is up", func() bool { return a.Peer("b").Links[0].State == LinkUp })
+
+	twin, _ := meshOf(t, creds, others)
+	eventually(t, twin, "both sides name the copy", func() bool { return a.Peer("b").Copy == twin.Addr() && twin.Peer("a").Disowns })
+	twin.Send("a", ChannelBeat, []byte("copy"))
+	b.Send("a", ChannelBeat, []byte("original"))
+	if d := <-beats; d.From != "b" || string(d.Payload) != "original" || a.Peer("b").Addr() != b.Addr() {
+		t.Errorf("got the beat %q from %q, and b is at %s", d.Payload, d.From, a.Peer("b").Addr())
+	}
+	raft := a.Listener(ProtoRaft)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, from := range []*Mesh{twin, b} {
+		c, err := from.Dial(ctx, "a", ProtoRaft)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+	}
+	if c, err := raft.Accept(); err != nil || peerRun(c) != b.wire.(*Secure).sender.Run {
+		t.Errorf("the first stream for raft is not the original's: %v", err)
+	}
+
+	b.Close()
+	moved, _ := meshOf(t, creds, others)
+	eventually(t, moved, "the renumbered b is found, and not the copy", func() bool {
+		twin.Announce(twin.Own())
+		return a.Peer("b").Addr() == moved.Addr() && a.Peer("b").Links[0].State == LinkUp
+	})
+}
+
+func TestAllSilentNeedsTwoLinks(t *testing.T) {
+	now := time.Now()
+	old, fresh := Link{Heard: now.Add(-time.Second)}, Link{Heard: now.Add(time.Second)}
+	got := []bool{Peer{Links: []Link{old}}.AllSilent(now), Peer{Links: []Link{old, fresh}}.AllSilent(now), Peer{Links: []Link{old, {}}}.AllSilent(now)}
+	if want := []bool{false, false, true}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func FuzzProbe(f *testing.F) {
+	f.Add(probe{kindAsk, 7, 1, []string{"10.0.0.1:7737", "[fd00::1]:7737"}}.encode(100))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if p, ok := decodeProbe(b); ok {
+			if again, ok := decodeProbe(p.encode(len(b))); !ok || !reflect.DeepEqual(p, again) {
+				t.Errorf("%+v became %+v", p, again)
+			}
+		}
+	})
+}
+
+func FuzzParseAddr(f *testing.F) {
+	for _, s := range []string{"10.0.0.1", "[fd00::1]", "[::ffff:10.0.0.1]:1", "0.0.0.0", "fe80::1%eth0"} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		if addr, err := ParseAddr(s, 7737); err == nil {
+			if again, err := ParseAddr(addr, 1); again != addr {
+				t.Errorf("%q became %q, then %q: %v", s, addr, again, err)
+			}
+		}
+	})
+}

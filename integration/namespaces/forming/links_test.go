@@ -1,0 +1,171 @@
+package forming
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/stage"
+)
+
+// wired is a cluster of three whose networks a test changes with ip(8).
+type wired struct {
+	*life
+	program string
+}
+
+func wire(t *testing.T, detectWithin time.Duration) wired {
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	ip, err := exec.LookPath("ip")
+	if err != nil {
+		t.Skip("needs the program ip (iproute2)")
+	}
+	dir, err := os.MkdirTemp("", "links")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: detectWithin, Web: stage.Echo})
+	t.Cleanup(func() {
+		if c != nil {
+			c.Lab.Close()
+		}
+		os.RemoveAll(dir)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return wired{&life{t, c}, ip}
+}
+
+func (w wired) ip(n *netlab.Node, format string, args ...any) {
+	w.Helper()
+	if out, err := n.Run(w.Context(), nil, append([]string{w.program}, strings.Fields(fmt.Sprintf(format, args...))...)...); err != nil {
+		w.Fatalf("ip on %s: %v\n%s", n.Name, err, out)
+	}
+}
+
+func (w wired) until(what string, holds func() bool) {
+	w.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(end) {
+			w.Fatalf("never: %s\n%s", what, w.crm(w.c.Nodes[0], "cluster", "link", "list"))
+		}
+	}
+}
+
+// awaitLinks waits until so many links are up, and no others are listed.
+func (w wired) awaitLinks(count int) {
+	w.Helper()
+	w.until(fmt.Sprint(count, " links are up"), func() bool {
+		out, _ := w.c.Crm(w.Context(), w.c.Nodes[0], "cluster", "link", "list")
+		return strings.Count(out, " up\n") == count && strings.Count(out, ":7737") == count
+	})
+}
+
+func countIn(path, text string) int {
+	b, _ := os.ReadFile(path) // a file that is not there yet has none
+	return strings.Count(string(b), text)
+}
+
+func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
+	w := wire(t, 0)
+	a, networks := w.c.Nodes[0], []string{"10.77.0.%d", "fd00:78::%d"}
+	for i, n := range w.c.Nodes {
+		w.ip(n, "addr add fd00:78::%d/64 dev eth0 nodad", i+1)
+	}
+	w.crm(a, "cluster", "link", "add", "fd00:78::1", "b=fd00:78::2", "c=fd00:78::3")
+	w.awaitLinks(12)
+	told := filepath.Join(a.Dir, "told")
+	if err := w.c.Configure(t.Context(), w.c.GroupText()+"alert told file to "+told+"\n"); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go w.c.Client.Run(ctx)
+	w.until("the page is served", func() bool { _, ok := w.c.Client.Last(); return ok })
+	time.Sleep(time.Second)
+	disturbances := func() (n int) {
+		for _, node := range w.c.Nodes {
+			n += countIn(filepath.Join(node.Dir, "systoled.log"), "lease ended")
+		}
+		return n
+	}
+	owner, before := w.c.Owner(), disturbances()
+	asked, good := w.c.Client.Counts()
+	route := func(verb, network string) {
+		for i, n := range w.c.Nodes {
+			for j := range w.c.Nodes {
+				if i != j {
+					w.ip(n, "route %s blackhole "+network, verb, j+1)
+				}
+			}
+		}
+	}
+	for round := 1; round <= 20; round++ {
+		for _, network := range networks {
+			link := "from a to b at " + strings.NewReplacer("fd00:78::2", "[fd00:78::2]").Replace(fmt.Sprintf(network, 2)) + ":7737 "
+			route("add", network)
+			w.until("an alert says that the link is down", func() bool { return countIn(told, link+"is down") == round })
+			w.crm(w.c.Nodes[1], "configure", "property", fmt.Sprint("batch-limit=", 100+round))
+			route("del", network)
+			w.until("an alert says that the link is back", func() bool { return countIn(told, link+"works again") == round })
+			w.awaitLinks(12)
+			t.Logf("round %d, %s: %d leases have ended", round, link, disturbances()-before)
+		}
+	}
+	askedNow, goodNow := w.c.Client.Counts()
+	if failed := askedNow - asked - (goodNow - good); failed > 1 || disturbances() != before || w.c.Owner() != owner { // one may be under way
+		t.Errorf("%d of %d requests failed, %d leases ended, the address went from %s to %v", failed, askedNow-asked, disturbances()-before, owner.Name, w.c.Owner())
+	}
+}
+
+func TestRenumbering(t *testing.T) {
+	w := wire(t, calm)
+	a, c := w.c.Nodes[0], w.c.Nodes[2]
+	move := func(n *netlab.Node, addr string, args ...string) {
+		if err := w.c.SignalDaemon(n, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+		w.ip(n, "-4 addr flush dev eth0")
+		w.ip(n, "addr add %s/24 dev eth0", addr)
+		w.crm(n, append([]string{"cluster", "address"}, args...)...)
+		if err := w.c.StartDaemon(n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	whole := func() {
+		w.awaitLinks(6)
+		w.await(c, "all are online", func(s status) bool { return s.Quorum && s.online() == "a b c" })
+	}
+	w.awaitLinks(6)
+	w.refused(107, "no working link", a, "cluster", "link", "remove", "c=10.77.0.3")
+	w.refused(107, "stop it first", c, "cluster", "address", "10.77.0.33")
+	t.Log("one machine")
+	move(c, "10.77.0.33", "10.77.0.33")
+	whole()
+	t.Log("the whole network")
+	for i, n := range w.c.Nodes {
+		move(n, fmt.Sprint("10.79.0.", i+1), "a=10.79.0.1", "b=10.79.0.2", "c=10.79.0.3")
+	}
+	whole()
+	t.Log("while the cluster runs")
+	for i, n := range w.c.Nodes {
+		w.ip(n, "addr add 10.80.0.%d/24 dev eth0", i+1)
+	}
+	w.crm(a, "cluster", "link", "add", "a=10.80.0.1", "b=10.80.0.2", "c=10.80.0.3")
+	w.awaitLinks(12)
+	w.crm(a, "cluster", "link", "remove", "a=10.79.0.1", "b=10.79.0.2", "c=10.79.0.3")
+	for i, n := range w.c.Nodes {
+		w.ip(n, "addr del 10.79.0.%d/24 dev eth0", i+1)
+	}
+	whole()
+}
