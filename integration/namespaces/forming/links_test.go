@@ -33,7 +33,7 @@ func wire(t *testing.T, detectWithin time.Duration) wired {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: detectWithin, Web: stage.Echo})
+	c, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: detectWithin, Web: stage.Builtin()})
 	t.Cleanup(func() {
 		if c != nil {
 			c.Lab.Close()
