@@ -25,7 +25,7 @@ func meshOf(t *testing.T, c Credentials, peers map[string][]string) (*Mesh, <-ch
 // eventually has a node probe its peers until something holds.
 func eventually(t *testing.T, prober *Mesh, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !holds(); await(t.Context(), nil, 100*time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("never: %s", what)
 		}

@@ -3,6 +3,7 @@ package forming
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,9 +79,10 @@ func countIn(path, text string) int {
 
 func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 	w := wire(t, 0)
-	a, networks := w.c.Nodes[0], []string{"10.77.0.%d", "fd00:78::%d"}
+	a, networks := w.c.Nodes[0], [][]string{nil, {"fd00:78::1", "fd00:78::2", "fd00:78::3"}}
 	for i, n := range w.c.Nodes {
-		w.ip(n, "addr add fd00:78::%d/64 dev eth0 nodad", i+1)
+		networks[0] = append(networks[0], n.Addr.String())
+		w.ip(n, "addr add %s/64 dev eth0 nodad", networks[1][i])
 	}
 	w.crm(a, "cluster", "link", "add", "fd00:78::1", "b=fd00:78::2", "c=fd00:78::3")
 	w.awaitLinks(12)
@@ -101,18 +103,18 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 	}
 	owner, before := w.c.Owner(), disturbances()
 	asked, good := w.c.Client.Counts()
-	route := func(verb, network string) {
+	route := func(verb string, network []string) {
 		for i, n := range w.c.Nodes {
 			for j := range w.c.Nodes {
 				if i != j {
-					w.ip(n, "route %s blackhole "+network, verb, j+1)
+					w.ip(n, "route %s blackhole %s", verb, network[j])
 				}
 			}
 		}
 	}
 	for round := 1; round <= 20; round++ {
 		for _, network := range networks {
-			link := "from a to b at " + strings.NewReplacer("fd00:78::2", "[fd00:78::2]").Replace(fmt.Sprintf(network, 2)) + ":7737 "
+			link := "from a to b at " + net.JoinHostPort(network[1], "7737") + " "
 			route("add", network)
 			w.until("an alert says that the link is down", func() bool { return countIn(told, link+"is down") == round })
 			w.crm(w.c.Nodes[1], "configure", "property", fmt.Sprint("batch-limit=", 100+round))
@@ -147,10 +149,10 @@ func TestRenumbering(t *testing.T) {
 		w.await(c, "all are online", func(s status) bool { return s.Quorum && s.online() == "a b c" })
 	}
 	w.awaitLinks(6)
-	w.refused(107, "no working link", a, "cluster", "link", "remove", "c=10.77.0.3")
-	w.refused(107, "stop it first", c, "cluster", "address", "10.77.0.33")
+	w.refused(107, "no working link", a, "cluster", "link", "remove", "c="+c.Addr.String())
+	w.refused(107, "stop it first", c, "cluster", "address", "10.77.0.233")
 	t.Log("one machine")
-	move(c, "10.77.0.33", "10.77.0.33")
+	move(c, "10.77.0.233", "10.77.0.233")
 	whole()
 	t.Log("the whole network")
 	for i, n := range w.c.Nodes {
