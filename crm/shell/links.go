@@ -35,25 +35,37 @@ func nodeAddresses(args []string, self string) (cluster.Addresses, error) {
 	return all, nil
 }
 
-func clusterLink(ctx context.Context, c *call) error {
+// linkAnswer has the links after "list", and what was done after "add" and "remove".
+type linkAnswer struct {
+	Links  []cluster.LinkStatus `json:"links,omitempty"`
+	Silent []string             `json:"silent,omitempty"` // nodes that did not say how they see their links
+	Done   []string             `json:"done,omitempty"`
+}
+
+func clusterLink(ctx context.Context, c *call) (none linkAnswer, _ error) {
 	verb, args := c.args[0], c.args[1:]
 	if !(verb == "list" && len(args) == 0 || (verb == "add" || verb == "remove") && len(args) > 0) {
-		return exit.Errorf(exit.Usage, "write: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
+		return none, exit.Errorf(exit.Usage, "write: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
 	}
 	addrs, err := nodeAddresses(args, "")
 	if err != nil {
-		return err
+		return none, err
 	}
 	a, err := c.admin()
 	if err != nil {
-		return err
+		return none, err
 	}
 	if verb != "list" {
-		return c.said(a.ChangeLinks(ctx, cluster.LinkRequest{Addrs: addrs, Remove: verb == "remove"}))
+		report, err := a.ChangeLinks(ctx, cluster.LinkRequest{Addrs: addrs, Remove: verb == "remove"})
+		return linkAnswer{Done: report.Done}, source.Coded(err)
 	}
 	list, err := a.Links(ctx)
-	if err != nil {
-		return source.Coded(err)
+	return linkAnswer{Links: list.Links, Silent: list.Silent}, source.Coded(err)
+}
+
+func tellLinks(c *call, list linkAnswer) error {
+	if list.Done != nil {
+		return c.said(cluster.Report{Done: list.Done}, nil)
 	}
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)

@@ -205,7 +205,7 @@ func clusterCommands() []*command {
 		{name: "leave", short: "Take this node out of the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Take another node out of the cluster", min: 1, max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", short: "Say who is in the cluster and how it is", shows: showsBeside(tellClusterStatus, clusterStatus)},
-		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, run: clusterLink,
+		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, shows: shows(clusterLink, tellLinks),
 			long: "An address without a name is this node's. A link is not removed if that would cut a node off.", example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
 		{name: "address", args: "[NODE=]ADDRESS[,ADDRESS…]…", short: "Tell a stopped node the new addresses of itself and of the others", min: 1, max: 32 * 4, run: clusterAddress,
 			long: "The addresses replace all that the named nodes had. An address without a name is this node's.", example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
