@@ -2,8 +2,8 @@
 // the standard-input protocol of the fence agent API, and devices as resources
 // of class stonith.
 //
-// Which device fences whom, in what order, with what delays and retries is not
-// decided here.
+// Which device fences whom, in what order, with what delays and retries is
+// decided in crm/fencing.
 package fence
 
 import (
@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -141,16 +142,21 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 	if c.Action != "reboot" || meta.Offers("reboot") {
 		return a.once(ctx, meta, c)
 	}
-	c.Action = "off"
+	c.Action = word(c.Params, "off")
 	res := a.once(ctx, meta, c)
 	if res.Status != resources.StatusDone || res.Code != resources.OK {
 		return res
 	}
-	c.Action = "on"
+	c.Action = word(c.Params, "on")
 	if on := a.once(ctx, meta, c); on.Code != resources.OK || on.Status != resources.StatusDone {
 		res.Output = fmt.Sprintf("%s is off; switching it on again failed: %s", c.Target, on.Reason)
 	}
 	return res
+}
+
+// word is what the device calls an action (pcmk_off_action and its kin).
+func word(params map[string]string, action string) string {
+	return cmp.Or(params["pcmk_"+action+"_action"], action)
 }
 
 // statusOff is what "status" exits with for a target that is off.
@@ -168,7 +174,7 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	res := resources.Result{Output: exit.Text(), Stdout: exit.Stdout}
 	switch {
 	case exit.Code == 0:
-	case exit.Code == statusOff && c.Action == "status":
+	case exit.Code == statusOff && c.Action == word(c.Params, "status"):
 		res.Code = statusOff
 	default:
 		res.Code, res.Reason = resources.ErrGeneric, fmt.Sprintf("%s %s: exit %d: %s", a.typ, c.Action, exit.Code, lastLine(exit))
@@ -257,7 +263,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	marker := filepath.Join(a.cfg.run(), "stonith-"+strings.ReplaceAll(cmp.Or(op.Instance, op.Resource), "/", "_"))
 	switch op.Action {
 	case resources.ActionStart:
-		res := a.Use(ctx, Call{Params: op.Params, Action: "monitor"})
+		res := a.monitor(ctx, op.Params)
 		if res.Code == resources.OK && res.Status == resources.StatusDone {
 			if err := mark(marker); err != nil {
 				return failure(ctx, err)
@@ -276,11 +282,28 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if op.IsProbe() {
 			return resources.Result{}
 		}
-		return a.Use(ctx, Call{Params: op.Params, Action: "monitor"})
+		return a.monitor(ctx, op.Params)
 	case resources.ActionValidateAll:
 		return a.Use(ctx, Call{Params: op.Params, Action: "validate-all"})
 	}
 	return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("fence devices have no action %s", op.Action)}
+}
+
+// monitorTries is the default of pcmk_monitor_retries.
+const monitorTries = 2
+
+// monitor asks the device whether it works. All tries share the operation's timeout.
+func (a *Agent) monitor(ctx context.Context, params map[string]string) resources.Result {
+	tries, err := strconv.Atoi(params["pcmk_monitor_retries"])
+	if err != nil {
+		tries = monitorTries
+	}
+	for {
+		res := a.Use(ctx, Call{Params: params, Action: word(params, "monitor")})
+		if tries--; tries <= 0 || res.Status != resources.StatusDone || res.Code != resources.ErrGeneric {
+			return res
+		}
+	}
 }
 
 func mark(path string) error {

@@ -262,3 +262,31 @@ func FuzzInput(f *testing.F) {
 		}
 	})
 }
+
+// What the agent package does by itself also goes by the device's own words, and by pcmk_monitor_retries.
+func TestDevicesOwnWords(t *testing.T) {
+	a, input := device(t, false, `case $action in state) exit 2;; monitor|ping) exit 1;; esac`)
+	actions := func() string {
+		return strings.Join(slices.DeleteFunc(input(), func(line string) bool { return !strings.HasPrefix(line, "action=") }), " ")
+	}
+	for _, c := range []struct{ name, value, want string }{
+		{"ip", "x", "action=monitor action=monitor"},
+		{"pcmk_monitor_action", "ping", "action=ping action=ping"},
+		{"pcmk_monitor_action", "list", "action=list"},
+		{"pcmk_monitor_retries", "1", "action=monitor"},
+		{"pcmk_monitor_retries", "3", "action=monitor action=monitor action=monitor"},
+	} {
+		a.Execute(t.Context(), resources.Op{Resource: "d", Action: resources.ActionStart, Params: map[string]string{c.name: c.value}})
+		if got := actions(); got != c.want {
+			t.Errorf("%s=%s: %q, want %q", c.name, c.value, got, c.want)
+		}
+	}
+	params := map[string]string{"pcmk_off_action": "down", "pcmk_on_action": "up", "pcmk_status_action": "state"}
+	a.Use(t.Context(), Call{Params: params, Action: "reboot", Target: "n1"})
+	if got := actions(); got != "action=down action=up" {
+		t.Errorf("a reboot in two steps: %q", got)
+	}
+	if res := a.Use(t.Context(), Call{Params: params, Action: "state", Target: "n1"}); res.Code != statusOff {
+		t.Errorf("status: %+v, want off", res)
+	}
+}

@@ -73,6 +73,14 @@ func (r Resource) Agent() resources.AgentID {
 	return resources.AgentID{Class: resources.Class(r.Class), Provider: r.Provider, Type: r.Type}
 }
 
+// Outermost is the top-level resource that r is or is in.
+func (r Resource) Outermost() *model.Resource {
+	if len(r.Within) == 0 {
+		return r.Resource
+	}
+	return r.Within[len(r.Within)-1]
+}
+
 // Resources are all configured resources in document order, each before its members.
 func (v *View) Resources() []Resource {
 	if v.all == nil {

@@ -1,62 +1,30 @@
 package fencing
 
 import (
+	"cmp"
+	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/isotime"
-	"systole/crm/score"
 )
 
-// Device is one configured stonith primitive.
+// Device is one stonith primitive, as some nodes run it. It travels between nodes as JSON, also to older releases.
 type Device struct {
 	ID    string
 	Agent string // "fence_ipmilan"
-	// Params are the configured parameters, pcmk_* ones included.
+	// Params are those that the device's monitor has on the Nodes, pcmk_* ones included.
 	Params map[string]string
-	// Banned are the nodes a location constraint forbids to use it.
-	Banned []string
-}
+	// Nodes may run it, the preferred one first.
+	Nodes []string `json:"-"`
+	// KeptFrom are the nodes that it is banned from by constraints about no other resource.
+	KeptFrom []string `json:"Banned"`
 
-// Devices are the stonith primitives of a CIB by id, in document order; those
-// with target-role=Stopped are left out, as nobody may use them.
-func Devices(c *cib.CIB) []Device {
-	var out []Device
-	resources := c.Section("resources")
-	if resources == nil {
-		return nil
-	}
-	for e := range cib.All(resources) {
-		if e.Name() != "primitive" || e.Get("class") != "stonith" || values(e, "meta_attributes")["target-role"] == "Stopped" {
-			continue
-		}
-		out = append(out, Device{ID: e.ID(), Agent: e.Get("type"), Params: values(e, "instance_attributes"), Banned: banned(c, e.ID())})
-	}
-	return out
-}
-
-// values are the pairs of an element's attribute sets; the first of a name counts.
-func values(e *cib.Element, tag string) map[string]string {
-	out := map[string]string{}
-	for nv := range cib.Pairs(e, tag) {
-		if _, ok := out[nv.Get("name")]; !ok {
-			out[nv.Get("name")] = nv.Get("value")
-		}
-	}
-	return out
-}
-
-func banned(c *cib.CIB, id string) []string {
-	var out []string
-	for l := range c.Section("constraints").Each("rsc_location") {
-		if l.Get("rsc") == id && score.ParseOr(l.Get("score"), 0) == score.MinusInfinity && l.Get("node") != "" {
-			out = append(out, l.Get("node"))
-		}
-	}
-	return out
+	exact bool // see sameNode
 }
 
 // Knows says whether a device can fence a target by its configuration.
@@ -74,7 +42,7 @@ const (
 // Knows answers from pcmk_host_list, pcmk_host_map and pcmk_host_check.
 func (d Device) Knows(target string) Knows {
 	list, mapped := names(d.Params["pcmk_host_list"]), hostMap(d.Params["pcmk_host_map"])
-	check := d.Params["pcmk_host_check"]
+	check := strings.ToLower(d.Params["pcmk_host_check"])
 	if check == "" && (len(list) > 0 || len(mapped) > 0) {
 		check = "static-list"
 	}
@@ -86,7 +54,7 @@ func (d Device) Knows(target string) Knows {
 	case "dynamic-list":
 		return AskList
 	case "static-list":
-		if _, ok := mapped[target]; ok || slices.Contains(list, target) {
+		if _, ok := d.mapped("pcmk_host_map", target); ok || slices.ContainsFunc(list, func(name string) bool { return sameNode(name, target, d.exact) }) {
 			return Yes
 		}
 		return No
@@ -96,10 +64,19 @@ func (d Device) Knows(target string) Knows {
 
 // Port is what the device calls the target: pcmk_host_map's name, else the node's.
 func (d Device) Port(target string) string {
-	if p := hostMap(d.Params["pcmk_host_map"])[target]; p != "" {
-		return p
+	port, _ := d.mapped("pcmk_host_map", target)
+	return cmp.Or(port, target)
+}
+
+// mapped finds the target's entry in a parameter that has one for each node.
+func (d Device) mapped(param, target string) (value string, ok bool) {
+	entries := hostMap(d.Params[param])
+	for _, name := range append([]string{target}, slices.Sorted(maps.Keys(entries))...) {
+		if value, ok := entries[name]; ok && sameNode(name, target, d.exact) {
+			return value, true
+		}
 	}
-	return target
+	return "", false
 }
 
 // names reads "a b,c;d": pcmk_host_list, and what devices answer to "list".
@@ -167,6 +144,15 @@ func (d Device) Tries(action string) int {
 	return max(1, n)
 }
 
+// Limit is how many actions the device takes at once (pcmk_action_limit).
+func (d Device) Limit() int {
+	n := effective.Number(d.Params["pcmk_action_limit"])
+	if n < 0 {
+		return math.MaxInt
+	}
+	return max(1, n)
+}
+
 // Delay is how long to wait before the device is used on the target:
 // pcmk_delay_base, for all or by node ("a:1s;b:5s"), and a share of what is
 // left up to pcmk_delay_max. The share is drawn from [0, 1) by the caller: two
@@ -174,7 +160,7 @@ func (d Device) Tries(action string) int {
 func (d Device) Delay(target string, share float64) time.Duration {
 	base := d.Params["pcmk_delay_base"]
 	if strings.ContainsAny(base, ":=") {
-		base = hostMap(base)[target]
+		base, _ = d.mapped("pcmk_delay_base", target)
 	}
 	delay := interval(base)
 	if most := interval(d.Params["pcmk_delay_max"]); most > delay {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"systole/crm/cib"
 	"systole/resources"
 )
 
@@ -21,11 +20,10 @@ type Call struct {
 	Timeout      time.Duration
 }
 
-// Runner uses a device, on a node of its choice that is neither the target nor
-// banned from it, and says which.
-type Runner interface {
-	Run(ctx context.Context, c Call) (r resources.Result, node string)
-}
+// Runner uses a device on one of its Nodes, and says on which.
+type Runner func(ctx context.Context, c Call) (r resources.Result, node string)
+
+const actionMetadata = "metadata"
 
 // Request asks for one fencing.
 type Request struct {
@@ -44,38 +42,33 @@ var ErrNoDevice = errors.New("no fence device can reach it; configure one, or wh
 // Fence runs one request to its end: nil is the devices' word that the target is
 // down (or, for "on", up). It blocks for as long as delays and retries take.
 // delegate is the node that ran the last successful device.
-func Fence(ctx context.Context, c *cib.CIB, r Request, run Runner) (delegate string, err error) {
-	levels, topology := Levels(c, r.Target)
-	if !topology {
-		for _, d := range Devices(c) {
-			levels = append(levels, Level{Devices: []Device{d}})
-		}
-	}
-	f := fencing{Request: r, run: run, wait: r.Delay}
-	for range c.Section("nodes").Each("node") {
-		f.nodes++
-	}
+func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string, err error) {
+	f := fencing{Request: r, setup: s, run: run, wait: r.Delay}
 	var problems, unsure []error
-	tried := false
-	for _, l := range levels {
-		if !topology {
-			able, err := f.able(ctx, l.Devices[0])
-			if err != nil {
-				unsure = append(unsure, fmt.Errorf("device %s: %w", l.Devices[0].ID, err))
-			}
-			if !able {
-				continue
-			}
+	for _, l := range s.Levels {
+		if err = f.level(ctx, l); err == nil {
+			return f.delegate, nil
 		}
-		tried = true
-		if err := f.level(ctx, l); err != nil {
-			problems = append(problems, err)
+		problems = append(problems, err)
+	}
+	for _, d := range s.Devices {
+		if s.Topology {
+			break
+		}
+		able, err := f.able(ctx, d)
+		if err != nil {
+			unsure = append(unsure, fmt.Errorf("device %s: %w", d.ID, err))
+		}
+		if !able {
 			continue
 		}
-		return f.delegate, nil
+		if err = f.device(ctx, d, f.Action); err == nil {
+			return f.delegate, nil
+		}
+		problems = append(problems, err)
 	}
-	if !tried {
-		return "", fmt.Errorf("fence %s: %w", r.Target, errors.Join(append(unsure, ErrNoDevice)...))
+	if problems == nil {
+		problems = append(unsure, ErrNoDevice)
 	}
 	return "", fmt.Errorf("fence %s: %w", r.Target, errors.Join(problems...))
 }
@@ -84,7 +77,7 @@ func Fence(ctx context.Context, c *cib.CIB, r Request, run Runner) (delegate str
 type fencing struct {
 	Request
 	run      Runner
-	nodes    int           // of the cluster
+	setup    Setup
 	wait     time.Duration // before the next device
 	delegate string
 }
@@ -103,7 +96,7 @@ func (f *fencing) able(ctx context.Context, d Device) (bool, error) {
 // mostly one machine's own controller, which gives the same answer whoever it is asked for: it would
 // switch off one node, and another would count as fenced.
 func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
-	res, _ := f.run.Run(ctx, Call{Device: d, Action: "metadata", Timeout: d.Timeout("metadata", f.Timeout)})
+	res, _ := f.run(ctx, Call{Device: d, Action: actionMetadata, Timeout: d.Timeout(actionMetadata, f.Timeout)})
 	if !ok(res) {
 		return false, errors.New(res.Reason)
 	}
@@ -119,9 +112,9 @@ func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
 		return false, nil
 	}
 	switch {
-	case slices.Contains(d.Banned, f.Target): // as one keeps a node from its own device
+	case slices.Equal(d.KeptFrom, []string{f.Target}): // as one keeps a node from its own device
 		return true, nil
-	case len(d.Banned) == 0 && f.nodes <= 2: // who uses it is not the target, and would hit itself
+	case len(d.KeptFrom) == 0 && f.setup.Nodes <= 2: // who uses it is not the target, and would hit itself
 		return true, nil
 	case status && f.tellsApart(ctx, d):
 		return true, nil
@@ -143,37 +136,63 @@ func (f *fencing) tellsApart(ctx context.Context, d Device) bool {
 
 // lists says whether the device has the target in its list.
 func (f *fencing) lists(ctx context.Context, d Device) bool {
-	res, _ := f.run.Run(ctx, Call{Device: d, Action: d.Action("list"), Timeout: d.Timeout("list", f.Timeout)})
+	res := f.ask(ctx, "list", Call{Device: d}, ok)
 	return ok(res) && slices.Contains(names(string(res.Stdout)), d.Port(f.Target))
 }
 
 // answers says whether the device knows if a target is on or off.
 func (f *fencing) answers(ctx context.Context, d Device, target, port string) bool {
-	res, _ := f.run.Run(ctx, Call{Device: d, Action: d.Action("status"), Target: target, Port: port, Timeout: d.Timeout("status", f.Timeout)})
-	return ok(res) || res.Status == resources.StatusDone && res.Code == 2 // 2 is "off" (fence agent API)
+	return onOrOff(f.ask(ctx, "status", Call{Device: d, Target: target, Port: port}, onOrOff))
+}
+
+// ask puts a question to a device, again until the result is an answer. The tries share one timeout: a device that hangs must not
+// delay the next device by a multiple of it.
+func (f *fencing) ask(ctx context.Context, question string, c Call, isAnswer func(resources.Result) bool) (res resources.Result) {
+	c.Action, c.Timeout = c.Device.Action(question), c.Device.Timeout(question, f.Timeout)
+	for range c.Device.Tries(question) {
+		began := time.Now()
+		res, _ = f.run(ctx, c)
+		if c.Timeout -= time.Since(began); isAnswer(res) || c.Timeout <= 0 || ctx.Err() != nil {
+			break
+		}
+	}
+	return res
 }
 
 // level runs all devices of a level. Rebooting by several devices means off by
 // all, then on by all: with two power supplies anything else is no reboot. Once
 // all have switched off the target is fenced, whatever comes of switching on.
 func (f *fencing) level(ctx context.Context, l Level) error {
-	if f.Action != "reboot" || len(l.Devices) == 1 {
-		for _, d := range l.Devices {
-			if err := f.device(ctx, d, f.Action); err != nil {
-				return err
-			}
-		}
-		return nil
+	action := f.Action
+	if action == "reboot" && len(l.Devices) > 1 {
+		action = "off"
 	}
-	for _, d := range l.Devices {
-		if err := f.device(ctx, d, "off"); err != nil {
+	for _, id := range l.Devices {
+		if err := f.named(ctx, id, action); err != nil {
 			return err
 		}
 	}
-	for _, d := range l.Devices {
-		_ = f.device(ctx, d, "on")
+	if action != f.Action {
+		for _, id := range l.Devices {
+			_ = f.named(ctx, id, "on")
+		}
 	}
 	return nil
+}
+
+// named uses a device that a level names. Where its parameters depend on the node, those that know the target count.
+func (f *fencing) named(ctx context.Context, id, action string) (err error) {
+	ways := f.setup.ways(id)
+	if knowing := slices.DeleteFunc(slices.Clone(ways), func(d Device) bool { return d.Knows(f.Target) == No }); len(knowing) > 0 {
+		ways = knowing
+	}
+	err = fmt.Errorf("device %s is not configured", id)
+	for _, d := range ways {
+		if err = f.device(ctx, d, action); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // device tries one device as often as it is worth.
@@ -186,7 +205,7 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 	var res resources.Result
 	for range d.Tries(action) {
 		var node string
-		res, node = f.run.Run(ctx, call)
+		res, node = f.run(ctx, call)
 		if ok(res) && action == "off" && f.stillOn(ctx, d) {
 			res = resources.Result{Code: resources.ErrGeneric, Reason: "said that it switched the node off, and says now that it is on"}
 		}
@@ -208,11 +227,15 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 // stillOn asks a device that has switched the target off. Only its clear answer
 // "on" counts against its first word: many devices know no status.
 func (f *fencing) stillOn(ctx context.Context, d Device) bool {
-	res, _ := f.run.Run(ctx, Call{Device: d, Action: d.Action("status"), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout("status", f.Timeout)})
-	return ok(res)
+	return ok(f.ask(ctx, "status", Call{Device: d, Target: f.Target, Port: d.Port(f.Target)}, onOrOff))
 }
 
 func ok(r resources.Result) bool { return r.Status == resources.StatusDone && r.Code == resources.OK }
+
+// onOrOff says whether a status is an answer: 2 is "off" (fence agent API).
+func onOrOff(r resources.Result) bool {
+	return ok(r) || r.Status == resources.StatusDone && r.Code == 2
+}
 
 // pause waits; false when ctx is done.
 func pause(ctx context.Context, d time.Duration) bool {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/resources"
 )
 
@@ -26,7 +27,7 @@ type power struct {
 	offers, outlets map[string]string
 }
 
-func (p *power) Run(_ context.Context, c Call) (resources.Result, string) {
+func (p *power) run(_ context.Context, c Call) (resources.Result, string) {
 	switch c.Action {
 	case "metadata":
 		offers, ok := p.offers[c.Device.ID]
@@ -76,6 +77,11 @@ func parse(t testing.TB, devices, topology string) *cib.CIB {
 	return c
 }
 
+// fence carries out a request as the DC n1 would.
+func fence(t *testing.T, c *cib.CIB, r Request, p *power) (delegate string, err error) {
+	return Fence(t.Context(), Read(effective.Read(c.Root(), time.Now()), r.Target, []string{"n1"}), r, p.run)
+}
+
 // device is a primitive with parameters "name=value".
 func device(id string, params ...string) string {
 	var b strings.Builder
@@ -91,7 +97,7 @@ func device(id string, params ...string) string {
 func TestAnyDeviceThatKnowsTheTarget(t *testing.T) {
 	c := parse(t, device("other", "pcmk_host_list=n1")+device("mine", "pcmk_host_map=n2:port7"), "")
 	p := &power{}
-	delegate, err := Fence(t.Context(), c, Request{Target: "n2", Action: "reboot"}, p)
+	delegate, err := fence(t, c, Request{Target: "n2", Action: "reboot"}, p)
 	if err != nil || delegate != "a" || !slices.Equal(p.calls, []string{"mine reboot port7"}) {
 		t.Errorf("got %v by %q, calls %v", err, delegate, p.calls)
 	}
@@ -100,7 +106,7 @@ func TestAnyDeviceThatKnowsTheTarget(t *testing.T) {
 func TestDynamicList(t *testing.T) {
 	c := parse(t, device("d1")+device("d2"), "")
 	p := &power{list: map[string]string{"d1": "n1,\n", "d2": "17,n2\n"}}
-	if _, err := Fence(t.Context(), c, Request{Target: "n2", Action: "off"}, p); err != nil || !slices.Equal(p.calls, []string{"d2 off n2"}) {
+	if _, err := fence(t, c, Request{Target: "n2", Action: "off"}, p); err != nil || !slices.Equal(p.calls, []string{"d2 off n2"}) {
 		t.Errorf("got %v, calls %v", err, p.calls)
 	}
 }
@@ -109,7 +115,7 @@ func TestDynamicList(t *testing.T) {
 func TestNamesInAList(t *testing.T) {
 	for _, list := range []string{"n1\nn2\n", "17,n2", "n1,\nn2,", "n2 6f5f3c1e-0000-0000-0000-000000000000 on\n", "n1;n2"} {
 		p := &power{list: map[string]string{"d": list}}
-		if _, err := Fence(t.Context(), parse(t, device("d"), ""), Request{Target: "n2", Action: "off"}, p); err != nil {
+		if _, err := fence(t, parse(t, device("d"), ""), Request{Target: "n2", Action: "off"}, p); err != nil {
 			t.Errorf("list %q: %v", list, err)
 		}
 	}
@@ -144,7 +150,7 @@ func TestDeviceWithoutHostList(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = Fence(t.Context(), conf, Request{Target: "n2", Action: "off"}, p)
+		_, err = fence(t, conf, Request{Target: "n2", Action: "off"}, p)
 		if c.want && err != nil || !c.want && !errors.Is(err, ErrNoDevice) {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -169,7 +175,7 @@ func TestHostMapSpellings(t *testing.T) {
 
 func TestNoDeviceIsNoProof(t *testing.T) {
 	for _, devices := range []string{"", device("d", "pcmk_host_list=n1"), device("silent")} {
-		if _, err := Fence(t.Context(), parse(t, devices, ""), Request{Target: "n2", Action: "reboot"}, &power{}); !errors.Is(err, ErrNoDevice) {
+		if _, err := fence(t, parse(t, devices, ""), Request{Target: "n2", Action: "reboot"}, &power{}); !errors.Is(err, ErrNoDevice) {
 			t.Errorf("devices %q: got %v", devices, err)
 		}
 	}
@@ -179,7 +185,7 @@ func TestLevelsInOrderAndAllOfALevel(t *testing.T) {
 	devices := device("ipmi", "pcmk_host_check=none") + device("left", "pcmk_host_check=none") + device("right", "pcmk_host_check=none")
 	topology := `<fencing-topology><fencing-level id="2" target="n2" index="2" devices="left,right"/><fencing-level id="1" target="n2" index="1" devices="ipmi"/></fencing-topology>`
 	p := &power{fail: map[string]int{"ipmi reboot": 2}}
-	if _, err := Fence(t.Context(), parse(t, devices, topology), Request{Target: "n2", Action: "reboot"}, p); err != nil {
+	if _, err := fence(t, parse(t, devices, topology), Request{Target: "n2", Action: "reboot"}, p); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"ipmi reboot n2", "ipmi reboot n2", "left off n2", "right off n2", "left on n2", "right on n2"}
@@ -193,7 +199,7 @@ func TestHalfALevelFails(t *testing.T) {
 	devices := device("left", "pcmk_host_check=none") + device("right", "pcmk_host_check=none")
 	topology := `<fencing-topology><fencing-level id="1" target-attribute="rack" target-value="r1" index="1" devices="left,right"/></fencing-topology>`
 	p := &power{fail: map[string]int{"right off": 9}}
-	_, err := Fence(t.Context(), parse(t, devices, topology), Request{Target: "n2", Action: "reboot"}, p)
+	_, err := fence(t, parse(t, devices, topology), Request{Target: "n2", Action: "reboot"}, p)
 	if err == nil || !strings.Contains(err.Error(), "unreachable") {
 		t.Errorf("got %v", err)
 	}
@@ -205,7 +211,7 @@ func TestHalfALevelFails(t *testing.T) {
 // A device that says "off" and then "on" has not fenced anybody.
 func TestLyingDevice(t *testing.T) {
 	c := parse(t, device("liar", "pcmk_host_check=none"), "")
-	_, err := Fence(t.Context(), c, Request{Target: "n2", Action: "off"}, &power{lies: true})
+	_, err := fence(t, c, Request{Target: "n2", Action: "off"}, &power{lies: true})
 	if err == nil || !strings.Contains(err.Error(), "says now that it is on") {
 		t.Errorf("got %v", err)
 	}
@@ -215,7 +221,7 @@ func TestDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := parse(t, device("d", "pcmk_host_check=none", "pcmk_delay_base=n1:1s;n2:5s", "pcmk_delay_max=9s"), "")
 		p := &power{began: time.Now()}
-		if _, err := Fence(t.Context(), c, Request{Target: "n2", Action: "off", Delay: 2 * time.Second, Share: 0.5}, p); err != nil {
+		if _, err := fence(t, c, Request{Target: "n2", Action: "off", Delay: 2 * time.Second, Share: 0.5}, p); err != nil {
 			t.Fatal(err)
 		}
 		if want := []string{"d off n2 +9s"}; !slices.Equal(p.calls, want) { // 2 + 5 + half of 4

@@ -42,7 +42,7 @@ func (d *driver) order(o controller.Order) {
 	d.toNode(o.Node).post(&parcel{losses: d.losses[o.Node], orderMessage: orderMessage{
 		Incarnation: command.RecordOf(c, o.Node).Incarnation,
 		DC:          d.n.cfg.Name, Term: o.Term, Transition: o.Transition, Action: int(o.Action), Key: o.Key.String(),
-		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: stopTimeout(d.n.defined(c), o.Op),
+		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: d.n.configured.stopTimeout(c, o.Op),
 		StartDelay: time.Duration(number(o.Op.Meta["start_delay"])) * time.Millisecond,
 	}})
 }

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
-	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/controller"
-	"systole/crm/isotime"
 	"systole/crm/lease"
 	"systole/crm/transition"
 	"systole/resources"
@@ -24,24 +22,6 @@ func (n *Node) termUUID() string {
 	_, _ = rand.Read(b) // never fails (crypto/rand)
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
-// stopTimeout is the configured timeout of a resource's stop, 0 when there is none.
-func stopTimeout(d defined, op resources.Op) time.Duration {
-	id, _, _ := strings.Cut(op.Instance, ":")
-	r := d[id]
-	if r == nil {
-		return 0
-	}
-	for o := range r.Child("operations").Each("op") {
-		if o.Get("name") != "stop" {
-			continue
-		}
-		if d, err := isotime.ParseInterval(o.Get("timeout")); err == nil {
-			return d
-		}
-	}
-	return 0
 }
 
 // hearing is what the DC knows about a node from its beats.

@@ -1,17 +1,18 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"slices"
 	"time"
 
 	"systole/crm/alerts"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/effective"
 	"systole/crm/fencing"
 	"systole/resources"
 )
@@ -44,7 +45,7 @@ func (n *Node) lastRun(node string) fencedRun {
 // beats from before the fencing are ignored.
 func (n *Node) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request) (run fencedRun, delegate string, err error) {
 	e.Requested = time.Now()
-	end := n.fenced.Begin(e)
+	end := n.fences.history.Begin(e)
 	run = n.lastRun(r.Target)
 	defer func() {
 		if err == nil && r.Action != "on" && delegate != byWatchdog { // a watchdog does not reset a machine that has stopped everything
@@ -56,11 +57,7 @@ func (n *Node) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request
 		}
 	}()
 	c := n.CIB()
-	if r.Timeout == 0 {
-		r.Timeout = optionsOf(c).Span("stonith-timeout")
-	}
-	r.Share = share(n.cfg.Name, r.Target)
-	delegate, err = fencing.Fence(ctx, c, r, fenceRunner{n, c})
+	delegate, err = n.fences.byDevices(ctx, c, r)
 	if !errors.Is(err, fencing.ErrNoDevice) || r.Action == "on" {
 		return run, delegate, err
 	}
@@ -78,20 +75,42 @@ func share(from, target string) float64 {
 	return float64(h.Sum32()) / (1 << 32)
 }
 
-// fenceRunner runs devices on this node, or on another that may use them.
-type fenceRunner struct {
-	n *Node
-	c *cib.CIB
+// fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
+type fences struct {
+	self       string
+	fencer     Fencer
+	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
+	configured *configured
+	history    fencing.History
+	turns      fencing.Turns
 }
 
-// Run implements fencing.Runner.
-func (f fenceRunner) Run(ctx context.Context, call fencing.Call) (resources.Result, string) {
+// setup reads the devices and levels for a target. This node is the first choice for running a device, then the others that are online.
+func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
+	online := []string{f.self}
+	for r := range command.Records(c) {
+		if r.Name != f.self && r.Online {
+			online = append(online, r.Name)
+		}
+	}
+	f.configured.with(c, func(v *effective.View) { s = fencing.Read(v, target, online) })
+	return s
+}
+
+// byDevices carries out a request with the configured devices.
+func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
+	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), share(f.self, r.Target)
+	return fencing.Fence(ctx, f.setup(c, r.Target), r, f.turns.Around(f.run))
+}
+
+// run is a fencing.Runner: it uses the first of the device's nodes that can be reached and has the agent.
+func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, string) {
 	tried := resources.Result{Status: resources.StatusNoFenceDevice, Reason: "no online node can run this fence device"}
-	for _, node := range f.candidates(call) {
+	for _, node := range call.Device.Nodes {
 		var res resources.Result
-		if node == f.n.cfg.Name {
-			res = f.n.fenceHere(ctx, call)
-		} else if err := f.n.slow.call(ctx, node, "/rpc/fence", call, &res); err != nil {
+		if node == f.self {
+			res = f.here(ctx, call)
+		} else if err := f.peers.call(ctx, node, "/rpc/fence", call, &res); err != nil {
 			res = resources.Result{Status: resources.StatusNotConnected, Reason: err.Error()}
 		}
 		if res.Status == resources.StatusNotInstalled || res.Status == resources.StatusNotConnected {
@@ -103,28 +122,14 @@ func (f fenceRunner) Run(ctx context.Context, call fencing.Call) (resources.Resu
 	return tried, ""
 }
 
-// candidates are the nodes that may run a device: first this one, then the others
-// that are online. The target is never one of them.
-func (f fenceRunner) candidates(call fencing.Call) []string {
-	names := []string{f.n.cfg.Name}
-	for r := range command.Records(f.c) {
-		if r.Name != f.n.cfg.Name && r.Online {
-			names = append(names, r.Name)
-		}
-	}
-	return slices.DeleteFunc(names, func(name string) bool {
-		return name == call.Target || slices.Contains(call.Device.Banned, name)
-	})
-}
-
-// fenceHere runs a device on this node.
-func (n *Node) fenceHere(ctx context.Context, call fencing.Call) resources.Result {
-	if n.cfg.Fencer == nil {
+// here runs a device on this node.
+func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
+	if f.fencer == nil {
 		return resources.Result{Status: resources.StatusNotInstalled, Reason: "this node cannot run fence devices"}
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
-	res := n.cfg.Fencer.Fence(ctx, call)
+	res := f.fencer.Fence(ctx, call)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		res = res.Late(call.Timeout, "stonith-timeout, or the device's pcmk_"+call.Action+"_timeout")
 	}

@@ -21,7 +21,7 @@ func (b backend) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 		if r.Action == "" {
 			r.Action = "reboot"
 		}
-		if e, ok := b.n.fencedWithin(r.Target, r.Action, r.Tolerance.Duration()); ok {
+		if e, ok := b.n.fences.within(r.Target, r.Action, r.Tolerance.Duration()); ok {
 			return fenceEvent(e), nil
 		}
 		e := fencing.Event{Target: r.Target, Action: r.Action, Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name, Reason: r.Reason}
@@ -35,10 +35,10 @@ func (b backend) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
 }
 
-// fencedWithin finds a successful fencing that is not older than tolerance (stonith_admin --tolerance); none if that is 0.
+// within finds a successful fencing that is not older than tolerance (stonith_admin --tolerance); none if that is 0.
 // The target may be running again since.
-func (n *Node) fencedWithin(target, action string, tolerance time.Duration) (fencing.Event, bool) {
-	for _, e := range n.fenced.List(target) {
+func (f *fences) within(target, action string, tolerance time.Duration) (fencing.Event, bool) {
+	for _, e := range f.history.List(target) {
 		if tolerance > 0 && e.State == fencing.Success && e.Action == action && time.Since(e.Completed) <= tolerance {
 			return e, true
 		}
@@ -63,7 +63,7 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 		}
 		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name,
 			Reason: "confirmed by hand", Requested: time.Now()}
-		b.n.fenced.Begin(e)("a human", nil, time.Now())
+		b.n.fences.history.Begin(e)("a human", nil, time.Now())
 		b.n.dead.post(b.n.lastRun(target))
 		b.n.driver.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
 		return struct{}{}, nil
@@ -76,7 +76,7 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
 	return ask(ctx, b.n.gateway, func() ([]api.FenceEvent, error) {
 		out := []api.FenceEvent{}
-		for _, e := range b.n.fenced.List(target) {
+		for _, e := range b.n.fences.history.List(target) {
 			out = append(out, fenceEvent(e))
 		}
 		return out, nil
@@ -87,7 +87,7 @@ func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 
 func (b backend) ForgetFenceHistory(ctx context.Context, target string) error {
 	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
-		b.n.fenced.Forget(target)
+		b.n.fences.history.Forget(target)
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ForgetFenceHistory(ctx, target)
@@ -95,27 +95,30 @@ func (b backend) ForgetFenceHistory(ctx context.Context, target string) error {
 	return err
 }
 
+// FenceDevices lists the devices that may be able to fence a target; all without one.
 func (b backend) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
 	c := b.n.CIB()
+	setup := b.n.fences.setup(c, target)
 	level := map[string]int{}
-	levels, _ := fencing.Levels(c, target)
-	for _, l := range levels {
-		for _, d := range l.Devices {
-			level[d.ID] = l.Index
+	for _, l := range setup.Levels {
+		for _, id := range l.Devices {
+			level[id] = l.Index
 		}
 	}
 	out := []api.FenceDevice{}
-	for _, d := range fencing.Devices(c) {
+	for _, d := range setup.Devices {
 		if target != "" && d.Knows(target) == fencing.No && level[d.ID] == 0 {
 			continue
 		}
-		dev := api.FenceDevice{Name: d.ID, Agent: "stonith:" + d.Agent, Level: level[d.ID]}
+		if len(out) == 0 || out[len(out)-1].Name != d.ID {
+			out = append(out, api.FenceDevice{Name: d.ID, Agent: "stonith:" + d.Agent, Level: level[d.ID]})
+		}
+		listed := &out[len(out)-1]
 		for _, name := range command.NodeNames(c) {
-			if d.Knows(name) == fencing.Yes {
-				dev.Targets = append(dev.Targets, name)
+			if d.Knows(name) == fencing.Yes && !slices.Contains(listed.Targets, name) {
+				listed.Targets = append(listed.Targets, name)
 			}
 		}
-		out = append(out, dev)
 	}
 	return out, nil
 }

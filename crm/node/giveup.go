@@ -37,10 +37,10 @@ func StandIn(ctx context.Context, c Config) error {
 // boundFacts is what the keeper must know for the give-up bound.
 func (n *Node) boundFacts() right.Facts {
 	c, voters := n.CIB(), n.store.Voters()
-	d, record := n.defined(c), command.RecordOf(c, n.cfg.Name)
+	record := command.RecordOf(c, n.cfg.Name)
 	return right.Facts{
 		Recorded: record.Promise.GiveUp, Current: record.Incarnation == n.incarnation,
-		StopTimeout: func(op resources.Op) time.Duration { return stopTimeout(d, op) },
+		StopTimeout: func(op resources.Op) time.Duration { return n.configured.stopTimeout(c, op) },
 		Alone:       n.departure.at(announced) || len(voters) == 1 && voters.Has(n.cfg.Name),
 	}
 }

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/resources"
 )
 
 // Whatever changes in the configuration, a resource is stopped with the parameters that it was started with.
@@ -99,26 +97,4 @@ func forget(t *testing.T, again bool) {
 			t.Errorf("r1 still runs on %v", on)
 		}
 	})
-}
-
-func TestParametersOfAnOperation(t *testing.T) {
-	c, err := cib.ParseCIB([]byte(`<cib><configuration><resources><template id="t"><operations><op id="t-s" name="start" interval="0"><instance_attributes id="t-s-i"><nvpair id="t-s-w" name="wait" value="1"/>` +
-		`</instance_attributes></op></operations></template><clone id="c"><primitive id="r" template="t"><operations><op id="r-m" name="monitor" interval="10s"><instance_attributes id="r-m-i">` +
-		`<nvpair id="r-m-d" name="depth" value="1"/></instance_attributes></op></operations></primitive></clone></resources></configuration></cib>`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, x := range []struct {
-		op   resources.Op
-		want []string
-	}{
-		{resources.Op{Instance: "r:1", Action: "start"}, []string{"wait"}},
-		{resources.Op{Instance: "r", Action: "monitor", Interval: 10 * time.Second}, []string{"depth"}},
-		{resources.Op{Instance: "r", Action: "monitor"}, nil},
-		{resources.Op{Instance: "gone", Action: "stop"}, nil},
-	} {
-		if got := ownParams(new(Node).defined(c), x.op); !slices.Equal(got, x.want) {
-			t.Errorf("%s of %s: %q, want %q", x.op.Action, x.op.Instance, got, x.want)
-		}
-	}
 }

@@ -170,9 +170,9 @@ type Node struct {
 	gateway    *gateway
 	departure  *departure
 	rpc        caller
-	slow       caller // for fencing: it may take long, and must not wait behind orders
 	inputs     inputSaver
-	fenced     fencing.History
+	fences     fences
+	configured configured
 	dead       *queue[fencedRun]
 	attrs      *attributes
 	meter      meter
@@ -185,12 +185,11 @@ type Node struct {
 	started     time.Time
 
 	// These values are written by one part of the node and read by all.
-	snapshot    atomic.Pointer[controller.Snapshot] // the driver's
-	heard       atomic.Pointer[map[string]hearing]  // of each node; nil while not DC
-	definitions atomic.Pointer[definitions]         // of the newest configuration that was asked for
-	stalls      atomic.Pointer[map[string]stall]    // nodes that do not apply the log; not up to date while not DC
-	dcSince     atomic.Int64                        // on Clock, when this node became DC
-	late        atomic.Int64                        // on Clock, when this DC was last held up, or without a lease
+	snapshot atomic.Pointer[controller.Snapshot] // the driver's
+	heard    atomic.Pointer[map[string]hearing]  // of each node; nil while not DC
+	stalls   atomic.Pointer[map[string]stall]    // nodes that do not apply the log; not up to date while not DC
+	dcSince  atomic.Int64                        // on Clock, when this node became DC
+	late     atomic.Int64                        // on Clock, when this DC was last held up, or without a lease
 
 	hurry chan struct{} // tells the heart to send a beat at once: a promise has changed
 	news  broadcast     // wakes those who wait for changes
@@ -220,7 +219,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, dead: newQueue[fencedRun](), agentRules: newAgentRules(),
+		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, dead: newQueue[fencedRun](), agentRules: newAgentRules(cfg.Lookup, cfg.Log),
 		hurry: make(chan struct{}, 1),
 	}
 	if n.right, err = n.newRight(); err != nil {
@@ -233,7 +232,7 @@ func New(cfg Config) (*Node, error) {
 	n.rpc = caller{&http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)}}
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
-	n.slow = caller{&http.Client{Transport: slow}}
+	n.fences = fences{self: cfg.Name, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, configured: &n.configured}
 	n.gateway = &gateway{name: cfg.Name, store: st, fabric: cfg.Fabric, rpc: n.rpc, lag: cfg.Timing.DetectWithin}
 	n.attrs = &attributes{name: cfg.Name, gateway: n.gateway, log: n.log, due: make(chan struct{}, 1)}
 	n.history = &history{name: cfg.Name, events: recorder, gateway: n.gateway, log: n.log, toRemember: newQueue[command.Told]()}
@@ -292,7 +291,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("driver", never(n.driver.run))
 	part("inputs", never(n.inputs.run))
 	part("attributes", never(n.attrs.run))
-	part("manuals", never(n.readAgentRules))
+	part("manuals", never(n.agentRules.run))
 	part("mark", never(n.heart.markTerm))
 	part("voters", never(n.keepVoters))
 	part("witness", never(n.markWitness))
@@ -310,7 +309,7 @@ func (n *Node) Run(ctx context.Context) error {
 	<-ctx.Done()
 	wait.Wait()
 	n.rpc.CloseIdleConnections()
-	n.slow.CloseIdleConnections()
+	n.fences.peers.CloseIdleConnections()
 	n.gateway.close()
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return cause

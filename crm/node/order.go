@@ -1,17 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
-	"systole/crm/isotime"
 	"systole/crm/lease"
 	"systole/crm/transport"
 	"systole/resources"
@@ -108,7 +104,7 @@ func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Op.Action == resources.ActionReloadAgent && n.agentRules.of(ctx, m.Op.Agent).reload == resources.ActionReload {
 		m.Op.Action = resources.ActionReload
 	}
-	return refusalOf(n.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: ownParams(n.defined(n.CIB()), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
+	return refusalOf(n.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: n.configured.own(n.CIB(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
 }
 
 // forWitness says whether a witness carries out an operation: it may still have resources from before it became one, which
@@ -141,27 +137,6 @@ func refusalOf(err error) *refusal {
 		return &refusal{Reason: err.Error(), Later: true}
 	}
 	return &refusal{Reason: err.Error()}
-}
-
-// ownParams returns the names of the parameters that the configuration gives to the operation itself, not to its resource.
-func ownParams(d defined, op resources.Op) (names []string) {
-	id, _, _ := strings.Cut(op.Instance, ":")
-	r := d[id]
-	if r == nil {
-		return nil
-	}
-	for _, defined := range []*cib.Element{r, d[r.Get("template")]} {
-		for o := range defined.Child("operations").Each("op") {
-			interval, err := isotime.ParseInterval(cmp.Or(o.Get("interval"), "0"))
-			if o.Get("name") != string(op.Action) || err != nil || interval != op.Interval {
-				continue
-			}
-			for nv := range cib.Pairs(o, "instance_attributes") {
-				names = append(names, nv.Get("name"))
-			}
-		}
-	}
-	return names
 }
 
 // sleep waits for d. It returns false if ctx ended before.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -53,6 +54,9 @@ func newParamRules(m *resources.Metadata) paramRules {
 // agentRules keeps what was read, for each agent once in a run of the daemon. Agents are asked
 // beside the first operation they are ordered to do, so that results need not wait for it.
 type agentRules struct {
+	lookup func(resources.AgentID) (resources.Agent, error)
+	log    *slog.Logger
+
 	mu    sync.Mutex // guards known
 	known map[resources.AgentID]*reading
 	asked *queue[*reading]
@@ -66,8 +70,8 @@ type reading struct {
 	done       chan struct{}
 }
 
-func newAgentRules() *agentRules {
-	return &agentRules{known: map[resources.AgentID]*reading{}, asked: newQueue[*reading]()}
+func newAgentRules(lookup func(resources.AgentID) (resources.Agent, error), log *slog.Logger) *agentRules {
+	return &agentRules{lookup: lookup, log: log, known: map[resources.AgentID]*reading{}, asked: newQueue[*reading]()}
 }
 
 // ask has the agent's metadata read, unless it was, or is being read. With again, an
@@ -108,36 +112,36 @@ func (m *agentRules) of(ctx context.Context, id resources.AgentID) paramRules {
 // metadataTimeout bounds one question for metadata; scripts answer within a fraction of it.
 const metadataTimeout = 5 * time.Second
 
-// readAgentRules asks the agents, each in a goroutine of its own: one that hangs holds up no other.
-func (n *Node) readAgentRules(ctx context.Context) {
+// run asks the agents, each in a goroutine of its own: one that hangs holds up no other.
+func (m *agentRules) run(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	for {
-		batch, ok := n.agentRules.asked.next(ctx)
+		batch, ok := m.asked.next(ctx)
 		if !ok {
 			return
 		}
 		for _, r := range batch {
-			wait.Go(func() { n.readParamRules(ctx, r) })
+			wait.Go(func() { m.read(ctx, r) })
 		}
 	}
 }
 
-func (n *Node) readParamRules(ctx context.Context, r *reading) {
+func (m *agentRules) read(ctx context.Context, r *reading) {
 	defer close(r.done)
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	m, err := n.metadata(ctx, r.agent)
+	meta, err := m.metadata(ctx, r.agent)
 	if err != nil {
-		n.log.Debug("agent metadata not read: its parameters cannot be reloaded", "agent", r.agent.String(), "err", err)
+		m.log.Debug("agent metadata not read: its parameters cannot be reloaded", "agent", r.agent.String(), "err", err)
 		r.failed = true
 		return
 	}
-	r.paramRules = newParamRules(m)
+	r.paramRules = newParamRules(meta)
 }
 
-func (n *Node) metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error) {
-	a, err := n.cfg.Lookup(id)
+func (m *agentRules) metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error) {
+	a, err := m.lookup(id)
 	if err != nil {
 		return nil, err
 	}

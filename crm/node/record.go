@@ -55,7 +55,7 @@ func (n *Node) keepRecord(ctx context.Context) {
 func (n *Node) stopForgotten(ctx context.Context) error {
 	for _, a := range slices.Backward(n.forgotten()) {
 		n.log.Warn("stopping a resource that is not recorded in the CIB", "rsc", a.ID)
-		res, err := n.exec.Try(ctx, once(a.Op, resources.ActionStop))
+		res, err := n.exec.Try(ctx, executor.Order{Op: once(a.Op, resources.ActionStop)})
 		if err != nil || res.Status != resources.StatusDone || res.Code != resources.OK {
 			return fmt.Errorf("%s could not be stopped; it is not recorded in the CIB: exit %d %s: %w", a.ID, res.Code, res.Reason, cmp.Or(err, errStillRuns))
 		}

@@ -2,19 +2,24 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"maps"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
+	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
+	"systole/resources/executor"
 )
 
 // This file answers the API's requests about resources: cleanup, refresh, declaring a failure, and operations by hand.
@@ -27,7 +32,7 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 	}
 	targets := []string{r.Resource}
 	if r.Resource != "" && !r.Force {
-		targets = wholeResource(c, r.Resource)
+		b.n.configured.with(c, func(v *effective.View) { targets = wholeResource(v, r.Resource) })
 	}
 	var reply api.ResourceReply
 	var refused error
@@ -49,8 +54,9 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 			case api.ResourceRefresh, api.ResourceReprobe:
 				e.Cleanup = &command.Cleanup{Node: node, Resource: target}
 			case api.ResourceFail:
+				op, _ := b.n.configured.operation(c, resources.Op{Instance: target, Node: node})
 				e = b.n.gateway.userEntry(ctx, command.KindResult, "crm_resource")
-				e.Results = []command.Result{failedByHand(c, node, target)}
+				e.Results = []command.Result{failedByHand(c, node, target, op.Agent)}
 			default:
 				return reply, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("verb %q is unknown", r.Verb)}
 			}
@@ -73,48 +79,27 @@ func (b backend) Resource(ctx context.Context, r api.ResourceRequest) (api.Resou
 
 // wholeResource lists all primitives of the group or clone that a resource is or belongs to. People who clean up
 // a resource mean all of these.
-func wholeResource(c *cib.CIB, id string) []string {
-	id, _, _ = strings.Cut(id, ":")
-	for top := range topResources(c) {
-		if cib.FindID(top, id) == nil {
-			continue
-		}
-		var out []string
-		for e := range cib.All(top) {
-			if e.Name() == "primitive" {
-				out = append(out, e.ID())
-			}
-		}
-		return out
+func wholeResource(v *effective.View, id string) (out []string) {
+	named, ok := v.Resource(id)
+	if !ok {
+		return []string{status.BaseName(id)}
 	}
-	return []string{id}
-}
-
-func topResources(c *cib.CIB) func(func(*cib.Element) bool) {
-	return func(yield func(*cib.Element) bool) {
-		resources := c.Section("resources")
-		if resources == nil {
-			return
-		}
-		for _, e := range resources.Children() {
-			if !yield(e) {
-				return
-			}
+	for _, r := range v.Resources() {
+		if r.Kind == model.Primitive && r.Outermost() == named.Outermost() {
+			out = append(out, r.ID)
 		}
 	}
+	return out
 }
 
 // failedByHand makes the record of a failed monitor, because somebody declares that the resource has failed
 // (crm_resource --fail). Its number must be higher than that of all recorded operations, and lower than that of the
 // recovery.
-func failedByHand(c *cib.CIB, node, resource string) command.Result {
-	r := command.Result{Node: node, Call: 1 + lastCall(c, node, resource), Resource: resource, Operation: "asyncmon", RC: int(resources.ErrGeneric),
+func failedByHand(c *cib.CIB, node, resource string, agent resources.AgentID) command.Result {
+	return command.Result{Node: node, Call: 1 + lastCall(c, node, resource), Resource: resource, Operation: "asyncmon", RC: int(resources.ErrGeneric),
+		Class: string(agent.Class), Provider: agent.Provider, Type: agent.Type,
 		Status: int(resources.StatusDone), Reason: "declared failed by hand", LastChange: time.Now(), Failure: command.Counted,
 		Key: transition.Key{UUID: controller.NoTransition}.String()}
-	if e := c.FindID(resource); e != nil {
-		r.Class, r.Provider, r.Type = e.Get("class"), e.Get("provider"), e.Get("type")
-	}
-	return r
 }
 
 // lastCall returns the highest call id in a resource's history on a node.
@@ -128,25 +113,17 @@ func lastCall(c *cib.CIB, node, resource string) (last int) {
 func (b backend) Force(ctx context.Context, r api.ForceRequest) (api.ForceReply, error) {
 	op := resources.Op{Resource: "force", Instance: "force", Action: resources.Action(r.Action), Params: r.Params,
 		Timeout: r.Timeout.Duration(), CheckLevel: r.Level, Node: b.n.cfg.Name, Meta: map[string]string{}}
-	agent := r.Agent
 	if r.Resource != "" {
-		e := b.n.CIB().FindID(r.Resource)
-		if e == nil || e.Name() != "primitive" {
+		var ok bool
+		op.Instance = r.Resource
+		if op, ok = b.n.configured.operation(b.n.CIB(), op); !ok {
 			return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s is not a primitive of this cluster", r.Resource)}
 		}
-		op.Resource, op.Instance = r.Resource, r.Resource
-		op.Agent = resources.AgentID{Class: resources.Class(e.Get("class")), Provider: e.Get("provider"), Type: e.Get("type")}
-		op.Params = map[string]string{}
-		for nv := range cib.Pairs(e, "instance_attributes") {
-			if _, ok := op.Params[nv.Get("name")]; !ok {
-				op.Params[nv.Get("name")] = nv.Get("value")
-			}
-		}
-		for k, v := range r.Params {
-			op.Params[k] = v
-		}
+		maps.Copy(op.Params, r.Params)
+		op.Timeout = cmp.Or(r.Timeout.Duration(), op.Timeout)
+		op.CheckLevel = cmp.Or(r.Level, effective.Number(op.Params["OCF_CHECK_LEVEL"]))
 	} else {
-		id, err := agentID(agent)
+		id, err := agentID(r.Agent)
 		if err != nil {
 			return api.ForceReply{}, err
 		}
@@ -172,7 +149,8 @@ func (n *Node) try(ctx context.Context, op resources.Op) (resources.Result, erro
 			return resources.Result{}, errors.New("the DC has not recorded how long the stop of this resource may take")
 		}
 	}
-	return n.exec.Try(ctx, op)
+	c := n.CIB()
+	return n.exec.Try(ctx, executor.Order{Op: op, Own: n.configured.own(c, op), StopTimeout: n.configured.stopTimeout(c, op)})
 }
 
 func (b backend) TransitionGraph(ctx context.Context) ([]byte, error) {

@@ -180,7 +180,7 @@ func (n *Node) rpcRoutes() http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		answer(w, http.StatusOK, n.fenceHere(r.Context(), call))
+		answer(w, http.StatusOK, n.fences.here(r.Context(), call))
 	})
 	if n.admin.Peers != nil {
 		mux.Handle(n.admin.Prefix, n.admin.Peers)

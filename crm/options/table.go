@@ -119,7 +119,7 @@ var (
 		choice("pcmk_host_check", "dynamic-list", "How to find out which nodes the device can fence: from pcmk_host_list, by asking for a list, by asking for the status of each, or not at all", "dynamic-list", "static-list", "status", "none"),
 		span("pcmk_delay_max", "0s", "The most that a random delay before fencing may be, so that two nodes do not fence each other"),
 		text("pcmk_delay_base", "0s", "A fixed delay before fencing, or one for each node as node:time;node:time"),
-		number("pcmk_action_limit", "1", "How many actions the device takes at once; -1 means any number"),
+		number("pcmk_action_limit", "1", "How many fencing actions the device takes at once, in the whole cluster; -1 means any number. Monitors do not count"),
 	}
 	properties = [...][]resources.Parameter{scheduler, controller, manager}
 )
@@ -128,10 +128,17 @@ var (
 func deviceActions() []resources.Parameter {
 	var out []resources.Parameter
 	for _, action := range []string{"reboot", "off", "on", "list", "monitor", "status"} {
+		timeout, tries := "How long "+action+" may take, instead of stonith-timeout", " within its timeout"
+		switch action {
+		case "reboot", "off", "on":
+			tries = ", each time with the whole timeout"
+		case "monitor":
+			timeout = "How long the device's start and probe may take; a recurring monitor has the timeout of its operation"
+		}
 		out = append(out,
 			text("pcmk_"+action+"_action", action, "What to ask the agent for instead of "+action),
-			span("pcmk_"+action+"_timeout", "60s", "How long "+action+" may take, instead of stonith-timeout"),
-			number("pcmk_"+action+"_retries", "2", "How many times "+action+" is tried within its time-out"))
+			span("pcmk_"+action+"_timeout", "60s", timeout),
+			number("pcmk_"+action+"_retries", "2", "How many times "+action+" is tried"+tries))
 	}
 	return out
 }

@@ -112,11 +112,11 @@ func (e *Executor) Execute(ctx context.Context, o Order) error {
 // Try runs one operation that a person asked for and returns its result. The same rules apply as for an order, but there is no
 // report: the cluster notices the change by its own monitors. Recurring operations go on. When ctx is done, Try stops waiting,
 // and the operation goes on.
-func (e *Executor) Try(ctx context.Context, op resources.Op) (resources.Result, error) {
+func (e *Executor) Try(ctx context.Context, o Order) (resources.Result, error) {
 	var refused error
 	ended := make(chan resources.Result, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
-		refused = m.try(op, e.leased(), now, func(r resources.Result) { ended <- r })
+		refused = m.try(o, e.leased(), now, func(r resources.Result) { ended <- r })
 	}); err != nil {
 		return resources.Result{}, err
 	}

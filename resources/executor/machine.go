@@ -146,8 +146,8 @@ func (m *machine) may(a resources.Action, leased bool) error {
 }
 
 // try accepts a one-shot operation that is not an order; answer gets its result.
-func (m *machine) try(op resources.Op, leased bool, now time.Time, answer func(resources.Result)) error {
-	o := Order{Op: op}
+func (m *machine) try(o Order, leased bool, now time.Time, answer func(resources.Result)) error {
+	op := o.Op
 	if err := o.check(); err != nil {
 		return err
 	}
@@ -158,6 +158,7 @@ func (m *machine) try(op resources.Op, leased bool, now time.Time, answer func(r
 		return err
 	}
 	r := m.resource(instanceID(op), op)
+	r.stopTimeout = cmp.Or(o.StopTimeout, r.stopTimeout)
 	m.touch(r)
 	m.queue = append(m.queue, &job{res: r, order: o, queued: now, answer: answer})
 	return nil

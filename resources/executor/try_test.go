@@ -16,7 +16,7 @@ func TestTryWaitsItsTurn(t *testing.T) {
 		n := w.boot("i1", nil, 0)
 		n.order("start a")
 		synctest.Wait()
-		res, err := n.Try(t.Context(), op("monitor a"))
+		res, err := n.Try(t.Context(), Order{Op: op("monitor a")})
 		if err != nil || res.Code != resources.OK {
 			t.Errorf("got %+v, %v", res, err)
 		}
@@ -29,14 +29,14 @@ func TestTryWaitsItsTurn(t *testing.T) {
 func TestTryAndPolicy(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.boot("i1", nil, 0)
-		if _, err := n.Try(t.Context(), op("start a")); err != nil {
+		if _, err := n.Try(t.Context(), Order{Op: op("start a")}); err != nil {
 			t.Fatal(err)
 		}
 		w.slow["monitor a"] = time.Second
 		answers := make(chan resources.Result, 2)
 		for range 2 {
 			go func() {
-				res, _ := n.Try(t.Context(), op("monitor a"))
+				res, _ := n.Try(t.Context(), Order{Op: op("monitor a")})
 				answers <- res
 			}()
 		}
@@ -62,7 +62,7 @@ func TestTryIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		for spec, because := range map[string]error{"start a": ErrFrozen, "monitor a 10s": ErrInvalid} {
-			if _, err := n.Try(t.Context(), op(spec)); !errors.Is(err, because) {
+			if _, err := n.Try(t.Context(), Order{Op: op(spec)}); !errors.Is(err, because) {
 				t.Errorf("%s: %v, want %v", spec, err, because)
 			}
 		}

@@ -1,0 +1,135 @@
+package fencing
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/resources"
+)
+
+// Setup is what the configuration offers for fencing one target.
+type Setup struct {
+	// Devices are those that are not disabled, in document order. A device whose parameters depend on the node that runs it
+	// appears once for each set of values.
+	Devices []Device
+	// Topology says that levels are configured for the target. Otherwise any device that can fence the target will do.
+	Topology bool
+	// Levels are in the order in which they are tried. One that names a missing or disabled device is left out.
+	Levels []Level
+	// Nodes is the size of the cluster.
+	Nodes int
+}
+
+// Level is one level of the topology: all of its devices must succeed.
+type Level struct {
+	Index   int // 1 to 9
+	Devices []string
+}
+
+// Read finds the setup for a target. online are the nodes that can run a device now, the preferred one first.
+func Read(v *effective.View, target string, online []string) Setup {
+	nodes := v.Nodes()
+	s, exact := Setup{Nodes: len(nodes)}, caseMatters(v.Config.Nodes)
+	var runners []effective.Attributes
+	for _, node := range online {
+		if node != target {
+			runners = append(runners, v.Node(node))
+		}
+	}
+	for _, r := range v.Resources() {
+		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
+			s.Devices = append(s.Devices, ways(v, r, Device{ID: r.ID, Agent: r.Type, exact: exact}, v.Bans(r, nodes), runners)...)
+		}
+	}
+	for _, l := range levelsOf(v, target, exact) {
+		s.Topology = true
+		if len(l.Devices) > 0 && !slices.ContainsFunc(l.Devices, func(id string) bool { return s.ways(id) == nil }) {
+			s.Levels = append(s.Levels, Level{l.Index, l.Devices})
+		}
+	}
+	slices.SortStableFunc(s.Levels, func(a, b Level) int { return cmp.Compare(a.Index, b.Index) })
+	return s
+}
+
+// ways completes a device for the nodes that may run it. If there is none, it is still a device, and using it fails.
+func ways(v *effective.View, r effective.Resource, d Device, bans []effective.Ban, runners []effective.Attributes) (out []Device) {
+	for _, ban := range bans {
+		if ban.Alone && !slices.Contains(d.KeptFrom, ban.Node) {
+			d.KeptFrom = append(d.KeptFrom, ban.Node)
+		}
+	}
+	for _, on := range runners {
+		node := on["#uname"]
+		if slices.ContainsFunc(bans, func(b effective.Ban) bool { return b.Node == node }) {
+			continue
+		}
+		d.Params = v.Params(r, on)
+		i := slices.IndexFunc(out, func(other Device) bool { return maps.Equal(other.Params, d.Params) })
+		if i < 0 {
+			i, out = len(out), append(out, d)
+		}
+		out[i].Nodes = append(out[i].Nodes, node)
+	}
+	if out == nil {
+		d.Params = v.Params(r, nil)
+		return []Device{d}
+	}
+	return out
+}
+
+// ways are the entries of one device.
+func (s Setup) ways(id string) (out []Device) {
+	for _, d := range s.Devices {
+		if d.ID == id {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
+// levelsOf returns the levels that name the target, else those whose pattern matches it, else those for one of its attributes.
+func levelsOf(v *effective.View, target string, exact bool) (levels []model.FencingLevel) {
+	attributes := v.Node(target)
+	for _, meant := range []func(model.FencingLevel) bool{
+		func(l model.FencingLevel) bool { return l.Target != "" && sameNode(l.Target, target, exact) },
+		func(l model.FencingLevel) bool { return matches(l.TargetPattern, target) },
+		func(l model.FencingLevel) bool {
+			return l.TargetAttribute != "" && attributes[l.TargetAttribute] == l.TargetValue
+		},
+	} {
+		for _, l := range v.Config.FencingLevels {
+			if meant(l) {
+				levels = append(levels, l)
+			}
+		}
+		if levels != nil {
+			break
+		}
+	}
+	return levels
+}
+
+func matches(pattern, target string) bool {
+	if pattern == "" {
+		return false
+	}
+	re, err := regexp.Compile("^(?:" + pattern + ")$")
+	return err == nil && re.MatchString(target)
+}
+
+// sameNode compares the names of nodes: in any case of letters, as constraints do, unless exact.
+func sameNode(a, b string, exact bool) bool { return a == b || !exact && strings.EqualFold(a, b) }
+
+// caseMatters says whether two nodes differ only in the case of their names. Then a name must not stand for both.
+func caseMatters(nodes []model.NodeConfig) bool {
+	names := map[string]bool{}
+	for _, n := range nodes {
+		names[strings.ToLower(n.Name)] = true
+	}
+	return len(names) < len(nodes)
+}

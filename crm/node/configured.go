@@ -1,0 +1,75 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/resources"
+)
+
+// configured shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
+// times a second, so the view is made only when the configuration has changed. The zero value is ready.
+type configured struct {
+	mu    sync.Mutex // guards the rest: a view belongs to one goroutine at a time
+	view  *effective.View
+	stops map[string]time.Duration // the answers of stopTimeout so far, by instance
+}
+
+// with lends the view of a CIB to a function that does not block.
+func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var same bool
+	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
+		k.stops = map[string]time.Duration{}
+	}
+	use(k.view)
+}
+
+// stopTimeout is the timeout that the scheduler gives the stop of an operation's resource; 0 if the resource is not configured.
+func (k *configured) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Duration) {
+	k.with(c, func(v *effective.View) {
+		var known bool
+		if timeout, known = k.stops[op.Instance]; known {
+			return
+		}
+		if r, ok := v.Resource(op.Instance); ok {
+			timeout = v.Op(r.Resource, string(resources.ActionStop), 0, false).Timeout()
+		}
+		k.stops[op.Instance] = timeout
+	})
+	return timeout
+}
+
+// own returns the names of the parameters that the configuration gives to the operation itself, not to its resource.
+func (k *configured) own(c *cib.CIB, op resources.Op) (names []string) {
+	k.with(c, func(v *effective.View) {
+		if r, ok := v.Resource(op.Instance); ok {
+			if o := effective.FindOp(r.Resource, string(op.Action), uint32(op.Interval.Milliseconds()), true); o != nil && len(o.Source.Children()) > 0 {
+				names = slices.Sorted(maps.Keys(v.OpParams(o, v.Node(op.Node))))
+			}
+		}
+	})
+	return names
+}
+
+// operation completes an operation, of which instance, action and node are given, as the scheduler would order it. It returns
+// false if the instance is not a configured primitive.
+func (k *configured) operation(c *cib.CIB, op resources.Op) (_ resources.Op, ok bool) {
+	k.with(c, func(v *effective.View) {
+		var r effective.Resource
+		if r, ok = v.Resource(op.Instance); !ok || r.Kind != model.Primitive {
+			ok = false
+			return
+		}
+		o, on := v.Op(r.Resource, string(op.Action), 0, false), v.Node(op.Node)
+		op.Resource, op.Agent, op.Params, op.Timeout = r.ID, r.Agent(), v.Params(r, on), o.Timeout()
+		maps.Copy(op.Params, v.OpParams(o.Config, on))
+	})
+	return op, ok
+}
