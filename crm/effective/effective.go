@@ -2,8 +2,8 @@
 // settings of an operation, the attributes of a node, and where a resource is banned.
 //
 // The CIB can spell one fact in many ways: in a template, behind an id-ref, in one of several sets with scores and rules, in
-// rsc_defaults or op_defaults, in the group or clone around a resource. This package is the only reader of these spellings.
-// The scheduler, fencing, the daemon and the tools all ask it, so they cannot disagree; integration/structure enforces that.
+// rsc_defaults or op_defaults, in the group or clone around a resource. This package reads these spellings.
+// The scheduler, fencing and the daemon all ask it, so they cannot disagree.
 //
 // It is pure, and it reads no history of operations: that is left to crm/status. Cluster properties are read by crm/options.
 package effective

@@ -2,7 +2,10 @@ package effective_test
 
 import (
 	"testing"
+	"time"
 
+	"systole/crm/cib"
+	"systole/crm/clitext"
 	"systole/crm/effective"
 )
 
@@ -27,5 +30,16 @@ func TestParseRole(t *testing.T) {
 		if got := effective.ParseRole(text); got != want {
 			t.Errorf("%q is %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestStartOfADevice(t *testing.T) {
+	d := clitext.NewDraft(nil)
+	if err := d.Load("primitive d stonith:fence_x params pcmk_monitor_timeout=7s", clitext.LoadUpdate); err != nil {
+		t.Fatal(err)
+	}
+	v := effective.Read(cib.New("cib").Append(d.Configuration()), time.Time{})
+	if got := v.Op(v.Resources()[0].Resource, "start", 0, false).Timeout(); got != 7*time.Second {
+		t.Errorf("the start has %v, want the 7s of pcmk_monitor_timeout", got)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
 	"systole/crm/options"
 	"systole/resources"
 )
@@ -71,33 +73,20 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	if set.Fencing() {
 		return u
 	}
-	ids := cib.IndexIDs(conf)
-	var walk func(e *cib.Element, everywhere bool)
-	walk = func(e *cib.Element, everywhere bool) {
-		switch e.Name() {
-		case "clone", "master":
-			everywhere = e.Name() == "clone" && !meta(e, "promotable") // each instance has what is its own
-		case "primitive":
-			spec := e
-			if t := ids[e.Get("template")]; t != nil {
-				spec = t
-			}
-			id := resources.AgentID{Class: resources.Class(spec.Get("class")), Provider: spec.Get("provider"), Type: spec.Get("type")}
-			switch kind := Of(id); {
-			case everywhere || id.Class == resources.ClassStonith || served(spec) || served(e):
-			case kind == Data:
-				u.Data = append(u.Data, e.ID())
-			case kind == Unknown:
-				u.Unknown = append(u.Unknown, e.ID())
-			}
-			return
+	v := effective.Read(cib.New("cib").Append(conf), now)
+	nodes := v.Nodes()
+	for _, r := range v.Resources() {
+		kind := Of(r.Agent())
+		if r.Kind != model.Primitive || r.Agent().Class == resources.ClassStonith || kind != Data && kind != Unknown {
+			continue
 		}
-		for _, c := range e.Children() {
-			walk(c, everywhere)
+		switch {
+		case !shared(v, r, nodes):
+		case kind == Data:
+			u.Data = append(u.Data, r.ID)
+		default:
+			u.Unknown = append(u.Unknown, r.ID)
 		}
-	}
-	for _, e := range conf.Child("resources").Children() {
-		walk(e, false)
 	}
 	if day, _ := set.Lookup(Waiver); len(u.Data) > 0 && IsDay(day) {
 		u.Accepted = day
@@ -111,23 +100,35 @@ func IsDay(text string) bool {
 	return err == nil
 }
 
-// served tells a mount whose data a server guards.
-func served(e *cib.Element) bool {
-	for nv := range cib.Pairs(e, "instance_attributes") {
-		if nv.Get("name") == "fstype" && slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}, nv.Get("value")) {
+// shared tells whether two nodes can write the same data through a resource.
+func shared(v *effective.View, r effective.Resource, nodes []effective.Attributes) bool {
+	places := []effective.Attributes{nil}
+	if len(nodes) > 0 && v.Varies(r) {
+		places = nodes
+	}
+	served := true // a server guards the data
+	for _, on := range places {
+		fstype := v.Params(r, on)["fstype"]
+		if fstype == "gfs2" || fstype == "ocfs2" {
 			return true
 		}
+		served = served && slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}, fstype)
 	}
-	return false
-}
-
-func meta(e *cib.Element, name string) bool {
-	for nv := range cib.Pairs(e, "meta_attributes") {
-		if on, _ := cib.ParseBool(nv.Get("value")); on && nv.Get("name") == name {
-			return true
+	if served {
+		return false
+	}
+	clone, cloned := v.Cloned(r)
+	if !cloned || clone.Promotable {
+		return true
+	}
+	// An instance has data of its own only if it never moves, because each node that may run one has one.
+	bans, allowed := v.Bans(r, nodes), 0
+	for _, on := range nodes {
+		if !cib.True(on["witness"]) && !slices.ContainsFunc(bans, func(b effective.Ban) bool { return b.Node == on["#uname"] }) {
+			allowed++
 		}
 	}
-	return false
+	return clone.Max < allowed
 }
 
 // Sentence says what can happen to the data, and the remedy; "" when nothing can.

@@ -10,6 +10,7 @@ import (
 
 func TestLook(t *testing.T) {
 	const fs = "primitive fs ocf:heartbeat:Filesystem params device=/dev/sdb directory=/srv fstype="
+	const two = "node a\nnode b\nproperty stonith-enabled=false\n"
 	for _, c := range []struct {
 		text          string
 		data, unknown string
@@ -22,6 +23,12 @@ func TestLook(t *testing.T) {
 		{fs + "ext4", "", "", ""},
 		{"property stonith-enabled=false\n" + fs + "nfs4", "", "", ""},
 		{"property stonith-enabled=false\n" + fs + "ext4\nclone all fs", "", "", ""},
+		{two + fs + "ext4\nclone one fs meta clone-max=1", "fs", "", ""},
+		{two + fs + "ext4\nclone one fs\nrsc_defaults clone-max=1", "fs", "", ""},
+		{two + fs + "ext4\nclone one fs meta clone-max=1\nlocation l one -inf: b", "", "", ""},
+		{two + fs + "ext4\nclone all fs meta clone-max=2", "", "", ""},
+		{two + fs + "gfs2\nclone all fs", "fs", "", ""},
+		{two + "primitive fs ocf:heartbeat:Filesystem params 1: fstype=nfs params 2: rule #uname eq b fstype=ext4", "fs", "", ""},
 		{"property stonith-enabled=false\nprimitive d ocf:linbit:drbd\nclone pd d meta promotable=true", "d", "", ""},
 		{"property stonith-enabled=false\nrsc_template T systemd:mariadb\nprimitive m @T\nprimitive p systemd:postgresql@15-main", "m p", "", ""},
 		{"property stonith-enabled=false\nprimitive a ocf:systole:IPaddr2\nprimitive w systemd:nginx\nprimitive x systemd:ours\nprimitive y ocf:acme:ours", "", "x y", ""},
