@@ -249,10 +249,13 @@ func (g *Guard) Run(ctx context.Context) error {
 	if !g.adopt(ctx) {
 		return nil
 	}
+	inspection := time.NewTimer(0)
+	defer inspection.Stop()
+	var inspected time.Duration
 	for {
-		newer := g.until
+		newer, due := g.until, inspection.C
 		if !g.backend.guards() {
-			newer = nil // renew takes it when there is an address
+			newer, due = nil, nil // renew takes it when there is an address
 		}
 		select {
 		case <-ctx.Done():
@@ -265,8 +268,36 @@ func (g *Guard) Run(ctx context.Context) error {
 				until = g.renew(until)
 			}
 			c.done <- err
+		case <-due:
+			inspected = boottime()
+			if g.mend() {
+				until = g.renew(until)
+			}
 		}
+		inspection.Reset(max(inspected+inspectOften, min(until, inspected+inspectRarely)) - boottime())
 	}
+}
+
+// A firewall that is loaded anew may take the guard with it. It is inspected often while it has to silence something.
+const (
+	inspectOften  = 20 * time.Millisecond
+	inspectRarely = 5 * time.Second
+)
+
+// mend restores what somebody else has removed of the guard, and says whether there was something.
+func (g *Guard) mend() bool {
+	m, exposed := g.backend.(interface{ mend() (bool, error) })
+	if !exposed {
+		return false
+	}
+	mended, err := m.mend()
+	if err != nil { // the device may be gone, and its addresses with it
+		g.log.Debug("the guard of addresses could not be restored", "err", err)
+	}
+	if mended {
+		g.log.Warn("the guard of addresses had been removed from nftables, and is back")
+	}
+	return mended
 }
 
 // adoptAgain is the pause before a guard that did not answer is asked again.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -170,12 +171,25 @@ func (n *nft) renew(remaining time.Duration) error {
 	if !errors.Is(err, syscall.ENOENT) {
 		return err
 	}
-	for a := range n.addrs {
-		if err := n.protect(a); err != nil {
-			return err
-		}
+	if _, err := n.mend(); err != nil {
+		return err
 	}
 	return n.relive(remaining)
+}
+
+// mend writes the tables again that have lost rules or are gone, and says whether there were any.
+func (n *nft) mend() (mended bool, err error) {
+	lost := map[string]bool{}
+	for a := range n.addrs {
+		if _, known := lost[a.Device]; !known {
+			lost[a.Device] = !n.hasRules(table(a.Device))
+		}
+		if lost[a.Device] {
+			failed := n.protect(a)
+			mended, err = mended || failed == nil, cmp.Or(err, failed)
+		}
+	}
+	return mended, err
 }
 
 // relive is one transaction. Packets see the old elements or the new ones, never neither.

@@ -62,6 +62,16 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 	}
 }
 
+// hasRules says whether both chains of a table still have rules. They are only ever written together.
+func (n *nft) hasRules(t *nftables.Table) bool {
+	for _, name := range []string{"out", "in"} {
+		if rules, err := n.conn.GetRules(t, &nftables.Chain{Name: name}); err != nil || len(rules) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // chain makes the chain, or empties the one that is there.
 func (n *nft) chain(c *nftables.Chain) *nftables.Chain {
 	n.conn.AddChain(c)

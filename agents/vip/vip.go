@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -41,6 +42,7 @@ type Config struct {
 type Agent struct {
 	cfg        Config
 	announcing *announcers
+	guarded    sync.Map // the addresses that this process has put under guard
 }
 
 // New makes the agent.
@@ -69,7 +71,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionStop:
 		err = a.stop(ctx, c)
 	case resources.ActionMonitor, "status":
-		return a.monitor(c, op)
+		return a.monitor(ctx, c, op)
 	case resources.ActionValidateAll:
 		_, err = c.destine()
 	default:
@@ -141,7 +143,11 @@ func (a *Agent) protect(ctx context.Context, c config, p place) error {
 	if !a.guards(p) {
 		return nil
 	}
-	return a.cfg.Guard.Protect(ctx, p.device(), c.ip.String())
+	err := a.cfg.Guard.Protect(ctx, p.device(), c.ip.String())
+	if err == nil {
+		a.guarded.Store(c.ip, p.index())
+	}
+	return err
 }
 
 func (a *Agent) leased() bool { return a.cfg.Lease == nil || a.cfg.Lease.Remaining() > 0 }
@@ -195,6 +201,7 @@ func (a *Agent) mine(c config, p place) func() bool {
 
 func (a *Agent) stop(ctx context.Context, c config) error {
 	a.announcing.end(c.ip)
+	a.guarded.Delete(c.ip)
 	p, there, err := c.locate()
 	if err != nil {
 		return err
@@ -240,7 +247,7 @@ func (a *Agent) release(ctx context.Context, c config, p place) error {
 	return a.cfg.Guard.Release(ctx, p.device(), c.ip.String())
 }
 
-func (a *Agent) monitor(c config, op resources.Op) resources.Result {
+func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resources.Result {
 	p, there, err := c.locate()
 	if err != nil {
 		return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
@@ -248,6 +255,12 @@ func (a *Agent) monitor(c config, op resources.Op) resources.Result {
 	if !there {
 		a.announcing.end(c.ip)
 		return resources.Result{Code: resources.NotRunning}
+	}
+	// The cluster relies on the guard also for an address that it has only found, or whose guard was flushed while no daemon ran.
+	if on, _ := a.guarded.Load(c.ip); on != p.index() {
+		if err := a.protect(ctx, c, p); err != nil {
+			return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
+		}
 	}
 	if !op.IsProbe() && p.ethernet() && !a.cfg.Alone {
 		for range c.monitorCount {

@@ -187,9 +187,15 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 			d.log.Warn("no kernel guard: an address may outlive the lease of a hung daemon", "err", err)
 		}
 	}
-	if err := d.openAgents(late, d.dir.Members); err != nil {
+	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())
+	if err != nil {
 		return err
 	}
+	if spoilt != nil {
+		d.log.Warn("secrets lost on this node", "err", spoilt)
+	}
+	d.vault = vault
+	d.openAgents(late, d.dir.Members)
 	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
 		d.log.Warn("the secrets stay sealed with a former key", "err", err)
 	}
@@ -267,24 +273,15 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	return nil
 }
 
-// openAgents finds the agents, and the secrets this node holds; members are asked for others.
-func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) error {
+// openAgents finds the agents, and gives them the secrets of the vault; members are asked for others.
+func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) {
 	d.agents = agents.New(agents.Config{
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Log: d.log.With("part", "agents"),
 	})
-	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())
-	if err != nil {
-		return err
-	}
-	if spoilt != nil {
-		d.log.Warn("secrets lost on this node", "err", spoilt)
-	}
-	d.vault = vault
 	d.secrets = secret.NewServer(secret.ServerOptions{
-		Vault: vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"),
+		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"),
 	})
-	return nil
 }
 
 // peerClient asks other nodes by name.

@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,6 +21,7 @@ import (
 	"systole/crm/cluster"
 	"systole/crm/lease"
 	"systole/crm/node"
+	"systole/crm/secret"
 	"systole/crm/store"
 )
 
@@ -35,12 +39,44 @@ type deputy struct {
 	// ends, and also if it closes this file in any way.
 	file *os.File
 	line *os.File // the deputy sees it closed when this process ends, and the other way round
-	log  *slog.Logger
+	// papers are in memory: a briefing in one line, and then the mirror of the secrets.
+	papers *os.File
+	log    *slog.Logger
 }
 
+// briefing is all that a deputy knows of the configuration. It reads none itself, and nothing in the cluster directory: a
+// broken disk, or a broken systole.conf, is a likely reason for a daemon that stays dead.
+type briefing struct {
+	Node, RunDir, LogFormat string
+	LogLevel                slog.Level
+	Timing                  lease.Timing
+	Guarded                 bool // the daemon has a guard of addresses
+}
+
+func openPost(runDir string) (*os.File, error) {
+	return os.OpenFile(filepath.Join(runDir, deputyName), os.O_RDWR|os.O_CREATE, 0o600)
+}
+
+// openDeputy prepares all that a deputy will need.
 func (d *daemon) openDeputy() (*deputy, error) {
-	file, err := os.OpenFile(filepath.Join(d.conf.RunDir, deputyName), os.O_RDWR|os.O_CREATE, 0o600)
-	return &deputy{file: file, log: d.log}, err
+	file, err := openPost(d.conf.RunDir)
+	if err != nil {
+		return nil, err
+	}
+	fd, err := unix.MemfdCreate(deputyName, unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("memory for the deputy: %w", err)
+	}
+	papers := os.NewFile(uintptr(fd), "the deputy's papers")
+	runDir, err := filepath.Abs(d.conf.RunDir)
+	if err != nil {
+		return nil, err
+	}
+	b := briefing{Node: d.id.Node, RunDir: runDir, LogFormat: d.conf.LogFormat, LogLevel: d.conf.LogLevel, Timing: d.timing, Guarded: d.guard != nil}
+	if err := json.NewEncoder(papers).Encode(b); err != nil {
+		return nil, err
+	}
+	return &deputy{file: file, papers: papers, log: d.log}, d.vault.Mirror(papers)
 }
 
 // Save implements right.Note. The file is in memory, and its text always as long.
@@ -108,13 +144,9 @@ func (d *deputy) appoint() error {
 	d.line.Close()
 	_ = unix.SetNonblock(ends[0], true) // so that nobody waits in the kernel
 	d.line = os.NewFile(uintptr(ends[0]), deputyName)
-	wd, err := os.Getwd()
-	if err != nil {
-		return err
-	}
 	_, err = process.Spawn(context.Background(), process.Command{
-		Path: runningProgram, Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName), Dir: wd,
-		Files: []*os.File{theirs, os.Stderr}, Urgent: true,
+		Path: runningProgram, Args: os.Args[1:], Env: append(os.Environ(), childEnv+"="+deputyName),
+		Files: []*os.File{theirs, os.Stderr, d.papers}, Urgent: true,
 	})
 	return err
 }
@@ -140,22 +172,55 @@ func (d *deputy) keep(ctx context.Context) error {
 }
 
 // standIn is the main function of a deputy. It returns the exit status.
-func standIn(cfg conf.Config, format string) int {
+func standIn() int {
 	_ = os.WriteFile("/proc/self/comm", []byte("systole-deputy"), 0) // not the daemon's name: who kills by name shall not mean both
+	prioritize(false)
+	pinned := pinProgram()
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "daemon"))
-	d := &daemon{conf: cfg, log: newLog(os.NewFile(4, "log"), format, cfg.LogLevel).With("part", deputyName)}
-	if err := d.standIn(); err != nil {
+	var b briefing
+	papers := os.NewFile(5, "papers")
+	all := io.NewSectionReader(papers, 0, math.MaxInt64) // other deputies share the file's position
+	first := json.NewDecoder(all)
+	err := first.Decode(&b)
+	d := &daemon{conf: conf.Config{RunDir: b.RunDir}, id: cluster.Identity{Node: b.Node}, timing: b.Timing, vault: secret.Mirrored(io.MultiReader(first.Buffered(), all))}
+	papers.Close() // no agent shall inherit it
+	d.log = newLog(os.NewFile(4, "log"), b.LogFormat, b.LogLevel).With("part", deputyName)
+	if pinned != nil {
+		d.log.Debug("the program is not locked in memory", "err", pinned)
+	}
+	if err == nil {
+		err = d.standIn(b.Guarded)
+	}
+	if err != nil {
 		d.log.Error("what runs here was not stopped: another node may start it too", "err", err)
 		return 1
 	}
 	return 0
 }
 
-func (d *daemon) standIn() error {
-	post, err := d.openDeputy()
+// pinProgram reads all of this program into memory and locks it there. The kernel would fetch from the disk what has not run yet,
+// and for a deputy that is nearly all. The daemon shares these pages.
+func pinProgram() error {
+	maps, err := os.ReadFile("/proc/self/maps")
+	for line := range strings.Lines(string(maps)) {
+		var from, to, offset, inode uint64
+		var mode, device string
+		if _, bad := fmt.Sscanf(line, "%x-%x %s %x %s %d", &from, &to, &mode, &offset, &device, &inode); bad != nil || inode == 0 || mode[0] != 'r' {
+			continue
+		}
+		if _, _, errno := unix.Syscall(unix.SYS_MLOCK, uintptr(from), uintptr(to-from), 0); errno != 0 {
+			err = errno
+		}
+	}
+	return err
+}
+
+func (d *daemon) standIn(guarded bool) error {
+	file, err := openPost(d.conf.RunDir)
 	if err != nil {
 		return err
 	}
+	post := &deputy{file: file}
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Len: deputyLock}
 	for err = unix.EINTR; errors.Is(err, unix.EINTR); { // another deputy, or a new daemon, may have it
 		err = unix.FcntlFlock(post.file.Fd(), unix.F_SETLKW, &lock)
@@ -163,23 +228,10 @@ func (d *daemon) standIn() error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", post.file.Name(), err)
 	}
-	d.dir, err = cluster.OpenDir(d.conf.ClusterDir)
-	if errors.Is(err, cluster.ErrNoCluster) {
-		return nil // this node was removed, and that has stopped everything
-	}
-	if err != nil {
-		return err
-	}
-	d.id = d.dir.Identity()
-	if d.timing, err = lease.Derive(d.conf.DetectWithin); err != nil {
-		return err
-	}
-	if err := d.openAgents(&lateNode{}, func() []cluster.Member { return nil }); err != nil {
-		return err
-	}
+	d.openAgents(&lateNode{}, func() []cluster.Member { return nil })
 	return node.StandIn(context.Background(), node.Config{
 		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,
-		Harmless: harmless(true, d.agents.Runs), // if there was no guard, force comes too early and not too late
+		Harmless: harmless(guarded, d.agents.Runs),
 	})
 }

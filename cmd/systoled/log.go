@@ -9,7 +9,9 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/term"
 
@@ -55,11 +57,54 @@ func inJournal(f *os.File, stream string) bool {
 
 // lines writes whole lines, one at a time.
 type lines struct {
-	mu      sync.Mutex
-	w       io.Writer
-	journal bool
-	head    func(slog.Record) string // before the facts; nil when the line has all
-	line    bytes.Buffer
+	mu        sync.Mutex
+	w         io.Writer
+	journal   bool
+	head      func(slog.Record) string // before the facts; nil when the line has all
+	line      bytes.Buffer
+	backlog   chan []byte  // lines that w has not taken yet; nil before the first
+	unwritten atomic.Int64 // how many, with the one that it is taking
+	caughtUp  chan struct{}
+}
+
+// A log may hang, with its disk or its journal. Whoever logs may be about to stop this node's resources, so a line is waited
+// for only a moment, and not at all behind another that hangs. An error may be the last word of the program, and has longer.
+const (
+	lineWait    = 50 * time.Millisecond
+	errorWait   = time.Second
+	mostBacklog = 4096 // further lines are lost
+)
+
+// write needs the lock.
+func (l *lines) write(line []byte, wait time.Duration) {
+	if l.backlog == nil {
+		l.backlog, l.caughtUp = make(chan []byte, mostBacklog), make(chan struct{}, 1)
+		go l.drain()
+	}
+	if len(l.backlog) == mostBacklog {
+		return
+	}
+	first := l.unwritten.Add(1) == 1
+	l.backlog <- line
+	for limit := time.After(wait); first && l.unwritten.Load() > 0; {
+		select {
+		case <-l.caughtUp:
+		case <-limit:
+			return
+		}
+	}
+}
+
+// drain runs as long as the program.
+func (l *lines) drain() {
+	for line := range l.backlog {
+		_, _ = l.w.Write(line) // there is nowhere to say that it failed
+		l.unwritten.Add(-1)
+		select {
+		case l.caughtUp <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // handler has another one write the facts into out.line.
@@ -92,8 +137,12 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 		}
 	}
 	whole.Write(h.out.line.Bytes())
-	_, err := h.out.w.Write(whole.Bytes())
-	return err
+	wait := lineWait
+	if r.Level >= slog.LevelError {
+		wait = errorWait
+	}
+	h.out.write(whole.Bytes(), wait)
+	return nil
 }
 
 // priority is syslog's. Warning is what a person must know; what merely is not as it should be, and is being handled, is a notice.

@@ -31,6 +31,9 @@ func main() {
 	if ran, code := agents.RunChild(); ran { // one of the small processes of native agents
 		os.Exit(code)
 	}
+	if os.Getenv(childEnv) == deputyName {
+		os.Exit(standIn())
+	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -58,9 +61,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		complain(stderr, err.Error())
 		return int(exit.Config)
 	}
-	if os.Getenv(childEnv) == deputyName {
-		return standIn(cfg, cmp.Or(*format, cfg.LogFormat))
-	}
+	cfg.LogFormat = cmp.Or(*format, cfg.LogFormat)
 	cfg.Witness = cfg.Witness || *witness
 	if *again > 0 {
 		return reload(cfg, *again, stderr)
@@ -68,7 +69,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if *trial {
 		return rehearse(cfg, os.Stdin, stdout, stderr)
 	}
-	log := newLog(stderr, cmp.Or(*format, cfg.LogFormat), cfg.LogLevel)
+	log := newLog(stderr, cfg.LogFormat, cfg.LogLevel)
 
 	reapInherited()
 	signals := make(chan os.Signal, 2)

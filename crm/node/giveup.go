@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"systole/crm/command"
+	"systole/crm/harm"
 	"systole/crm/right"
 	"systole/resources"
 	"systole/resources/executor"
@@ -22,10 +23,14 @@ func (c *Config) right() right.Config {
 
 // executor is the part of the configuration that the executors of the daemon and of its deputy share.
 func (c *Config) executor() executor.Config {
-	return executor.Config{Node: c.Name, Lookup: c.Lookup, State: c.State, Log: c.Log, Outlived: c.Outlived, Kill: c.Kill}
+	return executor.Config{Node: c.Name, Lookup: c.Lookup, State: c.State, Log: c.Log, Outlived: c.Outlived, Kill: c.Kill, Guarded: c.guarded}
 }
 
 func (c *Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
+
+func (c *Config) guarded(id resources.AgentID) bool {
+	return harm.Of(id) == harm.Address && c.harmless(id)
+}
 
 // StandIn is what a deputy does when its daemon is dead ([right.StandIn]). Of c it needs Name, Timing, Clock, Log, Right,
 // Deputy, Harmless, and what belongs to the executor.

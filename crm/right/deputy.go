@@ -38,7 +38,6 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 			return nil // a daemon of an earlier release, which has no deputies, has taken over; it may have done so before the first look
 		}
 	}
-	cfg.Log.Warn("the daemon is dead, and its node's lease has ended: the deputy acts in its place")
 	r := New(cfg, kept.Incarnation, kept.Policy, kept)
 	e.Incarnation, e.Lease = strconv.FormatUint(kept.Incarnation, 10), r
 	e.Sink = func(ctx context.Context, _ []executor.Report) error {
@@ -50,7 +49,11 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
-	for !k.act(ctx, r.look()) {
+	needed := !k.exec.Loaded(ctx) || len(k.exec.Active()) > 0
+	if needed {
+		cfg.Log.Warn("the daemon is dead, and its node's lease has ended: the deputy acts in its place")
+	}
+	for needed && !k.act(ctx, r.look()) {
 		select {
 		case err := <-ended:
 			return err

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/harm"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -141,11 +140,6 @@ func (k *Keeper) grace(running []*executor.Active, configured func(resources.Op)
 func forStops(bound time.Duration) time.Duration { return bound * 7 / 8 }
 
 func (c Config) harmless(id resources.AgentID) bool { return c.Harmless != nil && c.Harmless(id) }
-
-// Guarded says whether an agent's resources are addresses that the guard silences, for executor.Config.
-func (c Config) Guarded(id resources.AgentID) bool {
-	return harm.Of(id) == harm.Address && c.harmless(id)
-}
 
 // coarse rounds up to a quarter of the order of magnitude: each other value costs
 // a commit and is waited for, and many resources start one after the other.

@@ -101,6 +101,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 	if kept != (Kept{}) {
 		r.lease.Adopt(kept.End, kept.Usual, kept.Policy)
 		r.index, r.promised, r.policyIndex = kept.Index, kept.Policy, kept.Index
+		r.renew(r.state())
 	}
 	return r
 }

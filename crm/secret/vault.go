@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -31,9 +32,10 @@ import (
 type Vault struct {
 	path string
 
-	mu   sync.Mutex // guards the rest, and the order of writes
-	keys [][]byte   // cluster keys, the one to seal with first
-	all  set
+	mu     sync.Mutex // guards the rest, and the order of writes
+	keys   [][]byte   // cluster keys, the one to seal with first
+	all    set
+	mirror io.Writer // gets every change; may be nil
 }
 
 // The file is magic | salt | nonce | AES-256-GCM(JSON list of entries).
@@ -112,7 +114,34 @@ func (v *Vault) keep(entries []Entry) (changed bool, err error) {
 		return false, err
 	}
 	v.all = all
+	if v.mirror != nil {
+		return true, json.NewEncoder(v.mirror).Encode(entries)
+	}
 	return true, nil
+}
+
+// Mirror writes all secrets to w in plain text, and from now on every change. w must be memory, and must not wait.
+func (v *Vault) Mirror(w io.Writer) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.mirror = w
+	return json.NewEncoder(w).Encode(v.all.list())
+}
+
+// Mirrored makes a vault without a file of what [Vault.Mirror] has written. It is only for reading. The last
+// change may be incomplete, if its writer has died; then nobody has used it.
+func Mirrored(r io.Reader) *Vault {
+	var all []Entry
+	for changes := json.NewDecoder(r); ; {
+		var entries []Entry
+		if changes.Decode(&entries) != nil {
+			break
+		}
+		all = append(all, entries...)
+	}
+	v := &Vault{}
+	v.all, _, _ = v.all.merge(all) // each has been merged before
+	return v
 }
 
 func (v *Vault) write(all set) error {

@@ -54,6 +54,9 @@ type Config struct {
 	// Vouches says whether the cluster relies on a promise that this run of the daemon makes for the resources of an agent. After a
 	// restart such resources are reported once more, even if nothing has changed. nil promises nothing.
 	Vouches func(resources.AgentID) bool
+	// Guarded says whether the resources of an agent are addresses that fall silent with the lease. Without a lease, StopAll removes
+	// them at once, not in their turn. nil means that there are none.
+	Guarded func(resources.AgentID) bool
 	// Parallel is how many operations may run at the same time; 0 means DefaultParallel. The stops of StopAll do not
 	// count.
 	Parallel int
@@ -171,7 +174,11 @@ func (e *Executor) policy(ctx context.Context, reason string, demote bool) error
 	e.log.Warn("stopping by policy", "reason", reason, "demote", demote)
 	done := make(chan error, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
-		m.stopAll(reason, demote, now, func(err error) { done <- err })
+		silent := e.cfg.Guarded
+		if e.leased() {
+			silent = nil
+		}
+		m.stopAll(reason, demote, silent, now, func(err error) { done <- err })
 	}); err != nil {
 		return err
 	}

@@ -14,18 +14,20 @@ var errNotStopped = errors.New("it may still be running")
 // This file stops everything on this node without orders of the DC, because the node's lease has ended or the daemon leaves.
 
 // policyRun is one StopAll or DemoteAll. It has the resources that are still to be stopped, the one that was started
-// last first. They are stopped one at a time, because a resource may need those that were started before it.
+// last first. They are stopped one at a time, because a resource may need those that were started before it. Guarded addresses
+// have a lane of their own once the lease has ended: they are silent already, and must be gone before anything wakes them.
 type policyRun struct {
 	reason string
 	demote bool
-	ids    []string
+	lanes  [2][]string // guarded addresses, and all others
 	tried  map[string]resources.Action
 	errs   []error
 	reply  []func(error)
 }
 
 // stopAll begins a policyRun. If one is under way, it continues that; a StopAll replaces a DemoteAll.
-func (m *machine) stopAll(reason string, demote bool, now time.Time, reply func(error)) {
+// silent says which resources the guard has silenced; nil means none.
+func (m *machine) stopAll(reason string, demote bool, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
 	p := &policyRun{reason: reason, demote: demote, tried: map[string]resources.Action{}}
 	if m.policy != nil {
 		p.reply = m.policy.reply
@@ -34,10 +36,14 @@ func (m *machine) stopAll(reason string, demote bool, now time.Time, reply func(
 	p.reply = append(p.reply, reply)
 	m.policy = p
 	for _, r := range slices.Backward(m.ordered()) {
-		p.ids = append(p.ids, r.id)
+		lane := 1
+		if silent != nil && silent(r.op.Agent) {
+			lane = 0
+		}
+		p.lanes[lane] = append(p.lanes[lane], r.id)
 	}
 	m.dropQueue("not begun: "+reason, now)
-	for _, id := range p.ids {
+	for _, id := range slices.Concat(p.lanes[:]...) {
 		r := m.resources[id]
 		if r == nil {
 			continue
@@ -79,42 +85,45 @@ func (m *machine) dropQueue(why string, now time.Time) {
 	}
 }
 
-// policyStep begins the next stop if nothing is running, and ends the policyRun when nothing is left.
+// policyStep begins the next stops, and ends the policyRun when nothing is left.
 func (m *machine) policyStep(now time.Time) {
 	p := m.policy
 	if p == nil {
 		return
 	}
-	for len(p.ids) > 0 {
-		id := p.ids[0]
-		r := m.resources[id]
-		if r == nil {
-			p.ids = p.ids[1:]
-			continue
+	for i := range p.lanes {
+		for len(p.lanes[i]) > 0 && m.policyDone(m.resources[p.lanes[i][0]], now) {
+			p.lanes[i] = p.lanes[i][1:]
 		}
-		if r.current != nil || m.waiting(r) {
-			return
-		}
-		action := policyAction(r, p.demote)
-		if action == "" {
-			p.ids = p.ids[1:]
-			continue
-		}
-		if p.tried[id] == action {
-			if r.role != RoleStopped {
-				p.errs = append(p.errs, fmt.Errorf("%s: %s: %w", id, r.last.Reason, errNotStopped))
-			}
-			p.ids = p.ids[1:]
-			continue
-		}
-		p.tried[id] = action
-		m.queue = append(m.queue, m.policyJob(r, action, p.reason, now))
+	}
+	if len(p.lanes[0])+len(p.lanes[1]) > 0 {
 		return
 	}
 	m.policy = nil
 	for _, reply := range p.reply {
 		reply(errors.Join(p.errs...))
 	}
+}
+
+// policyDone says whether the policyRun has done what it can for a resource. If not, the next operation is under way.
+func (m *machine) policyDone(r *resource, now time.Time) bool {
+	if r == nil {
+		return true
+	}
+	if r.current != nil || m.waiting(r) {
+		return false
+	}
+	p := m.policy
+	switch action := policyAction(r, p.demote); {
+	case action == "":
+	case p.tried[r.id] != action:
+		p.tried[r.id] = action
+		m.queue = append(m.queue, m.policyJob(r, action, p.reason, now))
+		return false
+	case r.role != RoleStopped:
+		p.errs = append(p.errs, fmt.Errorf("%s: %s: %w", r.id, r.last.Reason, errNotStopped))
+	}
+	return true
 }
 
 // unstopped returns the resources that a policyRun would still have to stop or demote.
