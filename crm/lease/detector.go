@@ -80,6 +80,8 @@ type watched struct {
 	silenced bool
 	// losses counts how often the node was lost in this term.
 	losses int
+	// recordBy is when the CIB must have the fencing that has made the state proven; 0 if none has.
+	recordBy time.Duration
 }
 
 type nodeState byte
@@ -125,7 +127,7 @@ func (d *Detector) Expect(node string, r Record, gone bool) {
 	case n.state == proven && !gone:
 		// the proof is not in the CIB yet
 	case n.state == proven:
-		n.gone, n.state = true, waiting
+		n.gone, n.state, n.recordBy = true, waiting, 0
 	default:
 		n.gone = gone
 	}
@@ -154,12 +156,16 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 	}
 	n.fence = max(n.fence, incarnation)
 	if n.beat.Incarnation <= n.fence && n.state != left {
-		n.state = proven
+		n.state, n.recordBy = proven, d.looked+recordWithin
 		if n.gone { // the CIB had it before this call
-			n.state = waiting
+			n.state, n.recordBy = waiting, 0
 		}
 	}
 }
+
+// recordWithin is how long the detector waits for the CIB to show a fencing. One that was ordered in an earlier term is never
+// recorded. The node is then watched again: it is lost and fenced once more, or it comes back after its boot.
+const recordWithin = 10 * time.Second
 
 // Beat takes a received beat, also the DC's own. valid says whether the DC lease is valid now. If ok is true, the
 // caller must send the answer at once: a Grant, or a Hello to a node that has not acknowledged the term.
@@ -279,6 +285,9 @@ func (d *Detector) Tick(now time.Duration) []Event {
 	d.looked = now
 	for _, name := range d.names {
 		n := d.nodes[name]
+		if n.recordBy > 0 && now >= n.recordBy {
+			n.state, n.recordBy = waiting, 0
+		}
 		lostAt, provenAt := d.deadlines(name, n)
 		if n.state == proven || n.state == left || n.gone {
 			continue

@@ -389,6 +389,20 @@ func TestDetectorFenced(t *testing.T) {
 	}
 }
 
+// A fencing that was ordered in an earlier term may end in this one. The controller knows nothing of it and never records it.
+func TestDetectorForgetsAFencingThatIsNotRecorded(t *testing.T) {
+	d := newDCTest(t, "")
+	d.Fencing(true)
+	d.beat(hour, 7, stopping)
+	d.kinds(hour)
+	d.Fenced("n", 1)
+	if got := d.run(hour, hour+time.Minute); got["lost"] == 0 {
+		t.Errorf("findings: %v, want lost", got)
+	}
+	d.Beat(hour+time.Minute, Beat{Node: "n", Incarnation: 2, Seq: 1, Term: 7, Record: stopping}, true)
+	d.want(d.kinds(hour+time.Minute), "ready")
+}
+
 // The CIB may say that a fenced node is gone before the detector hears of the fencing. The
 // node can come back all the same, although the CIB does not change again.
 func TestDetectorIsToldOfAFencingLate(t *testing.T) {
