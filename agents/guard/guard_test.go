@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/nftables"
+
 	"systole/agents/internal/frame"
 	"systole/agents/internal/nstest"
 )
@@ -321,4 +323,40 @@ func childOf(t *testing.T, parent int) int {
 	}
 	t.Fatal("no guard process")
 	return 0
+}
+
+// A firewall is loaded again after the end of the lease, when no renewal comes any more.
+func TestFlushedAfterTheLease(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	n, err := openNftables()
+	if err != nil {
+		t.Skip("needs the netdev family of nf_tables: ", err)
+	}
+	g := newGuard(Config{}, n)
+	go g.Run(t.Context())
+	if err := g.Protect(t.Context(), w.Near, vip4); err != nil {
+		t.Fatal(err)
+	}
+	addVIP(t, w, vip4)
+	a := newAsker(t, w, vip4)
+	for what, flush := range map[string]func(*nftables.Conn){
+		"all tables":        (*nftables.Conn).FlushRuleset,
+		"the table's rules": func(c *nftables.Conn) { c.FlushTable(table(w.Near)) },
+	} {
+		firewall := &nftables.Conn{}
+		flush(firewall)
+		if err := firewall.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		repeatedly(t, func() error {
+			a.listen(t, 5*inspectOften)
+			if _, _, answers := a.listen(t, 5*inspectOften); answers != 0 {
+				return fmt.Errorf("%d answers after a flush of %s", answers, what)
+			}
+			return nil
+		})
+	}
 }

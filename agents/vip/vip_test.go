@@ -360,3 +360,19 @@ func TestLVSKeepsTheAddressOnLoopback(t *testing.T) {
 		t.Errorf("after start: lo %v, %s %v", addresses("lo"), r.w.Near, addresses(r.w.Near))
 	}
 }
+
+// An address that the agent only finds, as after a restart of the daemon, is put under guard once.
+func TestFoundAddressIsGuarded(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	r.run(resources.ActionStart, resources.OK, ip4)
+	r.a, r.guard.calls = New(r.a.cfg), nil
+	t.Cleanup(r.a.Close)
+	r.run(resources.ActionMonitor, resources.OK, ip4)
+	r.run(resources.ActionMonitor, resources.OK, ip4)
+	if want := []string{"protect " + r.w.Near + " 192.0.2.100 there=true"}; !slices.Equal(r.guard.calls, want) {
+		t.Errorf("the guard was asked %q, want %q", r.guard.calls, want)
+	}
+}

@@ -26,7 +26,7 @@ import (
 )
 
 // A deputy is another process of this program. It sleeps until the daemon that has started it is dead, and then does what the node
-// has promised for the end of its lease, unless a new daemon comes first (crm/node/DESIGN.md, "A dead daemon").
+// has promised for the end of its lease, unless a new daemon comes first (crm/right/DESIGN.md, "A dead daemon").
 
 const (
 	childEnv   = "SYSTOLE_CHILD" // as agents.RunChild has it

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"systole/crm/events"
 )
@@ -74,5 +75,24 @@ func TestLogForPrograms(t *testing.T) {
 	}
 	if want := "WARN Node b is lost|INFO node lost|INFO vip started on a|WARN not as it should be|ERROR somebody must act"; strings.Join(got, "|") != want {
 		t.Errorf("logged %q, want %s", got, want)
+	}
+}
+
+// Whoever logs may be about to stop resources. A log that hangs with its disk must not hold that up.
+func TestLogThatHangs(t *testing.T) {
+	r, w := io.Pipe()
+	defer r.Close()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		log := newLog(w, "text", slog.LevelInfo)
+		for range mostBacklog {
+			say(log)
+		}
+	}()
+	select {
+	case <-done:
+	case <-time.After(time.Minute):
+		t.Fatal("logging waits for the log")
 	}
 }

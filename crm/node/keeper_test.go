@@ -13,7 +13,7 @@ import (
 
 // Without fencing the DC starts a service elsewhere when a lost node's time for its stops is over. So
 // the node ends by force what still runs shortly before that: a stop that hangs or fails, or another's
-// that it had to wait for, does not keep it alive. If its daemon is dead, the deputy does the same.
+// that it had to wait for, does not keep it alive. If its daemon is dead, the deputy does the same, and so does a new daemon that has no CIB.
 func TestForceBeforeTheGiveUpBound(t *testing.T) {
 	for _, test := range []struct {
 		what string
@@ -31,7 +31,7 @@ func TestForceBeforeTheGiveUpBound(t *testing.T) {
 		}, true},
 	} {
 		t.Run(test.what, func(t *testing.T) {
-			for _, dead := range []bool{false, true} {
+			for _, daemon := range []string{"lives", "is dead", "restarts"} {
 				synctest.Test(t, func(t *testing.T) {
 					c := grow(t, 3, 0, noFencing...)
 					c.allIn()
@@ -43,21 +43,23 @@ func TestForceBeforeTheGiveUpBound(t *testing.T) {
 						c.until("the bound is shorter", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Promise.GiveUp < 10*time.Second })
 					}
 					test.mood(c.world, n.name)
-					if dead {
+					if daemon != "lives" {
 						n.kill()
-					} else {
-						c.net.Isolate(n.addr())
 					}
+					if daemon == "restarts" {
+						n.daemon(nil)
+					}
+					c.net.Isolate(n.addr())
 					cut := time.Now()
 					c.until("db runs elsewhere", func() bool {
 						return slices.ContainsFunc(c.world.where("db"), func(on string) bool { return on != n.name })
 					})
 					c.neverTwice()
 					if killed := c.world.count("kill db "+n.name) > 0; killed != test.kill {
-						t.Errorf("daemon dead: %t; ended by force: %t", dead, killed)
+						t.Errorf("the daemon %s; ended by force: %t", daemon, killed)
 					}
 					if took := time.Since(cut); took > 26*time.Second {
-						t.Errorf("daemon dead: %t; it runs elsewhere after %v", dead, took)
+						t.Errorf("the daemon %s; it runs elsewhere after %v", daemon, took)
 					}
 				})
 			}

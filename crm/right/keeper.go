@@ -28,7 +28,7 @@ type Keeper struct {
 // NewKeeper makes the keeper of a right. It does nothing before Run.
 func NewKeeper(r *Right, exec *executor.Executor) *Keeper {
 	k := &Keeper{cfg: r.cfg, right: r, exec: exec}
-	if note := r.cfg.Note; note != nil && !r.cfg.Broken.Amnesic {
+	if note := r.cfg.Note; note != nil {
 		k.bound.less.Store(int64(max(0, note.Load())))
 	}
 	return k
@@ -74,7 +74,7 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	if k.since != s.end || k.done.Proves() && len(k.exec.Active()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy
 	}
-	if !k.right.fulfils(k.done, s.policy) {
+	if !fulfils(k.done, s.policy) {
 		if !k.right.settle(lease.NoPolicy) {
 			return 0
 		}

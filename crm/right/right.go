@@ -35,8 +35,6 @@ type Config struct {
 // Rules are safety rules that a simulation may switch off, to check that it notices. Nothing but tests may set one.
 type Rules struct {
 	Deserted bool // nobody acts for a dead daemon
-	Once     bool // the policy is carried out once for each end of the lease, even if it becomes stricter
-	Amnesic  bool // a new daemon forgets that the stops have less time than the executor's record says
 }
 
 // Guard makes the kernel silence this node's addresses when the lease ends. Renew sets for how long from now they may go on
@@ -116,11 +114,11 @@ func (r *Right) MustSettle() bool {
 	return r.unsettled()
 }
 
-func (r *Right) unsettled() bool { return r.ended() && !r.fulfils(r.done, r.lease.Policy()) }
+func (r *Right) unsettled() bool { return r.ended() && !fulfils(r.done, r.lease.Policy()) }
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
-func (r *Right) fulfils(done, policy lease.Policy) bool {
-	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
+func fulfils(done, policy lease.Policy) bool {
+	return done == policy || done.Proves() || done != lease.NoPolicy && policy == lease.PolicyIgnore
 }
 
 // ended says that there has been a lease, and that it is over. It needs the lock.

@@ -115,3 +115,29 @@ func TestKillEndsWhatAPolicyWouldStop(t *testing.T) {
 		})
 	}
 }
+
+// Without a lease an address is silent anyway, and does not wait for slow stops. With one it serves until its turn.
+func TestGuardedAddressesGoFirst(t *testing.T) {
+	for _, leased := range []bool{true, false} {
+		bubble(t, func(t *testing.T, w *world) {
+			n := w.boot("i1", nil, 1)
+			n.cfg.Guarded = func(id resources.AgentID) bool { return id.Type == "IPaddr2" }
+			vip := op("start vip")
+			vip.Agent.Type = "IPaddr2"
+			if err := n.Execute(t.Context(), Order{Op: vip}); err != nil {
+				t.Fatal(err)
+			}
+			n.order("start web")
+			synctest.Wait()
+			w.slow["stop web"] = 3 * time.Second
+			w.took()
+			w.lease.end(!leased)
+			if err := n.StopAll(t.Context(), "test"); err != nil {
+				t.Fatal(err)
+			}
+			if took := w.took(); len(took) != 4 || (took[3] == "-stop vip") != leased {
+				t.Errorf("with a lease: %t; %v", leased, took)
+			}
+		})
+	}
+}

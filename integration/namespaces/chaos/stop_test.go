@@ -181,3 +181,16 @@ property stonith-enabled=false
 		t.Errorf("c still has the file system:\n%s", mounts)
 	}
 }
+
+// The daemon has died with its disk. The deputy needs nothing of what was stored there.
+func TestDeputyWithoutClusterDirectory(t *testing.T) {
+	u, c := stubborn(t)
+	dir := filepath.Join(c.Dir, "cluster")
+	if err := os.Rename(dir, dir+".lost"); err != nil {
+		t.Fatal(err)
+	}
+	if err := u.SignalDaemon(c, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	u.leaves(c)
+}
