@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -65,7 +66,7 @@ func (h host) CIB(ctx context.Context) ([]byte, error) {
 
 // Drain implements cluster.Host.
 func (h host) Drain(ctx context.Context) (stay func(), err error) {
-	if err := refuseUnmanaged(h.n.CIB(), h.n.cfg.Name); err != nil {
+	if err := cmp.Or(h.n.electorate.refuseLoss(h.n.cfg.Name), refuseUnmanaged(h.n.CIB(), h.n.cfg.Name)); err != nil {
 		return nil, err
 	}
 	stay, err = h.n.departure.drain(ctx, h.n.departure.abandoned)
@@ -221,12 +222,8 @@ func nodeID(c *cib.CIB, name string) string {
 // voterInterval is how often the DC checks which nodes should vote, so that a new node has its vote soon.
 const voterInterval = 500 * time.Millisecond
 
-// keepVoters gives nodes a vote or takes it away while this node is DC, one change at a time. store.NextChange has the rules.
+// keepVoters gives nodes a vote or takes it away while this node is DC.
 func (n *Node) keepVoters(ctx context.Context) {
-	want := n.cfg.Voters
-	if want == 0 {
-		want = store.DefaultVoters
-	}
 	behind := map[string]stall{}
 	for sleep(ctx, voterInterval) {
 		if dc := n.store.DC(); !dc.Active {
@@ -256,18 +253,6 @@ func (n *Node) keepVoters(ctx context.Context) {
 			}
 			peers[name] = p
 		}
-		change, ok := store.NextChange(n.store.Servers(), peers, want)
-		if !ok {
-			continue
-		}
-		do := n.store.Demote
-		if change.Promote {
-			do = n.store.Promote
-		}
-		if err := do(ctx, change.ID); err != nil && ctx.Err() == nil {
-			n.log.Warn("a node's vote could not be changed", "server", change.ID, "promote", change.Promote, "err", err)
-			continue
-		}
-		n.log.Info("voters changed", "server", change.ID, "promote", change.Promote, "reason", change.Why)
+		n.electorate.adjust(ctx, peers)
 	}
 }

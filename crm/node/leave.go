@@ -28,6 +28,8 @@ const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
 	firstReminder = 10 * time.Second
 	nextReminder  = time.Minute
+	// votePatience is how long the DC may take to pass this node's vote on. One of an older release never does.
+	votePatience = 10 * voterInterval
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.
 	lastBeats = 3
@@ -52,6 +54,7 @@ type departure struct {
 	started time.Time
 	log     *slog.Logger
 	store   *store.Store
+	voters  *electorate
 	gateway *gateway
 	exec    *executor.Executor
 	right   *right.Right
@@ -94,7 +97,23 @@ func (d *departure) leave(ctx context.Context) error {
 	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
 		d.right.Rest()
 	}
+	d.passVote(ctx)
 	return d.sayLeaving(ctx)
+}
+
+// passVote waits until the DC has given this node's vote to a node that has none, if there is one.
+func (d *departure) passVote(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, votePatience)
+	defer cancel()
+	for d.store.Voters().Has(d.name) && d.right.Remaining() > 0 {
+		change, due := d.voters.expected()
+		if change.ID == d.store.ID() {
+			d.handOver(ctx)
+		}
+		if !due || !sleep(ctx, glance) {
+			return
+		}
+	}
 }
 
 // remind reports now and again which resources keep this node from leaving before ctx's deadline, until quiet is called.

@@ -18,6 +18,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,6 +170,7 @@ type Node struct {
 	heart      *heart
 	gateway    *gateway
 	departure  *departure
+	electorate *electorate
 	rpc        caller
 	inputs     inputSaver
 	fences     fences
@@ -241,9 +243,10 @@ func New(cfg Config) (*Node, error) {
 	e.Sink, e.Lease, e.Announce, e.Vouches = n.report, n.right, n.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
+	n.electorate = &electorate{store: st, want: cmp.Or(cfg.Voters, store.DefaultVoters), log: n.log}
 	n.departure = &departure{
 		name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, started: n.started, log: n.log,
-		store: st, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
+		store: st, voters: n.electorate, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
 		stop: cfg.Stop, show: cfg.Waiting, stopForgotten: n.stopForgotten, restarting: n.restarting, ordered: make(chan struct{}, 1),
 	}
 	return n, nil

@@ -43,6 +43,11 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 			if err := refuseUnmanaged(s.CIB, name); err != nil {
 				return nil, err
 			}
+			release, err := n.electorate.retire(ctx, name)
+			defer release()
+			if err != nil {
+				return nil, err
+			}
 			if err := n.gateway.askToShutDown(ctx, name); err != nil {
 				return nil, err
 			}

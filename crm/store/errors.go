@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"systole/crm/command"
 )
@@ -38,6 +39,20 @@ func (e *NotLeaderError) Error() string {
 		return "there is no DC now: the voters have not elected one yet"
 	}
 	return fmt.Sprintf("this node is not the DC; the DC is %s at %s", e.Leader, e.Addr)
+}
+
+// MajorityError refuses to take a node's vote away, because too many of the other voters are absent.
+type MajorityError struct {
+	Node   string
+	Absent []string
+}
+
+func (e *MajorityError) Error() string {
+	if len(e.Absent) == 0 {
+		return fmt.Sprintf("node %s is the only voter: wait until \"crm cluster status\" shows another one", e.Node)
+	}
+	return fmt.Sprintf("without node %s the cluster would lose its quorum and stop all resources, because these voters are offline or shutting down: %s; bring them back, or remove them first (\"crm cluster remove %s\")",
+		e.Node, strings.Join(e.Absent, ", "), e.Absent[0])
 }
 
 // EntryError means that this node cannot apply a committed entry. The node must stop, because its

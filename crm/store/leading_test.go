@@ -355,6 +355,11 @@ func TestNextChange(t *testing.T) {
 		{"unknown", []Server{voter("a"), voter("b"), learner("z")}, alive, ""},
 		{"a voter just died", []Server{voter("a"), voter("b"), voter("c"), learner("d")}, with("b", Peer{Dead: time.Minute}), ""},
 		{"a voter is dead", []Server{voter("a"), voter("b"), voter("c"), learner("d")}, with("b", Peer{Dead: DeadVoter}), "-b/1"},
+		{"a voter leaves", []Server{voter("a"), voter("b"), voter("c"), learner("d")}, with("b", Peer{Leaving: true}), "+d/1"},
+		{"its successor votes", []Server{voter("a"), voter("b"), voter("c"), voter("d")}, with("b", Peer{Leaving: true}), "-b/1"},
+		{"it has no successor", []Server{voter("a"), voter("b"), voter("c")}, with("b", Peer{Leaving: true}), ""},
+		{"who leaves gets no vote", []Server{voter("a"), voter("b"), learner("c")}, with("c", Peer{Leaving: true}), ""},
+		{"the DC goes last", []Server{voter("a"), voter("b"), voter("c"), voter("d")}, map[string]Peer{"a": {Leaving: true}, "b": {Leaving: true, DC: true}}, "-a/1"},
 		{"nobody to take its place", []Server{voter("a"), voter("b"), voter("c")}, with("b", Peer{Dead: DeadVoter}), ""},
 	} {
 		got := ""

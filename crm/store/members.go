@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -72,7 +73,7 @@ func servers(c raft.Configuration) []Server {
 // All membership changes must be made on the leader. They are made one at a time, and each waits until it is
 // committed. They may return [NotLeaderError], [ErrMaybe] or an error of raft.
 func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
-	return s.change(ctx, "add "+id, func() raft.IndexFuture {
+	return s.change(ctx, "add "+id, "", func() raft.IndexFuture {
 		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, s.patience(ctx))
 	})
 }
@@ -82,7 +83,7 @@ func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
 func (s *Store) Promote(ctx context.Context, id string) error {
 	for _, v := range s.Servers() {
 		if v.ID == id {
-			return s.change(ctx, "promote "+id, func() raft.IndexFuture {
+			return s.change(ctx, "promote "+id, "", func() raft.IndexFuture {
 				return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(v.Addr), 0, s.patience(ctx))
 			})
 		}
@@ -90,28 +91,32 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 	return fmt.Errorf("promote %s: this cluster has no such server", id)
 }
 
-// Demote takes a server's vote away.
+// Demote takes a server's vote away. It returns a [MajorityError] if too few of the other voters answer.
 func (s *Store) Demote(ctx context.Context, id string) error {
-	return s.change(ctx, "demote "+id, func() raft.IndexFuture {
+	return s.change(ctx, "demote "+id, id, func() raft.IndexFuture {
 		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.patience(ctx))
 	})
 }
 
-// Remove removes a server from the cluster.
+// Remove removes a server from the cluster. It refuses as Demote does.
 func (s *Store) Remove(ctx context.Context, id string) error {
-	return s.change(ctx, "remove "+id, func() raft.IndexFuture {
+	return s.change(ctx, "remove "+id, id, func() raft.IndexFuture {
 		return s.raft.RemoveServer(raft.ServerID(id), 0, s.patience(ctx))
 	})
 }
 
-// change makes a membership change, after all earlier ones have ended.
-func (s *Store) change(ctx context.Context, what string, do func() raft.IndexFuture) error {
+// change makes a membership change, after all earlier ones have ended. unvoted is the server that has no vote afterwards, if any.
+func (s *Store) change(ctx context.Context, what, unvoted string, do func() raft.IndexFuture) error {
 	select {
 	case s.changes <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	case <-s.done:
 		return ErrClosed
+	}
+	if err := s.keepsMajority(unvoted); err != nil {
+		<-s.changes
+		return err
 	}
 	out := make(chan error, 1)
 	go func() {
@@ -127,4 +132,31 @@ func (s *Store) change(ctx context.Context, what string, do func() raft.IndexFut
 	case <-ctx.Done():
 		return fmt.Errorf("%s: %w: %w", what, ErrMaybe, context.Cause(ctx))
 	}
+}
+
+// keepsMajority returns an error unless a majority of the voters that remain without a server answers now. Raft
+// uses a new configuration before it is committed, so a change that cannot be committed cannot be taken back either.
+func (s *Store) keepsMajority(without string) error {
+	voters, asked := quorum.Voters(s.members().voters), s.cfg.Clock()
+	if !voters.Has(without) {
+		return nil
+	}
+	answers := func(id string) bool {
+		s.gate.mu.Lock()
+		defer s.gate.mu.Unlock()
+		return id == s.ID() || s.gate.contacts[raft.ServerID(id)].sent >= asked
+	}
+	for rest := voters.Without(without); !rest.Met(answers); time.Sleep(s.cfg.Timing.Beat / 4) {
+		if s.raft.State() != raft.Leader {
+			return s.notLeader()
+		}
+		if s.cfg.Clock() > asked+2*s.cfg.Timing.DetectWithin {
+			err := &MajorityError{Node: nodeOf(raft.ServerID(without))}
+			for _, id := range rest.Absent(answers) {
+				err.Absent = append(err.Absent, nodeOf(raft.ServerID(id)))
+			}
+			return err
+		}
+	}
+	return nil
 }

@@ -13,8 +13,10 @@ type MemberChange struct {
 
 // Peer is what the DC knows about a server's node.
 type Peer struct {
-	Dead   time.Duration // how long it has been lost; 0 if it is not lost
-	Behind uint64        // how many entries it has not applied yet
+	Dead    time.Duration // how long it has been lost; 0 if it is not lost
+	Behind  uint64        // how many entries it has not applied yet
+	Leaving bool          // it shuts down
+	DC      bool
 }
 
 // The rules of NextChange.
@@ -30,10 +32,11 @@ const (
 
 // NextChange returns the next change on the way to a cluster in which want servers vote, or false if nothing needs
 // to change. If there are too few voters, it promotes a server that is up to date. If a voter has been lost for
-// long and another server could vote, it demotes the lost one. Make the change, then call NextChange again.
+// long and another server could vote, it demotes the lost one. A voter that is leaving still answers, so its
+// successor is promoted first: the majority then survives both steps. Make the change, then call NextChange again.
 func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange, bool) {
 	voters := 0
-	var dead, next *Server
+	var dead, leaving, next *Server
 	for i, v := range servers {
 		p, known := peers[v.Node]
 		switch {
@@ -42,7 +45,10 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 			if known && p.Dead >= DeadVoter && dead == nil {
 				dead = &servers[i]
 			}
-		case known && p.Dead == 0 && p.Behind <= caughtUp && next == nil:
+			if p.Leaving && (leaving == nil || !p.DC) { // the DC last, because it must hand over first
+				leaving = &servers[i]
+			}
+		case known && p.Dead == 0 && !p.Leaving && p.Behind <= caughtUp && next == nil:
 			next = &servers[i]
 		}
 	}
@@ -51,6 +57,10 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 		return MemberChange{ID: next.ID, Promote: true, Why: "a vote is free"}, true
 	case next != nil && dead != nil:
 		return MemberChange{ID: dead.ID, Why: "lost for " + DeadVoter.String() + "; " + next.Node + " takes its vote"}, true
+	case leaving != nil && voters > want:
+		return MemberChange{ID: leaving.ID, Why: "it shuts down"}, true
+	case leaving != nil && next != nil:
+		return MemberChange{ID: next.ID, Promote: true, Why: leaving.Node + " shuts down"}, true
 	}
 	return MemberChange{}, false
 }

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/store"
+)
+
+// This file moves votes between nodes, so that a node that leaves does not take the majority with it.
+
+// electorate changes who votes. store.NextChange has the rules.
+type electorate struct {
+	store    *store.Store
+	want     int // voters
+	log      *slog.Logger
+	removing sync.Map // the nodes that must not get a vote, by name
+}
+
+// adjust makes all changes that are due. Only the DC can.
+func (e *electorate) adjust(ctx context.Context, peers map[string]store.Peer) {
+	for {
+		change, due := e.next(peers)
+		if !due || change.ID == e.store.ID() { // a DC hands over before it gives up its vote
+			return
+		}
+		do := e.store.Demote
+		if change.Promote {
+			do = e.store.Promote
+		}
+		if err := do(ctx, change.ID); err != nil {
+			if ctx.Err() == nil {
+				e.log.Warn("a node's vote could not be changed", "server", change.ID, "promote", change.Promote, "err", err)
+			}
+			return
+		}
+		e.log.Info("voters changed", "server", change.ID, "promote", change.Promote, "reason", change.Why)
+	}
+}
+
+// next returns the change that is due, given how the peers answer and what the CIB says about them.
+func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool) {
+	c, voters, dc := e.store.Snapshot().CIB, e.store.Voters(), e.store.DC().Leader
+	peers = maps.Clone(peers)
+	for node := range command.ClusterNodes(c) {
+		name := node.Get("uname")
+		p, known := peers[name]
+		if !known {
+			continue
+		}
+		r := command.RecordOf(c, name)
+		if p.DC = name == dc; voters.Has(name) {
+			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) // a witness was placed for its vote, and would not get it back
+		} else {
+			_, removing := e.removing.Load(name)
+			p.Leaving = removing || leaves(r)
+		}
+		peers[name] = p
+	}
+	return store.NextChange(e.store.Servers(), peers, e.want)
+}
+
+// expected returns the change that the DC should make next, as far as any node can tell.
+func (e *electorate) expected() (store.MemberChange, bool) {
+	peers := map[string]store.Peer{}
+	for r := range command.Records(e.store.Snapshot().CIB) {
+		if r.Online {
+			peers[r.Name] = store.Peer{}
+		}
+	}
+	return e.next(peers)
+}
+
+// leaves says whether a node has asked to shut down, or is no longer expected.
+func leaves(r command.NodeRecord) bool {
+	since := r.Attribute("shutdown")
+	return since != "" && since != "0" || r.Dismissed()
+}
+
+// stays returns a function that says whether a node is online and does not leave.
+func stays(c *cib.CIB) func(node string) bool {
+	return func(node string) bool {
+		r := command.RecordOf(c, node)
+		return r.Online && !leaves(r)
+	}
+}
+
+// refuseLoss returns an error if the voters that stay would be no majority after the removal of a node.
+func (e *electorate) refuseLoss(name string) error {
+	voters, present := e.store.Voters(), stays(e.store.Snapshot().CIB)
+	if rest := voters.Without(name); voters.Has(name) && !rest.Met(present) {
+		return &api.Error{Code: api.CodeUnsafe, Message: (&store.MajorityError{Node: name, Absent: rest.Absent(present)}).Error()}
+	}
+	return nil
+}
+
+// retire prepares the shutdown of a node that will be removed. If the cluster needs the node as long as it has a vote, retire
+// takes the vote away. The node gets none until release is called.
+func (e *electorate) retire(ctx context.Context, name string) (release func(), err error) {
+	e.removing.Store(name, nil)
+	release = func() { e.removing.Delete(name) }
+	if err := e.refuseLoss(name); err != nil {
+		return release, err
+	}
+	for _, s := range e.store.Servers() {
+		if s.Node == name && s.Voter && !e.store.Voters().MetWithout(name, stays(e.store.Snapshot().CIB)) {
+			return release, e.store.Demote(ctx, s.ID)
+		}
+	}
+	return release, nil
+}
