@@ -261,6 +261,9 @@ func (n *Node) warnings(ctx context.Context) []string {
 		out = n.cfg.Warnings(ctx)
 	}
 	out = append(out, timingWarnings(n.cfg.Timing, n.measured())...)
+	if full := n.store.RoomWarning(); full != "" {
+		out = append(out, full)
+	}
 	out = append(out, lossWarnings(n.CIB(), time.Now())...)
 	return append(out, n.stallWarnings()...)
 }

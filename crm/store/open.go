@@ -17,7 +17,6 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
-	"golang.org/x/sys/unix"
 
 	"systole/crm/cib"
 	"systole/crm/command"
@@ -35,7 +34,7 @@ const (
 const (
 	// keepSnapshots is how many snapshots stay on the disk: one more than needed, in case the newest is damaged (reserve.go).
 	keepSnapshots = 2
-	// minFree is how much free space a store needs to start: enough for a few snapshots and some growth of the log.
+	// minFree is how much room a store needs to start, with its spare room: enough for a few snapshots and some growth of the log.
 	minFree = 32 << 20
 	// lockWait is how long to wait until an old process has closed the log.
 	lockWait = 3 * time.Second
@@ -78,10 +77,9 @@ func checkDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot create the store's directory: %w", err)
 	}
-	var room unix.Statfs_t
-	if err := unix.Statfs(dir, &room); err == nil && room.Bavail*uint64(room.Bsize) < minFree {
+	if r, known := roomIn(dir); known && r.short() {
 		return fmt.Errorf("%s: %w: %d MiB are free, %d MiB are needed; free some space there",
-			dir, ErrFull, room.Bavail*uint64(room.Bsize)>>20, minFree>>20)
+			dir, ErrFull, r.free>>20, (minFree-r.spare)>>20)
 	}
 	log := filepath.Join(dir, logFile)
 	if _, err := os.Stat(log); !errors.Is(err, os.ErrNotExist) {

@@ -178,6 +178,9 @@ func (s *Store) Run(ctx context.Context) error {
 	wg.Go(s.streams.serve)
 	wg.Go(func() { s.lead(inner) })
 	wg.Go(func() { s.forgetOldPromises(s.longestPromise.longest()) })
+	if s.cfg.Dir != "" {
+		wg.Go(func() { keepRoom(inner, s.cfg.Dir, s.log) })
+	}
 	var err error
 	select {
 	case <-ctx.Done():

@@ -1,0 +1,93 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file keeps a store working for a while on a full file system. Logs fill the disks of all nodes alike, so the
+// majority would be lost at once.
+
+const (
+	// spareRoom is allocated to the log's file beyond its end, where no other program can take it. It holds about ten
+	// thousand small entries.
+	spareRoom = 16 << 20
+	// roomInterval is how often the spare room is filled up and the free space is checked.
+	roomInterval = 10 * time.Second
+)
+
+// room is the space that a store has left, in bytes.
+type room struct {
+	free  int64 // in the file system
+	spare int64 // allocated to the log's file beyond its end
+}
+
+// roomIn measures the room of the store in dir; false if the file system does not tell.
+func roomIn(dir string) (r room, known bool) {
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) != nil || fs.Blocks == 0 {
+		return room{}, false
+	}
+	r.free = int64(fs.Bavail) * int64(fs.Bsize)
+	var log unix.Stat_t
+	if unix.Stat(filepath.Join(dir, logFile), &log) == nil {
+		r.spare = max(0, log.Blocks*512-log.Size)
+	}
+	return r, true
+}
+
+// short says that a store must not start with so little room, and that one that runs must warn.
+func (r room) short() bool { return r.free+r.spare < minFree }
+
+// allocateSpare gives the log's file its spare room, without changing its size.
+func allocateSpare(dir string) error {
+	f, err := os.OpenFile(filepath.Join(dir, logFile), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // bbolt's lock belongs to its own descriptor
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, info.Size()+spareRoom)
+}
+
+// keepRoom keeps the spare room filled up until ctx is done, and logs when the file system has become full.
+func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
+	for warned := false; ; {
+		if r, _ := roomIn(dir); r.spare < spareRoom {
+			if err := allocateSpare(dir); err != nil {
+				log.Debug("the store's reserve is not complete", "err", err)
+			}
+		}
+		warning := roomWarning(dir)
+		if warning != "" && !warned {
+			log.Error(warning)
+		}
+		warned = warning != ""
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(roomInterval):
+		}
+	}
+}
+
+// RoomWarning is a sentence for the administrator if this node's file system is nearly full, and otherwise "".
+func (s *Store) RoomWarning() string { return roomWarning(s.cfg.Dir) }
+
+func roomWarning(dir string) string {
+	r, known := roomIn(dir)
+	if !known || !r.short() {
+		return ""
+	}
+	return fmt.Sprintf("The file system of %s on this node is nearly full: %d MiB are free, and the store has %d MiB in reserve. Free some space: the daemon cannot be restarted now, and it fails when the reserve is used up.",
+		dir, r.free>>20, r.spare>>20)
+}
