@@ -226,6 +226,9 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 func (l limited) Status(ctx context.Context) (Status, error) {
 	return within(ctx, l, nil, func() (Status, error) { return l.Backend.Status(ctx) }, func(s *acl.Sight, out Status) (Status, error) {
 		out.Nodes = slices.DeleteFunc(slices.Clone(out.Nodes), func(n NodeStatus) bool { return !seesNode(s, n.Name) })
+		for i := range out.Nodes {
+			out.Nodes[i].Trouble = s.Blot(out.Nodes[i].Trouble)
+		}
 		out.DC, out.Warnings, out.ReadOnly = s.Blot(out.DC), hideNamesIn(s, out.Warnings), s.ReadOnly()
 		t := &out.Transition
 		t.Awaited = slices.Clone(t.Awaited)

@@ -54,6 +54,8 @@ type NodeLoad struct {
 // NodeLost: the node has not answered for the detection time. That does not prove that it runs nothing.
 type NodeLost struct {
 	Node string
+	// Trouble says in a sentence why the node counts as lost although it answers; "" if it is silent.
+	Trouble string
 	// Proof is how long the cluster must wait until it is certain that nothing runs there; 0 when waiting never proves it.
 	Proof time.Duration
 }

@@ -21,8 +21,8 @@ const (
 	kindRenewed byte = 'R'
 )
 
-// Four fields were added later: Renew.Lease, Renewed.Lease, Beat.Unanswered and Renewed.Since. Each travels in an extra
-// Renewed message without names, just before the message that it belongs to. Older releases read this extra message as an
+// Five fields were added later: Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached. Each travels in an
+// extra Renewed message without names, just before the message that it belongs to. Older releases read this extra message as an
 // answer to somebody else and ignore it.
 
 // maxName is the longest node name in a message; host names have at most 255 bytes. So
@@ -42,6 +42,9 @@ func Encode(messages ...Message) []byte {
 func (w *writer) message(m Message) {
 	switch m := m.(type) {
 	case Beat:
+		if m.Unreached {
+			w.message(unreached)
+		}
 		w.lease(m.Unanswered)
 		*w = append(*w, kindBeat)
 		w.name(m.Node)
@@ -105,7 +108,8 @@ func Decode(b []byte) ([]Message, error) {
 		kind := r.byte()
 		m := r.message(kind)
 		since, told := sinceOf(m)
-		if told {
+		asks := m == unreached
+		if told || asks {
 			m = r.message(r.byte())
 		}
 		if length, ok := leaseOf(m); ok {
@@ -126,6 +130,11 @@ func Decode(b []byte) ([]Message, error) {
 		if told {
 			next, ok := m.(Renewed)
 			next.Since = since
+			m, r.bad = next, r.bad || !ok
+		}
+		if asks {
+			next, ok := m.(Beat)
+			next.Unreached = true
 			m, r.bad = next, r.bad || !ok
 		}
 		if m == nil {
@@ -165,6 +174,9 @@ func (w *writer) lease(length time.Duration) {
 		w.message(Renewed{Sent: length})
 	}
 }
+
+// unreached is the extra message for Beat.Unreached.
+var unreached = Renewed{Term: 1}
 
 // leaseOf returns the value in a message written by lease; ok is false for any other message.
 func leaseOf(m Message) (length time.Duration, ok bool) {

@@ -15,6 +15,8 @@ func messages() []Message {
 		Beat{},
 		Beat{Node: "web-1", Incarnation: 1700000000000000000, Seq: 42, Sent: hour, Term: 7, Applied: 1234, Record: Record{Policy: PolicyStop, GiveUp: 90 * time.Second, Restart: time.Minute}, Leaving: true},
 		Beat{Node: "web-1", Incarnation: 1, Seq: 42, Record: Record{Policy: PolicyStop}, Unanswered: time.Second},
+		Beat{Node: "web-1", Seq: 42, Unreached: true},
+		Beat{Node: "web-1", Seq: 42, Unanswered: time.Second, Unreached: true},
 		Grant{DC: "x", Term: 7, Node: "n", Incarnation: 1, Seq: 2, Length: time.Second, Interim: true},
 		Grant{DC: "web-2", Term: 7, Node: "web-1", Incarnation: 3, Seq: 42, Length: 400 * ms},
 		Hello{DC: "web-2", Term: 8},
@@ -68,6 +70,9 @@ func TestCodecOfAnEarlierRelease(t *testing.T) {
 		if got, want := Encode(m.with), Encode(toNobody, m.without); !bytes.Equal(got, want) {
 			t.Errorf("%+v is %x, want %x", m.with, got, want)
 		}
+	}
+	if got, want := Encode(Beat{Node: "b", Unreached: true}), Encode(Renewed{Term: 1}, Beat{Node: "b"}); !bytes.Equal(got, want) {
+		t.Errorf("a beat that asks for a check is %x, want %x", got, want)
 	}
 }
 

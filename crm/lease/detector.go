@@ -14,7 +14,7 @@ const (
 	// NodeReady: the node sends beats and has acknowledged the DC's term (rule D4). The event comes again
 	// after a loss and for every new incarnation.
 	NodeReady EventKind = iota + 1
-	// NodeLost: the DC has received no beat for the time D, or for the time of a restart grant. The node may still run
+	// NodeLost: the DC has received no sign of life for the time D, or for the time of a restart grant. The node may still run
 	// its services.
 	NodeLost
 	// NodeProven: the node's lease and the give-up bound are over, so everything that may run only
@@ -71,11 +71,14 @@ type watched struct {
 	asked  Record        // that new record
 	since  time.Duration // when it was last asked for
 
-	last  time.Duration // when the last beat was received, or the start of the term
+	last  time.Duration // when the last sign of life was received, or the start of the term
 	cut   time.Duration // when a restart grant last ended, or the start of the term
 	beat  Beat          // the newest beat; its Seq is 0 before the first
 	fence uint64        // the last incarnation that was ended by fencing
+	ended uint64        // the newest incarnation that was heard before that
 	state nodeState
+	// standing is the verdict of Health.
+	standing Standing
 	// silenced says that NodeSilenced has come since the node was lost.
 	silenced bool
 	// losses counts how often the node was lost in this term.
@@ -155,6 +158,7 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 		return
 	}
 	n.fence = max(n.fence, incarnation)
+	n.ended = min(n.beat.Incarnation, n.fence)
 	if n.beat.Incarnation <= n.fence && n.state != left {
 		n.state, n.recordBy = proven, d.looked+recordWithin
 		if n.gone { // the CIB had it before this call
@@ -167,25 +171,47 @@ func (d *Detector) Fenced(node string, incarnation uint64) {
 // recorded. The node is then watched again: it is lost and fenced once more, or it comes back after its boot.
 const recordWithin = 10 * time.Second
 
+// Ignores says whether the beats of this run of a node's daemon count for nothing: it was fenced, or a later run was heard.
+func (d *Detector) Ignores(node string, incarnation uint64) bool {
+	n := d.nodes[node]
+	return n != nil && (incarnation <= n.fence || incarnation < n.beat.Incarnation)
+}
+
+// Idle notes that a run of a node's daemon runs nothing, and has said so in a check that began after the last fencing.
+// So its beats are not late ones. They count from now on if the node is gone, unless this is the very run that was fenced (rule W4).
+func (d *Detector) Idle(node string, incarnation uint64) {
+	if n := d.nodes[node]; d.Ignores(node, incarnation) && n.gone && incarnation != n.ended {
+		n.fence, n.beat = min(n.fence, incarnation-1), Beat{}
+	}
+}
+
+// Stands sets the verdict of [Health] about a node. Until the first call it is [Working].
+func (d *Detector) Stands(node string, s Standing) {
+	if n := d.nodes[node]; n != nil {
+		n.standing = s
+	}
+}
+
 // Beat takes a received beat, also the DC's own. valid says whether the DC lease is valid now. If ok is true, the
 // caller must send the answer at once: a Grant, or a Hello to a node that has not acknowledged the term.
-// A node whose beats say that it does not hear this DC counts as silent, although it is heard. It gets a Hello
-// instead of a Grant, so that it can show whether it hears the DC again.
+// A node whose beats do not show that it hears this DC counts as silent, although it is heard (rule W1). It gets a Hello
+// instead of a Grant, so that it can show whether it hears the DC again. A broken node counts as silent too (rule W2).
 func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, ok bool) {
 	n := d.nodes[b.Node]
 	if n == nil || b.Incarnation <= n.fence || !newer(b, n.beat) {
 		return nil, false
 	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
-	if b.Record.Restart < n.record.Restart {
+	if b.Record.Restart < n.record.Restart && (n.beat.Seq == 0 || b.Record.Restart < n.beat.Record.Restart) {
 		n.cut = now
 	}
 	b.Record.Lease = d.record(now, n)
-	if b.Incarnation != n.beat.Incarnation && n.state != proven {
+	if b.Incarnation != n.beat.Incarnation && n.state != proven && n.state != lost {
 		n.state = waiting // the daemon was started again
 	}
 	n.beat = b
-	if b.Unanswered == 0 || b.Leaving || !valid {
+	hears := b.Term >= d.term && b.Unanswered == 0
+	if hears && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc || d.timing.rules.beatsSuffice {
 		n.last = now
 	}
 	switch {
@@ -197,8 +223,10 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 			d.say(NodeLeft, n)
 		}
 		return nil, false
-	case b.Term < d.term || b.Unanswered > 0:
+	case !hears:
 		return Hello{DC: d.dc, Term: d.term}, valid
+	case n.standing == Broken, n.standing == Untried && n.gone && n.state != ready: // rules W2 and W3
+		return nil, false
 	}
 	if n.state != ready {
 		n.state = ready
@@ -341,8 +369,11 @@ func (d *Detector) deadlines(name string, n *watched) (lostAt, provenAt time.Dur
 		}
 		return end + d.timing.GiveUp, end + giveUp
 	}
-	restart := n.record.Restart
-	lostAt = n.last + max(d.timing.DetectWithin, Stretch(restart))
+	restart, last := n.record.Restart, n.last
+	if restart > 0 && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
+		restart, last = 0, max(last, n.cut) // the node has given its restart grant back, even if that is never committed
+	}
+	lostAt = last + max(d.timing.DetectWithin, Stretch(restart))
 	// An earlier DC may have granted a longer lease until this DC was elected (rule N4). A node that
 	// comes back from a restart grant also keeps a lease of that length.
 	return lostAt, max(lostAt, n.cut+Stretch(max(longest, restart))) + giveUp
@@ -383,19 +414,6 @@ func (d *Detector) Next() (time.Duration, bool) {
 	return next, found
 }
 
-// Unsettled lists the nodes, by name, that have neither acknowledged this term nor been proved silent. Before the
-// list is empty, the DC must not plan anything (rule D4). Fencing a lost node takes it off the list.
-func (d *Detector) Unsettled() []string {
-	var out []string
-	for name, n := range d.nodes {
-		if !n.gone && n.state != ready && n.state != proven && n.state != left {
-			out = append(out, name)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
 // Losses is how often a node was lost in this term.
 func (d *Detector) Losses(node string) int {
 	if n := d.nodes[node]; n != nil {
@@ -404,7 +422,7 @@ func (d *Detector) Losses(node string) int {
 	return 0
 }
 
-// Heard returns the newest beat of a node and when it was received; false before the first.
+// Heard returns the newest beat of a node and when the node last showed a sign of life; false before the first.
 func (d *Detector) Heard(node string) (b Beat, at time.Duration, ok bool) {
 	n := d.nodes[node]
 	if n == nil || n.beat.Seq == 0 {

@@ -104,7 +104,7 @@ func TestDetectorLoss(t *testing.T) {
 		lost, proven time.Duration // after the election; 0 is never
 	}{
 		{"heard in this term", "", func(d *dcTest) { d.beat(hour+100*ms, 7, stopping) }, 100*ms + D, 100*ms + D + G},
-		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, ms + D, ms + D + G},
+		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, D, D + G},
 		{"never heard", "", func(d *dcTest) {}, D, D + G},
 		{"the DC before", "n", func(d *dcTest) {}, F + G, F + G},
 		{"the DC before, to be fenced", "n", func(d *dcTest) { d.Fencing(true) }, D - derive(brief).Promise, 0},
@@ -461,4 +461,12 @@ func TestDetectorNext(t *testing.T) {
 	if _, ok = d.Next(); ok {
 		t.Error("something is expected of a proven node")
 	}
+}
+
+// Unsettled lists the nodes that have neither acknowledged this term nor been proved silent.
+func (d *dcTest) Unsettled() []string {
+	return slices.DeleteFunc(slices.Clone(d.names), func(name string) bool {
+		n := d.nodes[name]
+		return n.gone || n.state == ready || n.state == proven || n.state == left
+	})
 }

@@ -1,13 +1,13 @@
 // Package lease decides which node may give orders as DC and which nodes may run services. It has the promises of
-// the voters ([Voter]), the DC's own lease ([Leader]), the detector of lost nodes ([Detector]) and the lease of each
-// node ([NodeLease]).
+// the voters ([Voter]), the DC's own lease ([Leader]), the detector of lost nodes ([Detector]), the judge of their work
+// ([Health]) and the lease of each node ([NodeLease]).
 //
 // The caller passes the present time to each method; this package never reads a clock, starts a goroutine
 // or takes a lock. A time is a [time.Duration] on the [Clock] of the node. It must never be compared with a
 // time of another node. Only one goroutine at a time may use a value: crm/store uses [Voter] and [Leader]
 // under the lock of its gate, crm/node uses [Detector] and [NodeLease].
 //
-// DESIGN.md beside this file has the protocol, the rules that comments cite (V1 to N4), and why it is safe.
+// DESIGN.md beside this file has the protocol, the rules that comments cite (V1 to W5), and why it is safe.
 package lease
 
 import "time"

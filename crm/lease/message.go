@@ -34,6 +34,7 @@ type Beat struct {
 	Record      Record        // valid from this beat on
 	Leaving     bool          // the node has stopped everything and leaves the cluster
 	Unanswered  time.Duration // how long the node has not heard the DC; 0 while answers come
+	Unreached   bool          // the node's requests to the DC fail or are slow; it asks for a check
 }
 
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the

@@ -19,6 +19,7 @@ type Timing struct {
 	Slot          time.Duration // in an election each candidate waits this much longer than the one before it
 	Stall         time.Duration // a write to the disk that takes longer ends the DC lease
 	GiveUp        time.Duration // G, the give-up bound: this long after the end of a node's lease everything there is surely silent
+	Patience      time.Duration // W: a node that answers but does no work for this long gets no more leases
 
 	rules rules // safety rules that tests switch off
 }
@@ -26,7 +27,9 @@ type Timing struct {
 // rules are the safety rules that a test may switch off, to check that it notices the missing rule. The zero value keeps
 // all of them. They are part of Timing because every type here is made with a Timing.
 type rules struct {
-	lateGrants bool // a late grant may last longer than the newest beat asks
+	lateGrants   bool // a late grant may last longer than the newest beat asks
+	beatsSuffice bool // W1 to W3: a node that sends beats counts as alive, whatever else it does
+	clings       bool // W5: a leader never steps down
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.
@@ -86,8 +89,16 @@ func derive(d time.Duration) Timing {
 		Slot:          max(minSlot, d/slotShare),
 		Stall:         d / 2,
 		GiveUp:        GuardGiveUp,
+		Patience:      busy + 2*d,
 	}
 }
+
+// busy is for how long a machine that is merely busy may take no log and answer no request: a few retransmissions of
+// TCP, or a slow write to its disk.
+const busy = 5 * time.Second
+
+// CheckWithin is how long a check of a node may take; see [Health.Due].
+func (t Timing) CheckWithin() time.Duration { return t.Patience / 2 }
 
 // PromiseFor is how long a voter must be bound to a leader with a DC lease of the given length (rule I1). If the leader has
 // the same detect-within as the voter, the result is the voter's own P; the added nanosecond makes up for

@@ -26,6 +26,7 @@ func TestDerive(t *testing.T) {
 		want := Timing{
 			DetectWithin: c.d, Beat: c.beat, Heartbeat: c.hb, Promise: c.hb, DCLease: got.DCLease,
 			NodeLease: c.nodeLease, FormerDC: Stretch(c.nodeLease) - c.hb, CommitTimeout: c.ct, Slot: c.slot, Stall: c.stall, GiveUp: 30 * ms,
+			Patience: 5*time.Second + 2*c.d,
 		}
 		if got != want || (got.DCLease-c.dcLease).Abs() > ms {
 			t.Errorf("Derive(%v) = %+v\nwant %+v with a DC lease of %v", c.d, got, want, c.dcLease)

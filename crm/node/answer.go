@@ -40,18 +40,18 @@ func (h *heart) take(m lease.Message) {
 	case lease.Beat:
 		h.answer(m)
 	case lease.Grant:
-		h.contact = h.n.cfg.Clock()
-		h.n.meter.granted(m.Seq, h.contact)
-		h.n.right.Granted(m)
+		h.contact = h.clock()
+		h.meter.granted(m.Seq, h.contact)
+		h.right.Granted(m)
 	case lease.Hello:
-		if h.n.right.Hello(m) {
+		if h.right.Hello(m) {
 			h.contact = 0 // beats go to all nodes until the new DC has answered
 			h.beat()
 		}
 	case lease.Renew:
 		h.promiseTo(m)
 	case lease.Renewed:
-		h.n.store.Promised(m)
+		h.store.Promised(m)
 		if m.Since > 0 {
 			h.learnAnswered()
 		}
@@ -63,7 +63,7 @@ func (h *heart) learnAnswered() {
 	if h.detector == nil {
 		return
 	}
-	if at, ok := h.n.store.Answered(h.term); ok {
+	if at, ok := h.store.Answered(h.term); ok {
 		h.detector.Answered(at)
 	}
 }
@@ -71,29 +71,30 @@ func (h *heart) learnAnswered() {
 // promiseTo answers a leader that asks for this voter's promise. If the leader is also this node's DC, the
 // next beat is sent in the same datagram. That saves both nodes a wake-up.
 func (h *heart) promiseTo(m lease.Renew) {
-	promise, ok := h.n.store.Promise(m)
+	promise, ok := h.store.Promise(m)
 	if !ok {
 		return
 	}
-	dc, term := h.n.right.DC()
+	dc, term := h.right.DC()
 	from, _, _ := strings.Cut(m.Leader, "/") // a raft id begins with the node's name
-	if h.detector != nil || term != m.Term || dc != from || h.n.right.MustSettle() {
+	if h.detector != nil || term != m.Term || dc != from || h.right.MustSettle() {
 		h.send(from, lease.Encode(promise))
 		return
 	}
-	h.contact = h.n.cfg.Clock() // if its grants are late, beats to all nodes would only add to its work
-	h.next.Set(h.n.right.Pace() * 3 / 2)
+	h.contact = h.clock() // if its grants are late, beats to all nodes would only add to its work
+	h.next.Set(h.right.Pace() * 3 / 2)
 	h.send(from, lease.Encode(promise, h.nextBeat()))
 }
 
 // answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
 func (h *heart) answer(b lease.Beat) {
 	h.noteFenced()
-	if h.detector == nil || h.n.unleased.has(b.Node) {
+	now := h.clock()
+	h.admit(now, b)
+	if h.detector == nil || h.unleased(b.Node) {
 		return
 	}
-	now := h.n.cfg.Clock()
-	msg, ok := h.detector.Beat(now, b, h.n.store.LeaseEnd(h.term) > now)
+	msg, ok := h.detector.Beat(now, b, h.store.LeaseEnd(h.term) > now)
 	if !ok {
 		return
 	}

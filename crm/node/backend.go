@@ -195,7 +195,7 @@ func (b backend) status(ctx context.Context) (api.Status, error) {
 		out.DC, out.Term, out.Quorum = dc, term, true
 	}
 	servers := n.store.Servers()
-	heard := n.heard.Load()
+	heard := n.heart.heard.Load()
 	var gossip map[string]string
 	if n.cfg.Gossip != nil {
 		gossip = n.cfg.Gossip()
@@ -209,15 +209,15 @@ func (b backend) status(ctx context.Context) (api.Status, error) {
 		if heard != nil {
 			if h, ok := (*heard)[name]; ok {
 				ns.LastBeat = api.FromDuration(h.silent)
-				ns.Stalled = api.FromDuration(n.stalled(name))
 			}
 		}
+		n.heart.describe(&ns)
 		out.Nodes = append(out.Nodes, ns)
 	}
 	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	if d.Active {
 		out.Transition = transitionStatus(n.Controller())
-		return out, nil
+		return withTroubles(out), nil
 	}
 	out.Transition.State = api.TransitionNoDC
 	// The short time-out lets the status of this node appear even if the DC does not answer.
@@ -227,8 +227,10 @@ func (b backend) status(ctx context.Context) (api.Status, error) {
 		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
 	if err == nil {
 		out.Transition, out.Nodes = there.Transition, there.Nodes
+	} else if out.Quorum && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
+		out.Warnings = append(out.Warnings, unansweredDC(out.DC))
 	}
-	return out, nil
+	return withTroubles(out), nil
 }
 
 func transitionStatus(s controller.Snapshot) api.TransitionStatus {
@@ -264,8 +266,7 @@ func (n *Node) warnings(ctx context.Context) []string {
 	if full := n.store.RoomWarning(); full != "" {
 		out = append(out, full)
 	}
-	out = append(out, lossWarnings(n.CIB(), time.Now())...)
-	return append(out, n.stallWarnings()...)
+	return append(out, lossWarnings(n.CIB(), time.Now())...)
 }
 
 func (b backend) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {

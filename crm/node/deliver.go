@@ -139,7 +139,7 @@ func (n *Node) relyOn(m *orderMessage, node string, losses int) *refusal {
 	if node == n.cfg.Name {
 		return nil
 	}
-	if heard := n.heard.Load(); heard != nil {
+	if heard := n.heart.heard.Load(); heard != nil {
 		if h, ok := (*heard)[node]; ok && h.losses == losses {
 			m.Beat = h.beat
 			return nil

@@ -22,7 +22,7 @@ const arrival = 5 * time.Second
 // same moment, or this DC was held up since it last heard the node.
 func (n *Node) doubtful(target string) bool {
 	since := n.silence(target)
-	if late := time.Duration(n.late.Load()); late > 0 && n.cfg.Clock()-since <= late {
+	if late := time.Duration(n.heart.late.Load()); late > 0 && n.cfg.Clock()-since <= late {
 		return true
 	}
 	c := n.CIB()
@@ -43,7 +43,7 @@ func (n *Node) silent(node string) bool { return n.silentFor(node, n.cfg.Timing.
 
 // silentFor says whether the DC has not heard a node for the given time.
 func (n *Node) silentFor(node string, span time.Duration) bool {
-	heard := n.heard.Load()
+	heard := n.heart.heard.Load()
 	if heard == nil {
 		return false
 	}
@@ -53,12 +53,12 @@ func (n *Node) silentFor(node string, span time.Duration) bool {
 
 // silence is since when the DC has not heard a node, but not before this node became DC.
 func (n *Node) silence(node string) time.Duration {
-	if heard := n.heard.Load(); heard != nil {
+	if heard := n.heart.heard.Load(); heard != nil {
 		if h, ok := (*heard)[node]; ok {
 			return h.silent
 		}
 	}
-	return n.cfg.Clock() - time.Duration(n.dcSince.Load())
+	return n.cfg.Clock() - time.Duration(n.heart.dcSince.Load())
 }
 
 // stillSilent asks a node for a beat, again and again for a while. It returns true if none came.

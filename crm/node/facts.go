@@ -9,7 +9,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/controller"
-	"systole/crm/lease"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -24,31 +23,10 @@ func (n *Node) termUUID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// hearing is what the DC knows about a node from its beats.
-type hearing struct {
-	silent      time.Duration // since the last beat
-	applied     uint64        // log index of its CIB
-	incarnation uint64        // run of its daemon
-	beat        uint64        // sequence of the newest
-	losses      int           // how often it was lost in this term
-	restart     bool          // it asks for a restart grant
-}
-
-// publishHeard makes the present state of all nodes visible to the API and to keepVoters.
-func (n *Node) publishHeard(d *lease.Detector, now time.Duration, nodes []string) {
-	out := make(map[string]hearing, len(nodes))
-	for _, name := range nodes {
-		if b, at, ok := d.Heard(name); ok {
-			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, d.Losses(name), b.Record.Restart > 0}
-		}
-	}
-	n.heard.Store(&out)
-}
-
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
 func (n *Node) BeatAges() map[string]time.Duration {
 	ages := map[string]time.Duration{}
-	if heard := n.heard.Load(); heard != nil {
+	if heard := n.heart.heard.Load(); heard != nil {
 		for name, h := range *heard {
 			ages[name] = h.silent
 		}

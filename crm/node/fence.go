@@ -33,7 +33,7 @@ type fencedRun struct {
 // run of the daemon in it.
 func (n *Node) lastRun(node string) fencedRun {
 	run := command.RecordOf(n.CIB(), node).Incarnation
-	if heard := n.heard.Load(); heard != nil {
+	if heard := n.heart.heard.Load(); heard != nil {
 		if h, ok := (*heard)[node]; ok {
 			run = h.incarnation
 		}
@@ -49,7 +49,7 @@ func (n *Node) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request
 	run = n.lastRun(r.Target)
 	defer func() {
 		if err == nil && r.Action != "on" && delegate != byWatchdog { // a watchdog does not reset a machine that has stopped everything
-			n.dead.post(run)
+			n.heart.dead.post(run)
 		}
 		end(delegate, err, time.Now())
 		if err != nil && ctx.Err() == nil {

@@ -64,7 +64,7 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name,
 			Reason: "confirmed by hand", Requested: time.Now()}
 		b.n.fences.history.Begin(e)("a human", nil, time.Now())
-		b.n.dead.post(b.n.lastRun(target))
+		b.n.heart.dead.post(b.n.lastRun(target))
 		b.n.driver.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {

@@ -1,62 +1,121 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
+	"net"
 	"time"
 
-	"systole/crm/command"
+	"systole/crm/api"
+	"systole/crm/lease"
 )
 
-// This file notices nodes that are online but do not apply the changes of the CIB.
+// This file is the part of the heart that finds out, while this node leads, whether the others follow it: whether they take
+// its log and its orders. lease.Health decides. It runs under the heart's lock, and must never wait.
 
-// stall says at which log index a node stands still, and since when.
-type stall struct {
-	applied uint64
-	since   time.Time
-}
-
-// stallPatience is how long a node may stand still before there is a warning: loading a
-// snapshot of a large CIB takes a second.
-const stallPatience = 3 * time.Second
-
-// stalls compares what the nodes have applied with what the DC has.
-func stalls(before map[string]stall, applied uint64, heard map[string]hearing, now time.Time) map[string]stall {
-	out := map[string]stall{}
-	for name, h := range heard {
-		if h.applied >= applied {
-			continue
+// examine hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
+// leader that cannot commit never becomes DC, and must step down all the same.
+func (h *heart) examine() {
+	if h.dc.Elected == 0 {
+		h.health = nil
+		return
+	}
+	if h.health == nil || h.health.Term() != h.dc.Term {
+		h.health = lease.NewHealth(h.timing, h.name, h.dc.Term, h.dc.Elected)
+	}
+	now := h.clock()
+	for _, name := range h.fabric.Peers() {
+		h.health.Observe(name, h.store.Replication(h.dc.Term, name))
+		if h.checker.suspects(name) {
+			h.health.Suspect(name)
 		}
-		s, ok := before[name]
-		if !ok || s.applied != h.applied {
-			s = stall{h.applied, now}
-		}
-		out[name] = s
-	}
-	return out
-}
-
-// stalled is for how long a node has stood still; 0 if it does not. Only the DC knows this.
-func (n *Node) stalled(name string) time.Duration {
-	known := n.stalls.Load()
-	if known == nil || !n.store.DC().Active {
-		return 0
-	}
-	s, ok := (*known)[name]
-	if took := time.Since(s.since); ok && took >= stallPatience {
-		return took
-	}
-	return 0
-}
-
-// stallWarnings returns a sentence for each node that stands still.
-func (n *Node) stallWarnings() []string {
-	var out []string
-	for _, name := range command.NodeNames(n.CIB()) {
-		if took := n.stalled(name); took > 0 {
-			out = append(out, fmt.Sprintf("Node %s is online, but has not taken over any change of the CIB for %v. The log of systoled there or on the DC says why.", name, took.Round(time.Second)))
+		if h.health.Due(now, name) {
+			h.check(name)
 		}
 	}
-	slices.Sort(out)
-	return out
+	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
+	if why != "" && h.store.StepDown(h.dc.Term) {
+		h.log.Warn("this node gives up the role of DC, and lets the others go first in the next elections", "reason", string(why), "term", h.dc.Term)
+	}
+}
+
+// check begins a check of a node.
+func (h *heart) check(node string) {
+	health := h.health
+	h.workers.Go(func() {
+		a, found := h.checker.check(h.life, node, h.timing.CheckWithin())
+		h.do(func() {
+			h.noteFenced()
+			if health.Checked(node, found) && a.Idle && health == h.health && h.detector != nil {
+				h.detector.Idle(node, a.Incarnation)
+			}
+		})
+	})
+}
+
+// admit tells the detector how a node stands, before the detector gets its beat.
+func (h *heart) admit(now time.Duration, b lease.Beat) {
+	if h.health == nil || b.Node == h.name {
+		return
+	}
+	h.health.Beat(now, b, h.detector != nil && h.detector.Ignores(b.Node, b.Incarnation))
+	if h.detector == nil {
+		return
+	}
+	if h.expected[b.Node].gone { // it need not wait for the next round
+		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
+	}
+	h.detector.Stands(b.Node, h.health.Standing(now, b.Node))
+}
+
+// describe adds to the status of a node what keeps it from working. Only the leader knows that.
+func (h *heart) describe(s *api.NodeStatus) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var lasted time.Duration
+	s.Trouble, lasted = h.trouble(s.Name)
+	s.Stalled = api.FromDuration(lasted)
+}
+
+// trouble says in a sentence what keeps a node that answers from working, and for how long it has; "" if nothing does.
+func (h *heart) trouble(node string) (string, time.Duration) {
+	if h.health == nil || node == h.name {
+		return "", 0
+	}
+	kind, lasted := h.health.Trouble(h.clock(), node)
+	if kind == lease.NoTrouble {
+		return "", 0
+	}
+	addr := h.fabric.Peer(node).Addr()
+	if kind == lease.NoWayBack {
+		addr = h.fabric.Addr()
+	}
+	_, port, _ := net.SplitHostPort(addr)
+	return fmt.Sprintf(troubles[kind], node, h.name, cmp.Or(port, "7737"), addr), lasted
+}
+
+// troubles are the sentences, with the node, the DC, and the port and address in question.
+var troubles = [...]string{
+	lease.Deaf:        "Node %[1]s sends beats, but does not hear the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
+	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s by TCP, but not by UDP: is UDP port %[3]s open on both?",
+	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but takes no TCP: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
+	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and may %[1]s open connections?",
+	lease.LogUnheard:  "Node %[1]s does not take the log from the DC %[2]s: does its disk hang?",
+	lease.LogRefused:  "Node %[1]s cannot store the log from the DC %[2]s: is its disk full or broken?",
+	lease.Ignored:     "Node %[1]s answers, but it was fenced, confirmed to be off or replaced by a copy: stop its resources and restart systoled there, or reboot it.",
+}
+
+// withTroubles adds the sentences about the nodes to the warnings.
+func withTroubles(s api.Status) api.Status {
+	for _, n := range s.Nodes {
+		if n.Trouble != "" {
+			s.Warnings = append(s.Warnings, n.Trouble)
+		}
+	}
+	return s
+}
+
+// unansweredDC is the warning of a node that has its lease from the DC, but gets no status from it.
+func unansweredDC(dc string) string {
+	return "The DC " + dc + " does not answer this node by TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets pass (MTU)?"
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/cib"
@@ -27,12 +28,29 @@ import (
 // Three goroutines call it and do the work themselves, under its lock: the Fabric's reader, the alarm, and its own. Handing
 // the work to one goroutine would be simpler, but waking it dozens of times a second costs more than the work.
 type heart struct {
-	n      *Node
-	log    *slog.Logger
-	fabric transport.Fabric
-	timing lease.Timing
-	next   right.Alarm   // for this node's next beat
-	mark   chan struct{} // wakes markTerm: a term as DC has begun
+	body
+	name    string
+	clock   lease.Clock
+	store   *store.Store
+	right   *right.Right
+	checker *checker
+	rules   rules
+	log     *slog.Logger
+	fabric  transport.Fabric
+	timing  lease.Timing
+	next    right.Alarm   // for this node's next beat
+	mark    chan struct{} // wakes markTerm: a term as DC has begun
+	hurry   chan struct{} // a promise has changed: send a beat at once
+	dead    *queue[fencedRun]
+	meter   meter
+
+	// The heart writes these values, and other parts read them.
+	heard   atomic.Pointer[map[string]hearing] // of each node; nil before the first term as DC
+	dcSince atomic.Int64                       // on Clock, when this node became DC
+	late    atomic.Int64                       // on Clock, when this DC was last held up, or without a lease
+
+	life    context.Context // of run
+	workers sync.WaitGroup  // the alarm and the checks
 
 	mu       sync.Mutex // protects the fields below
 	beating  bool       // between the beginning and the end of run
@@ -40,6 +58,7 @@ type heart struct {
 	options  options.Options // of snap
 	dc       store.DC
 	detector *lease.Detector // nil while not DC
+	health   *lease.Health   // nil while not the leader
 	term     uint64          // of the detector
 	looked   time.Duration   // on Clock, when the detector was last asked
 	contact  time.Duration   // on Clock, when the DC was last heard
@@ -50,18 +69,32 @@ type heart struct {
 	expected map[string]expectation
 }
 
+// body is what the heart needs from the rest of the node.
+type body struct {
+	loaded    func(context.Context) bool // waits until the executor knows what runs here
+	bound     func() time.Duration       // the give-up bound; it may take long
+	departure *departure
+	post      func(controller.Event)
+	changed   func() // the CIB is another one
+	termUUID  func() string
+	unleased  func(node string) bool // the node must get no lease now
+}
+
 // expectation is what the detector was last told about a node.
 type expectation struct {
 	record lease.Record
 	gone   bool
 }
 
-func newHeart(n *Node) *heart {
-	alarm := n.cfg.Alarm
+func newHeart(cfg Config, st *store.Store, r *right.Right, c *checker, hurry chan struct{}, b body) *heart {
+	alarm := cfg.Alarm
 	if alarm == nil {
 		alarm = right.NewTimerAlarm()
 	}
-	return &heart{n: n, log: n.log, fabric: n.cfg.Fabric, timing: n.cfg.Timing, next: alarm, mark: make(chan struct{}, 1)}
+	return &heart{
+		body: b, name: cfg.Name, clock: cfg.Clock, store: st, right: r, checker: c, rules: cfg.rules, log: cfg.Log, fabric: cfg.Fabric, timing: cfg.Timing,
+		next: alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: newQueue[fencedRun](),
+	}
 }
 
 // markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
@@ -73,7 +106,7 @@ func (h *heart) markTerm(ctx context.Context) {
 			return
 		case <-h.mark:
 		}
-		if err := h.n.store.MarkDC(ctx); err != nil && ctx.Err() == nil {
+		if err := h.store.MarkDC(ctx); err != nil && ctx.Err() == nil {
 			h.log.Debug("the mark of this DC could not be written: if this node is lost, the next DC waits longer", "err", err)
 		}
 	}
@@ -81,22 +114,22 @@ func (h *heart) markTerm(ctx context.Context) {
 
 // run sends beats until ctx is done.
 func (h *heart) run(ctx context.Context) {
-	if !h.n.exec.Loaded(ctx) { // a beat before that would promise that everything here stops at once
+	if !h.loaded(ctx) { // a beat before that would promise that everything here stops at once
 		return
 	}
 	look := time.NewTicker(lookEvery)
 	defer look.Stop()
 	h.recheck = time.NewTimer(time.Hour)
 	defer h.recheck.Stop()
-	snap := h.n.store.Snapshot().Next
+	snap := h.store.Snapshot().Next
+	h.life = ctx
 	h.begin()
-	var wait sync.WaitGroup
-	defer wait.Wait()
+	defer h.workers.Wait()
 	defer h.end()
 	go h.fabric.Serve(transport.ChannelBeat, func(all []transport.Datagram) { h.do(func() { h.receive(all) }) })
-	wait.Go(func() {
+	h.workers.Go(func() {
 		h.next.Run(func() {
-			h.n.store.Renew() // outside the lock, so that it never waits for it
+			h.store.Renew() // outside the lock, so that it never waits for it
 			h.do(h.tick)
 		})
 	})
@@ -107,19 +140,19 @@ func (h *heart) run(ctx context.Context) {
 			return
 		case <-look.C:
 			now := time.Now()
-			h.n.meter.woke(now.Sub(last), lookEvery)
+			h.meter.woke(now.Sub(last), lookEvery)
 			last = now
 			h.weigh(h.promise) // the number of votes may have changed, or an order has not come again
 		case <-h.nextDC():
 			h.do(h.follow)
 		case <-snap:
-			snap = h.n.store.Snapshot().Next // first, so that no change is missed that comes meanwhile
+			snap = h.store.Snapshot().Next // first, so that no change is missed that comes meanwhile
 			h.weigh(h.read)
-		case <-h.n.hurry: // a promise changed: tell the DC now
+		case <-h.hurry: // a promise changed: tell the DC now
 			h.weigh(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
-		case <-h.n.dead.more:
+		case <-h.dead.more:
 			h.do(h.noteFenced)
 		}
 	}
@@ -130,8 +163,8 @@ func (h *heart) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.beating = true
-	h.giveUp = h.n.keeper.GiveUp(h.n.boundFacts)
-	h.snap, h.dc = h.n.store.Snapshot(), h.n.store.DC()
+	h.giveUp = h.bound()
+	h.snap, h.dc = h.store.Snapshot(), h.store.DC()
 	h.learn()
 	h.follow()
 	h.beat()
@@ -158,7 +191,7 @@ func (h *heart) do(something func()) {
 
 // weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
 func (h *heart) weigh(something func()) {
-	giveUp := h.n.keeper.GiveUp(h.n.boundFacts)
+	giveUp := h.bound()
 	h.do(func() {
 		h.giveUp = giveUp
 		something()
@@ -179,12 +212,12 @@ func (h *heart) tick() {
 		h.learn() // a rule about the date has changed an option
 	}
 	h.beat()
-	h.n.right.Tick()
+	h.right.Tick()
 }
 
 // read reads the newest CIB.
 func (h *heart) read() {
-	h.snap = h.n.store.Snapshot()
+	h.snap = h.store.Snapshot()
 	h.learn()
 }
 
@@ -193,7 +226,7 @@ func (h *heart) learn() {
 	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
 	h.promise()
-	h.n.changed()
+	h.changed()
 	if h.detector == nil {
 		return
 	}
@@ -203,17 +236,18 @@ func (h *heart) learn() {
 		h.detector.Expect(name, now.record, now.gone)
 		if before, known := h.expected[name]; known && before != now && !now.gone {
 			// The node may get a lease now. Ask for a beat at once, so that it need not wait.
-			if name == h.n.cfg.Name {
+			if name == h.name {
 				defer h.beat()
 			}
-			h.send(name, lease.Encode(lease.Hello{DC: h.n.cfg.Name, Term: h.term}))
+			h.send(name, lease.Encode(lease.Hello{DC: h.name, Term: h.term}))
 		}
 		h.expected[name] = now
 	}
 	for name := range h.expected {
 		if !slices.Contains(h.nodes, name) { // removed from the cluster: no more leases
 			h.detector.Forget(name)
-			h.n.driver.post(controller.NodeRemoved{Node: name})
+			h.health.Forget(name)
+			h.post(controller.NodeRemoved{Node: name})
 			delete(h.expected, name)
 		}
 	}
@@ -221,39 +255,40 @@ func (h *heart) learn() {
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
-	h.n.right.Promise(lease.Record{
+	h.right.Promise(lease.Record{
 		Policy:  endPolicy(h.options),
 		GiveUp:  h.giveUp,
-		Restart: time.Duration(h.n.departure.restart.Load()),
+		Restart: time.Duration(h.departure.restart.Load()),
 	}, h.snap.Index)
 }
 
 // nextBeat makes the next beat.
 func (h *heart) nextBeat() lease.Beat {
-	b := h.n.right.Beat(h.snap.Index)
-	b.Leaving = h.n.departure.at(announced)
-	h.n.meter.beat(b.Seq, h.n.cfg.Clock(), h.timing.Beat)
+	b := h.right.Beat(h.snap.Index)
+	b.Leaving = h.departure.at(announced)
+	b.Unreached = h.checker.unreached(h.dc.Leader)
+	h.meter.beat(b.Seq, h.clock(), h.timing.Beat)
 	return b
 }
 
 // beat sends a beat to the DC, or to all nodes as long as the DC does not answer.
 func (h *heart) beat() {
-	h.next.Set(h.n.right.Pace())
+	h.next.Set(h.right.Pace())
 	b := h.nextBeat()
 	if h.detector != nil { // this node is the DC: it answers its own beat, so that its record is kept too
-		if m, ok := h.detector.Beat(h.n.cfg.Clock(), b, true); ok {
+		if m, ok := h.detector.Beat(h.clock(), b, true); ok {
 			if g, ok := m.(lease.Grant); ok {
-				h.n.right.Granted(g)
+				h.right.Granted(g)
 			}
 		}
 		return
 	}
-	if h.n.right.MustSettle() {
+	if h.right.MustSettle() {
 		return // the node must first do what it promised for the end of its lease, before it asks for a new one
 	}
 	msg := lease.Encode(b)
-	dc, _ := h.n.right.DC()
-	if leader := h.dc.Leader; dc != "" && dc != h.n.cfg.Name && h.answered() && (leader == "" || leader == dc) {
+	dc, _ := h.right.DC()
+	if leader := h.dc.Leader; dc != "" && dc != h.name && h.answered() && (leader == "" || leader == dc) {
 		h.send(dc, msg)
 		return
 	}
@@ -263,10 +298,10 @@ func (h *heart) beat() {
 }
 
 // answered says whether the DC was heard recently.
-func (h *heart) answered() bool { return h.n.cfg.Clock()-h.contact < 2*h.timing.Beat }
+func (h *heart) answered() bool { return h.clock()-h.contact < 2*h.timing.Beat }
 
 func (h *heart) send(node string, msg []byte) {
-	if node == h.n.cfg.Name {
+	if node == h.name {
 		return
 	}
 	if err := h.fabric.Send(node, transport.ChannelBeat, msg); err != nil && !errors.Is(err, net.ErrClosed) {
@@ -276,32 +311,34 @@ func (h *heart) send(node string, msg []byte) {
 
 // noteFenced tells the detector which runs of a daemon were ended by fencing. That must happen before the next beat is read.
 func (h *heart) noteFenced() {
-	for _, run := range h.n.dead.take() {
+	for _, run := range h.dead.take() {
 		if h.detector != nil {
 			h.detector.Fenced(run.node, run.incarnation)
+			h.health.Distrust(h.clock(), run.node)
 		}
 	}
 }
 
 // follow checks in the store whether this node is DC, and begins, continues or ends its term.
 func (h *heart) follow() {
-	h.dc = h.n.store.DC()
-	now := h.n.cfg.Clock()
+	h.dc = h.store.DC()
+	now := h.clock()
 	end := time.Duration(0)
 	if h.dc.Active {
-		end = h.n.store.LeaseEnd(h.dc.Term)
+		end = h.store.LeaseEnd(h.dc.Term)
 	}
 	active := end > now
 	if h.detector != nil && (!active || h.term != h.dc.Term) {
 		h.log.Info("DC lease ended", "term", h.term)
 		h.detector = nil
-		h.n.driver.post(controller.Deposed{Cause: "the DC lease ended"})
-		h.n.right.Follow()
+		h.post(controller.Deposed{Cause: "the DC lease ended"})
+		h.right.Follow()
 	}
+	h.examine()
 	if !active {
 		return
 	}
-	h.n.right.Lead(h.dc.Term, end)
+	h.right.Lead(h.dc.Term, end)
 	if h.detector != nil {
 		return
 	}
@@ -311,24 +348,24 @@ func (h *heart) follow() {
 // beginTerm begins a term as DC: it starts to watch all nodes and asks each for a beat at once.
 func (h *heart) beginTerm(now time.Duration) {
 	elected, former := h.dc.Elected, h.dc.Former
-	if h.term == h.dc.Term && !h.n.cfg.rules.forgetful {
+	if h.term == h.dc.Term && !h.rules.forgetful {
 		// The DC lease had ended and is back in the same term. The leases that this node granted before
 		// may still last, and the new detector does not know them.
 		elected, former = now, ""
-		h.n.late.Store(int64(now))
+		h.late.Store(int64(now))
 	}
-	h.n.dcSince.Store(int64(now))
+	h.dcSince.Store(int64(now))
 	h.looked = now
 	h.term = h.dc.Term
-	h.detector = lease.NewDetector(h.timing, h.n.cfg.Name, h.term, elected, former)
-	h.detector.Earlier(h.n.store.UnrecordedLease())
+	h.detector = lease.NewDetector(h.timing, h.name, h.term, elected, former)
+	h.detector.Earlier(h.store.UnrecordedLease())
 	h.learnAnswered()
-	h.n.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
-	h.snap, h.expected = h.n.store.Snapshot(), map[string]expectation{}
+	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
+	h.snap, h.expected = h.store.Snapshot(), map[string]expectation{}
 	h.learn()
-	h.n.driver.post(controller.Elected{Term: h.term, UUID: h.n.termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
+	h.post(controller.Elected{Term: h.term, UUID: h.termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
 	h.beat()
-	hello := lease.Encode(lease.Hello{DC: h.n.cfg.Name, Term: h.term})
+	hello := lease.Encode(lease.Hello{DC: h.name, Term: h.term})
 	for _, name := range h.fabric.Peers() {
 		h.send(name, hello)
 	}
@@ -343,19 +380,40 @@ func (h *heart) detect() {
 	if h.detector == nil {
 		return
 	}
-	now := h.n.cfg.Clock()
+	now := h.clock()
 	if now-h.looked > h.timing.DetectWithin/2 {
-		h.n.late.Store(int64(now))
+		h.late.Store(int64(now))
 	}
 	h.looked = now
 	events := h.detector.Tick(now)
-	h.n.publishHeard(h.detector, now, h.nodes) // before the events, because their handling reads it
+	h.publishHeard(now) // before the events, because their handling reads it
 	for _, e := range events {
-		h.n.driver.post(h.event(e))
+		h.post(h.event(e))
 	}
 	if at, ok := h.detector.Next(); ok && at-now < h.timing.Beat {
 		h.recheck.Reset(max(0, at-now))
 	}
+}
+
+// hearing is what the DC knows about a node from its beats.
+type hearing struct {
+	silent      time.Duration // since the last sign of life
+	applied     uint64        // log index of its CIB
+	incarnation uint64        // run of its daemon
+	beat        uint64        // sequence of the newest
+	losses      int           // how often it was lost in this term
+	restart     bool          // it asks for a restart grant
+}
+
+// publishHeard makes the present state of all nodes visible to the API and to keepVoters.
+func (h *heart) publishHeard(now time.Duration) {
+	out := make(map[string]hearing, len(h.nodes))
+	for _, name := range h.nodes {
+		if b, at, ok := h.detector.Heard(name); ok {
+			out[name] = hearing{now - at, b.Applied, b.Incarnation, b.Seq, h.detector.Losses(name), b.Record.Restart > 0}
+		}
+	}
+	h.heard.Store(&out)
 }
 
 // event turns an event of the detector into one of the controller.
@@ -367,7 +425,8 @@ func (h *heart) event(e lease.Event) controller.Event {
 		return controller.NodeRecord{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
-		return controller.NodeLost{Node: e.Node, Proof: e.Proof}
+		trouble, _ := h.trouble(e.Node)
+		return controller.NodeLost{Node: e.Node, Trouble: trouble, Proof: e.Proof}
 	case lease.NodeSilenced:
 		h.log.Info("the end of the lost node's lease has silenced its addresses", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
@@ -382,10 +441,10 @@ func (h *heart) event(e lease.Event) controller.Event {
 
 // quorumWithout says whether the cluster keeps its quorum while the node is away.
 func (h *heart) quorumWithout(node string) bool {
-	now := h.n.cfg.Clock()
-	return h.n.store.Voters().MetWithout(node, func(voter string) bool {
+	now := h.clock()
+	return h.store.Voters().MetWithout(node, func(voter string) bool {
 		_, at, heard := h.detector.Heard(voter)
-		return voter == h.n.cfg.Name || heard && now-at < h.timing.DetectWithin
+		return voter == h.name || heard && now-at < h.timing.DetectWithin
 	})
 }
 

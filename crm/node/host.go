@@ -224,7 +224,6 @@ const voterInterval = 500 * time.Millisecond
 
 // keepVoters gives nodes a vote or takes it away while this node is DC.
 func (n *Node) keepVoters(ctx context.Context) {
-	behind := map[string]stall{}
 	for sleep(ctx, voterInterval) {
 		if dc := n.store.DC(); !dc.Active {
 			select {
@@ -233,15 +232,12 @@ func (n *Node) keepVoters(ctx context.Context) {
 			}
 			continue
 		}
-		heard := n.heard.Load()
+		heard := n.heart.heard.Load()
 		if heard == nil {
 			continue
 		}
 		n.keepMembers(ctx)
 		applied := n.store.Stats().Applied
-		now := stalls(behind, applied, *heard, time.Now())
-		n.stalls.Store(&now)
-		behind = now
 		peers := map[string]store.Peer{n.cfg.Name: {}}
 		for name, h := range *heard {
 			p := store.Peer{}

@@ -175,9 +175,7 @@ type Node struct {
 	inputs     inputSaver
 	fences     fences
 	configured configured
-	dead       *queue[fencedRun]
 	attrs      *attributes
-	meter      meter
 	unleased   unleased
 	agentRules *agentRules
 	alerts     *alerts.Teller // nil without alerts
@@ -188,10 +186,6 @@ type Node struct {
 
 	// These values are written by one part of the node and read by all.
 	snapshot atomic.Pointer[controller.Snapshot] // the driver's
-	heard    atomic.Pointer[map[string]hearing]  // of each node; nil while not DC
-	stalls   atomic.Pointer[map[string]stall]    // nodes that do not apply the log; not up to date while not DC
-	dcSince  atomic.Int64                        // on Clock, when this node became DC
-	late     atomic.Int64                        // on Clock, when this DC was last held up, or without a lease
 
 	hurry chan struct{} // tells the heart to send a beat at once: a promise has changed
 	news  broadcast     // wakes those who wait for changes
@@ -221,7 +215,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, dead: newQueue[fencedRun](), agentRules: newAgentRules(cfg.Lookup, cfg.Log),
+		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, agentRules: newAgentRules(cfg.Lookup, cfg.Log),
 		hurry: make(chan struct{}, 1),
 	}
 	if n.right, err = n.newRight(); err != nil {
@@ -229,9 +223,9 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.alerts = n.newTeller(teller)
 	n.driver = newDriver(n, forDriver)
-	n.heart = newHeart(n)
 	n.snapshot.Store(&controller.Snapshot{})
-	n.rpc = caller{&http.Client{Transport: transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)}}
+	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
+	n.rpc = caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	n.fences = fences{self: cfg.Name, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, configured: &n.configured}
@@ -249,6 +243,10 @@ func New(cfg Config) (*Node, error) {
 		store: st, voters: n.electorate, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
 		stop: cfg.Stop, show: cfg.Waiting, stopForgotten: n.stopForgotten, restarting: n.restarting, ordered: make(chan struct{}, 1),
 	}
+	n.heart = newHeart(cfg, st, n.right, checker, n.hurry, body{
+		loaded: n.exec.Loaded, bound: func() time.Duration { return n.keeper.GiveUp(n.boundFacts) }, departure: n.departure,
+		post: n.driver.post, changed: n.changed, termUUID: n.termUUID, unleased: n.unleased.has,
+	})
 	return n, nil
 }
 

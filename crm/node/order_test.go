@@ -208,7 +208,7 @@ func TestOrdersGoTogether(t *testing.T) {
 		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
 		n := &Node{cfg: Config{Name: "a"}, rpc: caller{http.DefaultClient}}
-		n.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
+		n.heart.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
 		d := newDriver(n, newQueue[controller.Event]())
 		term, end := context.WithCancel(t.Context())
 		d.term, d.orders = term, map[string]orders{}

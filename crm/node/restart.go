@@ -111,7 +111,7 @@ func (d *departure) onlyVoter() bool {
 
 // restarting lists the nodes that have a restart grant or ask this DC for one.
 func (n *Node) restarting() (names []string) {
-	if heard := n.heard.Load(); heard != nil {
+	if heard := n.heart.heard.Load(); heard != nil {
 		for name, h := range *heard {
 			if h.restart || command.RecordOf(n.CIB(), name).Promise.Restart > 0 && !command.RecordOf(n.CIB(), name).Gone() {
 				names = append(names, name)

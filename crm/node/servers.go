@@ -148,6 +148,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+pathOrder, n.takeOrder)
 	mux.HandleFunc("POST "+pathOrders, n.takeOrders)
+	mux.Handle("POST "+pathCheck, n.heart.checker)
 	mux.HandleFunc("POST "+pathArrival, n.takeNote)
 	mux.HandleFunc("POST /rpc/propose", func(w http.ResponseWriter, r *http.Request) {
 		e, err := api.Decode[command.Entry](http.MaxBytesReader(w, r.Body, maxMessage))

@@ -88,9 +88,9 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 
 // measured returns the measurements for lease.Check.
 func (n *Node) measured() lease.Measured {
-	n.meter.mu.Lock()
-	r, w, pause := n.meter.rtt.quantile(0.99), n.meter.lag.quantile(0.999), n.meter.pauses.quantile(1)
-	n.meter.mu.Unlock()
+	n.heart.meter.mu.Lock()
+	r, w, pause := n.heart.meter.rtt.quantile(0.99), n.heart.meter.lag.quantile(0.999), n.heart.meter.pauses.quantile(1)
+	n.heart.meter.mu.Unlock()
 	s := n.store.Stats()
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
 	m.Voters = len(n.store.Voters())

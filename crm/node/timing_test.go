@@ -74,7 +74,7 @@ func TestPauseBetweenLooks(t *testing.T) {
 		if got := smallest(n.measured()); got != lease.MinDetectWithin {
 			t.Errorf("smallest detect-within %v without a pause", got)
 		}
-		n.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
+		n.heart.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
 		time.Sleep(lookEvery)
 		if timing, _ := lease.Derive(smallest(n.measured())); timing.DCLease < timing.Beat+pause {
 			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)

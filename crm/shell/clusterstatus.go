@@ -87,7 +87,7 @@ func (c *call) printClusterStatus(st api.Status) {
 		state := "OFFLINE"
 		switch {
 		case n.Online && n.Stalled > 0:
-			state = "online, but does not follow the log"
+			state = "online, but does not work"
 		case n.Online:
 			state = "online"
 		}

@@ -34,12 +34,13 @@ type disk struct {
 
 	live atomic.Bool // raft runs, on its own goroutines
 
-	last   atomic.Uint64 // index of the last entry written
-	stored func()        // called after each write; must not wait
+	last    atomic.Uint64 // index of the last entry written
+	stored  func()        // called after each write; must not wait
+	refused func()        // called when entries could not be written; must not wait
 }
 
 func newDisk(log raft.LogStore, stable raft.StableStore, clock lease.Clock, fail func(error)) *disk {
-	return &disk{LogStore: log, stable: stable, clock: clock, fail: fail, started: make(map[int]time.Duration), stored: func() {}}
+	return &disk{LogStore: log, stable: stable, clock: clock, fail: fail, started: make(map[int]time.Duration), stored: func() {}, refused: func() {}}
 }
 
 // write does one write and measures it.
@@ -88,7 +89,9 @@ func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	err := d.write(func() error { return d.LogStore.StoreLogs(logs) })
-	if err == nil && len(logs) > 0 {
+	if err != nil {
+		d.refused()
+	} else if len(logs) > 0 {
 		d.last.Store(logs[len(logs)-1].Index)
 		d.stored()
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -59,7 +58,13 @@ type gate struct {
 	behind      func(*raft.AppendEntriesRequest) bool // the log has more than this message says
 	wakeRaft    func()                                // makes raft send its next heartbeats at once
 
+	// These fields tell how far the peers follow the log; see replication.go.
+	lastIndex func() uint64 // of this node's log
+	member    func(raft.ServerID) bool
+
 	mu         sync.Mutex
+	followers  map[raft.ServerID]*follower
+	retreat    retreat
 	contacts   map[raft.ServerID]contact
 	appended   map[raft.ServerID]appended
 	voter      *lease.Voter
@@ -85,6 +90,7 @@ func newGate(t *raft.NetworkTransport, self raft.ServerID, stored uint64, longes
 		leader:           lease.NewLeader(cfg.Timing, string(self)),
 		heartbeats:       make(chan raft.RPC, 1),
 		contacts:         make(map[raft.ServerID]contact),
+		followers:        make(map[raft.ServerID]*follower),
 		appended:         make(map[raft.ServerID]appended),
 	}
 	bound := longest()
@@ -245,8 +251,8 @@ func (g *gate) intercept(rpc *raft.RPC, look func(raft.RPCResponse) raft.RPCResp
 	})
 }
 
-// AppendEntries sends a message of the leader. A success renews the DC lease from when the message was sent (rule D1).
-func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+// appendOnce sends a message of the leader. A success renews the DC lease from when the message was sent (rule D1).
+func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if g.stalled() {
 		return errStalled
 	}
@@ -257,10 +263,18 @@ func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.App
 		return errMute
 	}
 	if g.answerFor(id, q, r) {
+		if !heartbeat(q) {
+			g.follow(id, q.Term, func(f *follower) { f.took(true) })
+		}
 		return nil
 	}
-	sent := g.clock()
+	sent, whole := g.clock(), lastOf(q) >= g.lastIndex()
+	if !heartbeat(q) {
+		g.follow(id, q.Term, func(f *follower) { f.owes(sent) })
+	}
+	*r = raft.AppendEntriesResponse{}
 	err := g.NetworkTransport.AppendEntries(id, target(id, a), q, r)
+	g.follow(id, q.Term, func(f *follower) { f.answered(g.clock(), q, r, err, whole) })
 	if err != nil {
 		return err
 	}
@@ -322,7 +336,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 	if !g.sleep(g.slot()) {
 		return ErrClosed
 	}
-	if !g.awaitTurn(q.Term) {
+	if g.staysBack(q.Term) || !g.awaitTurn(q.Term) {
 		*r = raft.RequestPreVoteResponse{}
 		return nil
 	}
@@ -356,14 +370,6 @@ func (g *gate) sleep(d time.Duration) bool {
 	case <-g.done:
 		return false
 	}
-}
-
-// InstallSnapshot sends a snapshot, unless this node's disk hangs.
-func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
-	if g.stalled() {
-		return errStalled
-	}
-	return g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, data)
 }
 
 // mayRenew says whether this node may ask the voters to renew their promises.

@@ -116,13 +116,17 @@ func (g *gate) noteRenewed(m lease.Renewed) {
 
 // noteAppended notes which entries a peer has accepted on a stream.
 func (g *gate) noteAppended(id raft.ServerID, q *raft.AppendEntriesRequest) {
-	last := q.PrevLogEntry
-	if n := len(q.Entries); n > 0 {
-		last = q.Entries[n-1].Index
-	}
-	if last > 0 {
+	if last := lastOf(q); last > 0 {
 		g.appended[id] = appended{q.Term, last}
 	}
+}
+
+// lastOf is the index of the last entry that a peer has once it has accepted the message.
+func lastOf(q *raft.AppendEntriesRequest) uint64 {
+	if n := len(q.Entries); n > 0 {
+		return q.Entries[n-1].Index
+	}
+	return q.PrevLogEntry
 }
 
 // heartbeatForRaft hands this node's raft a heartbeat in place of some renewals, and returns its commit index. If raft

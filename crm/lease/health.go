@@ -1,0 +1,265 @@
+package lease
+
+import (
+	"time"
+
+	"systole/crm/quorum"
+)
+
+// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 in DESIGN.md).
+// Its verdicts only withhold leases. Safety never depends on them.
+
+// Trouble is what keeps a node that answers from working.
+type Trouble byte
+
+// The kinds of trouble.
+const (
+	NoTrouble   Trouble = iota
+	Deaf                // its beats say that it does not hear the leader
+	NoDatagrams         // it answers on streams only
+	NoStreams           // a check does not get through to it
+	NoWayBack           // a check gets through, but the node cannot open a stream to the leader
+	LogUnheard          // it does not answer the entries of the log
+	LogRefused          // it answers that it cannot store them
+	Ignored             // its beats count for nothing: see [Detector.Ignores]
+)
+
+// Standing is the verdict about a node.
+type Standing byte
+
+// The standings.
+const (
+	Working Standing = iota
+	Untried          // nothing speaks against the node, but it has not shown yet that it works
+	Broken           // it gets no lease until it has shown that
+)
+
+// Replication is what the leader's store knows about one peer in this term. Times are 0 for never.
+type Replication struct {
+	Renewed  time.Duration // when the newest Renew was sent that the peer has answered
+	Streamed time.Duration // when it last answered on a stream
+	Stuck    time.Duration // since when it has owed an answer to the log; in the future while it loads a snapshot
+	Refuses  bool          // its last answer was that it cannot store the log
+	Complete bool          // it has had the whole log, and nothing has failed since
+}
+
+// Health judges the work of all nodes for the leader of one term. The caller passes on every beat, makes the checks that
+// [Health.Due] asks for, and calls [Health.Observe] and [Health.Judge] once in each beat interval.
+type Health struct {
+	timing  Timing
+	self    string
+	term    uint64
+	elected time.Duration
+	nodes   map[string]*examined
+	unfit   time.Duration // since when the leader has had a reason to step down; 0 without one
+}
+
+// examined is what Health knows about one node.
+type examined struct {
+	Replication
+	beat    Beat          // the last one received
+	beatAt  time.Duration // when
+	acked   time.Duration // when a beat last showed that the node hears this leader
+	heard   time.Duration // when any datagram last came
+	back    time.Duration // since when datagrams have come without a gap of D
+	ignored bool          // the last beat
+	broken  bool
+
+	wanted   time.Duration // the node must pass a check that begins at this time or later
+	again    bool          // a request has failed, so another check is due
+	checking bool
+	began    time.Duration // of the newest check
+	passed   time.Duration // when the newest check that was passed began
+	failing  time.Duration // when the first check since then began; 0 without one
+	found    Trouble       // by the last check that has ended
+}
+
+// NewHealth makes the Health of a term in which the node self was elected at the given time.
+func NewHealth(t Timing, self string, term uint64, elected time.Duration) *Health {
+	return &Health{timing: t, self: self, term: term, elected: elected, nodes: map[string]*examined{}}
+}
+
+// Term is the term that is judged.
+func (h *Health) Term() uint64 { return h.term }
+
+func (h *Health) node(name string) *examined {
+	n := h.nodes[name]
+	if n == nil {
+		n = &examined{}
+		h.nodes[name] = n
+	}
+	return n
+}
+
+// Forget drops a node that was removed from the cluster.
+func (h *Health) Forget(node string) { delete(h.nodes, node) }
+
+// Beat notes a beat of another node, and whether the detector ignores it.
+func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
+	n := h.node(b.Node)
+	h.hear(n, now)
+	if b.Incarnation != n.beat.Incarnation {
+		n.wanted = now
+	}
+	if b.Term >= h.term && b.Unanswered == 0 || !h.recent(now, n.beatAt) {
+		n.acked = now
+	}
+	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
+}
+
+// Observe notes what the store knows about another node.
+func (h *Health) Observe(node string, r Replication) {
+	n := h.node(node)
+	n.Replication = r
+	h.hear(n, r.Renewed)
+}
+
+func (h *Health) hear(n *examined, at time.Duration) {
+	if at > 0 && !h.recent(at, n.heard) {
+		n.back, n.wanted = at, max(n.wanted, at)
+	}
+	n.heard = max(n.heard, at)
+}
+
+func (h *Health) recent(now, at time.Duration) bool { return at > 0 && now-at < h.timing.DetectWithin }
+
+// Suspect asks for another check of a node, because a request to it has failed or is slow.
+func (h *Health) Suspect(node string) { h.node(node).again = true }
+
+// Distrust makes all checks of a node void that have begun so far.
+func (h *Health) Distrust(now time.Duration, node string) { h.node(node).wanted = now + 1 }
+
+// Due says whether the caller must begin a check of the node now. It must end the check within [Timing.CheckWithin], and
+// then call [Health.Checked]. There are none in the first D of a term, when a failover may be under way.
+func (h *Health) Due(now time.Duration, node string) bool {
+	n := h.node(node)
+	news := n.began < n.wanted
+	repeat := (n.again || n.failing > 0) && now-n.began >= h.timing.Patience/4
+	if n.checking || h.young(now) || !h.recent(now, n.heard) || now < n.wanted || !news && !repeat {
+		return false
+	}
+	n.checking, n.again, n.began = true, false, now
+	if n.failing == 0 {
+		n.failing = now
+	}
+	return true
+}
+
+func (h *Health) young(now time.Duration) bool { return now-h.elected < h.timing.DetectWithin }
+
+// Checked notes what a check has found. It returns true if the node has passed, and the check is not void.
+func (h *Health) Checked(node string, found Trouble) bool {
+	n := h.node(node)
+	n.checking, n.found = false, found
+	if found == NoTrouble {
+		n.passed, n.failing = n.began, 0
+	}
+	return found == NoTrouble && n.passed >= n.wanted
+}
+
+// troubled is for how long a node has failed its checks or has not taken the log. Only time in which it was heard counts.
+func (h *Health) troubled(now time.Duration, n *examined) (span time.Duration) {
+	for _, since := range []time.Duration{n.failing, n.Stuck} {
+		if since > 0 && h.recent(now, n.heard) {
+			span = max(span, now-max(since, n.back))
+		}
+	}
+	return span
+}
+
+// Resignation is why a leader must step down.
+type Resignation string
+
+// The reasons.
+const (
+	HearsNoMajority   Resignation = "a majority of the voters answers it by TCP, but not by UDP"
+	ReachesNoMajority Resignation = "a majority of the voters answers it by UDP, but not by TCP"
+	HasNoLease        Resignation = "it has no lease of its own, because it has not stopped all its resources"
+)
+
+// Judge decides which nodes are broken, and returns why this leader must step down; "" if it need not. unleased says
+// that this node is DC and has no lease for its own services.
+func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) Resignation {
+	patience := h.timing.Patience
+	flows := func(name string) bool { return h.troubled(now, h.node(name)) < patience/2 }
+	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
+	sound := voters.Met(works)
+	var suspicion time.Duration // the newest beginning of trouble that may be this node's own fault
+	for _, n := range h.nodes {
+		switch troubled := h.troubled(now, n); {
+		case n.broken:
+			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
+		case troubled >= patience && sound:
+			n.broken, n.wanted = !h.timing.rules.beatsSuffice, now
+		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
+			suspicion = max(suspicion, n.failing, n.back)
+		}
+	}
+	for _, n := range h.nodes {
+		n.again = n.again || n.began < suspicion
+	}
+
+	couldVote := func(name string) bool {
+		n := h.node(name)
+		return name != h.self && !n.Refuses && h.recent(now, max(n.Renewed, n.Streamed))
+	}
+	couldLead := false
+	for _, name := range voters {
+		couldLead = couldLead || name != h.self && works(name) && h.recent(now, h.node(name).beatAt)
+	}
+	var why Resignation
+	var after time.Duration
+	switch helps := !sound && voters.Met(couldVote); {
+	case helps && voters.Met(func(name string) bool { return name == h.self || couldVote(name) && flows(name) }):
+		why, after = HearsNoMajority, h.timing.DetectWithin
+	case helps:
+		why, after = ReachesNoMajority, patience/2
+	case unleased && couldLead:
+		why, after = HasNoLease, patience
+	}
+	if why == "" {
+		h.unfit = 0
+	} else if h.unfit == 0 {
+		h.unfit = now
+	}
+	if now-h.unfit < after || h.timing.rules.clings {
+		return ""
+	}
+	return why
+}
+
+// Standing is the present verdict about a node.
+func (h *Health) Standing(now time.Duration, node string) Standing {
+	switch n := h.node(node); {
+	case n.broken:
+		return Broken
+	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.young(now) && !n.beat.Unreached):
+		return Working
+	case h.timing.rules.beatsSuffice:
+		return Working
+	}
+	return Untried
+}
+
+// Trouble is what people should be told about a node, and for how long it has lasted. A node that is silent has none.
+func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration) {
+	n := h.node(node)
+	troubled := h.troubled(now, n)
+	switch {
+	case h.recent(now, n.beatAt) && n.ignored:
+		return Ignored, 0
+	case h.recent(now, n.beatAt) && n.beatAt-n.acked >= h.timing.DetectWithin/2:
+		return Deaf, now - n.acked
+	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now):
+		return NoDatagrams, now - max(n.heard, h.elected)
+	case troubled < h.timing.Patience/2:
+		return NoTrouble, 0
+	case n.found != NoTrouble:
+		return n.found, troubled
+	case n.failing > 0 && now-n.failing >= h.timing.Patience/4:
+		return NoStreams, troubled
+	case n.Refuses:
+		return LogRefused, troubled
+	}
+	return LogUnheard, troubled
+}

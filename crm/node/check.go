@@ -1,0 +1,163 @@
+package node
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/lease"
+	"systole/crm/transport"
+)
+
+// This file finds out whether orders can reach a node and its results can reach the DC (rule W2 in crm/lease/DESIGN.md).
+
+const pathCheck = "/rpc/check"
+
+// checkMessage is the request and the answer of a check.
+type checkMessage struct {
+	// Within asks the node to check the way back to the sender, and to give up after this time.
+	Within time.Duration `json:"within_ns,omitempty"`
+
+	// The answer names the run of the daemon, and says whether it runs no resources and whether the way back has failed.
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	Idle        bool   `json:"idle,omitempty"`
+	NoWayBack   bool   `json:"no_way_back,omitempty"`
+
+	Padding string `json:"padding"`
+}
+
+// padding fills at least one packet, also a jumbo frame.
+var padding = strings.Repeat(" ", 10<<10)
+
+// slowRequest is after how long a request without an answer is a reason for a check.
+const slowRequest = time.Second
+
+// checker makes and answers checks, and watches this node's other requests for a reason to make one.
+type checker struct {
+	fabric      transport.Fabric
+	incarnation uint64
+	idle        func() bool // no resource runs here
+
+	mu     sync.Mutex
+	open   map[string]map[*time.Time]bool // by node: when each request without an answer began
+	failed map[string]bool                // by node: the last request has failed
+	last   bool                           // the last request to any node has failed
+}
+
+func newChecker(f transport.Fabric, incarnation uint64, idle func() bool) *checker {
+	return &checker{fabric: f, incarnation: incarnation, idle: idle, open: map[string]map[*time.Time]bool{}, failed: map[string]bool{}}
+}
+
+// begin notes a request to a node; end must be called with its outcome.
+func (c *checker) begin(node string) (end func(error)) {
+	began := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open[node] == nil {
+		c.open[node] = map[*time.Time]bool{}
+	}
+	c.open[node][&began] = true
+	return func(err error) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.open[node], &began)
+		if !errors.Is(err, context.Canceled) || time.Since(began) >= slowRequest {
+			c.failed[node], c.last = err != nil, err != nil
+		}
+	}
+}
+
+// suspects says whether requests to a node fail or are slow.
+func (c *checker) suspects(node string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for began := range c.open[node] {
+		if time.Since(*began) >= slowRequest {
+			return true
+		}
+	}
+	return c.failed[node]
+}
+
+// unreached says whether this node doubts that it reaches the DC. A failure with an earlier DC counts until something succeeds.
+func (c *checker) unreached(dc string) bool {
+	c.mu.Lock()
+	last := c.last
+	c.mu.Unlock()
+	return last || c.suspects(dc)
+}
+
+// watched is a transport whose requests the checker watches.
+type watched struct {
+	*http.Transport
+	by *checker
+}
+
+func (w watched) RoundTrip(r *http.Request) (*http.Response, error) {
+	end := w.by.begin(r.URL.Hostname())
+	resp, err := w.Transport.RoundTrip(r)
+	end(err)
+	return resp, err
+}
+
+// check sends full-sized packets to a node and back, over a new stream in each direction: a firewall may spare the open ones.
+func (c *checker) check(ctx context.Context, node string, within time.Duration) (checkMessage, lease.Trouble) {
+	a, err := c.exchange(ctx, node, within, checkMessage{Within: within * 3 / 4})
+	switch {
+	case err != nil:
+		return a, lease.NoStreams
+	case a.NoWayBack:
+		return a, lease.NoWayBack
+	}
+	return a, lease.NoTrouble
+}
+
+// exchange sends one checkMessage over a new stream. An older release does not know the request; that it says so is enough.
+func (c *checker) exchange(ctx context.Context, node string, within time.Duration, m checkMessage) (a checkMessage, err error) {
+	end := c.begin(node)
+	defer func() { end(err) }()
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	conn, err := c.fabric.Dial(ctx, node, transport.ProtoRPC)
+	if err != nil {
+		return a, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	m.Padding = padding
+	body, _ := json.Marshal(m) // it has only numbers and text
+	req, err := http.NewRequest(http.MethodPost, "http://"+node+pathCheck, bytes.NewReader(body))
+	if err == nil {
+		err = req.Write(conn)
+	}
+	if err != nil {
+		return a, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		return a, err
+	}
+	err = json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(&a)
+	return a, err
+}
+
+// ServeHTTP answers a check.
+func (c *checker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	m, err := api.Decode[checkMessage](http.MaxBytesReader(w, r.Body, maxMessage))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if m.Within > 0 {
+		_, err = c.exchange(r.Context(), transport.RequestPeer(r), m.Within, checkMessage{})
+	}
+	answer(w, http.StatusOK, checkMessage{Incarnation: c.incarnation, Idle: c.idle(), NoWayBack: err != nil, Padding: padding})
+}

@@ -1,0 +1,141 @@
+package store
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"systole/crm/lease"
+)
+
+// This file brings the log to the peers of a leader, and notes how well each of them takes it. crm/lease decides from
+// that which nodes work.
+
+// Replication says how a node follows this node, which leads in the term.
+func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
+	servers := s.members().all
+	s.gate.mu.Lock()
+	defer s.gate.mu.Unlock()
+	for _, v := range servers { // the last one counts: a node with a new store may be listed twice for a moment
+		if v.Node != node {
+			continue
+		}
+		r = s.gate.follower(raft.ServerID(v.ID), term).Replication
+		if c := s.gate.contacts[raft.ServerID(v.ID)]; c.term == term {
+			r.Renewed = c.sent
+		}
+	}
+	return r
+}
+
+func (s *Store) isMember(id raft.ServerID) bool {
+	return slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID == string(id) })
+}
+
+// follower is what the gate knows about one peer in one term.
+type follower struct {
+	lease.Replication
+	term uint64
+	read int64 // the most bytes of a snapshot that were sent since the peer last took anything
+}
+
+// follower needs the lock.
+func (g *gate) follower(id raft.ServerID, term uint64) *follower {
+	f := g.followers[id]
+	if f == nil || f.term != term {
+		if f = (&follower{term: term}); g.followers[id] == nil || g.followers[id].term < term {
+			g.followers[id] = f
+		}
+	}
+	return f
+}
+
+func (g *gate) follow(id raft.ServerID, term uint64, note func(*follower)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	note(g.follower(id, term))
+}
+
+// owes notes that the peer must answer something that is sent now, or that has just failed.
+func (f *follower) owes(now time.Duration) {
+	if f.Stuck == 0 || f.Stuck > now {
+		f.Stuck = now
+	}
+}
+
+// took notes that the peer has stored something. whole says that the log had no more when that was sent.
+func (f *follower) took(whole bool) {
+	f.Stuck, f.Refuses, f.Complete, f.read = 0, false, f.Complete || whole, 0
+}
+
+// answered notes the outcome of an append.
+func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse, err error, whole bool) {
+	if err == nil {
+		f.Streamed = now
+	}
+	switch {
+	case heartbeat(q):
+	case err == nil && r.Success:
+		f.took(whole)
+	default: // raft sets NoRetryBackoff if the peer only needs older entries first
+		f.Complete, f.Refuses = false, err == nil && !r.NoRetryBackoff
+	}
+}
+
+// AppendEntries sends a message of the leader. It repeats a part of the log until the peer answers, or until this node no longer
+// leads it. After an error raft would pause, for up to ten seconds, and a node that is back would wait that long for the log.
+func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	for pause := askAgain; ; pause = min(2*pause, g.timing.Heartbeat) {
+		err := g.appendOnce(id, a, q, r)
+		if err == nil || heartbeat(q) || errors.Is(err, errMute) || !g.sleep(pause) {
+			return err
+		}
+		if _, leader, term, _ := g.follows(); leader != g.self || term != q.Term || !g.member(id) {
+			return err
+		}
+	}
+}
+
+// loading is how long a peer may take to store and load a snapshot that it has received: the largest take seconds.
+const loading = 2 * time.Minute
+
+// InstallSnapshot sends a snapshot, unless this node's disk hangs. The peer owes nothing as long as the snapshot gets
+// further than it did before, and for a while after that.
+func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
+	if g.stalled() {
+		return errStalled
+	}
+	g.follow(id, q.Term, func(f *follower) { f.owes(g.clock()) })
+	err := g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, &counted{Reader: data, tell: func(read int64) {
+		g.follow(id, q.Term, func(f *follower) {
+			if read > f.read {
+				f.read, f.Stuck = read, g.clock()+loading
+			}
+		})
+	}})
+	g.follow(id, q.Term, func(f *follower) {
+		if f.Complete = false; err == nil && r.Success {
+			f.took(false)
+		} else {
+			f.owes(g.clock())
+		}
+	})
+	return err
+}
+
+// counted tells how many bytes were read so far.
+type counted struct {
+	io.Reader
+	read int64
+	tell func(read int64)
+}
+
+func (c *counted) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	c.read += int64(n)
+	c.tell(c.read)
+	return n, err
+}
