@@ -207,7 +207,7 @@ func TestOrdersGoTogether(t *testing.T) {
 		silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
 		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
-		n := &Node{cfg: Config{Name: "a"}, rpc: caller{http.DefaultClient}}
+		n := &Node{cfg: Config{Name: "a"}, heart: &heart{}, rpc: caller{http.DefaultClient}}
 		n.heart.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
 		d := newDriver(n, newQueue[controller.Event]())
 		term, end := context.WithCancel(t.Context())
