@@ -172,9 +172,12 @@ func (s *Store) serveRelease(c net.Conn) {
 		s.log.Warn("a node asked this voter to leave its leader, but is not that leader: refused", "peer", peer)
 		return
 	}
+	// Read before the release: raft stores entries that come after it too, but the leader is not told. It would wait for
+	// ever for this voter to catch up.
+	last := s.raft.LastIndex()
 	answer := []byte{0}
 	if s.gate.release(string(id), binary.BigEndian.Uint64(head[:8])) {
 		answer[0] = 1
 	}
-	c.Write(binary.BigEndian.AppendUint64(answer, s.raft.LastIndex()))
+	c.Write(binary.BigEndian.AppendUint64(answer, last))
 }
