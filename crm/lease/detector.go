@@ -77,6 +77,8 @@ type watched struct {
 	fence uint64        // the last incarnation that was ended by fencing
 	ended uint64        // the newest incarnation that was heard before that
 	state nodeState
+	// acknowledged says that a beat has acknowledged the term. Until then a beat may be older than a grant of an earlier DC.
+	acknowledged bool
 	// standing is the verdict of Health.
 	standing Standing
 	// silenced says that NodeSilenced has come since the node was lost.
@@ -194,7 +196,7 @@ func (d *Detector) Stands(node string, s Standing) {
 
 // Beat takes a received beat, also the DC's own. valid says whether the DC lease is valid now. If ok is true, the
 // caller must send the answer at once: a Grant, or a Hello to a node that has not acknowledged the term.
-// A node whose beats do not show that it hears this DC counts as silent, although it is heard (rule W1). It gets a Hello
+// A node whose beats do not show that it hears this DC counts as silent, from its first beat on (rule W1). It gets a Hello
 // instead of a Grant, so that it can show whether it hears the DC again. A broken node counts as silent too (rule W2).
 func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, ok bool) {
 	n := d.nodes[b.Node]
@@ -202,16 +204,17 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		return nil, false
 	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
-	if b.Record.Restart < n.record.Restart && (n.beat.Seq == 0 || b.Record.Restart < n.beat.Record.Restart) {
+	acknowledged, first := n.acknowledged || b.Term >= d.term, n.beat.Seq == 0
+	if acknowledged && b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart) {
 		n.cut = now
 	}
 	b.Record.Lease = d.record(now, n)
 	if b.Incarnation != n.beat.Incarnation && n.state != proven && n.state != lost {
 		n.state = waiting // the daemon was started again
 	}
-	n.beat = b
+	n.beat, n.acknowledged = b, acknowledged
 	hears := b.Term >= d.term && b.Unanswered == 0
-	if hears && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc || d.timing.rules.beatsSuffice {
+	if (hears || first) && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc || d.timing.rules.beatsSuffice {
 		n.last = now
 	}
 	switch {
@@ -370,7 +373,7 @@ func (d *Detector) deadlines(name string, n *watched) (lostAt, provenAt time.Dur
 		return end + d.timing.GiveUp, end + giveUp
 	}
 	restart, last := n.record.Restart, n.last
-	if restart > 0 && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
+	if restart > 0 && n.acknowledged && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
 		restart, last = 0, max(last, n.cut) // the node has given its restart grant back, even if that is never committed
 	}
 	lostAt = last + max(d.timing.DetectWithin, Stretch(restart))

@@ -104,7 +104,7 @@ func TestDetectorLoss(t *testing.T) {
 		lost, proven time.Duration // after the election; 0 is never
 	}{
 		{"heard in this term", "", func(d *dcTest) { d.beat(hour+100*ms, 7, stopping) }, 100*ms + D, 100*ms + D + G},
-		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, D, D + G},
+		{"heard, but of an older term", "", func(d *dcTest) { d.beat(hour+ms, 6, stopping) }, ms + D, ms + D + G},
 		{"never heard", "", func(d *dcTest) {}, D, D + G},
 		{"the DC before", "n", func(d *dcTest) {}, F + G, F + G},
 		{"the DC before, to be fenced", "n", func(d *dcTest) { d.Fencing(true) }, D - derive(brief).Promise, 0},
@@ -460,6 +460,79 @@ func TestDetectorNext(t *testing.T) {
 	d.run(at-ms, at)
 	if _, ok = d.Next(); ok {
 		t.Error("something is expected of a proven node")
+	}
+}
+
+// The node may have asked an earlier DC for a restart grant after it sent a beat that arrives only now.
+func TestDetectorRestartGrantIsGivenBack(t *testing.T) {
+	D := derive(brief).DetectWithin
+	for term, want := range map[uint64]time.Duration{6: Stretch(9 * time.Second), 7: D} {
+		d := newDCTest(t, "")
+		d.Expect("n", Record{Policy: PolicyStop, Restart: 9 * time.Second}, false)
+		d.beat(hour, term, stopping)
+		if got := d.run(hour, hour+20*time.Second)["lost"] - hour; (got - want).Abs() > ms {
+			t.Errorf("after a beat of term %d the node is lost after %v, want %v", term, got, want)
+		}
+	}
+}
+
+// Rules W1 and W2: beats alone keep no node alive.
+func TestDetectorBeatsWithoutWork(t *testing.T) {
+	for name, c := range map[string]struct {
+		term     uint64
+		standing Standing
+	}{"never hears the DC": {0, Working}, "broken": {7, Broken}} {
+		d := newDCTest(t, "")
+		d.Stands("n", c.standing)
+		var said []string
+		for now := hour; now <= hour+d.timing.DetectWithin+d.timing.GiveUp; now += ms {
+			if m, _ := d.beat(now, c.term, stopping); m != nil && m != (Hello{DC: "x", Term: 7}) {
+				t.Fatalf("%s: answered by %+v", name, m)
+			}
+			said = append(said, d.kinds(now)...)
+		}
+		d.want(said, "lost", "proven")
+	}
+}
+
+// Rule W3: a node that is gone must show that it works. One that is there keeps its lease meanwhile.
+func TestDetectorUntriedNode(t *testing.T) {
+	d := newDCTest(t, "")
+	d.Stands("n", Untried)
+	if _, ok := d.beat(hour, 7, stopping); !ok {
+		t.Error("a node that is there gets no lease")
+	}
+	d = newDCTest(t, "")
+	d.Expect("n", stopping, true)
+	d.Stands("n", Untried)
+	d.beat(hour, 7, stopping)
+	d.want(d.kinds(hour))
+	d.Stands("n", Working)
+	d.beat(hour+ms, 7, stopping)
+	d.want(d.kinds(hour+ms), "ready")
+}
+
+// Rule W4: of a boot that was fenced, only another run of the daemon comes back, and only after the CIB has the fencing.
+func TestDetectorIdleAfterFencing(t *testing.T) {
+	d := newDCTest(t, "")
+	d.beat(hour, 7, stopping)
+	d.kinds(hour)
+	d.Fenced("n", 99)
+	idle := func(run uint64) []string {
+		d.Idle("n", run)
+		d.seq++
+		d.Beat(hour, Beat{Node: "n", Incarnation: run, Seq: d.seq, Term: 7, Record: stopping}, true)
+		return d.kinds(hour)
+	}
+	d.want(idle(2))
+	d.Expect("n", stopping, true)
+	if !d.Ignores("n", 2) {
+		t.Error("a check counts that ended before the CIB had the fencing")
+	}
+	d.want(idle(1))
+	d.want(idle(2), "ready")
+	if !d.Ignores("n", 1) {
+		t.Error("late beats of the fenced run count again")
 	}
 }
 
