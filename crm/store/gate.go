@@ -60,7 +60,7 @@ type gate struct {
 
 	// These fields tell how far the peers follow the log; see replication.go.
 	lastIndex func() uint64 // of this node's log
-	member    func(raft.ServerID) bool
+	leads     func(id raft.ServerID, term uint64) bool
 
 	mu         sync.Mutex
 	followers  map[raft.ServerID]*follower

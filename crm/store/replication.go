@@ -31,8 +31,14 @@ func (s *Store) Replication(term uint64, node string) (r lease.Replication) {
 	return r
 }
 
-func (s *Store) isMember(id raft.ServerID) bool {
-	return slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID == string(id) })
+// leads says whether this node leads the peer in the term. That ends when a hand-over begins: released voters refuse every
+// append, and raft can hand over only between two of them.
+func (s *Store) leads(id raft.ServerID, term uint64) bool {
+	s.ownTermMu.Lock()
+	r := s.ownTerm
+	s.ownTermMu.Unlock()
+	return r.term == term && !r.over && s.raft.State() == raft.Leader &&
+		slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID == string(id) })
 }
 
 // follower is what the gate knows about one peer in one term.
@@ -90,10 +96,7 @@ func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	for pause := askAgain; ; pause = min(2*pause, g.timing.Heartbeat) {
 		err := g.appendOnce(id, a, q, r)
-		if err == nil || heartbeat(q) || errors.Is(err, errMute) || !g.sleep(pause) {
-			return err
-		}
-		if _, leader, term, _ := g.follows(); leader != g.self || term != q.Term || !g.member(id) {
+		if err == nil || heartbeat(q) || errors.Is(err, errMute) || !g.leads(id, q.Term) || !g.sleep(pause) {
 			return err
 		}
 	}
