@@ -141,8 +141,9 @@ type NodeStatus struct {
 	Gossip string `json:"gossip,omitempty"`
 	// LastBeat is how long ago the DC last heard it; -1 when unknown here.
 	LastBeat Millis `json:"last_beat_ms"`
-	// Trouble says in a sentence why the node does not work although it answers, Stalled for how long.
+	// Trouble says in a sentence why the node does not work although it answers.
 	Trouble string `json:"trouble,omitempty"`
+	// Stalled is for how long that trouble has lasted.
 	Stalled Millis `json:"stalled_ms,omitempty"`
 	Version string `json:"version,omitempty"`
 	// Links has an entry for each address of the node.

@@ -59,7 +59,7 @@ func (f oldFabric) Send(node string, ch transport.Channel, payload []byte) error
 	for i, m := range messages {
 		switch m := m.(type) {
 		case lease.Beat:
-			m.Unanswered = 0
+			m.Unanswered, m.Unreached = 0, false
 			messages[i] = m
 		case lease.Renew:
 			m.Lease = 0

@@ -1,6 +1,6 @@
 // Package fabric simulates the network between the nodes of a cluster, in memory and in one
 // process. [Network.Attach] gives each node a [transport.Fabric]. Tests set faults on the
-// [Network]: loss, duplication, delay, cuts in one or both directions, crashes and power cuts.
+// [Network]: loss, duplication, delay, cuts in one or both directions, defects of one machine, crashes and power cuts.
 // integration/sim and the tests of crm packages use it.
 //
 // It uses only the time package, channels and mutexes, so that it runs in a testing/synctest
@@ -44,6 +44,8 @@ type Network struct {
 	holds  map[link]bool
 	barred map[string]bool // addresses whose connections peers refuse
 	conns  map[*conn]bool
+
+	defects map[string]Defect // by address
 }
 
 type link struct{ from, to string }
@@ -56,7 +58,7 @@ func New(seed uint64) *Network {
 		homes: make(map[string]string),
 		cuts:  make(map[link]bool),
 		holds: make(map[link]bool), barred: make(map[string]bool),
-		conns: make(map[*conn]bool),
+		conns: make(map[*conn]bool), defects: make(map[string]Defect),
 	}
 }
 

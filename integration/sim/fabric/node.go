@@ -62,7 +62,8 @@ func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Prot
 		}
 		n.net.mu.Lock()
 		peer := n.net.nodes[addr]
-		through := n.net.open(n.addr, addr) && n.net.open(addr, n.addr)
+		through := n.net.open(n.addr, addr) && n.net.open(addr, n.addr) &&
+			n.net.spared(n.addr, addr, NoStreamsOut, NoStreamsIn) && n.net.spared(n.addr, addr, NoStreams, NoStreams)
 		barred := n.addr != addr && (n.net.barred[n.addr] || n.net.barred[addr])
 		n.net.mu.Unlock()
 		if through && peer != nil {
@@ -135,7 +136,7 @@ func (n *Network) deliver(from, to string, ch transport.Channel, payload []byte,
 	arrive := func() {
 		n.mu.Lock()
 		peer := n.nodes[to]
-		through, sender := n.open(from, to), n.nameAt(from)
+		through, sender := n.open(from, to) && n.spared(from, to, NoDatagramsOut, NoDatagramsIn), n.nameAt(from)
 		n.mu.Unlock()
 		if peer != nil && through {
 			peer.queue(ch).put(transport.Datagram{From: sender, Addr: from, Payload: payload})

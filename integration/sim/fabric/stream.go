@@ -121,7 +121,7 @@ func (c *conn) read(p []byte) (int, error) {
 			return 0, syscall.ECONNRESET
 		case len(h.segments) == 0 && h.finished:
 			return 0, io.EOF
-		case len(h.segments) == 0:
+		case len(h.segments) == 0 || !c.fits(len(h.segments[0].data)):
 			h.wait(h.readBy)
 		case !past(h.segments[0].at):
 			h.wait(h.segments[0].at, h.readBy)
@@ -191,7 +191,7 @@ func (c *conn) ended() bool {
 func (c *conn) through(from, to *Node) bool {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	return c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}]
+	return c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}] && c.net.spared(from.addr, to.addr, NoStreams, NoStreams)
 }
 
 // rebooted says whether the peer has rebooted and no longer knows this stream.

@@ -1,0 +1,140 @@
+package node
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/lease"
+	"systole/crm/transport"
+	"systole/integration/sim/fabric"
+	"systole/resources"
+)
+
+// warns says whether the DC's status has a warning with the text.
+func (c *testCluster) warns(text string) bool {
+	dc := c.dc()
+	if dc == nil {
+		return false
+	}
+	s, err := dc.backend().Status(c.t.Context())
+	return err == nil && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) })
+}
+
+// A machine that boots half broken is not taken in, the status says why, and it is taken in after the repair.
+func TestHalfBrokenNodeStaysOut(t *testing.T) {
+	for defect, says := range map[fabric.Defect]string{
+		fabric.NoDatagramsIn: "does not hear the DC",
+		fabric.NoStreamsIn:   "takes no TCP",
+		fabric.NoStreamsOut:  "cannot connect to the DC",
+		fabric.SmallPackets:  "takes no TCP",
+	} {
+		t.Run(string(defect), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := grow(t, 3, 1, noFencing...)
+				c.allIn()
+				n := c.holder("r1")
+				n.powerOff()
+				c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 && c.settled() })
+				time.Sleep(time.Second)
+				c.net.Impair(n.addr(), defect)
+				n.start(nil)
+				for range 80 {
+					if time.Sleep(100 * time.Millisecond); n.Remaining() > 0 || !c.settled() {
+						t.Fatalf("the node was taken in\n%s", c.dump())
+					}
+				}
+				if !c.warns(says) {
+					t.Errorf("the status does not say %q", says)
+				}
+				c.net.Impair(n.addr(), "")
+				c.until("it is back", func() bool { return n.Remaining() > 0 && !c.warns("Node "+n.name) })
+			})
+		})
+	}
+}
+
+// A node that beats, but cannot store the log any more, loses its services.
+func TestNodeThatTakesNoLogIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		c.allIn()
+		n := c.holder("r1")
+		time.Sleep(time.Second)
+		n.disk.Fill(true)
+		if err := c.dc().Store().MarkDC(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		took := c.until("r1 runs elsewhere", func() bool { w := c.world.where("r1"); return len(w) == 1 && w[0] != n.name })
+		if patience := halfSecond().Patience; took < patience || took > patience+time.Second || !c.warns("cannot store the log") {
+			t.Errorf("moved after %v, want after %v and with a warning", took, patience)
+		}
+		c.neverTwice()
+	})
+}
+
+// A DC that cannot work steps down, and another node takes over for good.
+func TestHalfBrokenDCStepsDown(t *testing.T) {
+	for _, defect := range []fabric.Defect{fabric.NoDatagramsIn, fabric.NoStreamsIn, fabric.SmallPackets} {
+		t.Run(string(defect), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := grow(t, 3, 1, noFencing...)
+				c.allIn()
+				c.runsOn("r1", "a")
+				time.Sleep(time.Second)
+				c.net.Impair("a:1", defect)
+				c.nodes["b"].powerOff() // a new run of a daemon is a reason for a check
+				c.nodes["b"].start(nil)
+				c.until("r1 runs elsewhere", func() bool { w := c.world.where("r1"); return len(w) == 1 && w[0] != "a" && c.settled() })
+				dc := c.dc()
+				term := dc.Store().DC().Term
+				if time.Sleep(15 * time.Second); dc.name == "a" || dc.Store().DC().Term != term {
+					t.Errorf("the DC was %s in term %d\n%s", dc.name, term, c.dump())
+				}
+				c.neverTwice()
+			})
+		})
+	}
+}
+
+// Fencing fails, the administrator confirms it, and starts the daemon without a reboot.
+func TestConfirmedNodeComesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.allIn()
+		n := c.holder("r1")
+		c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
+		n.kill()
+		time.Sleep(5 * time.Second) // its deputy stops r1
+		if err := c.dc().backend().ConfirmFence(t.Context(), n.name); err != nil {
+			t.Fatal(err)
+		}
+		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 && c.settled() })
+		n.daemon(nil)
+		c.until("it is back", func() bool { return n.Remaining() > 0 && !command.RecordOf(c.dc().CIB(), n.name).Gone() })
+		c.neverTwice()
+	})
+}
+
+// An earlier release does not know the request, and passes the check by saying so.
+func TestCheckOfAnEarlierRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := fabric.New(1)
+		a, b := net.Attach("a:1", "a"), net.Attach("b:1", "b")
+		defer a.Close()
+		defer b.Close()
+		go http.Serve(b.Listener(transport.ProtoRPC), http.NotFoundHandler())
+		c := newChecker(a, 1, nil)
+		for _, defect := range []fabric.Defect{"", fabric.SmallPackets, ""} {
+			net.Impair("b:1", defect)
+			answer, found := c.check(t.Context(), "b", time.Second)
+			if fails := defect != ""; (found != lease.NoTrouble) != fails || c.suspects("b") != fails || answer.Idle {
+				t.Errorf("with the defect %q: found %d, suspected %v, idle %v", defect, found, c.suspects("b"), answer.Idle)
+			}
+		}
+	})
+}
