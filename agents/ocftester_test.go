@@ -69,7 +69,8 @@ func TestOCFTester(t *testing.T) {
 		}
 		cmd := exec.Command(tester, append(args, filepath.Join(dir, c.agent))...)
 		cmd.Env = append(os.Environ(), "HA_RSCTMP="+dir,
-			"GORACE=atexit_sleep_ms=0") // an instrumented program waits a second at its exit
+			"OCF_RESKEY_CRM_meta_timeout=120000", // making a new database takes long on a busy machine
+			"GORACE=atexit_sleep_ms=0")           // an instrumented program waits a second at its exit
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Errorf("ocf-tester %v %s: %v\n%s", c.params, c.agent, err, out)
