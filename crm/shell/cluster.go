@@ -76,6 +76,10 @@ func (c *call) address(ctx context.Context, cfg conf.Config, bind string) (strin
 	return bind, nil
 }
 
+func bindFlag(fs *pflag.FlagSet) {
+	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
+}
+
 // addresses are those of all --bind flags; more is nil without any.
 func (c *call) addresses(ctx context.Context, cfg conf.Config) (first string, more []string, err error) {
 	binds, _ := c.flags.GetStringArray("bind")
@@ -102,7 +106,7 @@ func notHere(ip string) bool {
 
 func initFlags(fs *pflag.FlagSet) {
 	fs.String("name", "", "name of the cluster, for people")
-	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
+	bindFlag(fs)
 	fs.String("node", "", "name of this node")
 }
 
@@ -156,7 +160,7 @@ func clusterToken(ctx context.Context, c *call) error {
 
 func joinFlags(fs *pflag.FlagSet) {
 	fs.String("token-file", "", "read the token from `FILE`, - for standard input")
-	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
+	bindFlag(fs)
 	fs.String("node", "", "name of this node")
 	fs.Bool("witness", false, "vote, and run nothing")
 }

@@ -194,7 +194,7 @@ func clusterCommands() []*command {
 	restoreFlags := func(fs *pflag.FlagSet) {
 		keyFileFlag(fs)
 		fs.Bool("no-secrets", false, "leave the secrets in the backup behind")
-		fs.String("bind", "", "address others reach this node at, `IP[:PORT]`")
+		bindFlag(fs)
 		fs.String("node", "", "name of this node")
 	}
 	return []*command{
