@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/isotime"
 	"systole/crm/options"
-	"systole/crm/rules"
 )
 
 // DefaultTimeout and DefaultFormat are those of an alert that sets no timeout and no
@@ -50,7 +50,7 @@ func (t Target) gathers() bool { return t.Path == "mail" }
 // Targets reads the alerts of a configuration, in its order; those switched off are left out.
 func Targets(configuration *cib.Element, now time.Time) []Target {
 	var all []Target
-	sets := rules.NewSets(configuration)
+	v := effective.OnlySets(configuration, now)
 	for a := range configuration.Child("alerts").Each("alert") {
 		t := Target{Alert: a.ID(), ID: a.ID(), Path: a.Get("path")}
 		t.kinds, t.names = selected(a.Child("select"))
@@ -59,11 +59,11 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 			recipients = []*cib.Element{nil}
 		}
 		for _, to := range recipients {
-			meta, ok := settings(sets, now, "meta_attributes", to, a)
+			meta, ok := settings(v, "meta_attributes", to, a)
 			if !ok {
 				continue
 			}
-			t.Params, _ = settings(sets, now, "instance_attributes", to, a)
+			t.Params, _ = settings(v, "instance_attributes", to, a)
 			t.Format = cmp.Or(meta["timestamp-format"], DefaultFormat)
 			t.Timeout, t.timeout = DefaultTimeout, meta["timeout"]
 			if d, err := isotime.ParseInterval(t.timeout); err == nil && d > 0 {
@@ -109,11 +109,10 @@ func (t Target) Wants(e Event) bool {
 
 // settings are the attributes of the elements; the first that has one counts. It is not ok
 // when one of the elements says enabled=false.
-func settings(sets *rules.Sets, now time.Time, tag string, of ...*cib.Element) (out map[string]string, ok bool) {
+func settings(v *effective.View, tag string, of ...*cib.Element) (out map[string]string, ok bool) {
 	out, ok = map[string]string{}, true
 	for _, e := range of {
-		own := map[string]string{}
-		sets.Collect(own, slices.Collect(e.Each(tag)), rules.Facts{Now: now})
+		own := v.Values(e, tag)
 		if on, valid := cib.ParseBool(own["enabled"]); valid && !on {
 			ok = false
 		}

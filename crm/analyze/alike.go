@@ -73,13 +73,15 @@ type description struct {
 	names map[string]int // its resources, numbered
 	// known are the nodes that a location may name, which is part of what describes them.
 	known map[string]status.NodeID
+	// devices are the fence devices, whose parameters matter.
+	devices map[string]bool
 	// asksNodes tells that more than that may tell nodes apart: a rule, or the instances of a clone.
 	asksNodes bool
 }
 
 // describe writes down what the document says of a part, and by node what it says of both.
 func (p *parts) describe(x *part) (kind string, nodes [][]byte) {
-	d := description{names: map[string]int{}, known: p.known, b: slices.Clone(x.notes)}
+	d := description{names: map[string]int{}, known: p.known, devices: p.devices, b: slices.Clone(x.notes)}
 	d.asksNodes = p.packing && len(x.tops) > 1 // the order of the nodes decides that of its turns
 	for _, r := range x.resources {
 		d.number(r)
@@ -197,7 +199,7 @@ func (d *description) element(e *cib.Element) {
 	}
 	for _, a := range e.Attrs() {
 		_, isNode := d.known[a.Value]
-		d.asksNodes = d.asksNodes || isNode && a.Name != "node" || a.Name == "node-attribute" || a.Value == "stonith"
+		d.asksNodes = d.asksNodes || isNode && a.Name != "node" || a.Name == "node-attribute" || d.devices[a.Value]
 		switch _, own := d.names[a.Value]; {
 		case a.Name == "description", a.Name == "id" && !own, a.Name == "node" && isNode, a.Name == "timeout" && e.Name() == "op":
 		case a.Name == "name" && subject(a.Value) != "": // a node attribute about a resource
@@ -211,7 +213,7 @@ func (d *description) element(e *cib.Element) {
 			d.name(a.Value)
 		}
 	}
-	plain := e.Name() == "primitive" && e.Get("class") != "stonith"
+	plain := e.Name() == "primitive" && !d.devices[e.ID()]
 	d.b = append(d.b, '(')
 	for _, c := range e.Children() {
 		if !(plain && c.Name() == "instance_attributes" && parameters(c)) {

@@ -22,6 +22,8 @@ type parts struct {
 	// base is the part on which it depends whether nodes can be used, nil without one. It is in the CIB of every other part.
 	base   *part
 	inBase map[string]bool // by id of a resource
+	// devices are the ids of the fence devices.
+	devices map[string]bool
 	// frame is the document without resources, states its entries of nodes.
 	frame  *cib.Element
 	states []*cib.Element
@@ -75,7 +77,7 @@ func divisible(plan *scheduler.Result, room *room) bool {
 // divide finds the parts; nil if there are none, or if they would save nothing.
 func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.Time) *parts {
 	s := plan.Status
-	p := &parts{room: newRoom(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}}
+	p := &parts{room: newRoom(s), known: map[string]status.NodeID{}, inBase: map[string]bool{}, devices: map[string]bool{}}
 	d := &divider{s: s, sets: rules.NewSets(root.Child("configuration")), roots: map[string][]int{}, with: make([]int, len(s.Listing))}
 	for i := range d.with {
 		d.with[i] = i
@@ -86,6 +88,11 @@ func divide(root *cib.Element, plan *scheduler.Result, present layout, now time.
 	}
 	for n := range s.Nodes {
 		p.known[s.Nodes[n].Name] = status.NodeID(n)
+	}
+	for i := range s.Resources {
+		if r := &s.Resources[i]; r.FenceDevice {
+			p.devices[r.BaseID] = true
+		}
 	}
 	of := make([]int, len(s.Listing)) // the part of each
 	for i := range of {

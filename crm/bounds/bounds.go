@@ -8,8 +8,12 @@ package bounds
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/resources"
 )
 
@@ -31,9 +35,21 @@ const (
 // error names the object, its size, the limit and what to do.
 func Check(before, after *cib.Element) error {
 	errs := []error{number(before, after), total(before.Child("configuration"), after.Child("configuration"))}
-	for _, e := range cib.Walk(after.Path("configuration", "resources")) {
-		if scripted(e) {
-			errs = append(errs, environment(before, e)...)
+	v := effective.Read(after, time.Time{}) // only possible values count, whatever the time
+	var old *effective.View                 // rarely needed
+	for _, r := range v.Resources() {
+		if !scripted(r) {
+			continue
+		}
+		if is := environmentOf(v, r); is.outgrows(nil, r.ID) != nil {
+			if old == nil {
+				old = effective.Read(before, time.Time{})
+			}
+			var was environment
+			if earlier, ok := old.Resource(r.ID); ok {
+				was = environmentOf(old, earlier)
+			}
+			errs = append(errs, is.outgrows(was, r.ID)...)
 		}
 	}
 	return errors.Join(errs...)
@@ -72,38 +88,52 @@ func total(before, after *cib.Element) error {
 	return fmt.Errorf("the configuration would have %d bytes, and %d are the most; the largest object is %s with %d: keep long texts in files and name the files", size, MaxConfiguration, name, most)
 }
 
-// scripted tells primitives and templates whose agent is a program: parameters are its environment.
+// scripted tells primitives whose agent is a program: parameters are its environment.
 // Native agents and fence agents get theirs in other ways.
-func scripted(e *cib.Element) bool {
-	return (e.Name() == "primitive" || e.Name() == "template") && e.Get("class") == string(resources.ClassOCF) && e.Get("provider") != "systole"
+func scripted(r effective.Resource) bool {
+	return r.Agent().Class == resources.ClassOCF && r.Provider != "systole"
 }
 
-func environment(before, rsc *cib.Element) (errs []error) {
-	sum, grown := 0, false
-	for _, set := range rsc.Children() {
-		prefix := map[string]string{"instance_attributes": "OCF_RESKEY_", "meta_attributes": "OCF_RESKEY_CRM_meta_"}[set.Name()]
-		if prefix == "" {
-			continue
-		}
-		for nv := range set.Each("nvpair") {
-			name, value := nv.Get("name"), nv.Get("value")
-			size := len(prefix) + len(name) + len("=") + len(value) + 1
-			sum += size
-			if size <= MaxString && sum <= MaxEnvironment {
-				continue
-			}
-			if old := cib.FindID(before, nv.ID()); old != nil && len(old.Get("value")) >= len(value) {
-				continue
-			}
-			grown = true
-			if size > MaxString {
-				errs = append(errs, fmt.Errorf("parameter %s of %s has %d bytes, and no program can be started with more than %d: put the text in a file and name the file",
-					name, rsc.ID(), len(value), MaxString-size+len(value)))
+// environment has the length of the longest value that each variable of an agent can have.
+type environment map[variable]int
+
+type variable struct{ prefix, name string }
+
+func environmentOf(v *effective.View, r effective.Resource) environment {
+	env := environment{}
+	add := func(prefix string, possible map[string][]string) {
+		for name, values := range possible {
+			for _, value := range values {
+				env[variable{prefix, name}] = max(env[variable{prefix, name}], len(value))
 			}
 		}
 	}
-	if sum > MaxEnvironment && grown {
-		errs = append(errs, fmt.Errorf("the parameters of %s have %d bytes together, and no program can be started with more than %d: put long texts in files and name the files", rsc.ID(), sum, MaxEnvironment))
+	add("OCF_RESKEY_", v.PossibleParams(r))
+	add("OCF_RESKEY_CRM_meta_", v.PossibleMeta(r))
+	return env
+}
+
+// overhead is what a variable needs beside its value: its name, "=" and the closing zero byte.
+func (v variable) overhead() int { return len(v.prefix) + len(v.name) + 2 }
+
+func (env environment) size() (sum int) {
+	for v, length := range env {
+		sum += v.overhead() + length
+	}
+	return sum
+}
+
+// outgrows complains of what is too large, and larger than it was.
+func (env environment) outgrows(was environment, id string) (errs []error) {
+	for v, length := range env {
+		if most := MaxString - v.overhead(); length > most && length > was[v] {
+			errs = append(errs, fmt.Errorf("parameter %s of %s has %d bytes, and no program can be started with more than %d: put the text in a file and name the file",
+				v.name, id, length, most))
+		}
+	}
+	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	if sum := env.size(); sum > MaxEnvironment && sum > was.size() {
+		errs = append(errs, fmt.Errorf("the parameters of %s have %d bytes together, and no program can be started with more than %d: put long texts in files and name the files", id, sum, MaxEnvironment))
 	}
 	return errs
 }

@@ -19,6 +19,13 @@ func with(provider string, values ...string) *cib.Element {
 	return cib.New("cib").Append(cib.New("configuration").Append(cib.New("resources").Append(rsc)))
 }
 
+// templated is a CIB with one resource that has this parameter, and the agent of a template.
+func templated(value string) *cib.Element {
+	set := with("a", value).Path("configuration", "resources", "primitive", "instance_attributes")
+	return cib.New("cib").Append(cib.New("configuration").Append(cib.New("resources").Append(
+		cib.New("template", "id", "t", "class", "ocf", "provider", "a", "type", "T"), cib.New("primitive", "id", "r", "template", "t").Append(set))))
+}
+
 // many is a CIB with n resources.
 func many(n int) *cib.Element {
 	group := cib.New("group", "id", "g")
@@ -44,6 +51,7 @@ func TestCheck(t *testing.T) {
 		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r has %d bytes, and no program can be started with more than %d: put the text in a file", most+1, most)},
 		{"longer than before", with("a", text(most+1)), with("a", text(most+2)), "parameter n0 of r"},
 		{"as long as before", with("a", text(most+1)), with("a", text(most+1), "new"), ""},
+		{"of a template's agent", with("a"), templated(text(most + 1)), "parameter n0 of r"},
 		{"of a native agent", with("systole"), with("systole", text(most+1)), ""},
 		{"many long ones", with("a"), with("a", large...), "the parameters of r have"},
 		{"a configuration nobody can read", with("systole"), with("systole", text(MaxConfiguration)), "the largest object is r with"},

@@ -2,8 +2,12 @@ package command
 
 import (
 	"iter"
+	"slices"
+	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
 )
 
 // This file says which nodes a configuration has.
@@ -38,11 +42,8 @@ func NodeID(c *cib.CIB, name string) string {
 }
 
 // IsWitness says whether one of the [ClusterNodes] only votes. A witness starts nothing and is never probed.
+// The daemon writes the mark into the node's own sets. It does not count if another of these sets can override it.
 func IsWitness(node *cib.Element) bool {
-	for pair := range cib.Pairs(node, "instance_attributes") {
-		if pair.Get("name") == "witness" && pair.Get("value") == "true" {
-			return true
-		}
-	}
-	return false
+	possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
+	return slices.Equal(possible["witness"], []string{"true"})
 }

@@ -40,6 +40,12 @@ func Of(c *model.Config, now time.Time) *View {
 	return &View{Sets: rules.NewSets(c.Source.Child("configuration")), Config: c, Now: now, root: c.Source}
 }
 
+// OnlySets makes a view that knows no resources and no nodes. It serves [View.Values] and [View.Possible], and costs nothing
+// however large the configuration section is. That may be nil; then no id-ref is followed.
+func OnlySets(configuration *cib.Element, now time.Time) *View {
+	return &View{Sets: rules.NewSets(configuration), Config: &model.Config{}, Now: now}
+}
+
 // Follow moves the view to another version of the CIB and another moment, if that version has the same configuration. Otherwise,
 // and if v is nil, it makes a new view. The result same says that all earlier answers still hold, except those about nodes.
 func (v *View) Follow(root *cib.Element, now time.Time) (next *View, same bool) {

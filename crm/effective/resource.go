@@ -43,10 +43,7 @@ func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) ma
 	for _, a := range c.Source.Attrs() {
 		meta[a.Name] = a.Value
 	}
-	facts := rules.Facts{Now: v.Now}
-	if c.Kind == model.Primitive {
-		facts.Agent = &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type}
-	}
+	facts := v.metaFacts(c)
 	v.Collect(meta, c.Meta, facts)
 	for name, value := range ofParent {
 		if _, own := meta[name]; !own && parent.Source.Get(name) != value {
@@ -55,6 +52,15 @@ func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) ma
 	}
 	v.Collect(meta, v.Config.ResourceDefaults, facts)
 	return meta
+}
+
+// metaFacts are what the rules of meta attributes may know: the agent, but no node.
+func (v *View) metaFacts(c *model.Resource) rules.Facts {
+	facts := rules.Facts{Now: v.Now}
+	if c.Kind == model.Primitive {
+		facts.Agent = &rules.Agent{Class: c.Class, Provider: c.Provider, Type: c.Type}
+	}
+	return facts
 }
 
 // TargetRole is the role that meta attributes ask for, RoleUnknown if they ask for none.

@@ -36,17 +36,23 @@ type Options struct {
 // apply, [Bootstrap] goes first, then the higher score, then the later one in the document.
 func Read(configuration *cib.Element, now time.Time) Options {
 	sets, found := rules.NewSets(configuration), map[string]string{}
+	for _, tier := range Tiers(sets, configuration.Child("crm_config")) {
+		sets.Collect(found, tier, rules.Facts{Now: now})
+	}
+	return Options{values: present(found), Until: sets.RecheckBy}
+}
+
+// Tiers divides the sets of a crm_config section into [Bootstrap] and the others, which it overrides.
+func Tiers(sets *rules.Sets, section *cib.Element) [][]*cib.Element {
 	var first, others []*cib.Element
-	for set := range configuration.Child("crm_config").Each("cluster_property_set") {
+	for set := range section.Each("cluster_property_set") {
 		if sets.Resolve(set).ID() == Bootstrap {
 			first = append(first, set)
 		} else {
 			others = append(others, set)
 		}
 	}
-	sets.Collect(found, first, rules.Facts{Now: now})
-	sets.Collect(found, others, rules.Facts{Now: now})
-	return Options{values: present(found), Until: sets.RecheckBy}
+	return [][]*cib.Element{first, others}
 }
 
 // present gives every option its present name. Where both are set, the present one counts.

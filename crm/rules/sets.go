@@ -21,27 +21,33 @@ type Sets struct {
 // NewSets reads those of a configuration section.
 func NewSets(configuration *cib.Element) *Sets { return &Sets{configuration: configuration} }
 
-// Collect adds to the values what sets say for the facts. What has a value keeps it: so whoever is asked first wins. In one place
-// that is the set with the higher score, of equal ones the last.
+// Collect adds to the values what sets say for the facts. What has a value keeps it: so whoever is asked first wins.
 func (s *Sets) Collect(into map[string]string, sets []*cib.Element, facts Facts) {
-	if len(sets) == 0 {
-		return
-	}
-	ordered := make([]*cib.Element, 0, len(sets))
-	for _, set := range slices.Backward(sets) {
-		ordered = append(ordered, s.Resolve(set))
-	}
-	if len(ordered) > 1 {
-		slices.SortStableFunc(ordered, func(a, b *cib.Element) int {
-			return cmp.Compare(score.ParseOr(b.Get("score"), 0), score.ParseOr(a.Get("score"), 0))
-		})
-	}
-	facts.Sets = s
-	for _, set := range ordered {
-		if s.Holds(EvalAll(set, facts)) {
+	for _, set := range s.Ranked(sets) {
+		if s.Applies(set, facts) {
 			s.Pairs(into, set)
 		}
 	}
+}
+
+// Ranked resolves the sets of one place and sorts them: the higher score first, of equal ones the last.
+func (s *Sets) Ranked(sets []*cib.Element) []*cib.Element {
+	ranked := make([]*cib.Element, 0, len(sets))
+	for _, set := range slices.Backward(sets) {
+		ranked = append(ranked, s.Resolve(set))
+	}
+	if len(ranked) > 1 {
+		slices.SortStableFunc(ranked, func(a, b *cib.Element) int {
+			return cmp.Compare(score.ParseOr(b.Get("score"), 0), score.ParseOr(a.Get("score"), 0))
+		})
+	}
+	return ranked
+}
+
+// Applies tells whether the rules of a set hold for the facts.
+func (s *Sets) Applies(set *cib.Element, facts Facts) bool {
+	facts.Sets = s
+	return s.Holds(EvalAll(set, facts))
 }
 
 // Pairs adds what one set says, whether it applies or not.

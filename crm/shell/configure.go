@@ -15,6 +15,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/clitext"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/crm/secret"
@@ -391,10 +392,12 @@ func configureTimeouts(ctx context.Context, c *call) error {
 	}
 	for _, id := range c.args {
 		prim := cib.FindID(e.draft.Configuration(), id)
-		if prim == nil || prim.Name() != "primitive" {
+		v := effective.Read(cib.New("cib").Append(e.draft.Configuration()), c.now())
+		r, ok := v.Resource(id)
+		if !ok || prim == nil || prim.Name() != "primitive" {
 			return exit.Errorf(exit.NoSuch, "there is no primitive %q", id)
 		}
-		agent, err := c.agents.ParseID(ctx, agentOf(prim))
+		agent, err := c.agents.ParseID(ctx, r.Agent().String())
 		if err != nil {
 			return err
 		}
@@ -402,9 +405,9 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		if err != nil {
 			return err
 		}
-		ops := slices.Clone(prim.Child("operations").Children())
+		ops := slices.Collect(prim.Child("operations").Each("op"))
 		for i, op := range ops {
-			if t := verify.Advised(m, op.Get("name"), op.Get("role"), cib.Written(op, "instance_attributes", "OCF_CHECK_LEVEL")); t != "" {
+			if t := verify.Advised(m, op.Get("name"), op.Get("role"), v.Values(op, "instance_attributes")["OCF_CHECK_LEVEL"]); t != "" {
 				ops[i] = op.With("timeout", t)
 			}
 		}
@@ -417,9 +420,4 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		}
 	}
 	return nil
-}
-
-func agentOf(prim *cib.Element) string {
-	parts := []string{prim.Get("class"), prim.Get("provider"), prim.Get("type")}
-	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ":")
 }

@@ -15,6 +15,7 @@ import (
 	"systole/crm/cli/verify"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/tools"
 )
@@ -39,7 +40,7 @@ func setMeta(comment, name, value string, rivals ...string) func(context.Context
 		return c.update(ctx, comment, func(root *cib.Element) (*cib.Element, error) {
 			for _, id := range c.args {
 				var err error
-				if root, err = withMeta(root, id, name, value, rivals); err != nil {
+				if root, err = withMeta(root, id, name, value, rivals, c.now()); err != nil {
 					return nil, err
 				}
 			}
@@ -48,7 +49,7 @@ func setMeta(comment, name, value string, rivals ...string) func(context.Context
 	}
 }
 
-func withMeta(root *cib.Element, id, name, value string, rivals []string) (*cib.Element, error) {
+func withMeta(root *cib.Element, id, name, value string, rivals []string, now time.Time) (*cib.Element, error) {
 	e, err := mustExist(root, id)
 	if err != nil {
 		return nil, err
@@ -72,16 +73,27 @@ func withMeta(root *cib.Element, id, name, value string, rivals []string) (*cib.
 	for _, r := range rivals {
 		root = dropMeta(root, owner, r)
 	}
-	e, _ = change.Resource(root, owner)
-	at := change.ResourceAttr("meta_attributes", owner, name)
-	for set := range e.Each("meta_attributes") { // an existing set, if it holds always
-		if set.Child("rule") == nil && set.ID() != "" {
-			at.Default = set.ID()
-			break
+	v := effective.Read(root, now)
+	for _, r := range v.Resources() {
+		if r.ID != owner && !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == owner }) {
+			continue
 		}
+		// A member may still have a value from its template or an id-ref, which only a value of its own overrides.
+		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); r.ID != owner && (pair == nil || v.Meta(r)[name] == value) {
+			continue
+		}
+		e, _ = change.Resource(root, r.ID)
+		at := change.ResourceAttr("meta_attributes", r.ID, name)
+		for set := range e.Each("meta_attributes") { // an existing set, if it holds always
+			if set.Child("rule") == nil && set.ID() != "" {
+				at.Default = set.ID()
+				break
+			}
+		}
+		changed, _, _ := change.Set(e, at.Aim(v, e, nil), value)
+		root = change.With(root, e, changed)
 	}
-	changed, _, _ := change.Set(e, at, value)
-	return change.With(root, e, changed), nil
+	return root, nil
 }
 
 // dropMeta takes a meta attribute of a resource away.
@@ -105,14 +117,15 @@ func setRole(comment, role string) func(context.Context, *call) error {
 			if err != nil {
 				return nil, err
 			}
-			for _, in := change.Resource(root, e.ID()); in != nil; _, in = change.Resource(root, e.ID()) {
-				e = in
+			v := effective.Read(root, c.now())
+			r, ok := v.Resource(e.ID())
+			if ok {
+				r, _ = v.Resource(r.Outermost().ID)
 			}
-			f := change.Find(e, change.Attr{Tag: "meta_attributes", Name: "promotable"})
-			if e.Name() != "master" && (len(f) == 0 || !cib.True(f[0].Value)) {
+			if !ok || r.Kind != model.Clone || !effective.ReadClone(r.Resource, v.Meta(r), 0).Promotable {
 				return nil, exit.Errorf(exit.Usage, "%s is not promotable; only a clone with promotable=true has roles", c.args[0])
 			}
-			return withMeta(root, e.ID(), "target-role", role, nil)
+			return withMeta(root, r.ID, "target-role", role, nil, c.now())
 		})
 	}
 }
@@ -226,7 +239,7 @@ func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
 	if e == nil || sh.set.force {
 		return nil // crm_resource says so
 	}
-	after := change.SetResource(base.Root(), e, tag, name, value)
+	after := change.SetResource(base.Root(), e, tag, name, value, sh.now())
 	before := verify.Check(ctx, base.Root(), sh.agents)
 	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
 	sh.warnings(fresh)
@@ -335,7 +348,7 @@ func resourceScores(ctx context.Context, c *call) error {
 func maintenanceMode(value string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		return c.update(ctx, "maintenance", func(root *cib.Element) (*cib.Element, error) {
-			return change.SetProperty(root, "maintenance-mode", value), nil
+			return change.SetProperty(root, "maintenance-mode", value, c.now()), nil
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +18,9 @@ import (
 	"systole/crm/cli/ra"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
+	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/secret"
 	"systole/crm/template"
 	"systole/resources"
@@ -211,16 +214,17 @@ func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []st
 	}
 	found := verify.Check(ctx, base.Root(), elsewhere{sh.agents})
 	c.warnings(found)
-	return secretsOf(base.Configuration()), verify.Error(found)
+	return secretsOf(effective.Read(base.Root(), sh.now())), verify.Error(found)
 }
 
 // secretsOf are resource and parameter of every reference to a secret.
-func secretsOf(conf *cib.Element) []string {
+func secretsOf(v *effective.View) []string {
 	var found []string
-	for _, rsc := range cib.Walk(conf) {
-		for nv := range cib.Pairs(rsc, "instance_attributes") {
-			if nv.Get("value") == secret.Reference {
-				found = append(found, rsc.ID()+" "+nv.Get("name"))
+	for _, r := range v.Resources() {
+		params := v.PossibleParams(r)
+		for _, name := range slices.Sorted(maps.Keys(params)) {
+			if r.Kind == model.Primitive && slices.Contains(params[name], secret.Reference) {
+				found = append(found, r.ID+" "+name)
 			}
 		}
 	}

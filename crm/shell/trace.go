@@ -9,6 +9,7 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 )
 
 // resourceTrace has an agent's operations write traces, or ends that.
@@ -41,10 +42,14 @@ func resourceTrace(on bool) func(context.Context, *call) error {
 			if err != nil {
 				return nil, err
 			}
+			v := effective.Read(root, c.now())
 			for _, p := range change.Primitives(e) {
-				now, _ := change.Resource(root, p.ID())
-				root = change.With(root, now, traced(now, op, interval, dir, on))
-				if now.Get("class") != "ocf" || now.Get("provider") == "systole" {
+				r, ok := v.Resource(p.ID())
+				if !ok {
+					continue
+				}
+				root = change.With(root, p, traced(v, p, r.Ops, op, interval, dir, on))
+				if r.Class != "ocf" || r.Provider == "systole" {
 					mute = append(mute, p.ID())
 				}
 			}
@@ -64,8 +69,9 @@ func sameInterval(a, b string) bool {
 	return ok1 && ok2 && x == y
 }
 
-// traced sets or takes away the trace parameters of operations.
-func traced(p *cib.Element, op, interval, dir string, on bool) *cib.Element {
+// traced sets or takes away the trace parameters of operations. inForce are all operations of the primitive. One that it shares
+// with others, by a template or an id-ref, is copied first, so that it keeps its settings and the others are not traced.
+func traced(v *effective.View, p *cib.Element, inForce []model.Op, op, interval, dir string, on bool) *cib.Element {
 	ops := p.Child("operations")
 	if ops == nil {
 		if !on {
@@ -78,6 +84,13 @@ func traced(p *cib.Element, op, interval, dir string, on bool) *cib.Element {
 	wanted := []string{op}
 	if op == "" {
 		wanted = []string{"start", "stop"}
+	}
+	for _, shared := range inForce {
+		if !on || slices.Contains(list, shared.Source) || ops.Get("id-ref") == "" && op != "" && shared.Name != op {
+			continue
+		}
+		list = slices.DeleteFunc(list, func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID })
+		list = append(list, copied(shared.Source, p.ID()+"-"))
 	}
 	for _, name := range wanted {
 		has := slices.ContainsFunc(list, func(o *cib.Element) bool {
@@ -92,14 +105,14 @@ func traced(p *cib.Element, op, interval, dir string, on bool) *cib.Element {
 		}
 	}
 	for i, o := range list {
-		if op != "" && o.Get("name") != op || interval != "" && !sameInterval(o.Get("interval"), interval) {
+		if o.Get("id-ref") != "" || op != "" && o.Get("name") != op || interval != "" && !sameInterval(o.Get("interval"), interval) {
 			continue
 		}
 		at := change.Attr{Tag: "instance_attributes", Default: o.ID() + "-instance_attributes"}
 		for name, value := range map[string]string{"trace_ra": "1", "trace_dir": dir} {
 			at.Name = name
 			if on && value != "" {
-				o, _, _ = change.Set(o, at, value)
+				o, _, _ = change.Set(o, at.Aim(v, o, nil), value)
 			} else if !on {
 				o, _, _ = change.Delete(o, at)
 			}
@@ -110,6 +123,21 @@ func traced(p *cib.Element, op, interval, dir string, on bool) *cib.Element {
 		list[i] = o
 	}
 	children := slices.Clone(p.Children())
-	children[slices.Index(children, ops)] = ops.WithChildren(list...)
+	i := slices.Index(children, ops)
+	if on && ops.Get("id-ref") != "" {
+		ops = cib.New("operations")
+	}
+	children[i] = ops.WithChildren(list...)
 	return p.WithChildren(children...)
+}
+
+// copied is an element with a prefix before all of its ids.
+func copied(e *cib.Element, prefix string) *cib.Element {
+	if e.ID() != "" {
+		e = e.With("id", prefix+e.ID())
+	}
+	for i, c := range e.Children() {
+		e = e.ReplaceChild(i, copied(c, prefix))
+	}
+	return e
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/score"
 	"systole/resources"
 )
@@ -168,23 +170,24 @@ func (w *world) injectOperation(text string) ([]Note, error) {
 	if s == nil {
 		return nil, exit.Errorf(exit.NoSuch, "operation %q: node %s is not known; name one that is", text, spec.Node)
 	}
-	rsc := w.primitive(spec.Resource)
-	if rsc == nil {
+	v := effective.Read(w.root, w.now)
+	rsc, ok := v.Resource(baseName(spec.Resource))
+	if !ok || rsc.Kind != model.Primitive || rsc.ID != baseName(spec.Resource) {
 		return nil, exit.Errorf(exit.NoSuch, "operation %q: no primitive %s is configured", text, spec.Resource)
 	}
 	name := spec.Resource
 	if _, known := s.index[name]; !known {
-		if base := baseName(name); s.known(base) || w.anonymous(base) {
-			name = base
+		if clone, cloned := v.Cloned(rsc); s.known(rsc.ID) || cloned && !clone.Unique { // the instances share one name in the history
+			name = rsc.ID
 		}
 	}
-	like := cib.New("lrm_resource", "id", name, "class", rsc.Get("class"))
-	if p := rsc.Get("provider"); p != "" {
-		like = like.With("provider", p)
+	like := cib.New("lrm_resource", "id", name, "class", rsc.Class)
+	if rsc.Provider != "" {
+		like = like.With("provider", rsc.Provider)
 	}
 	notes = append(notes, w.countFailure(s, name, spec.Task, spec.Interval, spec.RC)...)
 	w.record(s, outcome{
-		resource: like.With("type", rsc.Get("type")),
+		resource: like.With("type", rsc.Type),
 		task:     spec.Task,
 		interval: spec.Interval,
 		rc:       spec.RC,
@@ -203,40 +206,6 @@ func baseName(id string) string {
 		}
 	}
 	return id
-}
-
-// primitive finds a configured primitive by its id or an instance's name.
-func (w *world) primitive(id string) *cib.Element {
-	p, _ := find(w.root.Path("configuration", "resources"), baseName(id), nil)
-	return p
-}
-
-// anonymous tells whether instances of a primitive share one name in the history: those of
-// every clone that is not globally-unique.
-func (w *world) anonymous(id string) bool {
-	_, path := find(w.root.Path("configuration", "resources"), id, nil)
-	for _, e := range path {
-		if e.Name() == "clone" || e.Name() == "master" {
-			return cib.Written(e, "meta_attributes", "globally-unique") != "true"
-		}
-	}
-	return false
-}
-
-// find looks for a primitive below e and tells the elements on the way to it.
-func find(e *cib.Element, id string, path []*cib.Element) (*cib.Element, []*cib.Element) {
-	if e == nil {
-		return nil, nil
-	}
-	for _, c := range e.Children() {
-		if c.Name() == "primitive" && c.ID() == id {
-			return c, path
-		}
-		if p, way := find(c, id, append(path[:len(path):len(path)], c)); p != nil {
-			return p, way
-		}
-	}
-	return nil, nil
 }
 
 // countFailure raises a fail count, as the cluster does for an unexpected result. A probe

@@ -11,6 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/score"
 	"systole/crm/tools/call"
@@ -169,6 +170,14 @@ func (a *attribute) owner(root *cib.Element) (grown, owner *cib.Element, at chan
 	return grown, owner, at, nil
 }
 
+// on is the node that the rules of the owner's sets may ask about.
+func (a *attribute) on(v *effective.View, owner *cib.Element) effective.Attributes {
+	if a.typ != "nodes" {
+		return nil
+	}
+	return v.Node(owner.Get("uname"))
+}
+
 func (a *attribute) ask(p *program) error {
 	type found struct{ name, value string }
 	var list []found
@@ -194,8 +203,15 @@ func (a *attribute) ask(p *program) error {
 		if err != nil {
 			return err
 		}
-		for _, f := range change.Find(owner, at) {
-			list = append(list, found{f.Name, f.Value})
+		v := effective.Read(c.Root(), p.now)
+		if set, _ := v.Origin(owner, at.Tag, at.Name, a.on(v, owner)); set != nil && at.Set == "" && at.ID == "" {
+			values := map[string]string{}
+			v.Pairs(values, set)
+			list = []found{{at.Name, values[at.Name]}}
+		} else {
+			for _, f := range change.Find(owner, at) {
+				list = append(list, found{f.Name, f.Value})
+			}
 		}
 		if a.pattern != "" {
 			kept := list[:0]
@@ -250,6 +266,8 @@ func (a *attribute) update(p *program) error {
 		if err != nil {
 			return nil, err
 		}
+		v := effective.Read(grown, p.now)
+		at = at.Aim(v, owner, a.on(v, owner))
 		changed, _, _ := change.Set(owner, at, counted(a.name, a.value, func() string {
 			if f := change.Find(owner, at); len(f) > 0 {
 				return f[0].Value
@@ -297,6 +315,8 @@ func (a *attribute) delete(p *program) error {
 		if err != nil {
 			return nil, err
 		}
+		v := effective.Read(grown, p.now)
+		at, _ = at.InForce(v, owner, a.on(v, owner))
 		var changed *cib.Element
 		if changed, gone, ok = change.Delete(owner, at); !ok {
 			return root, nil

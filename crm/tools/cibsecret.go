@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -13,8 +14,10 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/secret"
+	"systole/crm/status"
 	"systole/crm/tools/call"
 )
 
@@ -93,60 +96,90 @@ func (c *secretCall) spread(s secret.Spread, err error) error {
 	return nil
 }
 
-// inCIB is the parameter as the CIB has it.
-func (c *secretCall) inCIB() (value string, there bool, err error) {
+// inCIB are the values that the configuration can give the parameter: several if rules choose among them.
+func (c *secretCall) inCIB() ([]string, error) {
 	doc, err := c.src.Read(c.Ctx)
 	if err != nil {
-		return "", false, err
+		return nil, err
 	}
-	e, _ := change.Resource(doc.Root(), c.key.Resource)
-	if e == nil {
-		return "", false, c.noResource()
+	return c.values(doc.Root())
+}
+
+func (c *secretCall) values(root *cib.Element) ([]string, error) {
+	v := effective.Read(root, c.now)
+	r, ok := v.Resource(c.key.Resource)
+	if !ok {
+		return nil, c.noResource()
 	}
-	found := change.Find(e, change.Attr{Tag: "instance_attributes", Name: c.key.Parameter})
-	if len(found) == 0 {
-		return "", false, nil
-	}
-	return found[0].Value, true, nil
+	return v.PossibleParams(r)[c.key.Parameter], nil
+}
+
+// own are the pairs of the parameter that belong to the resource itself, and not to a template, a group or a shared set.
+func (c *secretCall) own(e *cib.Element) []change.Found {
+	return slices.DeleteFunc(change.Find(e, c.attr()), func(f change.Found) bool { return f.Pair.Get("id-ref") != "" })
+}
+
+func (c *secretCall) attr() change.Attr {
+	return change.ResourceAttr("instance_attributes", status.BaseName(c.key.Resource), c.key.Parameter)
 }
 
 func (c *secretCall) noResource() error {
 	return exit.Errorf(exit.NoSuch, "Resource '%s' not found", c.key.Resource)
 }
 
-// write gives the parameter a value in the CIB; "" takes it away.
-func (c *secretCall) write(value string) error {
+// replace changes the parameter from one value to another wherever the resource itself has it; to "" takes it away. If that is
+// not enough for the new value to count, the resource gets a pair that overrides the others.
+func (c *secretCall) replace(from, to string) error {
 	_, _, err := c.src.Update(c.Ctx, source.Change{Client: "cibsecret"}, func(root *cib.Element) (*cib.Element, error) {
 		e, _ := change.Resource(root, c.key.Resource)
 		if e == nil {
 			return nil, c.noResource()
 		}
-		at := change.ResourceAttr("instance_attributes", e.ID(), c.key.Parameter)
-		if value == "" {
-			changed, _, _ := change.Delete(e, at)
-			return change.With(root, e, changed), nil
+		changed := e
+		for _, f := range c.own(e) {
+			switch at := (change.Attr{Tag: f.Set.Name(), Set: f.Set.ID(), ID: f.Pair.ID(), Name: f.Name}); {
+			case f.Value != from:
+			case to == "":
+				changed, _, _ = change.Delete(changed, at)
+			default:
+				changed, _, _ = change.Set(changed, at, to)
+			}
 		}
-		changed, _, _ := change.Set(e, at, value)
-		return change.With(root, e, changed), nil
+		root = change.With(root, e, changed)
+		switch left, err := c.values(root); {
+		case err != nil:
+			return nil, err
+		case to != "" && !slices.Contains(left, to):
+			root = change.Put(root, changed, c.attr(), to, nil, c.now)
+		}
+		if left, _ := c.values(root); from != to && slices.Contains(left, from) {
+			return nil, exit.Errorf(exit.Unsafe, "%s of %s also comes from a template, a group or an id-ref: remove it there first", c.key.Parameter, c.key.Resource)
+		}
+		return root, nil
 	})
 	return err
 }
 
-// keep stores a value, then has the CIB refer to it: a reference is never
+// keep stores a value, then has the CIB refer to it in the place of old: a reference is never
 // there before what it refers to.
-func (c *secretCall) keep(value []byte) error {
+func (c *secretCall) keep(old string, value []byte) error {
 	if err := c.spread(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Value: value})); err != nil || c.apart {
 		return err
 	}
-	return c.write(secret.Reference)
+	return c.replace(old, secret.Reference)
 }
 
 func (c *secretCall) set(args []string) error {
 	if !c.apart {
-		switch now, there, err := c.inCIB(); {
-		case err != nil:
+		doc, err := c.src.Read(c.Ctx)
+		if err != nil {
 			return err
-		case there && now != secret.Reference:
+		}
+		values, err := c.values(doc.Root())
+		if err != nil {
+			return err
+		}
+		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
 			return exit.Errorf(exit.Exists, "the CIB has a value for %s of %s: use stash, or delete it there first", c.key.Parameter, c.key.Resource)
 		}
 	}
@@ -154,7 +187,7 @@ func (c *secretCall) set(args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.keep(value)
+	return c.keep(secret.Reference, value)
 }
 
 // maxTyped bounds a value read from a stream.
@@ -197,27 +230,29 @@ func (c *secretCall) check([]string) error {
 	if c.apart {
 		return nil
 	}
-	now, there, err := c.inCIB()
-	if err == nil && (!there || now != secret.Reference) {
+	values, err := c.inCIB()
+	if err == nil && !slices.Contains(values, secret.Reference) {
 		err = exit.Errorf(exit.Config, "the CIB does not refer to the secret: set %s of %s to %s", c.key.Parameter, c.key.Resource, secret.Reference)
 	}
 	return err
 }
 
 func (c *secretCall) stash([]string) error {
-	now, there, err := c.inCIB()
+	values, err := c.inCIB()
 	switch {
 	case err != nil:
 		return err
-	case !there:
+	case len(values) == 0:
 		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %s of %s", c.key.Parameter, c.key.Resource)
-	case now == secret.Reference:
+	case slices.Contains(values, secret.Reference):
 		return exit.Errorf(exit.Exists, "%s of %s is a secret already", c.key.Parameter, c.key.Resource)
+	case len(values) > 1:
+		return exit.Errorf(exit.Config, "rules choose among %d values for %s of %s, and a secret has only one: remove the others first", len(values), c.key.Parameter, c.key.Resource)
 	}
-	if err := c.keep([]byte(now)); err != nil {
+	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err
 	}
-	c.IO.Errorf("the configuration's history still holds the value: change it if others may read that")
+	c.IO.Errorf("the configuration's history still holds the value, as does any template, group or shared set that it came from: change it if others may read that")
 	return nil
 }
 
@@ -226,7 +261,7 @@ func (c *secretCall) unstash([]string) error {
 	if err != nil {
 		return source.Coded(err)
 	}
-	if err := c.write(string(v.Value)); err != nil {
+	if err := c.replace(secret.Reference, string(v.Value)); err != nil {
 		return err
 	}
 	return c.spread(c.admin.Set(c.Ctx, secret.Change{Key: c.key, Delete: true}))
@@ -235,9 +270,9 @@ func (c *secretCall) unstash([]string) error {
 // delete takes the reference away first: what refers to a secret finds it.
 func (c *secretCall) delete([]string) error {
 	if !c.apart {
-		now, there, err := c.inCIB()
-		if err == nil && there && now == secret.Reference {
-			err = c.write("")
+		values, err := c.inCIB()
+		if slices.Contains(values, secret.Reference) {
+			err = c.replace(secret.Reference, "")
 		}
 		if err != nil && exit.Of(err) != exit.NoSuch {
 			return err

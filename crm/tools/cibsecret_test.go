@@ -12,6 +12,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/clitext"
 	"systole/crm/cluster"
 	"systole/crm/secret"
 )
@@ -131,6 +132,39 @@ func TestStash(t *testing.T) {
 	}
 	// Apart from the CIB.
 	s.play(Cibsecret, step{"-C set idle key x", 0, ""}, step{"-C check idle key", 0, ""}, step{"check idle key", 78, "does not refer"}, step{"-C delete idle key", 0, ""})
+}
+
+func TestSecretsInAllSpellings(t *testing.T) {
+	d, s := newKeeper(t)
+	draft := clitext.NewDraft(d.now.Configuration())
+	err := draft.Load(`rsc_template t ocf:heartbeat:Dummy params state="lrm://" fake=plain
+primitive made @t
+primitive owner ocf:heartbeat:Dummy params $id=shared state="lrm://"
+primitive user ocf:heartbeat:Dummy params $id-ref=shared
+primitive scored ocf:heartbeat:Dummy params 1: state=old params 2: state=new
+primitive ruled ocf:heartbeat:Dummy params 2: rule #uname eq a state=one params 1: state=two`, clitext.LoadUpdate)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if d.now, err = cib.ParseCIB(d.now.Root().WithChildren(draft.Configuration(), d.now.Status()).AppendCompact(nil)); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []string{"made", "user"} {
+		s.play(Cibsecret,
+			step{"-C set " + id + " state x", 0, ""},
+			step{"check " + id + " state", 0, ""},
+			step{"stash " + id + " state", 108, "a secret already"},
+			step{"delete " + id + " state", 107, "remove it there first"},
+			step{"unstash " + id + " state", 0, ""},
+		)
+		s.play(CrmResource, step{"-r " + id + " -g state", 0, "x\n"})
+	}
+	s.play(Cibsecret,
+		step{"stash made fake", 0, ""}, step{"get made fake", 0, "plain\n"},
+		step{"stash scored state", 0, ""}, step{"get scored state", 0, "new\n"},
+		step{"stash ruled state", 78, "rules choose among 2 values"},
+	)
+	s.play(CrmResource, step{"-r made -g fake", 0, "lrm://\n"}, step{"-r scored -g state", 0, "lrm://\n"}, step{"-r owner -g state", 0, "lrm://\n"})
 }
 
 func TestSecretArgs(t *testing.T) {

@@ -32,7 +32,7 @@ func (a *resourceCall) target(p *program, root *cib.Element, name string) (*cib.
 	if !a.meta || a.force || in == nil || in.Name() != "clone" && in.Name() != "master" || !slices.Contains([]string{"target-role", "is-managed", "maintenance"}, name) {
 		return e, nil
 	}
-	if len(change.Find(e, change.Attr{Tag: "meta_attributes", Name: name})) > 0 {
+	if _, pair := effective.Read(root, p.now).Origin(e, "meta_attributes", name, nil); pair != nil {
 		return e, nil
 	}
 	p.Printf("%s belongs to the whole of %s; with --force it is for %s alone\n", name, in.ID(), a.resource)
@@ -54,6 +54,7 @@ func (a *resourceCall) setParameter(p *program, name string) error {
 		if a.recursive {
 			owners = dependents(root, e.ID())
 		}
+		s := status.Unpack(root, p.now)
 		for _, id := range owners {
 			owner, _ := change.Resource(root, id)
 			if owner == nil {
@@ -61,6 +62,7 @@ func (a *resourceCall) setParameter(p *program, name string) error {
 			}
 			at := change.ResourceAttr(a.tag(), id, name)
 			at.Set, at.ID = a.set, a.nvpair
+			at = at.Aim(s.Evaluator().View, owner, a.where(s))
 			isNew := len(change.Find(owner, at)) == 0
 			changed, set, pair := change.Set(owner, at, a.value)
 			root = change.With(root, owner, changed)
@@ -122,6 +124,8 @@ func (a *resourceCall) deleteParameter(p *program, name string) error {
 		owner = e
 		at := change.ResourceAttr(a.tag(), e.ID(), name)
 		at.Set, at.ID = a.set, a.nvpair
+		s := status.Unpack(root, p.now)
+		at, _ = at.InForce(s.Evaluator().View, e, a.where(s))
 		var changed *cib.Element
 		if changed, gone, ok = change.Delete(e, at); !ok {
 			return root, nil

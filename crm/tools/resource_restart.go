@@ -57,11 +57,14 @@ func (a *resourceCall) restart(p *program) error {
 	if e == nil {
 		return exit.Errorf(exit.NoSuch, textNoResource, a.resource)
 	}
-	had := change.Find(e, change.Attr{Tag: "meta_attributes", Name: "target-role"})
+	at := change.ResourceAttr("meta_attributes", e.ID(), "target-role").Aim(s.Evaluator().View, e, nil)
+	had := change.Find(e, at)
 	set := func(value string) error {
 		return a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 			e, _ := change.Resource(root, r.BaseID)
-			at := change.ResourceAttr("meta_attributes", e.ID(), "target-role")
+			if e == nil {
+				return nil, exit.Errorf(exit.NoSuch, textNoResource, a.resource)
+			}
 			if value == "" {
 				changed, _, _ := change.Delete(e, at)
 				return change.With(root, e, changed), nil

@@ -36,6 +36,9 @@ func (a *resourceCall) getParameter(p *program, name string) error {
 
 // where are the attributes of the node whose parameters are meant: the node given by --node, else one that runs the resource.
 func (a *resourceCall) where(s *status.Status) effective.Attributes {
+	if a.meta || a.utilization { // their rules know no node
+		return nil
+	}
 	if n, ok := s.Node(a.node); ok {
 		return n.Attributes
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -32,7 +33,7 @@ func setResource(root *cib.Element, id, tag, name, value string) *cib.Element {
 	if rsc == nil {
 		return root
 	}
-	return change.SetResource(root, rsc, tag, name, value)
+	return change.SetResource(root, rsc, tag, name, value, time.Now())
 }
 
 func move(a *admin, ctx context.Context) (string, error) {
@@ -89,7 +90,7 @@ func quorumPolicy(a *admin, ctx context.Context) (string, error) {
 
 // option sets a cluster option.
 func (a *admin) option(ctx context.Context, name, value string) (string, error) {
-	return name + " is " + value, a.edit(ctx, func(root *cib.Element) *cib.Element { return change.SetProperty(root, name, value) })
+	return name + " is " + value, a.edit(ctx, func(root *cib.Element) *cib.Element { return change.SetProperty(root, name, value, time.Now()) })
 }
 
 func unmanage(a *admin, ctx context.Context) (string, error) { return a.managed(ctx, "false") }

@@ -3,8 +3,10 @@ package change
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 )
 
 // Attr says which attribute of which owner.
@@ -19,6 +21,8 @@ type Attr struct {
 	Name string
 	// Default is the id of a set that has to be made.
 	Default string
+
+	score string // of a set that has to be made
 }
 
 // Found is an attribute that is there.
@@ -43,9 +47,9 @@ func Find(owner *cib.Element, a Attr) []Found {
 	return out
 }
 
-// Set gives an owner an attribute: an existing one gets the value, a new one
+// Set gives an owner an attribute: the first matching one gets the value, a new one
 // goes into the set named, or the default one. It returns the new owner, and
-// the ids of set and nvpair.
+// the ids of set and nvpair. In the configuration, call [Attr.Aim] first.
 func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID, pairID string) {
 	if found := Find(owner, a); len(found) > 0 {
 		f := found[0]
@@ -66,7 +70,11 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 			return replaceChild(owner, set, set.Append(pair)), setID, pairID
 		}
 	}
-	return owner.Append(cib.New(a.Tag, "id", setID).Append(pair)), setID, pairID
+	set := cib.New(a.Tag, "id", setID)
+	if a.score != "" {
+		set = set.With("score", a.score)
+	}
+	return owner.Append(set.Append(pair)), setID, pairID
 }
 
 // Delete takes the first matching attribute away; the set stays, perhaps empty.
@@ -110,10 +118,15 @@ func ResourceAttr(tag, rsc, name string) Attr {
 	return Attr{Tag: tag, Name: name, Default: rsc + "-" + tag}
 }
 
+// Put gives an attribute of an owner in root a value that is in force on a node. on may be nil.
+func Put(root, owner *cib.Element, a Attr, value string, on effective.Attributes, now time.Time) *cib.Element {
+	changed, _, _ := Set(owner, a.Aim(effective.Read(root, now), owner, on), value)
+	return With(root, owner, changed)
+}
+
 // SetResource sets an attribute of a resource.
-func SetResource(root *cib.Element, rsc *cib.Element, tag, name, value string) *cib.Element {
-	changed, _, _ := Set(rsc, ResourceAttr(tag, rsc.ID(), name), value)
-	return With(root, rsc, changed)
+func SetResource(root, rsc *cib.Element, tag, name, value string, now time.Time) *cib.Element {
+	return Put(root, rsc, ResourceAttr(tag, rsc.ID(), name), value, nil, now)
 }
 
 // NodeAttr is the permanent attribute of a node, by its id; utilization has a set of its own.
@@ -148,8 +161,7 @@ func Tickets(root *cib.Element) (withTickets, tickets *cib.Element) {
 }
 
 // SetProperty sets a cluster property.
-func SetProperty(root *cib.Element, name, value string) *cib.Element {
+func SetProperty(root *cib.Element, name, value string, now time.Time) *cib.Element {
 	root, section, a := Options(root, OptionSections["crm_config"], name)
-	changed, _, _ := Set(section, a, value)
-	return With(root, section, changed)
+	return Put(root, section, a, value, nil, now)
 }

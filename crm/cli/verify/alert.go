@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/alerts"
 	"systole/crm/cib"
+	"systole/crm/model"
 	"systole/resources"
 )
 
@@ -16,9 +17,9 @@ var alertMeta = []string{"enabled", "timeout", "timestamp-format"}
 // alerts checks who is told of events, and that the programs are there.
 func (c *checker) alerts(ctx context.Context, agents Agents) {
 	for a := range c.conf.Child("alerts").Each("alert") {
-		c.attributes(a.ID(), "meta attribute", a, alertMeta)
+		c.attributes(a.ID(), "meta attribute", model.Sets(a, "meta_attributes"), alertMeta)
 		for to := range a.Each("recipient") {
-			c.attributes(a.ID(), "meta attribute", to, alertMeta)
+			c.attributes(a.ID(), "meta attribute", model.Sets(to, "meta_attributes"), alertMeta)
 		}
 	}
 	for _, t := range alerts.Targets(c.conf, time.Now()) {

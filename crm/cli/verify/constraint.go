@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/model"
 	"systole/crm/options"
 )
 
@@ -114,13 +115,9 @@ func (c *checker) property(nv *cib.Element) {
 // fencing warns of a cluster that must fence and cannot.
 func (c *checker) fencing() {
 	device, service := false, false
-	for _, e := range c.order {
-		class := e.Get("class")
-		if t := c.ids[e.Get("template")]; t != nil {
-			class = t.Get("class")
-		}
-		device = device || class == "stonith"
-		service = service || e.Name() == "primitive" && class != "stonith"
+	for _, r := range c.view.Resources() {
+		device = device || r.Class == "stonith"
+		service = service || r.Kind == model.Primitive && r.Class != "stonith"
 	}
 	o := options.Read(c.conf, time.Now())
 	byWatchdog := !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))

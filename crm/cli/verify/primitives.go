@@ -1,11 +1,14 @@
 package verify
 
 import (
+	"strconv"
 	"time"
 
 	"systole/crm/bounds"
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/harm"
+	"systole/crm/model"
 	"systole/crm/options"
 	"systole/resources"
 )
@@ -14,82 +17,41 @@ import (
 type Primitive struct {
 	ID     string
 	Agent  resources.AgentID
-	Params map[string]string // what its template says counts as its own
+	Params map[string]string // those in force on a node that no rule knows
 	Meta   map[string]string // what a clone's instance is told of it
 	// Varies: rules choose the parameters, so that they are not the same on all nodes.
 	Varies bool
 }
 
 // Primitives are those of a CIB, in its order. One whose template is missing is left out.
-func Primitives(root *cib.Element) []Primitive {
-	c := newChecker(root)
-	if c.conf == nil {
-		return nil
-	}
-	c.index()
-	var out []Primitive
-	for _, e := range c.order {
-		if e.Name() != "primitive" {
-			continue
-		}
-		spec := c.spec(e)
-		if spec == nil {
-			continue
-		}
-		p := Primitive{ID: e.ID(), Agent: agentOf(spec), Params: c.given(spec, e), Meta: c.instance(e)}
-		for _, from := range []*cib.Element{spec, e} {
-			for set := range from.Each("instance_attributes") {
-				p.Varies = p.Varies || set.Child("rule") != nil
-			}
-		}
-		out = append(out, p)
-	}
-	return out
-}
-
-// spec has the agent of a primitive: itself or its template, nil if that is missing.
-func (c *checker) spec(e *cib.Element) *cib.Element {
-	name, ok := e.Lookup("template")
-	if !ok {
-		return e
-	}
-	if t := c.ids[name]; t != nil && t.Name() == "template" {
-		return t
-	}
-	return nil
-}
-
-func agentOf(spec *cib.Element) resources.AgentID {
-	return resources.AgentID{Class: resources.Class(spec.Get("class")), Provider: spec.Get("provider"), Type: spec.Get("type")}
-}
-
-// given are the parameters of a primitive and its template.
-func (c *checker) given(spec, e *cib.Element) map[string]string {
-	out := map[string]string{}
-	for _, from := range []*cib.Element{spec, e} {
-		for set := range from.Each("instance_attributes") {
-			c.collect(set, out)
+func Primitives(root *cib.Element) (out []Primitive) {
+	v := effective.Read(root, time.Now())
+	for _, r := range v.Resources() {
+		if r.Kind == model.Primitive && !lacksTemplate(v, r) {
+			out = append(out, Primitive{ID: r.ID, Agent: r.Agent(), Params: v.Params(r, nil), Meta: instance(v, r), Varies: v.Varies(r)})
 		}
 	}
 	return out
+}
+
+func lacksTemplate(v *effective.View, r effective.Resource) bool {
+	return r.Template != "" && v.Config.Templates[r.Template] == nil
 }
 
 // instance is what an instance is told when the primitive is in a clone.
-func (c *checker) instance(e *cib.Element) map[string]string {
-	for in := c.parent[e.ID()]; in != nil; in = c.parent[in.ID()] {
-		if in.Name() != "clone" && in.Name() != "master" {
-			continue
-		}
-		meta := map[string]string{"clone": "0"}
-		if n := cib.Written(in, "meta_attributes", "clone-max"); n != "" {
-			meta["clone_max"] = n
-		}
-		if on, _ := cib.ParseBool(cib.Written(in, "meta_attributes", "promotable")); on || in.Name() == "master" {
-			meta["promoted_max"] = "1"
-		}
-		return meta
+func instance(v *effective.View, r effective.Resource) map[string]string {
+	clone, ok := v.Cloned(r)
+	if !ok {
+		return nil
 	}
-	return nil
+	meta := map[string]string{"clone": "0"}
+	if v.Meta(r)["clone-max"] != "" {
+		meta["clone_max"] = strconv.Itoa(clone.Max)
+	}
+	if clone.Promotable {
+		meta["promoted_max"] = strconv.Itoa(clone.PromotedMax)
+	}
+	return meta
 }
 
 // unfenced names what two nodes may run at once.

@@ -9,19 +9,25 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/options"
 	"systole/resources"
 )
 
 // resources checks every primitive against its agent, and meta attributes.
 func (c *checker) resources(ctx context.Context, agents Agents) {
-	c.attributes("rsc_defaults", "meta attribute", c.conf.Child("rsc_defaults"), options.MetaAttributes())
-	c.attributes("op_defaults", "operation attribute", c.conf.Child("op_defaults"), options.OperationAttributes())
+	c.attributes("rsc_defaults", "meta attribute", c.view.Config.ResourceDefaults, options.MetaAttributes())
+	c.attributes("op_defaults", "operation attribute", c.view.Config.OpDefaults, options.OperationAttributes())
 	for _, e := range c.order {
-		c.attributes(e.ID(), "meta attribute", e, options.MetaAttributes())
+		r, understood := c.view.Resource(e.ID()) // the document's own validation reports the others
+		if understood {
+			c.attributes(e.ID(), "meta attribute", r.Meta, options.MetaAttributes())
+		}
 		switch e.Name() {
 		case "primitive":
-			c.primitive(ctx, e, agents)
+			if understood && r.Kind == model.Primitive {
+				c.primitive(ctx, r, agents)
+			}
 		case "clone", "master", "group":
 			if !slices.ContainsFunc(e.Children(), func(m *cib.Element) bool { return cib.IsResource(m.Name()) }) {
 				c.add(cib.Error, e.ID(), "the %s has no resource; put one in or delete it", e.Name())
@@ -30,11 +36,10 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 	}
 }
 
-// attributes warns of names in an element's meta attributes that nobody reads.
-func (c *checker) attributes(object, kind string, e *cib.Element, known []string) {
-	for nv := range cib.Pairs(e, "meta_attributes") {
-		name := nv.Get("name")
-		if name == "" || slices.Contains(known, name) {
+// attributes warns of names in sets of meta attributes that nobody reads.
+func (c *checker) attributes(object, kind string, sets []*cib.Element, known []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.view.Possible(sets))) {
+		if slices.Contains(known, name) {
 			continue
 		}
 		if near := clitext.Nearest(name, known); near != "" {
@@ -46,14 +51,13 @@ func (c *checker) attributes(object, kind string, e *cib.Element, known []string
 }
 
 // primitive checks one primitive; what its template says counts as its own.
-func (c *checker) primitive(ctx context.Context, e *cib.Element, agents Agents) {
-	spec := c.spec(e)
-	if spec == nil {
-		c.add(cib.Error, e.ID(), "there is no rsc_template %q; define it, or name another", e.Get("template"))
+func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Agents) {
+	if lacksTemplate(c.view, r) {
+		c.add(cib.Error, r.ID, "there is no rsc_template %q; define it, or name another", r.Template)
 		return
 	}
-	id := agentOf(spec)
-	c.operations(e)
+	id := r.Agent()
+	c.operations(r)
 	if agents == nil {
 		return
 	}
@@ -69,22 +73,22 @@ func (c *checker) primitive(ctx context.Context, e *cib.Element, agents Agents) 
 		if id.Class != resources.ClassOCF && id.Class != resources.ClassStonith || agents.Elsewhere(ctx, id) {
 			severity = cib.Warning
 		}
-		c.add(severity, e.ID(), "%v", err)
+		c.add(severity, r.ID, "%v", err)
 		return
 	case err != nil:
-		c.add(cib.Warning, e.ID(), "cannot check parameters: %v", err)
+		c.add(cib.Warning, r.ID, "cannot check parameters: %v", err)
 		return
 	}
-	c.parameters(e, spec, id, m)
-	c.offered(e, id, m)
+	c.parameters(r, m)
+	c.offered(r, m)
 }
 
 // unknownNamed is how many unknown parameters of one resource are named: more of them are one mistake, not many.
 const unknownNamed = 10
 
 // parameters checks names, presence and values of parameters.
-func (c *checker) parameters(e, spec *cib.Element, id resources.AgentID, m *resources.Metadata) {
-	given := c.given(spec, e)
+func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
+	id, given, own := r.Agent(), c.view.PossibleParams(r), c.view.Possible(r.Params)
 	known := map[string]*resources.Parameter{}
 	for i := range m.Parameters {
 		known[m.Parameters[i].Name] = &m.Parameters[i]
@@ -104,33 +108,38 @@ func (c *checker) parameters(e, spec *cib.Element, id resources.AgentID, m *reso
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		p := known[name]
 		if p == nil {
+			if own[name] == nil { // a group's parameter may be meant for another member
+				continue
+			}
 			if unknown++; unknown > unknownNamed {
 				continue
 			}
 			if near := clitext.Nearest(name, slices.Collect(maps.Keys(known))); near != "" {
-				c.add(cib.Error, e.ID(), "%s has no parameter %q; did you mean %s?", id, name, near)
+				c.add(cib.Error, r.ID, "%s has no parameter %q; did you mean %s?", id, name, near)
 			} else {
-				c.add(cib.Error, e.ID(), "%s has no parameter %q; crm ra info %s lists them", id, name, id)
+				c.add(cib.Error, r.ID, "%s has no parameter %q; crm ra info %s lists them", id, name, id)
 			}
 			continue
 		}
-		if err := p.Check(given[name]); err != nil {
-			c.add(cib.Warning, e.ID(), "parameter %s: %v", name, err)
+		for _, value := range given[name] {
+			if err := p.Check(value); err != nil {
+				c.add(cib.Warning, r.ID, "parameter %s: %v", name, err)
+			}
 		}
 	}
 	if more := unknown - unknownNamed; more > 0 {
-		c.add(cib.Error, e.ID(), "%d more parameters are unknown to %s; crm ra info %s lists those it has", more, id, id)
+		c.add(cib.Error, r.ID, "%d more parameters are unknown to %s; crm ra info %s lists those it has", more, id, id)
 	}
 	for _, p := range m.Parameters { // a value under a former name serves the present one, and the other way round
 		_, now := given[p.Name]
 		_, before := given[p.Replaces]
 		if p.Replaces != "" && (now || before) {
-			given[p.Name], given[p.Replaces] = "", ""
+			given[p.Name], given[p.Replaces] = nil, nil
 		}
 	}
 	for _, p := range m.Parameters {
 		if _, ok := given[p.Name]; p.Required && !ok && !deviceGets(id, p.Name) {
-			c.add(cib.Error, e.ID(), "parameter %s is required by %s and missing; add params %s=…", p.Name, id, p.Name)
+			c.add(cib.Error, r.ID, "parameter %s is required by %s and missing; add params %s=…", p.Name, id, p.Name)
 		}
 	}
 }
@@ -140,46 +149,25 @@ func deviceGets(id resources.AgentID, name string) bool {
 	return id.Class == resources.ClassStonith && (name == "action" || name == "port" || name == "plug" || name == "nodename")
 }
 
-// collect gathers the values of a set, following references.
-func (c *checker) collect(set *cib.Element, into map[string]string) {
-	if ref, ok := set.Lookup("id-ref"); ok {
-		if set = c.ids[ref]; set == nil {
-			return
-		}
-	}
-	for nv := range set.Each("nvpair") {
-		name, value := nv.Get("name"), nv.Get("value")
-		if ref, ok := nv.Lookup("id-ref"); ok && c.ids[ref] != nil {
-			value = c.ids[ref].Get("value")
-			if name == "" {
-				name = c.ids[ref].Get("name")
-			}
-		}
-		if name != "" {
-			into[name] = value
-		}
-	}
-}
-
 // operations checks what can be told without the agent.
-func (c *checker) operations(e *cib.Element) {
-	for op := range e.Child("operations").Each("op") {
+func (c *checker) operations(r effective.Resource) {
+	for _, op := range r.Ops {
 		for _, attr := range []string{"interval", "timeout"} {
-			value := op.Get(attr)
+			value := op.Source.Get(attr)
 			if _, ok := effective.Millis(value); !ok && value != "" {
-				c.told[op.ID()] = true
-				c.add(cib.Error, e.ID(), "op %s: %s %q is not a time; write 10s, 5min or a number of seconds", op.Get("name"), attr, value)
+				c.told[op.ID] = true
+				c.add(cib.Error, r.ID, "op %s: %s %q is not a time; write 10s, 5min or a number of seconds", op.Name, attr, value)
 			}
 		}
 	}
 }
 
 // offered warns of operations that the agent does not have. The cluster itself starts and stops a fence device.
-func (c *checker) offered(e *cib.Element, id resources.AgentID, m *resources.Metadata) {
-	for op := range e.Child("operations").Each("op") {
-		name := op.Get("name")
-		if own := id.Class == resources.ClassStonith && (name == "start" || name == "stop"); !own && !m.Offers(name) && name != "" {
-			c.add(cib.Warning, e.ID(), "op %s: the agent has no such action", name)
+func (c *checker) offered(r effective.Resource, m *resources.Metadata) {
+	for _, op := range r.Ops {
+		name := op.Name
+		if own := r.Agent().Class == resources.ClassStonith && (name == "start" || name == "stop"); !own && !m.Offers(name) && name != "" {
+			c.add(cib.Warning, r.ID, "op %s: the agent has no such action", name)
 		}
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/resources"
 )
@@ -85,7 +87,7 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 // checker collects findings about one configuration.
 type checker struct {
 	root, conf *cib.Element
-	ids        map[string]*cib.Element
+	view       *effective.View
 	found      []Finding
 	known      map[Finding]bool // the same may be noticed twice
 	// told are elements of which enough has been said here: the document's own
@@ -101,7 +103,7 @@ type checker struct {
 
 func newChecker(root *cib.Element) *checker {
 	conf := root.Child("configuration")
-	return &checker{known: map[Finding]bool{}, told: map[string]bool{}, root: root, conf: conf, ids: cib.IndexIDs(conf)}
+	return &checker{known: map[Finding]bool{}, told: map[string]bool{}, root: root, conf: conf, view: effective.Read(root, time.Now())}
 }
 
 func (c *checker) add(s cib.Severity, object, format string, args ...any) {
@@ -139,12 +141,12 @@ func (c *checker) index() {
 	for n := range c.conf.Child("nodes").Each("node") {
 		c.nodes[n.Get("uname")] = true
 	}
-	for _, e := range c.order { // guests and remote connections are nodes too
-		if n := cib.Written(e, "meta_attributes", "remote-node"); n != "" {
+	for _, r := range c.view.Resources() { // guests and remote connections are nodes too
+		if n := effective.Guest(r.Resource)["remote-node"]; n != "" {
 			c.nodes[n] = true
 		}
-		if e.Get("type") == "remote" {
-			c.nodes[e.ID()] = true
+		if r.Type == "remote" {
+			c.nodes[r.ID] = true
 		}
 	}
 }

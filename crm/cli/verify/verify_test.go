@@ -51,6 +51,13 @@ func TestCheck(t *testing.T) {
 		{"parameter missing", "primitive x IPaddr2", []string{"error: x: parameter ip is required by ocf:heartbeat:IPaddr2"}},
 		{"parameter from a template", "rsc_template T IPaddr2 params ip=192.0.2.1\nprimitive x @T", nil},
 		{"parameter by reference", "primitive x IPaddr2 params $addr:ip=192.0.2.1\nprimitive y IPaddr2 params @addr:ip", nil},
+		{"parameter from a group", "primitive x IPaddr2\ngroup g d x params ip=192.0.2.1", nil},
+		{"wrong value in force", "primitive x Dummy params 2: delay=soon params 1: delay=5", []string{"warning: x: parameter delay:"}},
+		{"wrong value that is overridden", "primitive x Dummy params 2: delay=5 params 1: delay=soon", nil},
+		{"wrong value on one node", "primitive x Dummy params 2: rule #uname eq a delay=soon params 1: delay=5", []string{"warning: x: parameter delay:"}},
+		{"mistakes of a template", "rsc_template T Dummy meta target-rol=Started op promote interval=0\nprimitive x @T", []string{
+			`warning: x: meta attribute "target-rol" is unknown`, "warning: x: op promote: the agent has no such action"}},
+		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", nil},
 		{"parameter misspelled", "primitive x Dummy params stat=1", []string{`error: x: ocf:heartbeat:Dummy has no parameter "stat"; did you mean state?`}},
 		{"many unknown parameters", "primitive x Dummy params q1=1 q2=1 q3=1 q4=1 q5=1 q6=1 q7=1 q8=1 q9=1 q10=1 q11=1 q12=1", []string{
 			`error: x: ocf:heartbeat:Dummy has no parameter "q`, "error: x: 2 more parameters are unknown to ocf:heartbeat:Dummy"}},

@@ -1,0 +1,75 @@
+package effective
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/options"
+)
+
+// This file is for those who edit or check a configuration: it says where a value comes from, and which values there can be.
+
+// Origin finds the pair that gives a name its value on a node, among the sets with this tag of an element and of its template.
+// Both results are nil if there is none. The set is the one that an id-ref leads to.
+func (v *View) Origin(owner *cib.Element, tag, name string, on Attributes) (set, pair *cib.Element) {
+	facts := v.Facts(on)
+	if r, ok := v.Resource(owner.ID()); ok && tag == "meta_attributes" {
+		facts = v.metaFacts(r.Resource)
+	}
+	tiers := [][]*cib.Element{append(model.Sets(v.Config.Templates[owner.Get("template")], tag), model.Sets(owner, tag)...)}
+	if tag == "cluster_property_set" {
+		tiers = options.Tiers(v.Sets, owner)
+	}
+	for _, sets := range tiers {
+		for _, set := range v.Ranked(sets) {
+			if !v.Applies(set, facts) {
+				continue
+			}
+			for _, pair := range set.Children() {
+				said := map[string]string{}
+				v.Pairs(said, set.WithChildren(pair))
+				if _, ok := said[name]; ok {
+					return set, pair
+				}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// Possible are the values that each name can have on some node at some time. An earlier tier of sets overrides a later one.
+func (v *View) Possible(tiers ...[]*cib.Element) map[string][]string {
+	possible, settled := map[string][]string{}, map[string]bool{}
+	for _, sets := range tiers {
+		for _, set := range v.Ranked(sets) {
+			said := map[string]string{}
+			v.Pairs(said, set)
+			for name, value := range said {
+				if !settled[name] && !slices.Contains(possible[name], value) {
+					possible[name] = append(possible[name], value)
+				}
+				settled[name] = settled[name] || set.Child("rule") == nil
+			}
+		}
+	}
+	return possible
+}
+
+// PossibleParams are the values that [View.Params] can give.
+func (v *View) PossibleParams(r Resource) map[string][]string {
+	tiers := [][]*cib.Element{r.Params}
+	for _, outer := range r.Within {
+		tiers = append(tiers, outer.Params)
+	}
+	return v.Possible(tiers...)
+}
+
+// PossibleMeta are the values that attribute sets can give to [View.Meta].
+func (v *View) PossibleMeta(r Resource) map[string][]string {
+	tiers := [][]*cib.Element{r.Meta}
+	for _, outer := range r.Within {
+		tiers = append(tiers, outer.Meta)
+	}
+	return v.Possible(append(tiers, v.Config.ResourceDefaults)...)
+}
