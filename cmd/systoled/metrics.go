@@ -11,6 +11,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/conf/release"
+	"systole/crm/command"
 	"systole/crm/lvs/directors"
 	"systole/crm/metrics"
 	"systole/crm/transport"
@@ -32,8 +33,8 @@ func (d *daemon) source() metrics.Source {
 		Directors:        ownDirectors(),
 	}
 	online := map[string]bool{}
-	for e := range s.CIB.Status().Each("node_state") {
-		online[e.Get("uname")] = e.Get("crmd") == "online"
+	for r := range command.Records(s.CIB) {
+		online[r.Name] = r.Online
 	}
 	for _, v := range d.node.Store().Servers() {
 		s.Servers = append(s.Servers, metrics.Server{Node: v.Node, Addr: v.Addr, Voter: v.Voter, Online: online[v.Node]})

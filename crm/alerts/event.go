@@ -73,11 +73,11 @@ type Event struct {
 func Between(before, after *cib.CIB, now time.Time) []Event {
 	var nodes, attributes []Event
 	var ops []operation
-	for old, state := range cib.Changes(before.Status(), after.Status()) {
-		if state == nil || state.Name() != "node_state" {
+	for old, state := range command.ChangedRecords(before, after) {
+		if !state.Exists() {
 			continue
 		}
-		of := Event{Time: now, Node: state.Get("uname"), NodeID: state.ID()}
+		of := Event{Time: now, Node: state.Name, NodeID: state.ID}
 		nodes = append(append(nodes, membership(of, old, state)...), fenced(of, old, state)...)
 		attributes = append(attributes, attributeChanges(of, old, state)...)
 		ops = append(ops, operations(of, old, state)...)
@@ -95,33 +95,27 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 }
 
 // membership tells of a node that takes orders now, or no longer.
-func membership(e Event, old, state *cib.Element) []Event {
-	was, is := online(old), online(state)
-	if was == is {
+func membership(e Event, old, state command.NodeRecord) []Event {
+	if old.Online == state.Online {
 		return nil
 	}
 	e.Kind, e.Desc = Node, "member"
-	if !is {
+	if !state.Online {
 		e.Desc = "lost"
-		if state.Get("expected") == "down" {
+		if state.Dismissed() {
 			e.Reason = "it was asked to"
 		}
 	}
 	return []Event{e}
 }
 
-func online(state *cib.Element) bool {
-	return state != nil && state.Get("crmd") == "online"
-}
-
 // attributeChanges tells of transient attributes that were set, changed or deleted.
-func attributeChanges(of Event, old, state *cib.Element) (events []Event) {
+func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) {
 	of.Kind = Attribute
-	before, after := old.Child("transient_attributes"), state.Child("transient_attributes")
-	if before == after {
+	if old.SameAttributes(state) {
 		return nil
 	}
-	was, is := pairs(before), pairs(after)
+	was, is := pairs(old), pairs(state)
 	for _, p := range is {
 		if i := slices.IndexFunc(was, func(w cib.Attr) bool { return w.Name == p.Name }); i < 0 || was[i].Value != p.Value {
 			of.Attribute, of.Value, of.Desc = p.Name, p.Value, "set"
@@ -137,9 +131,9 @@ func attributeChanges(of Event, old, state *cib.Element) (events []Event) {
 	return events
 }
 
-func pairs(of *cib.Element) (out []cib.Attr) {
-	for nv := range cib.Pairs(of, "instance_attributes") {
-		out = append(out, cib.Attr{Name: nv.Get("name"), Value: nv.Get("value")})
+func pairs(r command.NodeRecord) (out []cib.Attr) {
+	for name, value := range r.Attributes() {
+		out = append(out, cib.Attr{Name: name, Value: value})
 	}
 	return out
 }
@@ -156,17 +150,13 @@ func (o operation) same(p operation) bool {
 }
 
 // operations are the results that a node's history has gained.
-func operations(of Event, old, state *cib.Element) (out []operation) {
-	before, after := old.Child("lrm").Child("lrm_resources"), state.Child("lrm").Child("lrm_resources")
-	for was, rsc := range cib.Changes(before, after) {
-		if rsc == nil {
-			continue
-		}
-		for earlier, op := range cib.Changes(was, rsc) {
-			if op == nil || op.Name() != "lrm_rsc_op" || op.Get("op-status") == pending || earlier != nil && cib.Equal(earlier, op) {
+func operations(of Event, old, state command.NodeRecord) (out []operation) {
+	for was, is := range command.ChangedHistories(old, state) {
+		for op := range is.Operations() {
+			if op.Pending() || op.Same(was.Operation(op.ID())) {
 				continue
 			}
-			if r := result(of, rsc.ID(), op); !r.event.probe() || r.event.Failed() {
+			if r := result(of, is.Resource(), op); !r.event.probe() || r.event.Failed() {
 				out = append(out, r)
 			}
 		}
@@ -174,36 +164,32 @@ func operations(of Event, old, state *cib.Element) (out []operation) {
 	return out
 }
 
-var pending = strconv.Itoa(int(resources.StatusPending))
-
 // late is how much older than its entry in the log a result must be to be told with its own time: the
 // log has whole seconds, and a node that was cut off delivers what it did meanwhile.
 const late = 5 * time.Second
 
-// result is one lrm_rsc_op as an event.
-func result(of Event, rsc string, op *cib.Element) operation {
-	number := func(name string) int { n, _ := strconv.Atoi(op.Get(name)); return n }
+// result is one recorded operation as an event.
+func result(of Event, rsc string, op command.Operation) operation {
 	e := of
-	e.Kind, e.Resource, e.Task, e.Reason = Resource, rsc, op.Get("operation"), op.Get("exit-reason")
-	e.RC, e.Status = number("rc-code"), resources.Status(number("op-status"))
-	e.Interval, e.Took = time.Duration(number("interval"))*time.Millisecond, time.Duration(number("exec-time"))*time.Millisecond
-	if key, err := transition.ParseKey(op.Get("transition-key")); err == nil {
+	e.Kind, e.Resource, e.Task, e.Reason = Resource, rsc, string(op.Action()), op.Reason()
+	e.RC, e.Status, e.Interval, e.Took = int(op.Code()), op.Status(), op.Interval(), op.Took()
+	if key, err := transition.ParseKey(op.Key()); err == nil {
 		e.TargetRC = int(key.TargetRC)
 	}
-	if ended := time.Unix(int64(number("last-rc-change")), 0); ended.Unix() > 0 && e.Time.Sub(ended) > late {
+	if ended := op.Changed().Local(); ended.Unix() > 0 && e.Time.Sub(ended) > late {
 		e.Time = ended
 	}
 	e.Desc = outcome(e.Status, resources.Code(e.RC))
-	return operation{e, number("call-id")}
+	return operation{e, op.Call()}
 }
 
 // By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
 // fenced tells of a fencing that the log has.
-func fenced(e Event, old, state *cib.Element) []Event {
-	is := command.ReadRecord(state).Fenced
-	if is.At.IsZero() || is == command.ReadRecord(old).Fenced {
+func fenced(e Event, old, state command.NodeRecord) []Event {
+	is := state.Fenced
+	if is.At.IsZero() || is == old.Fenced {
 		return nil
 	}
 	task, by, _ := strings.Cut(is.By, " ")

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -67,8 +66,7 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 	if options.Read(root.Child("configuration"), now).Fencing() {
 		return nil
 	}
-	for s := range root.Child("status").Each("node_state") {
-		r := command.ReadRecord(s)
+	for r := range command.RecordsIn(root) {
 		if slow := controller.SlowToStop(r); r.Promise.GiveUp > 0 && len(slow) > 0 {
 			out = append(out, Wait{Node: r.Name, Bound: r.Promise.GiveUp.String(), Resources: slow})
 		}
@@ -298,15 +296,13 @@ func failed(root *cib.Element, name, node string, now time.Time) *cib.Element {
 
 // monitorInterval is that of the monitor a node runs for a resource, in milliseconds; 10 seconds, as agents advise, without one.
 func monitorInterval(root *cib.Element, name, node string) int64 {
-	for state := range root.Child("status").Each("node_state") {
-		if state.Get("uname") != node {
+	for r := range command.RecordsIn(root) {
+		if r.Name != node {
 			continue
 		}
-		for history := range state.Path("lrm", "lrm_resources").Each("lrm_resource") {
-			for op := range history.Each("lrm_rsc_op") {
-				if ms, err := strconv.ParseInt(op.Get("interval"), 10, 64); err == nil && ms > 0 && history.ID() == name {
-					return ms
-				}
+		for op := range r.History(name).Operations() {
+			if op.Interval() > 0 {
+				return op.Interval().Milliseconds()
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"systole/agents/ipvs/control"
 	"systole/crm/acl"
+	"systole/crm/command"
 )
 
 // NodeDirectors are the IPVS directors on one node.
@@ -34,8 +35,8 @@ func (c *Client) Directors(ctx context.Context) ([]NodeDirectors, error) {
 func (l limited) Directors(ctx context.Context) ([]NodeDirectors, error) {
 	return within(ctx, l, nil, func() ([]NodeDirectors, error) { return l.Backend.Directors(ctx) }, func(s *acl.Sight, all []NodeDirectors) ([]NodeDirectors, error) {
 		reported := map[string]map[subject]bool{} // by node
-		for state := range s.Shown().Child("status").Each("node_state") {
-			reported[state.Get("uname")] = subjects(state)
+		for r := range command.RecordsIn(s.Shown()) {
+			reported[r.Name] = subjects(r.Element())
 		}
 		out := make([]NodeDirectors, 0, len(all))
 		for _, n := range all {

@@ -317,9 +317,9 @@ func (l limited) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
 			return nil, denied(err)
 		}
 		seen := map[Attr]bool{}
-		for state := range shown.Child("status").Each("node_state") {
-			for e := range cib.All(state.Child("transient_attributes")) {
-				seen[Attr{Node: state.Get("uname"), Name: e.Get("name"), Value: e.Get("value")}] = true
+		for r := range command.RecordsIn(shown) {
+			for name, value := range r.Attributes() {
+				seen[Attr{Node: r.Name, Name: name, Value: value}] = true
 			}
 		}
 		return slices.DeleteFunc(slices.Clone(out), func(a Attr) bool { return !seen[a] }), nil

@@ -100,6 +100,14 @@ func (h History) Operations() iter.Seq[Operation] {
 	}
 }
 
+// Operation returns the recorded operation with an [Operation.ID].
+func (h History) Operation(id string) Operation {
+	if !h.Exists() {
+		return Operation{}
+	}
+	return Operation{h.element.Find(id)}
+}
+
 // Last is the newest operation that was neither recurring nor a migration.
 func (h History) Last() Operation { return h.find("_last_0") }
 
@@ -110,7 +118,7 @@ func (h History) find(suffix string) Operation {
 	if !h.Exists() {
 		return Operation{}
 	}
-	return Operation{h.element.Find(h.Resource() + suffix)}
+	return h.Operation(h.Resource() + suffix)
 }
 
 // Migration is the record of one half of a live migration that no start or stop has settled since.
@@ -185,6 +193,19 @@ func (o Operation) Reason() string { return o.get("exit-reason") }
 
 // Changed is when the outcome last changed, in whole seconds.
 func (o Operation) Changed() time.Time { return readSecond(cmp.Or(o.get("last-rc-change"), "0")) }
+
+// Took is how long the agent ran.
+func (o Operation) Took() time.Duration {
+	return time.Duration(o.number("exec-time", 0)) * time.Millisecond
+}
+
+// Outcome has the status, the exit status and the transition key in one text, which changes with each new result.
+func (o Operation) Outcome() string { return o.get("transition-magic") }
+
+// Same says whether two records have the same content.
+func (o Operation) Same(other Operation) bool {
+	return o == other || o.Exists() && other.Exists() && cib.Equal(o.element, other.element)
+}
 
 // MigrationTarget is the node that a live migration goes to.
 func (o Operation) MigrationTarget() string { return o.get("migrate_target") }

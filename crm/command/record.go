@@ -80,9 +80,12 @@ func RecordOf(c *cib.CIB, node string) NodeRecord {
 }
 
 // Records yields the records of all nodes that have one, in document order.
-func Records(c *cib.CIB) iter.Seq[NodeRecord] {
+func Records(c *cib.CIB) iter.Seq[NodeRecord] { return RecordsIn(c.Root()) }
+
+// RecordsIn is [Records] for a cib element.
+func RecordsIn(root *cib.Element) iter.Seq[NodeRecord] {
 	return func(yield func(NodeRecord) bool) {
-		for state := range c.Status().Each("node_state") {
+		for state := range root.Child("status").Each("node_state") {
 			if !yield(ReadRecord(state)) {
 				return
 			}
@@ -147,6 +150,9 @@ func ReadRecord(state *cib.Element) NodeRecord {
 
 // Exists says whether the CIB has a record of the node.
 func (r NodeRecord) Exists() bool { return r.state != nil }
+
+// Element is the record as the CIB stores it, for those who show, filter or edit the document.
+func (r NodeRecord) Element() *cib.Element { return r.state }
 
 // Dismissed says that the node was told to leave after everything had stopped there, or has left.
 func (r NodeRecord) Dismissed() bool { return r.Exists() && r.state.Get("expected") == "down" }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/model"
 	"systole/crm/scheduler"
 	"systole/crm/score"
@@ -171,11 +172,8 @@ func (m *maker) capacity(n status.NodeID) (name string, more int) {
 }
 
 func (m *maker) transient(n *status.Node, name string) bool {
-	if n.State == nil {
-		return false
-	}
-	for p := range cib.Pairs(n.State.Child("transient_attributes"), "instance_attributes") {
-		if p.Get("name") == name {
+	for set := range command.ReadRecord(n.State).Attributes() {
+		if set == name {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package shell
 import (
 	"cmp"
 	"context"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/cluster"
+	record "systole/crm/command"
 	"systole/crm/exit"
 	"systole/crm/status"
 	"systole/crm/tools"
@@ -146,10 +148,7 @@ func nodeRelease(comment, name string) func(context.Context, *call) error {
 // releaseNow takes away what would have lasted until the node restarts, and names what
 // still keeps the node from running resources.
 func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string) error {
-	for state := range base.Status().Each("node_state") {
-		if state.Get("uname") != node || len(change.Find(state.Child("transient_attributes"), change.Attr{Tag: "instance_attributes", Name: name})) == 0 {
-			continue
-		}
+	if _, set := maps.Collect(record.RecordOf(base, node).Attributes())[name]; set {
 		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
@@ -335,9 +334,9 @@ func nodeDelete(ctx context.Context, c *call) error {
 				return nil, err
 			}
 			root = change.With(root, n, nil)
-			for s := range root.Child("status").Each("node_state") {
-				if s.Get("uname") == name {
-					return change.With(root, s, nil), nil
+			for r := range record.RecordsIn(root) {
+				if r.Name == name {
+					return change.With(root, r.Element(), nil), nil
 				}
 			}
 			return root, nil

@@ -11,6 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/score"
@@ -373,13 +374,9 @@ func (p *program) fileAttribute(a *attribute) *cib.Element {
 	if err != nil {
 		return nil
 	}
-	for ns := range c.Status().Each("node_state") {
-		if ns.Get("uname") != a.node {
-			continue
-		}
-		if f := change.Find(orEmpty(ns.Child("transient_attributes")), change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set}); len(f) > 0 {
-			return f[0].Pair
-		}
+	transient := command.RecordOf(c, a.node).Element().Child("transient_attributes")
+	if f := change.Find(transient, change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set}); len(f) > 0 {
+		return f[0].Pair
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
+	"systole/crm/command"
 	"systole/crm/exit"
 )
 
@@ -65,22 +66,14 @@ func (p *program) transient(node, name string) ([]api.Attr, error) {
 		return nil, err
 	}
 	var out []api.Attr
-	for ns := range c.Status().Each("node_state") {
-		if node != "" && ns.Get("uname") != node {
-			continue
-		}
-		for _, f := range change.Find(orEmpty(ns.Child("transient_attributes")), change.Attr{Tag: "instance_attributes", Name: name}) {
-			out = append(out, api.Attr{Node: ns.Get("uname"), Name: f.Name, Value: f.Value})
+	for r := range command.Records(c) {
+		for n, value := range r.Attributes() {
+			if (node == "" || r.Name == node) && (name == "" || n == name) {
+				out = append(out, api.Attr{Node: r.Name, Name: n, Value: value})
+			}
 		}
 	}
 	return out, nil
-}
-
-func orEmpty(e *cib.Element) *cib.Element {
-	if e == nil {
-		return cib.New("none")
-	}
-	return e
 }
 
 // matching are the attributes whose name matches a pattern.
@@ -102,9 +95,9 @@ func (p *program) setTransient(u api.AttrUpdate) error {
 		return source.Coded(client.UpdateAttr(p.Ctx, u))
 	}
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: p.Name}, func(root *cib.Element) (*cib.Element, error) {
-		for ns := range root.Child("status").Each("node_state") {
-			if ns.Get("uname") == u.Node {
-				return setNodeState(root, ns, u), nil
+		for r := range command.RecordsIn(root) {
+			if r.Name == u.Node {
+				return setNodeState(root, r.Element(), u), nil
 			}
 		}
 		if u.Value == nil {

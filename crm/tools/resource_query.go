@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
+	"systole/crm/command"
 	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/model"
@@ -231,17 +232,17 @@ func (a *resourceCall) operations(p *program, all bool) error {
 	if err != nil {
 		return err
 	}
-	for ns := range c.Status().Each("node_state") {
-		if a.node != "" && ns.Get("uname") != a.node {
+	for n := range command.Records(c) {
+		if a.node != "" && n.Name != a.node {
 			continue
 		}
-		for h := range ns.Path("lrm", "lrm_resources").Each("lrm_resource") {
+		for h := range n.Element().Path("lrm", "lrm_resources").Each("lrm_resource") {
 			r := change.FindResource(s, h.ID())
 			if a.resource != "" && h.ID() != a.resource && (r == nil || r.BaseID != a.resource) {
 				continue
 			}
 			for _, op := range status.SortedOps(h) {
-				p.operation(s, r, h, op, ns.Get("uname"))
+				p.operation(s, r, h, op, n.Name)
 			}
 		}
 	}

@@ -26,6 +26,10 @@ func TestChecksSeeWhatTheyLookFor(t *testing.T) {
 	if got := clockUses(good); len(got) != 0 {
 		t.Errorf("clock uses in a pure file: %q", got)
 	}
+	raw := parseText("package x\nvar a, b, c = cib.Pairs, \"node_state\", \"node\"\n")
+	if got := rawReads(raw); !slices.Equal(got, []string{"x.go:2 cib.Pairs", `x.go:2 "node_state"`}) {
+		t.Errorf("raw reads: %q", got)
+	}
 	for i, want := range map[string]bool{
 		"os": true, "net": true, "net/http": true, "net/netip": false, "log/slog": true, "math/rand/v2": true,
 		"sync/atomic": true, "math": false, "time": false, "golang.org/x/sys/unix": true, "osprey": false,

@@ -52,7 +52,7 @@ func TestSet(t *testing.T) {
 	if _, _, ok := Delete(a, ResourceAttr("meta_attributes", "A", "nosuch")); ok {
 		t.Error("deleted what is not there")
 	}
-	if v, ok := options.Read(SetProperty(root, "stonith-enabled", "true").Child("configuration"), time.Time{}).Lookup("stonith-enabled"); !ok || v != "true" {
+	if v, ok := options.Read(SetProperty(root, "stonith-enabled", "true", time.Time{}).Child("configuration"), time.Time{}).Lookup("stonith-enabled"); !ok || v != "true" {
 		t.Errorf("property is %q, %v", v, ok)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/command"
 	"systole/crm/display"
 	"systole/crm/exit"
 )
@@ -29,13 +29,13 @@ func (m *monitor) report(ctx context.Context, v *display.View) {
 		return
 	}
 	now := history{}
-	for state := range v.Status.Source.Child("status").Each("node_state") {
-		for rsc := range state.Path("lrm", "lrm_resources").Each("lrm_resource") {
-			for op := range rsc.Each("lrm_rsc_op") {
-				key := [3]string{state.Get("uname"), rsc.ID(), op.ID()}
-				now[key] = op.Get("transition-magic")
-				if m.seen != nil && m.seen[key] != now[key] && op.Get("op-status") != "-1" {
-					m.call(ctx, key[0], rsc.ID(), op)
+	for r := range command.RecordsIn(v.Status.Source) {
+		for h := range r.Histories() {
+			for op := range h.Operations() {
+				key := [3]string{r.Name, h.Resource(), op.ID()}
+				now[key] = op.Outcome()
+				if m.seen != nil && m.seen[key] != now[key] && !op.Pending() {
+					m.call(ctx, r.Name, h.Resource(), op)
 				}
 			}
 		}
@@ -44,22 +44,22 @@ func (m *monitor) report(ctx context.Context, v *display.View) {
 }
 
 // call runs the agent with the variables of the field's crm_mon -E.
-func (m *monitor) call(ctx context.Context, node, rsc string, op *cib.Element) {
+func (m *monitor) call(ctx context.Context, node, rsc string, op command.Operation) {
 	ctx, cancel := context.WithTimeout(ctx, agentPatience)
 	defer cancel()
 	target := "0"
-	if key := strings.Split(op.Get("transition-key"), ":"); len(key) == 4 {
+	if key := strings.Split(op.Key(), ":"); len(key) == 4 {
 		target = key[2]
 	}
-	desc := "ok"
-	if op.Get("rc-code") != target {
-		desc = op.Get("exit-reason")
+	rc, desc := strconv.Itoa(int(op.Code())), "ok"
+	if rc != target {
+		desc = op.Reason()
 	}
 	cmd := exec.CommandContext(ctx, m.agent)
 	cmd.Env = append(os.Environ(),
 		"CRM_notify_recipient="+m.receiver, "CRM_notify_node="+node, "CRM_notify_rsc="+rsc,
-		"CRM_notify_task="+op.Get("operation"), "CRM_notify_desc="+desc,
-		"CRM_notify_rc="+op.Get("rc-code"), "CRM_notify_target_rc="+target, "CRM_notify_status="+op.Get("op-status"))
+		"CRM_notify_task="+string(op.Action()), "CRM_notify_desc="+desc,
+		"CRM_notify_rc="+rc, "CRM_notify_target_rc="+target, "CRM_notify_status="+strconv.Itoa(int(op.Status())))
 	if err := cmd.Run(); err != nil {
 		m.stdio.Errorf("external agent %s: %v", m.agent, err)
 	}

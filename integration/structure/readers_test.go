@@ -1,0 +1,55 @@
+package structure
+
+import (
+	"go/ast"
+	"slices"
+	"testing"
+)
+
+// documentOwners are the packages and files that may take the XML of the CIB apart. All others ask crm/effective what the
+// configuration means, and crm/command what is recorded about a node.
+var documentOwners = []string{
+	"crm/cib", "crm/command", "crm/effective", // the document, the records in it, and the meaning of its configuration
+	"crm/status", "crm/scheduler/actions/attributes.go", "crm/display/history.go", // also read histories that Pacemaker wrote
+	"crm/simulate", "crm/recheck/recheck.go", // write and compare status sections
+	"crm/analyze/parts.go", "crm/explain/edit.go", "crm/api/eventsight.go", // edit a copy to try something out
+	"integration", // checks the product independently
+}
+
+func TestOneFactHasOneReader(t *testing.T) {
+	used := map[string]bool{}
+	for _, files := range parse(t) {
+		for _, s := range files {
+			for _, use := range rawReads(s) {
+				if i := slices.IndexFunc(documentOwners, func(owner string) bool { return under(s.path, owner) }); i >= 0 {
+					used[documentOwners[i]] = true
+				} else {
+					t.Errorf("%s: ask crm/effective about the configuration, and crm/command about the record of a node", use)
+				}
+			}
+		}
+	}
+	for _, owner := range documentOwners {
+		if !used[owner] {
+			t.Errorf("%s no longer reads the XML itself: take it off the list", owner)
+		}
+	}
+}
+
+// rawReads returns the places where a file reads attribute sets as they are written, or names the elements of a node's record.
+func rawReads(s source) (found []string) {
+	ast.Inspect(s.file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.BasicLit:
+			if n.Value == `"node_state"` || n.Value == `"lrm_rsc_op"` {
+				found = append(found, s.position(n)+" "+n.Value)
+			}
+		case *ast.SelectorExpr:
+			if x, ok := n.X.(*ast.Ident); ok && x.Name == "cib" && (n.Sel.Name == "Pairs" || n.Sel.Name == "Written") {
+				found = append(found, s.position(n)+" cib."+n.Sel.Name)
+			}
+		}
+		return true
+	})
+	return found
+}
