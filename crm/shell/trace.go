@@ -86,7 +86,8 @@ func traced(v *effective.View, p *cib.Element, inForce []model.Op, op, interval,
 		wanted = []string{"start", "stop"}
 	}
 	for _, shared := range inForce {
-		if !on || slices.Contains(list, shared.Source) || ops.Get("id-ref") == "" && op != "" && shared.Name != op {
+		own := slices.ContainsFunc(list, func(o *cib.Element) bool { return o.ID() == shared.ID })
+		if !on || own || ops.Get("id-ref") == "" && op != "" && shared.Name != op {
 			continue
 		}
 		list = slices.DeleteFunc(list, func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID })
