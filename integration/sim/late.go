@@ -37,12 +37,14 @@ func (c *cluster) lateOrder(ctx context.Context) bool {
 	}
 	time.Sleep(time.Duration(50+c.rng.IntN(100)) * time.Millisecond)
 	c.net.Isolate(late.addr())
+	arrive := c.net.HoldOpen(dc.addr(), late.addr()) // the machine comes back only when new streams pass
+	release()
 	time.Sleep(c.timing.DetectWithin + c.timing.GiveUp)
 	c.ban(ctx, ".", late.name)
 	time.Sleep(time.Duration(100+c.rng.IntN(200)) * time.Millisecond)
 	c.net.HealAll()
-	time.Sleep(time.Duration(100+c.rng.IntN(200)) * time.Millisecond)
-	release()
+	c.until(3*time.Second, func() bool { d := late.up(); return d == nil || d.Remaining() > 0 })
+	arrive()
 	time.Sleep(100 * time.Millisecond)
 	return true
 }

@@ -128,6 +128,26 @@ func (n *Network) Hold(from, to string) (release func()) {
 	}
 }
 
+// HoldOpen is Hold for the streams that are open now. New ones pass.
+func (n *Network) HoldOpen(from, to string) (release func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var held []*conn
+	for c := range n.conns {
+		if c.peer.addr == from && c.owner.addr == to {
+			c.held, held = true, append(held, c)
+		}
+	}
+	return func() {
+		n.mu.Lock()
+		for _, c := range held {
+			c.held = false
+		}
+		n.mu.Unlock()
+		n.wake()
+	}
+}
+
 // Refuse makes peers refuse a node's streams, or accept them again. They do so with the
 // certificate of a removed node. Open streams are closed. Datagrams still arrive.
 func (n *Network) Refuse(addr string, on bool) {

@@ -19,6 +19,7 @@ type conn struct {
 	peer  *Node
 	in    *half
 	other *conn
+	held  bool // by HoldOpen; guarded by net.mu
 }
 
 // newStream makes both ends of a stream from one node to another.
@@ -191,7 +192,7 @@ func (c *conn) ended() bool {
 func (c *conn) through(from, to *Node) bool {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	return c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}] && c.net.spared(from.addr, to.addr, NoStreams, NoStreams)
+	return !c.held && c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}] && c.net.spared(from.addr, to.addr, NoStreams, NoStreams)
 }
 
 // rebooted says whether the peer has rebooted and no longer knows this stream.
