@@ -190,7 +190,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		case n.broken:
 			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
 		case troubled >= patience && sound:
-			n.broken, n.wanted = !h.timing.rules.beatsSuffice, now
+			n.broken, n.wanted = true, now
 		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
 			suspicion = max(suspicion, n.failing, n.back)
 		}
@@ -222,7 +222,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	} else if h.unfit == 0 {
 		h.unfit = now
 	}
-	if now-h.unfit < after || h.timing.rules.clings {
+	if now-h.unfit < after {
 		return ""
 	}
 	return why
@@ -234,8 +234,6 @@ func (h *Health) Standing(now time.Duration, node string) Standing {
 	case n.broken:
 		return Broken
 	case n.Complete && n.found == NoTrouble && (n.passed >= n.wanted || h.young(now) && !n.beat.Unreached):
-		return Working
-	case h.timing.rules.beatsSuffice:
 		return Working
 	}
 	return Untried

@@ -10,10 +10,6 @@ func Break(t *Timing, rule string) {
 	switch rule {
 	case "a late grant outlasts the newest beat":
 		t.rules.lateGrants = true
-	case "a beat is a sign of life":
-		t.rules.beatsSuffice = true
-	case "a DC never steps down":
-		t.rules.clings = true
 	default:
 		panic(fmt.Sprintf("no such rule: %q", rule))
 	}

@@ -27,9 +27,7 @@ type Timing struct {
 // rules are the safety rules that a test may switch off, to check that it notices the missing rule. The zero value keeps
 // all of them. They are part of Timing because every type here is made with a Timing.
 type rules struct {
-	lateGrants   bool // a late grant may last longer than the newest beat asks
-	beatsSuffice bool // W1 to W3: a node that sends beats counts as alive, whatever else it does
-	clings       bool // W5: a leader never steps down
+	lateGrants bool // a late grant may last longer than the newest beat asks
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.
