@@ -61,6 +61,12 @@ const (
 	ActionCancel      Action = "cancel"
 )
 
+// MayActivate says whether the action can make a resource active or promoted; migrate_to does that on its target. Such
+// an action needs the node's lease, and if its result is lost, the resource may be running.
+func (a Action) MayActivate() bool {
+	return a == ActionStart || a == ActionPromote || a == ActionMigrateTo || a == ActionMigrateFrom
+}
+
 // Op is one operation on one resource instance on this node. Nobody may change it after it was given to an agent.
 type Op struct {
 	// Resource is the CIB id of the instance, with ":N" for a clone instance.

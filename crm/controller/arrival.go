@@ -24,7 +24,7 @@ func (c *Controller) reprobeTargets(source string) {
 // reprobeTarget forgets what a migration's target has recorded as "not running", so that the next plan probes it again.
 func (c *Controller) reprobeTarget(resource, target string) {
 	if r := c.record(target); saysNotRunning(r, resource) {
-		c.propose(ForgetHistory{Node: target, NodeID: r.ID, Resource: resource}, proposal{})
+		c.propose(ForgetHistory{Node: target, NodeID: r.ID, Resource: resource}, nil)
 	}
 }
 

@@ -10,14 +10,7 @@ import (
 // is kept, and nothing happens as long as they are unmanaged. When a plan wants to start one of them on another node, the node
 // that left counts as lost first: it is fenced, or the cluster waits for the proof that it is silent.
 
-// behind says whether a node that is away left something running.
-func behind(r command.NodeRecord, m *member) bool {
-	if m.found == ready || m.found == unheard && !m.claimed {
-		return false
-	}
-	return (m.found == left || r.Dismissed() || r.Behind) && runsAnything(r)
-}
-
+// runsAnything says whether a resource is recorded as running on a node.
 func runsAnything(r command.NodeRecord) bool {
 	for h := range r.Histories() {
 		if h.Last().Running() {
@@ -41,7 +34,7 @@ func (c *Controller) claim(g *transition.Graph) (node, resource string) {
 			}
 			last := r.History(a.Resource.ID).Last()
 			if a.Task == string(resources.ActionStart) && a.Meta("clone") == "" && last.Running() || a.Task == string(resources.ActionPromote) && last.Promoted() {
-				c.member(r.Name).claimed = true
+				c.member(r.Name).turn(isClaimed)
 				return r.Name, a.Resource.ID
 			}
 		}

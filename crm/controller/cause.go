@@ -2,21 +2,20 @@ package controller
 
 import (
 	"fmt"
-	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/resources"
 )
 
-// This file finds the reasons that people read: why a node was fenced, and what the cluster waits for.
+// This file finds the reasons that people read: why a node was fenced.
 
 // fenceCause says in a few words what makes a node unclean.
 func (c *Controller) fenceCause(node string) string {
 	r := c.record(node)
-	switch m := c.nodes[node]; {
-	case m != nil && m.found == lost:
-		return "it has not answered since " + m.lostAt.UTC().Format(time.TimeOnly) + " UTC"
+	switch m := c.member(node); {
+	case m.life.unproven() || m.life == proven:
+		return m.lossCause
 	case !r.Exists():
 		return "it has not joined since the cluster was started"
 	case cib.True(r.Attribute("terminate")):

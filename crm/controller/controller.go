@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -69,12 +70,12 @@ type Controller struct {
 	notUntil time.Time // no plan before this time, unless a new fact comes
 	recheck  time.Time
 
-	proposals      map[int]proposal
-	proposalID     int
-	grace          time.Time // nodes never seen count as lost after this time
-	cancelsPending int       // proposals of cancelOldRecords that have no answer yet
+	proposals  map[int]proposal
+	proposalID int
+	grace      time.Time // nodes never seen count as lost after this time
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
 	fenceAttempts map[string]*attempts
+	starving      []*starving
 	blocked       []string // what tellBlocked has reported already
 
 	now     time.Time // of the Step under way
@@ -83,8 +84,7 @@ type Controller struct {
 
 // proposal is a proposed change that has no answer yet.
 type proposal struct {
-	state  *NodeState    // set when the change is a NodeState
-	action []Order       // the orders to send after a Pending is committed
+	change Change
 	done   func(ok bool) // called with the answer; may be nil
 }
 
@@ -94,13 +94,17 @@ func New(node string, plan Planner) *Controller {
 }
 
 // Step takes one event and returns what the caller must do, in this order. Now is
-// the wall clock time; the rules of the configuration are evaluated with it.
+// the wall clock time; the rules of the configuration are evaluated with it. It must have a monotonic reading,
+// as [time.Now] gives, because the wait for a watchdog is measured with it.
 func (c *Controller) Step(e Event, now time.Time) []Effect {
 	c.effects, c.now = nil, now
 	if el, ok := e.(Elected); ok {
 		c.elected(el, now)
 	}
 	if c.state == Off {
+		if w, ok := e.(LeaseWithheld); ok {
+			return []Effect{WatchdogDone{Caller: w.Caller, Err: errNotDC}}
+		}
 		return nil
 	}
 	switch e := e.(type) {
@@ -120,9 +124,9 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeLost:
 		c.nodeLost(e)
 	case NodeSilenced:
-		c.member(e.Node).silenced = true
+		c.member(e.Node).turn(isSilenced)
 	case NodeProven:
-		c.member(e.Node).proven = true
+		c.member(e.Node).turn(isProven)
 	case NodeLeft:
 		c.nodeLeft(e.Node)
 	case NodeRemoved:
@@ -136,6 +140,10 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		if c.run != nil {
 			c.run.written = append(c.run.written, e)
 		}
+	case Hearing:
+		c.heard(e)
+	case LeaseWithheld:
+		c.starving = append(c.starving, &starving{LeaseWithheld: e, since: now})
 	case FenceDone:
 		c.fenced(e)
 	case Proposed:
@@ -144,6 +152,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		c.want(e.Cause)
 		c.notUntil = time.Time{}
 	}
+	c.watchWatchdogs()
 	c.confirmWritten()
 	c.writeNodes()
 	c.writeSilence()
@@ -152,44 +161,59 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 }
 
 // Wake is the time at which the caller must call Step with a [Tick]; zero means never.
-func (c *Controller) Wake() time.Time {
-	switch c.state {
-	case Off:
-		return time.Time{}
-	case Waiting:
-		return c.grace
-	}
-	if c.run != nil {
-		at, _ := c.run.Deadline()
-		if more := c.nextJobAt(); !more.IsZero() && more.Before(at) {
-			return more
+func (c *Controller) Wake() (at time.Time) {
+	switch {
+	case c.state == Off:
+	case c.state == Waiting:
+		if c.now.Before(c.grace) {
+			at = c.grace
 		}
-		return at
+	case c.run != nil:
+		at, _ = c.run.Deadline()
+		at = earliest(at, c.nextJobAt())
+		if len(c.run.suspects) > 0 {
+			at = earliest(at, c.run.surveyAt)
+		}
+	case c.cause != "":
+		at = c.notUntil
+	default:
+		at = earliest(c.recheck, c.fenceAgain())
 	}
-	if c.cause != "" {
-		return c.notUntil
+	for _, s := range c.starving {
+		at = earliest(at, s.until)
 	}
-	if again := c.fenceAgain(); !again.IsZero() && again.Before(c.recheck) {
-		return again
+	return at
+}
+
+// earliest is the earlier of two times, where zero means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
 	}
-	return c.recheck
+	return a
 }
 
 func (c *Controller) elected(e Elected, now time.Time) {
+	if c.state != Off {
+		c.deposed("another term began")
+	}
 	*c = Controller{
-		node: c.node, plan: c.plan,
+		node: c.node, plan: c.plan, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, now: now,
 		cause: c.node + " became the DC",
 		grace: now.Add(options.Read(e.CIB.Configuration(), now).Span("dc-deadtime")),
 	}
-	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, proposal{})
+	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)
 	c.logEvent(Info, "elected DC", "term", e.Term)
 }
 
 func (c *Controller) deposed(cause string) {
 	if c.run != nil {
 		c.run.Terminate(cause)
+	}
+	for _, s := range c.starving {
+		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: errNotDC})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
 	*c = Controller{node: c.node, plan: c.plan, effects: c.effects}
@@ -232,8 +256,8 @@ func (c *Controller) advance(now time.Time) {
 			clear(c.fenceAttempts)
 		case c.cause == "" && c.fenceDue():
 			c.cause = fenceRetry
-		case c.cause == "" || now.Before(c.notUntil) || c.unwritten():
-			return
+		case c.cause == "" || now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0:
+			return // a plan made while news of a node is not in the CIB would have to be made again at once
 		default:
 			c.makePlan(now)
 			if c.run == nil {
@@ -253,7 +277,7 @@ func (c *Controller) makePlan(now time.Time) {
 		c.recheck = now.Add(holdOff)
 		return
 	}
-	c.recheck = now.Add(options.Read(c.cib.Configuration(), now).Span("cluster-recheck-interval"))
+	c.recheck = now.Add(c.options().Span("cluster-recheck-interval"))
 	if !p.RecheckBy.IsZero() && p.RecheckBy.After(now) && p.RecheckBy.Before(c.recheck) {
 		c.recheck = p.RecheckBy
 	}
@@ -303,11 +327,21 @@ func (c *Controller) finish(now time.Time) {
 	c.run, c.state = nil, Idle
 }
 
-// propose adds a proposal to the effects of this Step.
-func (c *Controller) propose(ch Change, p proposal) {
+// propose adds a proposal to the effects of this Step. done, unless it is nil, is called with the answer.
+func (c *Controller) propose(ch Change, done func(ok bool)) {
 	c.proposalID++
-	c.proposals[c.proposalID] = p
+	c.proposals[c.proposalID] = proposal{ch, done}
 	c.effects = append(c.effects, Propose{ID: c.proposalID, Change: ch})
+}
+
+// underWay returns the changes of one type that are proposed and have no answer yet, oldest first.
+func underWay[T Change](c *Controller) (changes []T) {
+	for _, id := range slices.Sorted(maps.Keys(c.proposals)) {
+		if ch, ok := c.proposals[id].change.(T); ok {
+			changes = append(changes, ch)
+		}
+	}
+	return changes
 }
 
 func (c *Controller) proposed(e Proposed, now time.Time) {
@@ -323,23 +357,15 @@ func (c *Controller) proposed(e Proposed, now time.Time) {
 	if p.done != nil {
 		p.done(e.OK)
 	}
-	for _, o := range p.action {
-		if c.run == nil || o.Transition != c.transition {
-			continue
-		}
-		if !e.OK {
-			c.confirm(o.Action, transition.ActionFailed)
-			continue
-		}
-		c.send(o)
-	}
 }
 
 // record is what the CIB says about a node.
 func (c *Controller) record(node string) command.NodeRecord { return command.RecordOf(c.cib, node) }
 
 // fencing says whether the cluster uses fencing. Then only fencing proves that a lost node runs nothing.
-func (c *Controller) fencing() bool { return options.Read(c.cib.Configuration(), c.now).Fencing() }
+func (c *Controller) fencing() bool { return c.options().Fencing() }
+
+func (c *Controller) options() options.Options { return options.Read(c.cib.Configuration(), c.now) }
 
 // log has the driver write a line to the log.
 func (c *Controller) log(level Level, message string, facts ...any) {

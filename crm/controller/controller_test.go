@@ -288,6 +288,7 @@ func TestBackBeforeTheDeviceAnswers(t *testing.T) {
 }
 
 func TestFailedFencingIsTriedAgainLater(t *testing.T) {
+	const maxFenceFailures = 10
 	s := newScript(t, "a b")
 	s.elect("a", "b")
 	fence := chain("stonith b", "start r a")

@@ -109,18 +109,15 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 }
 
 // expectedDown says whether the node is down, or going down, because the DC fenced it or told it to leave.
-func (c *Controller) expectedDown(node string) bool {
-	m := c.nodes[node]
-	return m != nil && (m.fenced || m.leaving)
-}
+func (c *Controller) expectedDown(node string) bool { return c.lifeOf(node).takenDown() }
 
 // cancelLeaving ends the departure of nodes that were about to leave and have withdrawn that wish.
 func (c *Controller) cancelLeaving(old *cib.CIB) {
 	for name, m := range c.nodes {
-		if !m.leaving || m.found != ready || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
+		if m.life != leaving || command.RecordOf(old, name).Attribute("shutdown") == "" || c.record(name).Attribute("shutdown") != "" {
 			continue
 		}
-		m.leaving = false
+		m.turn(stays)
 		if c.run == nil {
 			continue
 		}
@@ -284,7 +281,7 @@ func (c *Controller) confirmFenced() {
 		if p.Action.Task != transition.TaskFence {
 			continue
 		}
-		if m := c.nodes[p.Action.Node]; m != nil && m.fenced && c.record(p.Action.Node).Gone() {
+		if c.lifeOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
 			c.run.Confirm(p.Action.ID, transition.Succeeded)
 		}
 	}

@@ -67,13 +67,15 @@ func (ForgetHistory) change()  {}
 func (NewDC) change()          {}
 
 // Order sends an operation to a node. The driver sends it again until the node has
-// accepted it, has refused it ([OrderRefused]) or is lost.
+// accepted it, or has refused it ([OrderRefused]), or until a [Recall].
 type Order struct {
 	Node, NodeID string
 	Term         uint64
 	Transition   int
 	Action       transition.ActionID
 	Key          transition.Key
+	// Losses is how often the node had been lost in this term. After one more loss the order must not be sent.
+	Losses int
 	// Shutdown asks the node to leave; there is no operation then.
 	Shutdown bool
 	Op       resources.Op
@@ -81,14 +83,26 @@ type Order struct {
 	Attributes []cib.Attr
 }
 
+// Recall drops the orders that a node has not accepted yet: it is gone.
+type Recall struct{ Node string }
+
+// Survey asks what the DC hears; the driver answers at once with [Hearing]. It also asks these nodes for a beat.
+type Survey struct{ Ask []string }
+
+// WatchdogDone answers [LeaseWithheld]. The node's watchdog has surely reset it if Err is nil.
+type WatchdogDone struct {
+	Caller any
+	Err    error
+}
+
 // Fence asks for a node to be fenced; the driver answers with [FenceDone].
 type Fence struct {
-	Target, TargetID string
-	Action           string // "reboot", "off", "on"
-	Transition       int
-	ID               transition.ActionID
-	Timeout, Delay   time.Duration
-	Reason           string
+	Target         string
+	Action         string // "reboot", "off", "on"
+	Transition     int
+	ID             transition.ActionID
+	Timeout, Delay time.Duration
+	Reason         string
 }
 
 // SaveInput saves the input of a plan, so that "crm simulate" can repeat it.
@@ -122,9 +136,12 @@ const (
 	Warn
 )
 
-func (Propose) effect()   {}
-func (Order) effect()     {}
-func (Fence) effect()     {}
-func (SaveInput) effect() {}
-func (Decided) effect()   {}
-func (Tell) effect()      {}
+func (Propose) effect()      {}
+func (Order) effect()        {}
+func (Recall) effect()       {}
+func (Survey) effect()       {}
+func (WatchdogDone) effect() {}
+func (Fence) effect()        {}
+func (SaveInput) effect()    {}
+func (Decided) effect()      {}
+func (Tell) effect()         {}

@@ -6,6 +6,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/lease"
+	"systole/crm/quorum"
 	"systole/crm/transition"
 )
 
@@ -51,7 +52,7 @@ type NodeLoad struct {
 	Load Load
 }
 
-// NodeLost: the node has not answered for the detection time. That does not prove that it runs nothing.
+// NodeLost: the node has not answered for the detection time, or it answers and does not work. That does not prove that it runs nothing.
 type NodeLost struct {
 	Node string
 	// Trouble says in a sentence why the node counts as lost although it answers; "" if it is silent.
@@ -104,10 +105,27 @@ type FenceDone struct {
 	// ended every run of that boot, but no run of a later boot. 0 means that it has ended all of them.
 	Run    uint64
 	Reason string
-	// Answers says that nothing was done, because the target answers. That is no fault of a device.
-	Answers bool
 	// By is the value for [command.Fencing.By].
 	By string
+}
+
+// Hearing is what the DC hears at this moment. It answers a [Survey].
+type Hearing struct {
+	// Ages has the time since the last beat for each node that was heard in this term.
+	Ages map[string]time.Duration
+	// InOffice is how long this node has been DC, Punctual how long ago it was last held up or without its lease.
+	InOffice, Punctual time.Duration
+	Voters             quorum.Voters
+	DetectWithin, Beat time.Duration
+	// NoDoubt switches off the rule that asks a node again. Only tests set it, to show that they notice the missing rule.
+	NoDoubt bool
+}
+
+// LeaseWithheld: no fence device can reach the target, and it gets no more leases from now on, so that its watchdog
+// resets it. The controller answers with one [WatchdogDone], even while it is Off.
+type LeaseWithheld struct {
+	Target string
+	Caller any // is handed back
 }
 
 // Proposed is the outcome of a [Propose]. If OK is false, Reason says why.
@@ -123,21 +141,23 @@ type Reconsider struct{ Cause string }
 // Tick: the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
-func (Elected) event()      {}
-func (Deposed) event()      {}
-func (CIBChanged) event()   {}
-func (NodeReady) event()    {}
-func (NodeRecord) event()   {}
-func (NodeLoad) event()     {}
-func (NodeLost) event()     {}
-func (NodeSilenced) event() {}
-func (NodeProven) event()   {}
-func (NodeLeft) event()     {}
-func (NodeRemoved) event()  {}
-func (OrderRefused) event() {}
-func (Done) event()         {}
-func (Written) event()      {}
-func (FenceDone) event()    {}
-func (Proposed) event()     {}
-func (Reconsider) event()   {}
-func (Tick) event()         {}
+func (Elected) event()       {}
+func (Deposed) event()       {}
+func (CIBChanged) event()    {}
+func (NodeReady) event()     {}
+func (NodeRecord) event()    {}
+func (NodeLoad) event()      {}
+func (NodeLost) event()      {}
+func (NodeSilenced) event()  {}
+func (NodeProven) event()    {}
+func (NodeLeft) event()      {}
+func (NodeRemoved) event()   {}
+func (OrderRefused) event()  {}
+func (Done) event()          {}
+func (Written) event()       {}
+func (FenceDone) event()     {}
+func (Hearing) event()       {}
+func (LeaseWithheld) event() {}
+func (Proposed) event()      {}
+func (Reconsider) event()    {}
+func (Tick) event()          {}

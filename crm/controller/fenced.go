@@ -11,14 +11,9 @@ import (
 // This file handles the results of fencing: it confirms a success, and decides when a failed fencing is tried again. A
 // node must never count as fenced without a confirmed success.
 
-const (
-	// maxFenceFailures is the default of Pacemaker's stonith-max-attempts: after so many
-	// failures in a row a target is not fenced again until something changes.
-	maxFenceFailures = 10
-	// maxFenceWait is the longest pause between attempts; the pause doubles up to it. So a device that
-	// works again is used soon, and ten attempts take a minute and a half.
-	maxFenceWait = 16 * time.Second
-)
+// maxFenceWait is the longest pause between attempts; the pause doubles up to it. So a device that
+// works again is used soon, and ten attempts take a minute and a half.
+const maxFenceWait = 16 * time.Second
 
 // fenceRetry is the trigger of a transition that only tries a fencing once more.
 const fenceRetry = "fencing is tried again"
@@ -49,12 +44,12 @@ func (c *Controller) fenced(e FenceDone) {
 		if e.Action == 0 || why == "" {
 			why = "an administrator asked for it"
 		}
-		m.fencing = command.Fencing{At: c.now, Cause: why, By: e.By}
+		m.lastFenced = command.Fencing{At: c.now, Cause: why, By: e.By}
 		facts = append(facts, "cause", why)
 	}
 	c.logEvent(Info, "fenced", facts...)
-	if !e.On && (m.found != ready || e.Run == 0 || boot(m.incarnation) <= boot(e.Run)) {
-		m.found, m.proven, m.fenced = lost, true, true
+	if !e.On && (e.Run == 0 || boot(m.incarnation) <= boot(e.Run)) {
+		m.turn(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
 		if e.Transition != c.transition || e.Action == 0 {
@@ -77,15 +72,10 @@ func (c *Controller) fenceFailed(e FenceDone) {
 		c.fenceAttempts[e.Target] = a
 	}
 	a.failures++
-	wait := min(holdOff<<(a.failures-1), maxFenceWait)
-	a.due = a.failures < maxFenceFailures
+	wait := min(holdOff<<min(a.failures-1, 8), maxFenceWait)
+	a.due = a.failures < c.options().Count("stonith-max-attempts")
 	a.again = c.now.Add(wait)
 	switch {
-	case e.Answers:
-		c.logEvent(Info, "not fenced: the node answers", "target", e.Target)
-		if !c.member(e.Target).lostAt.IsZero() { // else it has just joined, and nobody was told that it is fenced
-			c.tell(command.Told{Kind: "fencing", Nodes: []string{e.Target}, Text: "Node " + e.Target + " answers again, so it is not fenced"})
-		}
 	case !a.due:
 		c.logEvent(Warn, "fencing failed too often: the cluster tries again after a change of the configuration or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
 		c.tellNotFenced(e, fmt.Sprintf("given up after %d attempts, until the configuration changes", a.failures))
@@ -119,17 +109,17 @@ func (c *Controller) failNotDue() {
 	c.run.notDue = nil
 }
 
-// mayFence says whether the next attempt to fence the target may begin now.
-func (c *Controller) mayFence(target string) bool {
+// attemptDue says whether the next attempt to fence the target may begin now.
+func (c *Controller) attemptDue(target string) bool {
 	a := c.fenceAttempts[target]
-	return a == nil || a.failures < maxFenceFailures && !c.now.Before(a.again)
+	return a == nil || a.failures < c.options().Count("stonith-max-attempts") && !c.now.Before(a.again)
 }
 
 // fenceAgain is when the next attempt is due; zero when none is.
 func (c *Controller) fenceAgain() (at time.Time) {
 	for _, a := range c.fenceAttempts {
-		if a.due && (at.IsZero() || a.again.Before(at)) {
-			at = a.again
+		if a.due {
+			at = earliest(at, a.again)
 		}
 	}
 	return at

@@ -4,8 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"systole/crm/options"
 )
 
 // This file limits how many actions each node gets at the same time, so that busy nodes can still send their beats.
@@ -41,7 +39,7 @@ func (c *Controller) limitJobs() {
 	if c.run == nil || c.run.graph.BatchLimit < 0 {
 		return
 	}
-	o := options.Read(c.cib.Configuration(), c.now)
+	o := c.options()
 	threshold := percent(o.Text("load-threshold"))
 	own, _ := strconv.Atoi(o.Text("node-action-limit"))
 	share := maxJobs
@@ -67,10 +65,7 @@ func (c *Controller) nextJobAt() (at time.Time) {
 		if !c.run.Held(name) || m.loadAt.IsZero() {
 			continue // it gets another job only when one ends
 		}
-		next := m.loadAt.Add((c.now.Sub(m.loadAt)/moreJobs + 1) * moreJobs)
-		if at.IsZero() || next.Before(at) {
-			at = next
-		}
+		at = earliest(at, m.loadAt.Add((c.now.Sub(m.loadAt)/moreJobs+1)*moreJobs))
 	}
 	return at
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -14,35 +15,35 @@ import (
 
 // member is what the DC has found out about one node in this term.
 type member struct {
-	found     found
-	proven    bool // the node is lost or has left, and it is certain that nothing runs there
-	silenced  bool // the node is lost, and the addresses that its kernel guard silences are silent
-	silencing bool // the record of that is proposed and not yet committed
-	proofBy   time.Time
-	lostAt    time.Time
-	// fenceCause is why the node is being fenced.
-	fenceCause    string
-	fencing       command.Fencing
+	life life
+
+	// What the node last said about itself; see [NodeReady].
 	incarnation   uint64
 	promise       lease.Record
-	quorumWithout bool // quorum survives while it is away
-	// fenced and leaving: the DC itself takes the node down, so its loss is expected.
-	fenced, leaving bool
-	claimed         bool // a plan wants to start elsewhere what still runs there; see behind.go
-	load            Load
-	loadAt          time.Time // when the node said so
+	quorumWithout bool
+	load          Load
+	loadAt        time.Time // when the node said so
+
+	losses    int       // how often it was lost
+	lossCause string    // what was seen of the last loss
+	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
 	// ran is what a lost node may have been running; see owner.go.
 	ran map[string]bool
+
+	fenceCause string // why the node is being fenced
+	lastFenced command.Fencing
 }
 
-type found uint8
+// turn is the only way to change a member's life.
+func (m *member) turn(t turn) { m.life = m.life.after(t) }
 
-const (
-	unheard found = iota
-	ready
-	lost
-	left
-)
+// lifeOf is the state of a node, without making it a member.
+func (c *Controller) lifeOf(node string) life {
+	if m := c.nodes[node]; m != nil {
+		return m.life
+	}
+	return unheard
+}
 
 func (c *Controller) member(node string) *member {
 	m := c.nodes[node]
@@ -55,15 +56,14 @@ func (c *Controller) member(node string) *member {
 
 func (c *Controller) nodeReady(e NodeReady) {
 	m := c.member(e.Node)
-	was := m.found
-	m.found, m.proven, m.incarnation = ready, false, e.Incarnation
-	m.fenced, m.leaving, m.claimed, m.ran = false, false, false, nil
-	m.promise, m.quorumWithout = e.Promise, e.QuorumWithout
-	delete(c.fenceAttempts, e.Node)
-	c.cancelOldRecords(e.Node)
-	if was == lost {
+	if m.life.unproven() || m.life == proven || m.life == fenced {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
+	m.turn(joins)
+	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
+	delete(c.fenceAttempts, e.Node)
+	c.spare(e.Node)
+	c.cancelOldRecords(e.Node)
 }
 
 // cancelOldRecords cancels what earlier DCs recorded as pending on a node. The node has
@@ -82,36 +82,40 @@ func (c *Controller) cancelOldRecords(node string) {
 			if op.Action() == resources.ActionMigrateTo {
 				c.reprobeTarget(h.Resource(), op.MigrationTarget())
 			}
-			c.cancelsPending++
-			c.propose(CancelPending{Node: node, Resource: h.Resource(), Operation: string(op.Action()), Interval: op.Interval(), Key: op.Key()},
-				proposal{done: func(bool) { c.cancelsPending-- }})
+			c.propose(CancelPending{Node: node, Resource: h.Resource(), Operation: string(op.Action()), Interval: op.Interval(), Key: op.Key()}, nil)
 		}
 	}
 }
 
 // nodeLost notes the loss and marks the node's actions as failed: their outcome is unknown.
 func (c *Controller) nodeLost(e NodeLost) {
-	node := e.Node
-	m := c.member(node)
-	m.found, m.silenced, m.proofBy, m.lostAt = lost, false, time.Time{}, c.now
+	m := c.member(e.Node)
+	m.turn(isLost)
+	m.losses++
+	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it has not answered since "+c.now.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
 	if e.Proof > 0 {
 		m.proofBy = c.now.Add(e.Proof + time.Second - 1)
 	}
-	c.rememberOwned(node)
-	c.logEvent(Warn, "node lost", "node", node)
-	c.abandon(node)
-	if !m.fenced && !m.leaving {
-		c.want("node " + node + " lost")
+	c.rememberOwned(e.Node)
+	facts := []any{"node", e.Node}
+	if e.Trouble != "" {
+		facts = append(facts, "cause", e.Trouble)
+	}
+	c.logEvent(Warn, "node lost", facts...)
+	c.abandon(e.Node)
+	if !m.life.takenDown() {
+		c.want("node " + e.Node + " lost")
 	}
 }
 
 // nodeLeft notes that a node has stopped everything and left in good order.
 func (c *Controller) nodeLeft(node string) {
 	m := c.member(node)
-	m.found, m.proven = left, true
+	m.turn(leaves)
 	c.logEvent(Info, "node left", "node", node)
+	c.spare(node)
 	c.abandon(node)
-	if !m.leaving {
+	if !m.life.takenDown() {
 		c.want("node " + node + " left")
 	}
 }
@@ -119,6 +123,7 @@ func (c *Controller) nodeLeft(node string) {
 // abandon ends the actions that are under way on a node that is no longer there. If the node was told
 // to leave, that has succeeded. Everything else counts as failed, because its outcome is unknown.
 func (c *Controller) abandon(node string) {
+	c.effects = append(c.effects, Recall{Node: node})
 	if c.run == nil {
 		return
 	}
@@ -137,14 +142,16 @@ func (c *Controller) abandon(node string) {
 // new about the node.
 func (c *Controller) desired(name string) (NodeState, bool) {
 	m := c.nodes[name]
-	if m == nil {
+	if c.lifeOf(name) == unheard {
 		return NodeState{}, false
 	}
-	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.fencing}}
+	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
 	cur := c.record(name)
+	// It went in good order, after everything that is managed had stopped. The record tells if an earlier DC arranged that.
+	orderly := m.life == dismissed || m.life == left || m.life == claimed || cur.Dismissed()
 	switch {
-	case m.found == ready:
-		s.Online, s.Expected = true, !m.leaving
+	case m.life.present():
+		s.Online, s.Expected = true, m.life == ready
 		s.Incarnation, s.Promise = m.incarnation, m.promise
 		s.Promise.Restart = c.restartGrant(cur, m)
 		// After a reboot nothing of what ran before is running. A node that was counted as
@@ -152,22 +159,20 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Clear = cur.Incarnation != 0 && boot(cur.Incarnation) != boot(m.incarnation)
 		s.Restarted = cur.Incarnation != 0 && cur.Incarnation != m.incarnation
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
-	case behind(cur, m) && !m.fenced:
+	case m.life == fenced:
+		s.Clear = true
+	case (orderly || cur.Behind) && runsAnything(cur):
 		s.Behind = true
-		if m.claimed || cur.Expected && cur.Behind {
+		if m.life == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencing()
 		}
-	case m.found == left || m.found == lost && m.proven && (m.fenced || !c.fencing()):
+	case orderly, m.life == proven && !c.fencing():
 		s.Clear = true
-	case m.found == lost && cur.Dismissed():
-		s.Clear = true // it was told to leave after everything had stopped there
-	case m.found == lost:
+	default:
 		s.Expected, s.Unproven = true, !c.fencing()
 		if s.Unproven {
 			s.ProofBy = m.proofBy
 		}
-	default:
-		return NodeState{}, false
 	}
 	return s, true
 }
@@ -185,8 +190,8 @@ func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Durati
 
 // othersAway says whether a node other than this one has a restart grant, or is about to.
 func (c *Controller) othersAway(node string) bool {
-	for _, p := range c.proposals {
-		if p.state != nil && p.state.Node != node && p.state.Promise.Restart > 0 {
+	for _, s := range underWay[NodeState](c) {
+		if s.Node != node && s.Promise.Restart > 0 {
 			return true
 		}
 	}
@@ -216,27 +221,15 @@ func (c *Controller) writeNodes() {
 		if s.Clear || s.Forget {
 			c.reprobeTargets(name)
 		}
-		c.propose(s, proposal{state: &s})
+		c.propose(s, nil)
 	}
 }
 
 // proposing says whether this state is the last one proposed for the node, and not yet answered.
 func (c *Controller) proposing(s NodeState) bool {
-	newest := 0
-	for id, p := range c.proposals {
-		if p.state != nil && p.state.Node == s.Node && id > newest {
-			newest = id
-		}
-	}
-	return newest > 0 && *c.proposals[newest].state == s
-}
-
-// unwritten says whether a node state is proposed and not yet in the CIB. A plan
-// made now would have to be made again at once.
-func (c *Controller) unwritten() bool {
-	for _, p := range c.proposals {
-		if p.state != nil {
-			return true
+	for _, last := range slices.Backward(underWay[NodeState](c)) {
+		if last.Node == s.Node {
+			return last == s
 		}
 	}
 	return false
@@ -249,14 +242,13 @@ func (c *Controller) unwritten() bool {
 // nodes that were never seen, because the plan would fence them.
 func (c *Controller) waitingFor(now time.Time) []string {
 	var out []string
-	shoots := c.fencing()
+	fences := c.fencing()
 	for _, name := range command.NodeNames(c.cib) {
-		m := c.nodes[name]
-		unseen := m == nil || m.found == unheard
+		unseen := c.lifeOf(name) == unheard
 		switch s, known := c.desired(name); {
 		case unseen && name == c.node:
 			out = append(out, name+": waits for the lease of this node itself")
-		case unseen && shoots && !c.record(name).Seen && now.Before(c.grace):
+		case unseen && fences && !c.record(name).Seen && now.Before(c.grace):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):
 			out = append(out, name+": its new state is being written to the CIB")
@@ -264,7 +256,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 			out = append(out, name+": has not answered in this term")
 		}
 	}
-	if c.cancelsPending > 0 {
+	if len(underWay[CancelPending](c)) > 0 {
 		out = append(out, "the orders of the earlier DC are being cancelled")
 	}
 	slices.Sort(out)
@@ -276,7 +268,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {
-		if m.found == lost && !m.proven && !m.proofBy.IsZero() && !c.fencing() {
+		if m.life.unproven() && !m.proofBy.IsZero() && !c.fencing() {
 			out = append(out, name+": is lost, and may still run something")
 		}
 	}

@@ -33,7 +33,7 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 			return false
 		default:
 			m := c.nodes[name]
-			had = had || c.stoppedNow(last) || m != nil && m.silenced && m.ran[op.Instance]
+			had = had || c.stoppedNow(last) || m != nil && (m.life == silenced || m.life == proven) && m.ran[op.Instance]
 		}
 	}
 	return had

@@ -24,6 +24,9 @@ type run struct {
 	fenceFailed bool
 	// notDue are fencings whose next attempt may not begin yet; see failNotDue.
 	notDue []transition.ActionID
+	// suspects are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
+	suspects []*suspect
+	surveyAt time.Time
 	// written are results that the CIB seen last may not have yet; see confirmWritten.
 	written []Written
 }
@@ -45,10 +48,28 @@ func (c *Controller) walk(now time.Time) {
 			}
 		}
 		if len(record) > 0 {
-			c.propose(Pending{Orders: record}, proposal{action: record})
+			c.sendRecorded(record)
 		}
 	}
 	c.failNotDue()
+	c.survey()
+}
+
+// sendRecorded has orders recorded as pending, and then sends them. If a node was lost meanwhile, its orders are not sent.
+// Their records stay, as if the orders had been lost on their way.
+func (c *Controller) sendRecorded(orders []Order) {
+	run := c.run
+	c.propose(Pending{Orders: orders}, func(ok bool) {
+		for _, o := range orders {
+			switch {
+			case c.run != run || !run.Awaits(o.Action):
+			case ok:
+				c.send(o)
+			default:
+				c.confirm(o.Action, transition.ActionFailed)
+			}
+		}
+	})
 }
 
 // start carries out one action. If the order must first be recorded as pending, start returns it instead of sending it.
@@ -64,12 +85,12 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 			break
 		}
 		o := c.order(a)
-		if m := c.nodes[o.Node]; m == nil || m.found != ready {
+		if !c.lifeOf(o.Node).present() {
 			c.run.refused = true
 			c.confirm(a.ID, transition.ActionFailed)
 			break
 		}
-		if mayActivate(o.Op.Action) {
+		if o.Op.Action.MayActivate() {
 			return o, true
 		}
 		c.send(o)
@@ -90,31 +111,16 @@ func (c *Controller) recorded(a *transition.Action) bool {
 	return false
 }
 
-// mayActivate says whether an operation can make a resource active. If its result is lost, the
-// resource may be running.
-func mayActivate(a resources.Action) bool {
-	switch a {
-	case resources.ActionStart, resources.ActionPromote, resources.ActionMigrateTo, resources.ActionMigrateFrom:
-		return true
-	}
-	return false
-}
-
 func (c *Controller) startCluster(a *transition.Action) {
 	switch a.Task {
 	case transition.TaskFence:
-		if !c.mayFence(a.Node) {
-			c.run.notDue = append(c.run.notDue, a.ID)
+		c.startFencing(a)
+	case transition.TaskShutdown:
+		if !c.lifeOf(a.Node).present() {
+			c.confirm(a.ID, transition.ActionFailed)
 			return
 		}
-		why := c.fenceCause(a.Node)
-		c.member(a.Node).fenceCause = why
-		c.effects = append(c.effects, Fence{
-			Target: a.Node, TargetID: a.NodeID, Action: fenceAction(a), Transition: c.transition, ID: a.ID,
-			Timeout: actionTimeout(a), Delay: metaSeconds(a, "start_delay"), Reason: why,
-		})
-	case transition.TaskShutdown:
-		c.member(a.Node).leaving = true
+		c.member(a.Node).turn(isToldToLeave)
 		o := c.order(a)
 		o.Shutdown = true
 		c.writeNodes() // expected=down before it goes
@@ -139,7 +145,7 @@ func (c *Controller) forget(a *transition.Action) {
 // proposeAction carries out an action that only changes the CIB.
 func (c *Controller) proposeAction(a *transition.Action, ch Change) {
 	number := c.transition
-	c.propose(ch, proposal{done: func(ok bool) {
+	c.propose(ch, func(ok bool) {
 		if c.run == nil || c.transition != number {
 			return
 		}
@@ -148,7 +154,7 @@ func (c *Controller) proposeAction(a *transition.Action, ch Change) {
 		} else {
 			c.confirm(a.ID, transition.ActionFailed)
 		}
-	}})
+	})
 }
 
 func (c *Controller) send(o Order) {
@@ -175,6 +181,7 @@ func (c *Controller) order(a *transition.Action) Order {
 	if a.Router != "" {
 		o.Node = a.Router
 	}
+	o.Losses = c.member(o.Node).losses
 	if a.Resource == nil {
 		return o
 	}
@@ -214,8 +221,8 @@ func (c *Controller) refused(e OrderRefused) {
 	}
 	c.log(Warn, "a node refused an order", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 	c.run.refused = true
-	if mayActivate(o.Op.Action) { // the node did not begin it, so the pending record is wrong
-		c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, proposal{})
+	if o.Op.Action.MayActivate() { // the node did not begin it, so the pending record is wrong
+		c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, nil)
 	}
 	c.confirm(e.Action, transition.ActionFailed)
 }
@@ -259,15 +266,3 @@ func metaMillis(a *transition.Action, name string) time.Duration {
 	}
 	return time.Duration(n) * time.Millisecond
 }
-
-// metaSeconds reads a number of seconds, with or without unit.
-func metaSeconds(a *transition.Action, name string) time.Duration {
-	n, err := strconv.ParseInt(strings.TrimSuffix(a.Meta(name), "s"), 10, 64)
-	if err != nil || n < 0 {
-		return 0
-	}
-	return time.Duration(n) * time.Second
-}
-
-// actionTimeout is the action's own timeout; the run adds cluster-delay.
-func actionTimeout(a *transition.Action) time.Duration { return metaMillis(a, "timeout") }

@@ -17,15 +17,16 @@ const NoTransition = "00000000-0000-0000-0000-000000000000"
 // the whole give-up bound has passed.
 func (c *Controller) writeSilence() {
 	for _, name := range command.NodeNames(c.cib) {
-		m := c.nodes[name]
-		if m == nil || m.found != lost || !m.silenced || m.silencing || m.proven || c.fencing() {
+		if c.lifeOf(name) != silenced || c.fencing() || slices.ContainsFunc(underWay[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
 			continue
 		}
-		if silent := silencedOn(c.record(name)); len(silent) > 0 {
-			m.silencing = true
-			c.propose(Silenced{Node: name, NodeID: command.NodeID(c.cib, name), Resources: silent}, proposal{done: func(ok bool) {
-				m.silencing, m.silenced = false, m.silenced && ok // if it was refused, these resources wait for the whole bound too
-			}})
+		m, r := c.nodes[name], c.record(name)
+		if ids := silencedOn(r); len(ids) > 0 {
+			c.propose(Silenced{Node: name, NodeID: r.ID, Resources: ids}, func(ok bool) {
+				if !ok {
+					m.turn(silenceRefused)
+				}
+			})
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (c *Controller) mayBeJoining(nodes []string) bool {
 // node is silent: most of what is blocked then goes on by itself.
 func (c *Controller) tellBlocked(intents []transition.Intent) {
 	for _, m := range c.nodes {
-		if m.found == lost && !m.proven {
+		if m.life.unproven() {
 			return
 		}
 	}

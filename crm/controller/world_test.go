@@ -29,6 +29,8 @@ type script struct {
 	fences  []Fence
 	waiting []Propose
 	lines   []string
+	hearing Hearing // the answer to a Survey
+	dogs    []WatchdogDone
 }
 
 func newScript(t *testing.T, nodes string, options ...string) *script {
@@ -48,6 +50,7 @@ func newScript(t *testing.T, nodes string, options ...string) *script {
 	if s.cib, err = cib.ParseCIB([]byte(b.String())); err != nil {
 		t.Fatal(err)
 	}
+	s.hearing = Hearing{Voters: []string{"a"}, InOffice: time.Hour, Punctual: 2 * time.Hour, DetectWithin: 400 * time.Millisecond, Beat: 50 * time.Millisecond}
 	s.ctl = New("a", s.plan)
 	return s
 }
@@ -96,6 +99,13 @@ func (s *script) step(e Event) {
 		case Fence:
 			s.fences = append(s.fences, eff)
 			s.lines = append(s.lines, "fence "+eff.Target+" "+eff.Action)
+		case Survey:
+			for _, node := range eff.Ask {
+				s.lines = append(s.lines, "ask "+node)
+			}
+			defer s.step(s.hearing)
+		case WatchdogDone:
+			s.dogs = append(s.dogs, eff)
 		case Decided:
 			if eff.Level == Warn {
 				s.lines = append(s.lines, "warn "+eff.Message)

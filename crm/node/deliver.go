@@ -34,12 +34,8 @@ const (
 
 // order hands an order to the goroutine that delivers it.
 func (d *driver) order(o controller.Order) {
-	if d.gone[o.Node] {
-		d.post(controller.OrderRefused{Transition: o.Transition, Action: o.Action, Reason: o.Node + " is lost"})
-		return
-	}
 	c := d.n.CIB()
-	d.toNode(o.Node).post(&parcel{losses: d.losses[o.Node], orderMessage: orderMessage{
+	d.toNode(o.Node).post(&parcel{losses: o.Losses, orderMessage: orderMessage{
 		Incarnation: command.RecordOf(c, o.Node).Incarnation,
 		DC:          d.n.cfg.Name, Term: o.Term, Transition: o.Transition, Action: int(o.Action), Key: o.Key.String(),
 		Op: o.Op, Shutdown: o.Shutdown, StopTimeout: d.n.configured.stopTimeout(c, o.Op),

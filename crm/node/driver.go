@@ -32,11 +32,7 @@ type driver struct {
 	proposals *queue[controller.Propose]
 	orders    map[string]orders // by node
 	sending   chan struct{}     // has one item for each message with orders that is on its way
-	// gone are nodes that were lost or have left and are not back yet: nothing is sent to them.
-	gone map[string]bool
-	// losses counts how often each node was lost in this term, as far as this goroutine knows.
-	losses map[string]int
-	loads  sync.Map // node → toldLoad
+	loads     sync.Map          // node → toldLoad
 }
 
 // orders are those that one node has not accepted yet. They are dropped when the node is lost.
@@ -94,27 +90,18 @@ func (d *driver) run(ctx context.Context) {
 	}
 }
 
-// beforeStep starts and ends what belongs to a term as DC, or to a node that is there.
+// beforeStep starts and ends what belongs to a term as DC.
 func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
 	switch e := e.(type) {
 	case controller.Elected:
 		d.endTerm("another term began")
 		d.term, d.end = context.WithCancelCause(ctx)
-		d.orders, d.gone, d.losses = map[string]orders{}, map[string]bool{}, map[string]int{}
+		d.orders = map[string]orders{}
 		d.proposals = newQueue[controller.Propose]()
 		term, proposals := d.term, d.proposals
 		d.wait.Go(func() { d.commit(term, proposals) })
 	case controller.Deposed:
 		d.endTerm(e.Cause)
-	case controller.NodeReady:
-		delete(d.gone, e.Node)
-	case controller.NodeLost:
-		d.losses[e.Node]++
-		d.giveUpOn(e.Node)
-	case controller.NodeLeft:
-		d.giveUpOn(e.Node)
-	case controller.NodeRemoved:
-		d.giveUpOn(e.Node)
 	}
 }
 
@@ -127,7 +114,6 @@ func (d *driver) endTerm(cause string) {
 
 // giveUpOn stops sending orders to a node that is gone.
 func (d *driver) giveUpOn(node string) {
-	d.gone[node] = true
 	if o, ok := d.orders[node]; ok {
 		o.cancel()
 		delete(d.orders, node)
@@ -144,6 +130,12 @@ func (d *driver) step(e controller.Event) {
 			d.order(f)
 		case controller.Fence:
 			d.fence(f)
+		case controller.Recall:
+			d.giveUpOn(f.Node)
+		case controller.Survey:
+			defer func() { d.step(d.survey(f.Ask)) }()
+		case controller.WatchdogDone:
+			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
 			d.save(f)
 		case controller.Tell:

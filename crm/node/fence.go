@@ -61,7 +61,7 @@ func (n *Node) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request
 	if !errors.Is(err, fencing.ErrNoDevice) || r.Action == "on" {
 		return run, delegate, err
 	}
-	if starved := n.fenceByWatchdog(ctx, c, r.Target); starved != nil {
+	if starved := n.fenceByWatchdog(ctx, r.Target); starved != nil {
 		return run, "", fmt.Errorf("%w, and %w", err, starved)
 	}
 	return run, byWatchdog, nil

@@ -120,24 +120,6 @@ func TestOrdersKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// What is planned for a node whose loss is already known is not sent: it would wait for the node's return.
-func TestNothingIsSentToALostNode(t *testing.T) {
-	d := &driver{events: newQueue[controller.Event](), gone: map[string]bool{}, orders: map[string]orders{}}
-	d.giveUpOn("b")
-	d.order(controller.Order{Node: "b", Transition: 3, Action: 4})
-	events := d.events.take()
-	if len(events) != 1 {
-		t.Fatalf("events %v, want one refusal", events)
-	}
-	if r, ok := events[0].(controller.OrderRefused); !ok || r.Transition != 3 || r.Action != 4 {
-		t.Errorf("event %+v, want the refusal of action 4 of transition 3", events[0])
-	}
-	d.beforeStep(t.Context(), controller.NodeReady{Node: "b"})
-	if d.gone["b"] {
-		t.Error("a node that is ready again is still counted as gone")
-	}
-}
-
 // Orders one after the other use one connection: each new one costs a handshake at both ends.
 func TestOrdersShareAConnection(t *testing.T) {
 	var opened atomic.Int32

@@ -7,13 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/controller"
 	"systole/crm/isotime"
-	"systole/crm/lease"
 )
 
 // This file fences nodes without a fence device, by their own watchdog. The daemon keeps its machine's watchdog from
@@ -107,25 +106,6 @@ func watchdogsEverywhere(c *cib.CIB) bool {
 	return have
 }
 
-// watchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
-// stonith-watchdog-timeout, or twice the watchdog's own time-out if that is longer or the option is negative: the
-// daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant adds to it.
-func watchdogWait(c *cib.CIB, target string) (time.Duration, error) {
-	own := command.RecordOf(c, target).Watchdog
-	text := optionsOf(c).Text("stonith-watchdog-timeout")
-	wait, err := isotime.ParseInterval(text)
-	if number(text) >= 0 && (err != nil || wait == 0) {
-		return 0, fmt.Errorf("the cluster does not use its watchdog, because stonith-watchdog-timeout is 0")
-	}
-	if own == 0 {
-		return 0, fmt.Errorf("%s has no watchdog (watchdog in its systole.conf)", target)
-	}
-	if command.RecordOf(c, target).Promise.Policy == lease.PolicyIgnore {
-		return 0, fmt.Errorf("%s does not need a lease (no-quorum-policy=ignore, or maintenance), so its watchdog does not reset it", target)
-	}
-	return max(wait, 2*own) + lease.Stretch(command.RecordOf(c, target).Promise.Restart), nil
-}
-
 // watchdogTooShort refuses a change that sets stonith-watchdog-timeout to less than a node's watchdog needs. The DC would
 // wait longer anyway, and nobody would know why.
 func (n *Node) watchdogTooShort(e command.Entry) error {
@@ -148,23 +128,22 @@ func (n *Node) watchdogTooShort(e command.Entry) error {
 }
 
 // fenceByWatchdog gives a node no more leases and waits until its watchdog has reset it.
-func (n *Node) fenceByWatchdog(ctx context.Context, c *cib.CIB, target string) error {
+func (n *Node) fenceByWatchdog(ctx context.Context, target string) error {
 	if target == n.cfg.Name {
 		if err := n.store.HandOver(ctx); err != nil {
 			return fmt.Errorf("only another DC can fence %s by its watchdog: %w", target, err)
 		}
 		return fmt.Errorf("the next DC fences %s by its watchdog", target)
 	}
-	wait, err := watchdogWait(c, target)
-	if err != nil {
-		return err
-	}
 	defer n.unleased.add(target)()
-	n.log.Info("waiting for the target's watchdog", "target", target, "wait", wait)
-	if !sleep(ctx, wait) {
+	done := make(chan error, 1)
+	n.driver.post(controller.LeaseWithheld{Target: target, Caller: done})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	return nil
 }
 
 // unleased has the nodes that get no lease at the moment.

@@ -19,6 +19,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/isotime"
 	"systole/crm/rules"
+	"systole/crm/score"
 )
 
 // Bootstrap is the id of the set that wins over all others.
@@ -130,6 +131,14 @@ func (o Options) Span(name string) time.Duration {
 	}
 	d, _ := isotime.ParseInterval(standard(name))
 	return d
+}
+
+// Count is an option that is a number of times, up to INFINITY. What is not a number above zero counts as the default.
+func (o Options) Count(name string) int {
+	if n := score.ParseOr(o.values[Name(name)], 0); n > 0 {
+		return int(n)
+	}
+	return int(score.ParseOr(standard(name), 0))
 }
 
 // Fencing says whether nodes that cannot be trusted are fenced, so that nothing else proves that they are silent.

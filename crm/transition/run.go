@@ -364,6 +364,12 @@ func (r *Run) canStart() bool {
 	return false
 }
 
+// Awaits says whether an action is in flight.
+func (r *Run) Awaits(id ActionID) bool {
+	i, ok := r.position[id]
+	return ok && r.progress[i] == inFlight
+}
+
 // InFlight are the actions started and not confirmed, in the order they were started.
 func (r *Run) InFlight() []Pending { return slices.Clone(r.flight) }
 

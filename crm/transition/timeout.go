@@ -26,8 +26,11 @@ func (g *Graph) Patience(a *Action) time.Duration {
 	default:
 		timeout = resources.DefaultTimeout
 	}
-	return timeout + metaMillis(a, "start_delay") + duration(g.ClusterDelay, DefaultClusterDelay)
+	return timeout + metaMillis(a, "start_delay") + a.FencingDelay() + duration(g.ClusterDelay, DefaultClusterDelay)
 }
+
+// FencingDelay is how long a fencing waits because of priority-fencing-delay.
+func (a *Action) FencingDelay() time.Duration { return duration(a.Meta("priority_fencing_delay"), 0) }
 
 // NoWait tells that an action counts as done once it was sent (CRM_meta_op_no_wait).
 func (a *Action) NoWait() bool { return a.Meta("op_no_wait") == "true" }

@@ -1,0 +1,173 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/transition"
+)
+
+// This file decides when a fencing that the plan wants may begin. If the DC does not hear a node, that may be the DC's own
+// fault: its machine stood still, a firewall drops its datagrams, or a switch lost those of several nodes. Such a DC must not
+// fence one healthy node after the other. A single node that is lost while the DC works well is fenced at once.
+
+// firstBeat is how long a node that joins may take until its first beat: it must first get the log and write it to its disk.
+const firstBeat = 5 * time.Second
+
+// doubt is what a wanted fencing waits for.
+type doubt uint8
+
+const (
+	surveying   doubt = iota // the first [Hearing]
+	outnumbered              // beats from a majority of the voters
+	asking                   // an answer of the target, for a limited time
+	decided                  // nothing: the fencing begins
+)
+
+// suspect is the target of a fencing that the transition has reached and the DC has not ordered yet.
+type suspect struct {
+	Fence
+	// online says that the target is fenced although it answers: it could not stop a resource, or somebody asked for it.
+	online bool
+	doubt  doubt
+	until  time.Time // the end of asking
+}
+
+// startFencing begins the action that fences or unfences a node.
+func (c *Controller) startFencing(a *transition.Action) {
+	if !c.attemptDue(a.Node) {
+		c.run.notDue = append(c.run.notDue, a.ID)
+		return
+	}
+	m := c.member(a.Node)
+	m.fenceCause = c.fenceCause(a.Node)
+	f := Fence{Target: a.Node, Action: fenceAction(a), Transition: c.transition, ID: a.ID,
+		Timeout: metaMillis(a, "timeout"), Delay: a.FencingDelay(), Reason: m.fenceCause}
+	if f.Action == "on" {
+		c.effects = append(c.effects, f)
+		return
+	}
+	c.run.suspects = append(c.run.suspects, &suspect{Fence: f, online: c.record(a.Node).Online})
+	c.run.surveyAt = c.now
+	if m.life.present() {
+		c.spare(a.Node) // it is back, and the CIB does not show that yet
+	}
+}
+
+// survey asks the driver what the DC hears, if a suspect waits for that.
+func (c *Controller) survey() {
+	c.run.suspects = slices.DeleteFunc(c.run.suspects, func(s *suspect) bool { return !c.run.Awaits(s.ID) })
+	if len(c.run.suspects) == 0 || c.now.Before(c.run.surveyAt) {
+		return
+	}
+	var ask []string
+	for _, s := range c.run.suspects {
+		if s.doubt == asking {
+			ask = append(ask, s.Target)
+		}
+	}
+	c.effects = append(c.effects, Survey{Ask: ask})
+	c.run.surveyAt = c.now.Add(holdOff) // the answer sets the real time
+}
+
+// heard orders the fencings that are beyond doubt now.
+func (c *Controller) heard(h Hearing) {
+	if c.run == nil {
+		return
+	}
+	c.run.surveyAt = c.now.Add(h.Beat)
+	c.run.suspects = slices.DeleteFunc(c.run.suspects, func(s *suspect) bool {
+		if !c.run.Awaits(s.ID) {
+			return true
+		}
+		was := s.doubt
+		switch s.doubt = c.weigh(s, h); {
+		case s.doubt == decided:
+			c.effects = append(c.effects, s.Fence)
+		case s.doubt == asking && was != asking:
+			c.run.surveyAt = c.now
+		case s.doubt == asking:
+			c.run.surveyAt = earliest(c.run.surveyAt, s.until)
+		}
+		return s.doubt == decided
+	})
+}
+
+// weigh returns what the fencing of a suspect waits for next.
+func (c *Controller) weigh(s *suspect, h Hearing) doubt {
+	switch {
+	case s.doubt == asking && c.now.Before(s.until):
+		return asking
+	case h.minority(c.node):
+		if s.doubt != outnumbered {
+			c.log(Warn, "not fencing yet: this DC does not hear a majority of the voters, although they are alive; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)
+		}
+		return outnumbered
+	case s.doubt == asking:
+		return decided
+	case !c.record(s.Target).Seen: // its daemon may be starting
+		s.until = c.now.Add(firstBeat)
+	case s.doubt == outnumbered: // the first beats of the others may be on their way
+		s.until = c.now.Add(h.DetectWithin)
+	case s.online || h.NoDoubt || !c.doubtful(s.Target, h):
+		return decided
+	default:
+		c.log(Info, "asking once more before fencing: several nodes fell silent at once, or this DC was late", "target", s.Target)
+		s.until = c.now.Add(h.DetectWithin)
+	}
+	return asking
+}
+
+// spare takes back the fencing of a node that was wanted for its loss and has not been ordered yet.
+func (c *Controller) spare(node string) {
+	if c.run == nil {
+		return
+	}
+	for _, s := range c.run.suspects {
+		if s.Target != node || s.online || !c.run.Awaits(s.ID) {
+			continue
+		}
+		c.logEvent(Info, "not fenced: the node answers", "target", node)
+		if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
+			c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " answers again, so it is not fenced"})
+		}
+		c.want("node " + node + " answers")
+		c.confirm(s.ID, transition.ActionFailed)
+	}
+}
+
+// doubtful says whether a node's silence may have another cause than the node: this DC was held up since it last heard
+// the node, or other nodes fell silent at the same moment.
+func (c *Controller) doubtful(target string, h Hearing) bool {
+	silence := h.silence(target)
+	if h.Punctual <= silence {
+		return true
+	}
+	return slices.ContainsFunc(command.NodeNames(c.cib), func(other string) bool {
+		return other != target && other != c.node && !h.hears(other) && !c.record(other).Gone() &&
+			(h.silence(other)-silence).Abs() < h.DetectWithin/2
+	})
+}
+
+// minority says whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so
+// the fault is then the DC's own.
+func (h Hearing) minority(dc string) bool {
+	return !h.Voters.Met(func(voter string) bool { return voter == dc || h.hears(voter) })
+}
+
+// hears says whether a node was heard in the last half of detect-within. It is half for this reason: if all datagrams stop,
+// the last beats of all nodes came at nearly the same time. When the first node has been silent for the whole detect-within, the
+// others must already count as silent here. A healthy node would have to lose four beats in a row for that.
+func (h Hearing) hears(node string) bool {
+	age, heard := h.Ages[node]
+	return heard && age < h.DetectWithin/2
+}
+
+// silence is how long a node has not been heard. For one that was not heard in this term it counts from the election.
+func (h Hearing) silence(node string) time.Duration {
+	if age, heard := h.Ages[node]; heard {
+		return age
+	}
+	return h.InOffice
+}

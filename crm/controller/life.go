@@ -1,0 +1,72 @@
+package controller
+
+// This file has the life of a member as a DC sees it within one term: its states, and the only ways from one to another.
+
+// life is the state of a member.
+type life uint8
+
+const (
+	unheard   life = iota // nothing is known in this term: what the CIB says holds
+	ready                 // it has acknowledged the term and takes orders
+	leaving               // it was told to leave, after everything had stopped there
+	dismissed             // it was told to leave and is gone, with or without a last word
+	left                  // it has stopped everything by itself and said so
+	claimed               // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
+	lost                  // it does not answer or does not work, and may still run everything
+	silenced              // it is lost, and the addresses that its kernel guard silences are silent
+	proven                // it is lost, and its lease and its give-up bound are over
+	fenced                // a fence device, its watchdog or an administrator has confirmed that it is off
+	lives                 // the number of states
+)
+
+// turn is something that happens to a member.
+type turn uint8
+
+const (
+	joins          turn = iota // [NodeReady]
+	isToldToLeave              // the transition has reached its shutdown
+	stays                      // it withdraws its request to leave
+	leaves                     // [NodeLeft]
+	isClaimed                  // see behind.go
+	isLost                     // [NodeLost]
+	isSilenced                 // [NodeSilenced]
+	silenceRefused             // the log did not take the record of what is silenced: that waits for the proof too
+	isProven                   // [NodeProven]
+	isFenced                   // a successful [FenceDone] for its present boot
+	turns                      // the number of turns
+)
+
+// transitions has the next state for each state and turn. A turn that is not listed changes nothing.
+var transitions = [lives]map[turn]life{
+	unheard:   {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isClaimed: claimed},
+	ready:     {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isToldToLeave: leaving},
+	leaving:   {joins: ready, isFenced: fenced, leaves: dismissed, isLost: dismissed, stays: ready},
+	dismissed: {joins: ready, isFenced: fenced, isClaimed: claimed},
+	left:      {joins: ready, isFenced: fenced, isLost: lost, isClaimed: claimed},
+	claimed:   {joins: ready, isFenced: fenced},
+	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven},
+	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven},
+	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed},
+	fenced:    {joins: ready},
+}
+
+// after is the state that follows a turn.
+func (l life) after(t turn) life {
+	if next, listed := transitions[l][t]; listed {
+		return next
+	}
+	return l
+}
+
+// present says whether the member takes orders.
+func (l life) present() bool { return l == ready || l == leaving }
+
+// unproven says whether the member is lost and may still run something.
+func (l life) unproven() bool { return l == lost || l == silenced }
+
+// takenDown says whether the DC itself takes the member down, so that its going is no news.
+func (l life) takenDown() bool { return l == leaving || l == dismissed || l == fenced }
+
+func (l life) String() string {
+	return [lives]string{"unheard", "ready", "leaving", "dismissed", "left", "claimed", "lost", "silenced", "proven", "fenced"}[l]
+}

@@ -1,0 +1,59 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"systole/crm/isotime"
+	"systole/crm/lease"
+)
+
+// This file decides when a node that gets no more leases has surely been reset by its own watchdog. It relies only on what that
+// node has written into its record, never on the option have-watchdog.
+
+// starving is a node whose watchdog the DC waits for.
+type starving struct {
+	LeaseWithheld
+	since, until time.Time
+}
+
+// watchWatchdogs answers the waits that are over. When one is due, its length is computed again, because the record of the
+// node or the option may have changed meanwhile.
+func (c *Controller) watchWatchdogs() {
+	c.starving = slices.DeleteFunc(c.starving, func(s *starving) bool {
+		if c.now.Before(s.until) {
+			return false
+		}
+		wait, err := c.watchdogWait(s.Target)
+		if s.until = s.since.Add(wait); err == nil && c.now.Before(s.until) {
+			c.log(Info, "waiting for the target's watchdog", "target", s.Target, "wait", wait)
+			return false
+		}
+		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: err})
+		return true
+	})
+}
+
+// errNotDC ends the wait for a watchdog: another DC may grant the node a lease.
+var errNotDC = errors.New("this node is no longer DC")
+
+// watchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
+// stonith-watchdog-timeout, or twice the watchdog's own timeout if that is longer or the option is negative: the
+// daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant adds to it.
+func (c *Controller) watchdogWait(target string) (time.Duration, error) {
+	r := c.record(target)
+	text := c.options().Text("stonith-watchdog-timeout")
+	wait, err := isotime.ParseInterval(text)
+	switch number, _ := strconv.Atoi(text); {
+	case number >= 0 && (err != nil || wait == 0):
+		return 0, errors.New("the cluster does not use its watchdog, because stonith-watchdog-timeout is 0")
+	case r.Watchdog == 0:
+		return 0, fmt.Errorf("%s has no watchdog (watchdog in its systole.conf)", target)
+	case r.Promise.Policy == lease.PolicyIgnore:
+		return 0, fmt.Errorf("%s does not need a lease (no-quorum-policy=ignore, or maintenance), so its watchdog does not reset it", target)
+	}
+	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart), nil
+}
