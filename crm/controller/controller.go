@@ -103,7 +103,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	}
 	if c.state == Off {
 		if w, ok := e.(LeaseWithheld); ok {
-			return []Effect{WatchdogDone{Caller: w.Caller, Err: errNotDC}}
+			return []Effect{WatchdogDone{Caller: w.Caller, Err: ErrDeposed}}
 		}
 		return nil
 	}
@@ -213,7 +213,7 @@ func (c *Controller) deposed(cause string) {
 		c.run.Terminate(cause)
 	}
 	for _, s := range c.starving {
-		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: errNotDC})
+		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: ErrDeposed})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
 	*c = Controller{node: c.node, plan: c.plan, effects: c.effects}

@@ -255,9 +255,7 @@ func TestFencedBeforeItEverJoined(t *testing.T) {
 	s := newScript(t, "a b")
 	s.next(chain("stonith b", "start r a"))
 	s.elect("a")
-	s.now = s.now.Add(time.Minute)
-	s.step(Tick{})
-	s.commit()
+	s.pass(time.Minute)
 	if len(s.fences) != 1 {
 		t.Fatalf("fenced %d times: %v", len(s.fences), s.lines)
 	}
@@ -284,6 +282,82 @@ func TestBackBeforeTheDeviceAnswers(t *testing.T) {
 		if online := s.ctl.record("b").Online; online != back || s.ctl.state != Idle {
 			t.Errorf("run %d: online %v, want %v; the DC is %v\n%s", run, online, back, s.ctl.state, s.cib.Status())
 		}
+	}
+}
+
+// The device has ended an earlier boot. That says nothing about the boot that is lost now.
+func TestBackAndLostBeforeTheDeviceAnswers(t *testing.T) {
+	s := newScript(t, "a b")
+	s.elect("a", "b")
+	s.next(chain("stonith b", "start r a"))
+	s.step(NodeLost{Node: "b"})
+	s.commit()
+	s.step(NodeReady{Node: "b", Incarnation: 131072, Promise: lease.Record{Policy: lease.PolicyStop}})
+	s.commit()
+	s.step(NodeLost{Node: "b"})
+	s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, OK: true, Run: 131071})
+	s.commit()
+	if _, ordered := s.orders["start r a"]; ordered || s.ctl.record("b").Gone() {
+		t.Errorf("r was ordered: %v; the CIB says of b: %v", ordered, s.ctl.record("b"))
+	}
+}
+
+func TestStonithMaxAttempts(t *testing.T) {
+	for value, want := range map[string]int{"1": 1, "2": 2, "12": 12, "INFINITY": 20, "0": 10} {
+		s := newScript(t, "a b", "stonith-max-attempts", value)
+		s.elect("a", "b")
+		s.plans = slices.Repeat([]func(*transition.Graph){chain("stonith b")}, 100)
+		s.step(NodeLost{Node: "b"})
+		s.commit()
+		for i := 0; i < len(s.fences) && i < 19; i++ {
+			s.step(FenceDone{Target: "b", Transition: s.fences[i].Transition, Action: s.fences[i].ID, Reason: "no power"})
+			s.pass(maxFenceWait)
+		}
+		if len(s.fences) != want {
+			t.Errorf("stonith-max-attempts=%s: %d attempts, want %d", value, len(s.fences), want)
+		}
+	}
+}
+
+// An order whose node is lost while the order is being recorded would wait for the node's return.
+func TestNothingIsSentToALostNode(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	s.next(func(g *transition.Graph) { chain("start r b", "start q a")(g); g.Synapses[1].Inputs = nil })
+	s.saw()
+	s.step(Reconsider{Cause: "a test"})
+	s.step(NodeLost{Node: "b"})
+	s.commit()
+	s.want("propose pending r q", "warn node lost", "propose node b expected unproven", "order start q a")
+}
+
+// The driver sends an order only if it has the number of losses that the detector has, and the detector forgets a removed node.
+func TestLossesBeginAgainAfterARemoval(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	for want, gone := range []Event{1: NodeLost{Node: "b"}, 2: NodeLost{Node: "b"}, 3: NodeRemoved{Node: "b"}} {
+		if gone != nil {
+			s.step(gone)
+			s.commit()
+			s.ready("b")
+			s.commit()
+		}
+		s.next(chain("monitor r b"))
+		s.step(Reconsider{Cause: "a test"})
+		if got := s.orders["monitor r b"].Losses; got != want%3 {
+			t.Errorf("after %#v the order has %d losses, want %d", gone, got, want%3)
+		}
+		s.result("monitor r b", resources.OK)
+	}
+}
+
+// The same plan may come again, so the next one must not be made at once.
+func TestShutdownOfAnAbsentNode(t *testing.T) {
+	s := newScript(t, "a b", noFencing...)
+	s.plans = slices.Repeat([]func(*transition.Graph){chain("do_shutdown b")}, 100)
+	s.elect("a")
+	if s.planned != 1 || len(s.orders) > 0 {
+		t.Errorf("%d plans and the orders %v, want one plan and no order", s.planned, s.orders)
 	}
 }
 

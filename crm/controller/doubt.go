@@ -87,7 +87,7 @@ func (c *Controller) heard(h Hearing) {
 			c.effects = append(c.effects, s.Fence)
 		case s.doubt == asking && was != asking:
 			c.run.surveyAt = c.now
-		case s.doubt == asking:
+		case s.doubt == asking && c.now.Before(s.until):
 			c.run.surveyAt = earliest(c.run.surveyAt, s.until)
 		}
 		return s.doubt == decided
@@ -99,6 +99,8 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	switch {
 	case s.doubt == asking && c.now.Before(s.until):
 		return asking
+	case s.doubt == asking && !s.online && h.hears(s.Target) && c.now.Before(s.until.Add(firstBeat)):
+		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
 		if s.doubt != outnumbered {
 			c.log(Warn, "not fencing yet: this DC does not hear a majority of the voters, although they are alive; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)

@@ -111,7 +111,8 @@ type FenceDone struct {
 
 // Hearing is what the DC hears at this moment. It answers a [Survey].
 type Hearing struct {
-	// Ages has the time since the last beat for each node that was heard in this term.
+	// Ages has the time since the last sign of life for each node that was heard in this term. The beats of a node
+	// that does not work are no sign of life.
 	Ages map[string]time.Duration
 	// InOffice is how long this node has been DC, Punctual how long ago it was last held up or without its lease.
 	InOffice, Punctual time.Duration

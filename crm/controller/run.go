@@ -117,6 +117,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 		c.startFencing(a)
 	case transition.TaskShutdown:
 		if !c.lifeOf(a.Node).present() {
+			c.run.refused = true
 			c.confirm(a.ID, transition.ActionFailed)
 			return
 		}

@@ -7,8 +7,11 @@ import (
 	"strconv"
 	"time"
 
+	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/isotime"
 	"systole/crm/lease"
+	"systole/crm/options"
 )
 
 // This file decides when a node that gets no more leases has surely been reset by its own watchdog. It relies only on what that
@@ -27,7 +30,7 @@ func (c *Controller) watchWatchdogs() {
 		if c.now.Before(s.until) {
 			return false
 		}
-		wait, err := c.watchdogWait(s.Target)
+		wait, err := WatchdogWait(c.cib, s.Target, c.now)
 		if s.until = s.since.Add(wait); err == nil && c.now.Before(s.until) {
 			c.log(Info, "waiting for the target's watchdog", "target", s.Target, "wait", wait)
 			return false
@@ -37,15 +40,15 @@ func (c *Controller) watchWatchdogs() {
 	})
 }
 
-// errNotDC ends the wait for a watchdog: another DC may grant the node a lease.
-var errNotDC = errors.New("this node is no longer DC")
+// ErrDeposed ends the wait for a watchdog: another DC may grant the node a lease.
+var ErrDeposed = errors.New("this node is no longer DC")
 
-// watchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
+// WatchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
 // stonith-watchdog-timeout, or twice the watchdog's own timeout if that is longer or the option is negative: the
 // daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant adds to it.
-func (c *Controller) watchdogWait(target string) (time.Duration, error) {
-	r := c.record(target)
-	text := c.options().Text("stonith-watchdog-timeout")
+func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, error) {
+	r := command.RecordOf(c, target)
+	text := options.Read(c.Configuration(), now).Text("stonith-watchdog-timeout")
 	wait, err := isotime.ParseInterval(text)
 	switch number, _ := strconv.Atoi(text); {
 	case number >= 0 && (err != nil || wait == 0):

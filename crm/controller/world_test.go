@@ -50,7 +50,7 @@ func newScript(t *testing.T, nodes string, options ...string) *script {
 	if s.cib, err = cib.ParseCIB([]byte(b.String())); err != nil {
 		t.Fatal(err)
 	}
-	s.hearing = Hearing{Voters: []string{"a"}, InOffice: time.Hour, Punctual: 2 * time.Hour, DetectWithin: 400 * time.Millisecond, Beat: 50 * time.Millisecond}
+	s.hearing = Hearing{Ages: map[string]time.Duration{}, Voters: []string{"a"}, InOffice: time.Hour, Punctual: 2 * time.Hour, DetectWithin: detectWithin, Beat: 50 * time.Millisecond}
 	s.ctl = New("a", s.plan)
 	return s
 }
@@ -84,6 +84,9 @@ func (s *script) next(f func(g *transition.Graph)) {
 // step feeds one event and notes its effects; logs are left out.
 func (s *script) step(e Event) {
 	s.t.Helper()
+	if lost, ok := e.(NodeLost); ok {
+		s.hearing.Ages[lost.Node] = s.hearing.DetectWithin
+	}
 	for _, eff := range s.ctl.Step(e, s.now) {
 		switch eff := eff.(type) {
 		case Propose:
@@ -112,6 +115,18 @@ func (s *script) step(e Event) {
 			}
 		}
 	}
+}
+
+// pass lets time pass, with a Tick whenever the controller has asked for one.
+func (s *script) pass(span time.Duration) {
+	s.t.Helper()
+	end := s.now.Add(span)
+	for at := s.ctl.Wake(); at.After(s.now) && !at.After(end); at = s.ctl.Wake() {
+		s.now = at
+		s.step(Tick{})
+		s.commit()
+	}
+	s.now = end
 }
 
 func line(ch Change) string {
@@ -206,6 +221,7 @@ func (s *script) elect(ready ...string) {
 }
 
 func (s *script) ready(node string) {
+	s.hearing.Ages[node] = 0
 	s.step(NodeReady{Node: node, Incarnation: 65536, Promise: lease.Record{Policy: lease.PolicyStop}})
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -135,11 +136,18 @@ func (n *Node) fenceByWatchdog(ctx context.Context, target string) error {
 		}
 		return fmt.Errorf("the next DC fences %s by its watchdog", target)
 	}
+	if _, err := controller.WatchdogWait(n.CIB(), target, time.Now()); err != nil {
+		return err // before the target misses a lease for nothing
+	}
+	term := n.store.DC().Term
 	defer n.unleased.add(target)()
 	done := make(chan error, 1)
 	n.driver.post(controller.LeaseWithheld{Target: target, Caller: done})
 	select {
 	case err := <-done:
+		if err == nil && n.store.LeaseEnd(term) <= n.cfg.Clock() { // after a pause the controller may not know that yet
+			return controller.ErrDeposed
+		}
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
