@@ -1,5 +1,5 @@
 // Package controller makes the DC's decisions. It is a state machine without side effects: it takes
-// events and returns effects. It decides when to make a plan, carries out the transition, asks for fencing,
+// events and returns effects. It decides when to make a plan, carries out the transition, decides when a fencing begins,
 // and writes into the CIB which nodes are there, lost or proved silent.
 //
 // [Controller.Step] is the whole interface: the driver (crm/node) feeds it one

@@ -9,9 +9,11 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/alerts"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/exit"
+	"systole/crm/fencing"
 )
 
 // driver runs the controller (crm/controller): it hands over events and the newest CIB, and does what the controller
@@ -133,7 +135,7 @@ func (d *driver) step(e controller.Event) {
 		case controller.Recall:
 			d.giveUpOn(f.Node)
 		case controller.Survey:
-			defer func() { d.step(d.survey(f.Ask)) }()
+			defer func() { d.step(d.n.heart.survey(f.Ask)) }()
 		case controller.WatchdogDone:
 			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
@@ -148,6 +150,24 @@ func (d *driver) step(e controller.Event) {
 			d.log.Log(context.Background(), l, f.Message, f.Facts...)
 		}
 	}
+}
+
+// fence fences a node and hands the outcome to the controller as an event.
+func (d *driver) fence(f controller.Fence) {
+	term := d.term
+	d.wait.Go(func() {
+		e := fencing.Event{Target: f.Target, Action: f.Action, Client: "systoled", Origin: d.n.cfg.Name, Reason: f.Reason}
+		done := controller.FenceDone{Target: f.Target, Transition: f.Transition, Action: f.ID, On: f.Action == "on", By: alerts.By(e)}
+		run, _, err := d.n.fenceNode(term, e, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay})
+		if term.Err() != nil {
+			return
+		}
+		done.OK, done.Run = err == nil, run.incarnation
+		if err != nil {
+			done.Reason = err.Error()
+		}
+		d.post(done)
+	})
 }
 
 func level(l controller.Level) slog.Level {

@@ -24,15 +24,7 @@ func (n *Node) termUUID() string {
 }
 
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
-func (n *Node) BeatAges() map[string]time.Duration {
-	ages := map[string]time.Duration{}
-	if heard := n.heart.heard.Load(); heard != nil {
-		for name, h := range *heard {
-			ages[name] = h.silent
-		}
-	}
-	return ages
-}
+func (n *Node) BeatAges() map[string]time.Duration { return n.heart.ages() }
 
 func number(s string) int64 {
 	n, _ := strconv.ParseInt(s, 10, 64)

@@ -58,7 +58,7 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 		if !slices.Contains(command.NodeNames(b.n.CIB()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
-		if !b.n.silent(target) {
+		if !b.n.heart.silent(target) {
 			return struct{}{}, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: switch it off first, then confirm again", target)}
 		}
 		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name,

@@ -84,6 +84,37 @@ func TestWatchdogFencesTheLiving(t *testing.T) {
 	})
 }
 
+// The next DC knows nothing of the wait, and gives the node leases again.
+func TestWatchdogFencingFailsWithTheDC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growDogs(t, 5*time.Second)
+		dc := c.dc()
+		time.AfterFunc(time.Second, func() {
+			if err := dc.store.HandOver(t.Context()); err != nil {
+				t.Error(err)
+			}
+		})
+		if e, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: c.others(dc)[0].name}); err == nil {
+			t.Errorf("the former DC reports %+v", e)
+		}
+	})
+}
+
+// A fencing that cannot succeed costs its target no lease, even while the controller is busy with a plan.
+func TestNoLeaseIsWithheldWithoutAWatchdog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growDogs(t, 5*time.Second)
+		dc := c.dc()
+		n := c.others(dc)[0]
+		c.planning.Store(int64(3 * time.Second))
+		c.set("stonith-watchdog-timeout", "0")
+		time.Sleep(100 * time.Millisecond)
+		if _, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: n.name}); err == nil || n.Remaining() == 0 {
+			t.Errorf("error %v, and %s has a lease for %v; want both", err, n.name, n.Remaining())
+		}
+	})
+}
+
 // Only what the node itself has written counts, not what somebody has set in the options.
 func TestWatchdogByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
