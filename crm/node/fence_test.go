@@ -10,7 +10,29 @@ import (
 	"systole/crm/lease"
 	"systole/crm/transport"
 	"systole/integration/sim/fabric"
+	"systole/resources"
 )
+
+// One of two nodes must be fenced, and it runs the resource with the higher priority.
+func TestPriorityFencingDelay(t *testing.T) {
+	for _, delay := range []time.Duration{0, 15 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := grow(t, 2, 1, "priority-fencing-delay", delay.String())
+			c.until("both are in", func() bool { return c.settled() && c.nodes["b"].Remaining() > 0 })
+			dc := c.dc()
+			n := c.others(dc)[0]
+			c.ban("r1", dc.name)
+			dc.change(t, api.CIBOperation{Op: api.OpModify, Section: "resources",
+				XML: `<primitive id="r1"><meta_attributes id="r1-a"><nvpair id="r1-p" name="priority" value="10"/></meta_attributes></primitive>`})
+			c.until("r1 is not on the DC", func() bool { return c.settled() && c.holder("r1") == n })
+			c.world.change(func() { c.world.failOn["stop r1 "+n.name] = resources.ErrGeneric })
+			c.ban("r1", n.name)
+			if took := c.until("the node is fenced", func() bool { return c.world.count("fence "+n.name) > 0 }); took < delay || took > delay+time.Second {
+				t.Errorf("priority-fencing-delay=%v: fenced after %v", delay, took)
+			}
+		})
+	}
+}
 
 // If the last successful fencing is recent enough for the caller, the machine is not switched off again.
 func TestFenceTolerance(t *testing.T) {

@@ -22,9 +22,6 @@ import (
 // This file takes the node out of the cluster in good order. No wait here outlasts those who could answer it.
 
 const (
-	// leavePatience is how long the cluster may take to move everything to other nodes
-	// (Pacemaker's shutdown-escalation).
-	leavePatience = 20 * time.Minute
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
 	firstReminder = 10 * time.Second
 	nextReminder  = time.Minute
@@ -79,14 +76,15 @@ func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 func (n *Node) Leave(ctx context.Context) error { return n.departure.leave(ctx) }
 
 func (d *departure) leave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, leavePatience, errors.New("the cluster did not move all resources to other nodes in time"))
-	defer cancel()
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
+	escalation := optionsOf(d.store.Snapshot().CIB).Span("shutdown-escalation")
+	patient, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
+	defer cancel()
 	if optionsOf(d.store.Snapshot().CIB).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
 		return d.leaveRunning(ctx)
 	}
-	quiet := d.remind(ctx)
-	_, err := d.drain(ctx, func() bool { return d.idleWithoutLease() || d.abandoned() })
+	quiet := d.remind(patient)
+	_, err := d.drain(patient, func() bool { return d.idleWithoutLease() || d.abandoned() })
 	if quiet(); err != nil {
 		d.log.Warn("this node now stops its resources itself", "cause", err)
 		return d.stopAlone(context.WithoutCancel(ctx))

@@ -1,12 +1,14 @@
 package node
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"systole/crm/api"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )
@@ -106,6 +108,26 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 		if <-left; n.waiting.Load() != "" {
 			t.Errorf("after the wait it says %q", n.waiting.Load())
 		}
+	})
+}
+
+// The stop here waits for that of a resource on another node, which hangs.
+func TestShutdownEscalation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 2, "shutdown-escalation", "7s")
+		c.allIn()
+		n := c.holder("r1")
+		c.ban("r2", n.name)
+		c.dc().change(t, api.CIBOperation{Op: api.OpCreate, Section: "constraints", XML: `<rsc_order id="o1" first="r1" then="r2"/>`})
+		c.until("r2 runs on another node", func() bool { return c.settled() && c.holder("r2") != n })
+		other := c.holder("r2")
+		c.world.change(func() { c.world.hang = "stop r2 " + other.name })
+		began := time.Now()
+		n.leavesWithin(8 * time.Second)
+		if took := time.Since(began); took < 7*time.Second || slices.Contains(c.world.where("r1"), n.name) {
+			t.Errorf("%s left after %v, and r1 runs on %v", n.name, took, c.world.where("r1"))
+		}
+		c.neverTwice()
 	})
 }
 

@@ -33,6 +33,11 @@ func kept(p resources.Parameter, instead string) resources.Parameter {
 	return long(p, "Kept for old configurations, without effect: "+instead)
 }
 
+// simulated is an attribute of a guest node.
+func simulated(p resources.Parameter) resources.Parameter {
+	return long(p, "In a running cluster without effect: guest nodes (Pacemaker Remote) are planned by crm_simulate, but not run.")
+}
+
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a part of the cluster without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
 	"stop ends them, freeze keeps what runs but recovers nothing, ignore goes on as if there were quorum, demote demotes promotable resources and stops the others, suicide fences the whole part. "+
 		"A node also obeys the policy it last acknowledged when its own lease ends.")
@@ -63,7 +68,8 @@ var (
 		long(number("node-action-limit", "0", "How many actions run on one node at once"), "0 leaves it to the cluster: up to 32, and fewer when the node is busier than load-threshold."),
 		kept(choice("fence-reaction", "stop", "What a node does when it hears that it has been fenced", "stop", "panic"), "a node that was fenced has lost its lease, and does what the policy it last acknowledged says of that."),
 		kept(span("election-timeout", "2min", "How long the choice of a DC may take"), "the leader of the replicated log is the DC, and its timing follows from detect-within."),
-		span("shutdown-escalation", "20min", "How long a node may take to stop its resources before it leaves anyway"),
+		long(span("shutdown-escalation", "20min", "How long a node that shuts down waits for the cluster to move its resources, before it stops them itself"),
+			"For more than 20min, also raise TimeoutStopSec of systoled.service."),
 		kept(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node is in from its first heartbeat on."),
 		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node is in from its first heartbeat on."),
 		kept(span("transition-delay", "0s", "How long to wait after an event for others, before acting on them together"), "a new event ends the transition under way early."),
@@ -86,14 +92,14 @@ var (
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; written by the cluster"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
 		long(truth("startup-fencing", "true", "Whether nodes never seen since the cluster started are fenced"), "Without it, a node that runs resources unseen is a danger to data."),
-		span("priority-fencing-delay", "0", "How much longer fencing waits when its target runs the more important resources, so that these win"),
+		long(span("priority-fencing-delay", "0", "How much longer fencing waits when its target runs the resources with the highest priority"), "It applies only while at most half of the nodes are online and need no fencing."),
 		span("cluster-delay", "60s", "How long a message from one node to another may take, beyond the action's own time-out"),
 		long(number("batch-limit", "0", "How many actions run in the whole cluster at once"), "0 means that only load-threshold and node-action-limit bound them, -1 that nothing does."),
 		number("migration-limit", "-1", "How many live migrations a node takes part in at once; -1 means no limit"),
 		truth("stop-all-resources", "false", "Whether all resources are kept stopped"),
 		truth("stop-orphan-resources", "true", "Whether resources taken out of the configuration are stopped"),
 		truth("stop-orphan-actions", "true", "Whether recurring operations taken out of the configuration are ended"),
-		truth("remove-after-stop", "false", "Whether the history of a stopped resource is forgotten; leave it false"),
+		kept(truth("remove-after-stop", "false", "Whether the history of a stopped resource is forgotten"), "the history stays until crm resource cleanup or refresh deletes it."),
 		kept(number("pe-error-series-max", "-1", "How many scheduler inputs with errors are kept; -1 keeps all"), inputsElsewhere),
 		kept(number("pe-warn-series-max", "5000", "How many scheduler inputs with warnings are kept"), inputsElsewhere),
 		kept(number("pe-input-series-max", "4000", "How many ordinary scheduler inputs are kept"), inputsElsewhere),
