@@ -81,12 +81,7 @@ func (b *bound) covers(recorded, need time.Duration) bool { return min(recorded,
 // Covers says whether the bound in the CIB covers the stop of what an order may activate. If not, the next
 // GiveUp asks for it, unless the order has not come again until the given time.
 func (k *Keeper) Covers(op resources.Op, until time.Time, facts func() Facts) bool {
-	switch op.Action {
-	case resources.ActionStart, resources.ActionPromote, resources.ActionMigrateTo, resources.ActionMigrateFrom:
-	default:
-		return true
-	}
-	if k.cfg.harmless(op.Agent) {
+	if !op.Action.MayActivate() || k.cfg.harmless(op.Agent) {
 		return true
 	}
 	b := &k.bound

@@ -46,7 +46,7 @@ func (m *machine) active() []*Active {
 	}
 	listed := map[*resource]bool{}
 	for _, j := range m.queue {
-		if r, op := j.res, j.order.Op; r.role == RoleStopped && activates(op.Action) && !listed[r] {
+		if r, op := j.res, j.order.Op; r.role == RoleStopped && activatesHere(op.Action) && !listed[r] {
 			listed[r] = true
 			as = append(as, &Active{ID: r.id, Op: op, Role: r.role, StopTimeout: r.stopTimeout})
 		}

@@ -206,7 +206,7 @@ func FuzzAdopt(f *testing.F) {
 		}
 		m.tick(now)
 		for _, j := range m.launch {
-			if activates(j.order.Op.Action) {
+			if activatesHere(j.order.Op.Action) {
 				t.Errorf("adopting begins %s of %q", j.order.Op.Action, j.res.id)
 			}
 		}

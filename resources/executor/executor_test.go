@@ -205,6 +205,9 @@ func TestLeaseIsAskedBeforeTheAct(t *testing.T) {
 		if err := n.Execute(t.Context(), Order{Op: op("start d")}); !errors.Is(err, ErrLease) {
 			t.Errorf("start without lease: %v", err)
 		}
+		if err := n.Execute(t.Context(), Order{Op: op("migrate_to d")}); !errors.Is(err, ErrLease) {
+			t.Errorf("migrate_to without lease: %v", err)
+		}
 		n.order("stop e")
 		if err := n.Settled(t.Context()); err != nil {
 			t.Error(err)

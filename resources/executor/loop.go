@@ -241,7 +241,7 @@ func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
 	ended := make(chan resources.Result, 1)
 	// This is the last check of the lease before the agent runs. If the machine stands still just after it, the kernel
 	// guard, fencing and the stop in machine.done make up for that.
-	if activates(op.Action) && !l.leased() {
+	if op.Action.MayActivate() && !l.leased() {
 		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not begun: the node lease has ended"}
 	}
 	go func() { ended <- agent.Execute(ctx, op) }() // the code below waits for it, but not for ever

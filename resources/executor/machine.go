@@ -137,9 +137,9 @@ func (m *machine) may(a resources.Action, leased bool) error {
 	switch {
 	case m.policy != nil:
 		return ErrStopping
-	case activates(a) && !leased:
+	case a.MayActivate() && !leased:
 		return ErrLease
-	case activates(a) && m.frozen:
+	case a.MayActivate() && m.frozen:
 		return ErrFrozen
 	}
 	return nil
@@ -274,7 +274,7 @@ func (m *machine) tick(now time.Time) {
 		if j.monitor == nil {
 			m.touch(j.res)
 		}
-		if activates(j.run.Action) {
+		if activatesHere(j.run.Action) {
 			m.seq++
 			j.res.standing = standing{op: j.runsWith(), role: RoleUnknown, seq: m.seq}
 		}
@@ -313,7 +313,7 @@ func (m *machine) next() (at time.Time, ok bool) {
 // done handles the result of a job. unleased says that the lease had ended by then. In that case a resource that was
 // just started is stopped again, and the result of a monitor is not reported.
 func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Time) {
-	outlived := unleased && activates(j.run.Action) && res.Status != resources.StatusCancelled
+	outlived := unleased && activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
 	r := j.res
 	r.current = nil
 	if j.cause == "" {

@@ -78,7 +78,7 @@ func (p *play) order(t *rapid.T) {
 func (p *play) settleAndCheck() {
 	p.m.tick(p.now)
 	for _, j := range p.m.launch {
-		if p.adopted && activates(j.order.Op.Action) {
+		if p.adopted && activatesHere(j.order.Op.Action) {
 			p.t.Fatalf("%s of %s is begun by itself", j.order.Op.Action, j.res.id)
 		}
 	}

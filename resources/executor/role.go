@@ -30,8 +30,8 @@ func (r Role) String() string {
 	}
 }
 
-// activates says whether an action needs a lease.
-func activates(a resources.Action) bool { return starts(a) || a == resources.ActionPromote }
+// activatesHere says whether an action can make a resource active or promoted on this node.
+func activatesHere(a resources.Action) bool { return a.MayActivate() && a != resources.ActionMigrateTo }
 
 // starts says whether a resource runs with the parameters of the order after this action.
 func starts(a resources.Action) bool {
