@@ -35,7 +35,7 @@ func TestNodesSilentAtOnceAreAskedAgain(t *testing.T) {
 			c.until("settled", c.settled)
 			time.Sleep(5 * time.Second)
 			dc := c.dc()
-			dc.cfg.rules.noDoubt = noDoubt
+			dc.heart.rules.noDoubt = noDoubt
 			o := c.others(dc)
 			c.net.Partition([]string{dc.addr()}, []string{o[0].addr(), o[1].addr()})
 			time.Sleep(halfSecond().DetectWithin + 300*time.Millisecond)
@@ -56,7 +56,7 @@ func TestLapsedDCAsksAgain(t *testing.T) {
 			c.until("settled", c.settled)
 			time.Sleep(5 * time.Second)
 			dc := c.dc()
-			dc.cfg.rules.noDoubt = noDoubt
+			dc.heart.rules.noDoubt = noDoubt
 			term := dc.Store().DC().Term
 			o := c.others(dc)
 			for _, n := range o {
