@@ -84,8 +84,8 @@ func TestNoFencingWhileTheDCHearsAMinority(t *testing.T) {
 }
 
 func TestNodeThatWasNeverSeenGetsTimeForItsFirstBeat(t *testing.T) {
-	s := newScript(t, "a b", "dc-deadtime", "20s")
+	s := newScript(t, "a b", "dc-deadtime", "7s")
 	s.next(chain("stonith b"))
 	s.elect("a")
-	s.fencesAfter(20*time.Second + firstBeat)
+	s.fencesAfter(7*time.Second + firstBeat)
 }

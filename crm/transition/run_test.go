@@ -139,6 +139,7 @@ func TestBatchLimit(t *testing.T) {
 	wantIDs(t, "one slot", pass(r, start, pseudo), 3)
 }
 
+// migration-limit counts the migrations to a node as well as those from it.
 func TestMigrationLimit(t *testing.T) {
 	g := graphOf(t, "1 rsc migrate_to", "2 rsc migrate_to", "3 rsc start")
 	ends := func(src, dst string) []cib.Attr {
@@ -211,6 +212,7 @@ func TestEmptyGraphIsComplete(t *testing.T) {
 	wantState(t, NewRun(&Graph{}), Complete)
 }
 
+// An action may take its own timeout, a fencing stonith-timeout, and both cluster-delay more.
 func TestDeadlines(t *testing.T) {
 	g := graphOf(t, "1 rsc start", "2 cluster stonith", "3 rsc monitor")
 	g.ClusterDelay, g.FencingTimeout = "10s", "3min"

@@ -88,6 +88,7 @@ func TestScheduleOfRecurring(t *testing.T) {
 	})
 }
 
+// An operation ends with its timeout, even if the agent does not.
 func TestTimeoutAndHungAgent(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.slow["start a"], w.slow["start b"] = time.Minute, time.Minute
