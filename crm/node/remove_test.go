@@ -60,6 +60,7 @@ func TestRemoveLost(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := grow(t, 3, 1, row.options...)
+				c.allIn() // a voter that has not joined yet is another reason to refuse
 				n := c.holder("r1")
 				c.world.change(func() { c.world.failOn["fence "+n.name] = resources.ErrGeneric })
 				if row.refused {
