@@ -117,14 +117,12 @@ func (s *story) standby(ctx context.Context) error {
 	active := s.c.Owner()
 	s.act("Planned standby of %s, which is serving.", active.Name)
 	err := s.event(ctx, "standby", func() error {
-		_, err := s.c.Crm(ctx, active, "node", "standby", active.Name)
-		return err
+		return s.c.Change(ctx, active, "node", "standby", active.Name)
 	}, func(body string) bool { return body != active.Name })
 	if err != nil {
 		return err
 	}
-	_, err = s.c.Crm(ctx, active, "node", "online", active.Name)
-	return err
+	return s.c.Change(ctx, active, "node", "online", active.Name)
 }
 
 func (s *story) killWeb(ctx context.Context) error {

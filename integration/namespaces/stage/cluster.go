@@ -6,6 +6,7 @@ package stage
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"systole/crm/exit"
 	"systole/crm/store"
 	"systole/integration/namespaces/netlab"
 )
@@ -192,6 +194,16 @@ func (c *Cluster) Crm(ctx context.Context, n *netlab.Node, args ...string) (stri
 	return c.Tool(ctx, n, "crm", args...)
 }
 
+// Change runs a crm command that does no harm if it runs twice. It repeats the command once if the DC changed during the
+// commit, which happens when the disk that all nodes share here is busy.
+func (c *Cluster) Change(ctx context.Context, n *netlab.Node, args ...string) error {
+	_, err := c.Crm(ctx, n, args...)
+	if e, ok := errors.AsType[*netlab.ExitError](err); ok && e.Code == int(exit.TempFail) {
+		_, err = c.Crm(ctx, n, args...)
+	}
+	return err
+}
+
 // Tool runs one of the built tools on a node.
 func (c *Cluster) Tool(ctx context.Context, n *netlab.Node, name string, args ...string) (string, error) {
 	return n.Run(ctx, c.env(n), append([]string{filepath.Join(c.bin(n), name)}, args...)...)
@@ -244,8 +256,7 @@ func (c *Cluster) Configure(ctx context.Context, text string) error {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
-	_, err := c.Crm(ctx, n, "-w", "configure", "load", "update", file)
-	return err
+	return c.Change(ctx, n, "-w", "configure", "load", "update", file)
 }
 
 // GroupText returns the configuration of the group: the address, then the web server.
