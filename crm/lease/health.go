@@ -248,7 +248,8 @@ func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration
 		return Ignored, 0
 	case h.recent(now, n.beatAt) && n.beatAt-n.acked >= h.timing.DetectWithin/2:
 		return Deaf, now - n.acked
-	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now):
+	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now) &&
+		n.Streamed-n.heard >= h.timing.DetectWithin/2: // the last answer of a dead node may have come just after its last datagram
 		return NoDatagrams, now - max(n.heard, h.elected)
 	case troubled < h.timing.Patience/2:
 		return NoTrouble, 0

@@ -171,3 +171,12 @@ func TestHealthCheckBeforeAFencingIsVoid(t *testing.T) {
 		t.Error("the check counts")
 	}
 }
+
+func TestDeadNodeHasNoTrouble(t *testing.T) {
+	w := newWard("a", "b", "c")
+	last := w.now
+	w.Observe("b", Replication{Renewed: last, Streamed: last + w.timing.Beat, Complete: true})
+	if got, _ := w.Trouble(last+w.timing.DetectWithin, "b"); got != NoTrouble {
+		t.Errorf("a node that answered on a stream just before it died has trouble %d", got)
+	}
+}
