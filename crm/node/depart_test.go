@@ -14,7 +14,7 @@ import (
 // "crm cluster leave" removes a node as soon as it runs nothing. The DC must not go on waiting for that node.
 func TestNodeTakenOutHoldsNobodyUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 4, 1, noFencing...)
+		c := grow(t, 4, 1, noFencing...).allOnline()
 		holder := c.holder("r1")
 		var gone *testNode
 		for _, n := range c.nodes {
@@ -47,7 +47,7 @@ func TestUnmanagedStaysBehind(t *testing.T) {
 	for name, options := range map[string][]string{"no fencing": noFencing, "fencing": nil} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := grow(t, 3, 1, options...)
+				c := grow(t, 3, 1, options...).allOnline()
 				c.until("settled", c.settled)
 				n := c.holder("r1")
 				if r := n.change(t, manage("false")); r.Code != 0 {
@@ -87,7 +87,7 @@ func TestUnmanagedStaysBehind(t *testing.T) {
 // "crm cluster leave" is broken off: the node is used again, and can leave later.
 func TestBrokenOffLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, 1, noFencing...)
+		c := grow(t, 3, 1, noFencing...).allOnline()
 		n := c.holder("r1")
 		c.world.change(func() { c.world.slow = 3 * time.Second })
 		short, cancel := context.WithTimeout(t.Context(), time.Second)

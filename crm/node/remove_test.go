@@ -26,7 +26,7 @@ func (c *testCluster) remove(name string) error {
 // A node that is online is emptied before it is taken out.
 func TestRemoveOnline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := grow(t, 3, 1, noFencing...)
+		c := grow(t, 3, 1, noFencing...).allOnline()
 		n := c.holder("r1")
 		n.exclusive.Store(true)
 		go func() { // as cmd/systoled does

@@ -18,6 +18,11 @@ import (
 func growOnline(t *testing.T, nodes int) *testCluster {
 	c := grow(t, nodes, 1, noFencing...)
 	c.runsOn("r1", "a")
+	return c.allOnline()
+}
+
+// allOnline waits until all nodes have joined. Before that, removing one is refused for want of a majority.
+func (c *testCluster) allOnline() *testCluster {
 	for name := range c.nodes {
 		c.until(name+" is online", func() bool { return command.RecordOf(c.dc().CIB(), name).Online && c.settled() })
 	}
@@ -75,10 +80,10 @@ func TestRemovedNodeLosesItsVoteFirst(t *testing.T) {
 			if nodes == 4 {
 				c.lose("d")
 			}
-			b := c.nodes["b"]
+			b, dc := c.nodes["b"], c.dc()
 			go func() {
 				<-b.cause
-				if b.Store().Voters().Has("b") {
+				if dc.Store().Voters().Has("b") {
 					t.Errorf("%d nodes: b shuts down with its vote", nodes)
 				}
 				if err := b.Leave(t.Context()); err != nil {

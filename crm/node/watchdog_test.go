@@ -89,13 +89,13 @@ func TestWatchdogFencingFailsWithTheDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := growDogs(t, 5*time.Second)
 		dc := c.dc()
-		time.AfterFunc(time.Second, func() {
-			if err := dc.store.HandOver(t.Context()); err != nil {
-				t.Error(err)
-			}
-		})
+		handed := make(chan error)
+		time.AfterFunc(time.Second, func() { handed <- dc.store.HandOver(t.Context()) })
 		if e, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: c.others(dc)[0].name}); err == nil {
 			t.Errorf("the former DC reports %+v", e)
+		}
+		if err := <-handed; err != nil {
+			t.Error(err)
 		}
 	})
 }
