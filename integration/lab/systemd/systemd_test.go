@@ -118,8 +118,9 @@ func shutDown(command string) func(*testing.T, ...*machine) {
 		for _, m := range machines {
 			await(t, command+" of "+m.name, func() error {
 				if on, boots := m.state(); on && boots == before[m] {
-					jobs, _ := try(t, m, "systemctl list-jobs")
-					return errors.New(jobs)
+					// Nothing may enter the machine now. The end of a shutdown stops all its processes for a moment; nsenter
+					// then stops itself, never reaps its child, and so keeps the machine on.
+					return errors.New("it is still on; its journal says what it waits for")
 				}
 				return nil
 			})
