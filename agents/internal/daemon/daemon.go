@@ -141,6 +141,9 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 		return err
 	}
 	if p, running := d.Running(ctx); running {
+		if p.PID != session && ctx.Err() == nil { // it has forked into the background since the first look
+			return d.Stop(ctx, quit, graceful)
+		}
 		return fmt.Errorf("%s (%d) does not end", d.Name, p.PID)
 	}
 	return nil
