@@ -75,6 +75,7 @@ type Controller struct {
 	grace      time.Time // nodes never seen count as lost after this time
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
 	fenceAttempts map[string]*attempts
+	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
 	starving      []*starving
 	blocked       []string // what tellBlocked has reported already
 
@@ -200,7 +201,7 @@ func (c *Controller) elected(e Elected, now time.Time) {
 	*c = Controller{
 		node: c.node, plan: c.plan, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, cib: e.CIB, index: e.Index,
-		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, now: now,
+		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: now,
 		cause: c.node + " became the DC",
 		grace: now.Add(options.Read(e.CIB.Configuration(), now).Span("dc-deadtime")),
 	}
@@ -254,6 +255,7 @@ func (c *Controller) advance(now time.Time) {
 		case c.cause == "" && !c.recheck.IsZero() && !now.Before(c.recheck):
 			c.cause = "time for a recheck"
 			clear(c.fenceAttempts)
+			clear(c.misses)
 		case c.cause == "" && c.fenceDue():
 			c.cause = fenceRetry
 		case c.cause == "" || now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0:
@@ -271,7 +273,7 @@ func (c *Controller) advance(now time.Time) {
 func (c *Controller) makePlan(now time.Time) {
 	trigger := c.cause
 	c.cause, c.notUntil = "", time.Time{}
-	p, err := c.plan(c.cib, now)
+	p, input, err := c.planAroundMisses(now)
 	if err != nil {
 		c.log(Warn, "the scheduler could not make a plan", "cause", trigger, "err", err)
 		c.recheck = now.Add(holdOff)
@@ -297,7 +299,7 @@ func (c *Controller) makePlan(now time.Time) {
 	c.trigger = trigger
 	c.state = Running
 	c.run = &run{Run: transition.NewRun(p.Graph), graph: p.Graph, basis: basis{cib: c.cib, at: now}, orders: map[transition.ActionID]Order{}}
-	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: c.cib, Now: now})
+	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: now})
 	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
 		"actions", len(p.Graph.Synapses))
 	c.tellDecision(p.Intents)

@@ -75,6 +75,7 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 	if old.Configuration() != new.Configuration() {
 		set("configuration changed to %s", new.Version())
 		clear(c.fenceAttempts)
+		clear(c.misses)
 	}
 	if old.Status() == new.Status() {
 		return cause, settings

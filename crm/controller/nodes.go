@@ -62,6 +62,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	m.turn(joins)
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
+	c.forgetMisses(e.Node)
 	c.spare(e.Node)
 	c.cancelOldRecords(e.Node)
 }

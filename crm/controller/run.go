@@ -36,6 +36,7 @@ type run struct {
 func (c *Controller) walk(now time.Time) {
 	for _, a := range c.run.Expire(now) {
 		c.log(Warn, "an action gave no result in time", "action", describe(a), "transition", c.transition)
+		c.missed(c.run.orders[a.ID])
 	}
 	c.limitJobs()
 	for started := true; started; {
@@ -222,6 +223,7 @@ func (c *Controller) refused(e OrderRefused) {
 	}
 	c.log(Warn, "a node refused an order", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 	c.run.refused = true
+	c.missed(o)
 	if o.Op.Action.MayActivate() { // the node did not begin it, so the pending record is wrong
 		c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, nil)
 	}
@@ -242,6 +244,7 @@ func (c *Controller) done(e Done) {
 	case c.confirm(e.Key.Action, transition.ActionFailed):
 		c.log(Warn, "a node did not carry out an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 		c.run.refused = true
+		c.missed(o)
 	}
 }
 

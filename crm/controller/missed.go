@@ -1,0 +1,75 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file keeps a resource off a node that has refused its start or probe, or has not answered it, while another node can
+// run it. It only changes where the scheduler puts the resource: what may run on that node is still probed or stopped first.
+
+// missed notes that a node has not carried out an order.
+func (c *Controller) missed(o Order) {
+	if o.Op.Action == resources.ActionStart || o.Op.IsProbe() {
+		c.misses[command.Ban{Resource: o.Op.Resource, Node: o.Op.Node}] = true
+	}
+}
+
+// forgetMisses gives a node a new chance with all resources.
+func (c *Controller) forgetMisses(node string) {
+	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return b.Node == node })
+}
+
+// planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
+// has a ban for each miss. The misses of a resource that would then run less often are forgotten.
+func (c *Controller) planAroundMisses(now time.Time) (Plan, *cib.CIB, error) {
+	usual, err := c.plan(c.cib, now)
+	if err != nil || len(c.misses) == 0 {
+		return usual, c.cib, err
+	}
+	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return c.record(b.Node).History(b.Resource).Last().Running() })
+	for want := c.gains(usual); c.repeatsMiss(usual); {
+		input := command.WithBans(c.cib, slices.Collect(maps.Keys(c.misses)))
+		p, err := c.plan(input, now)
+		if err != nil {
+			break
+		}
+		got, before := c.gains(p), len(c.misses)
+		maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return got[b.Resource] < want[b.Resource] })
+		if len(c.misses) == before {
+			return p, input, nil
+		}
+	}
+	return usual, c.cib, nil
+}
+
+func (c *Controller) repeatsMiss(p Plan) bool {
+	return slices.ContainsFunc(p.Graph.Synapses, func(s transition.Synapse) bool {
+		return s.Action.Task == string(resources.ActionStart) && c.wasMissed(s.Action)
+	})
+}
+
+func (c *Controller) wasMissed(a *transition.Action) bool {
+	return a.Resource != nil && c.misses[command.Ban{Resource: a.Resource.Name(), Node: a.Node}]
+}
+
+// gains says for each resource how many more instances run after a plan than before. What a node has missed does not run yet.
+func (c *Controller) gains(p Plan) map[string]int {
+	gains := map[string]int{}
+	for _, s := range p.Graph.Synapses {
+		switch a := s.Action; {
+		case a.Resource == nil:
+		case a.Task == string(resources.ActionStart), a.Task == string(resources.ActionMigrateFrom):
+			gains[a.Resource.Name()]++
+		case a.Task == string(resources.ActionStop) && !c.wasMissed(a):
+			gains[a.Resource.Name()]--
+		}
+	}
+	return gains
+}
