@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/wake"
 )
 
 // Call is one event for one target.
@@ -232,7 +233,7 @@ func (t *Teller) work(ctx context.Context, l *line) {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)
 		}
 		if c.gathers() {
-			pause(ctx, gathering)
+			wake.Sleep(ctx, gathering)
 		}
 	}
 }
@@ -249,20 +250,8 @@ func (t *Teller) deliver(ctx context.Context, c Call) error {
 			wait = min(max(b.wait, time.Second), spare)
 			end, spare = end.Add(wait), spare-wait
 		}
-		if err == nil || !c.Ready() || !pause(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
+		if err == nil || !c.Ready() || !wake.Sleep(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
 			return err
 		}
-	}
-}
-
-// pause waits; false when ctx is done first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
 	}
 }

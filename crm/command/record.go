@@ -314,3 +314,6 @@ func readSecond(text string) time.Time {
 	}
 	return time.Unix(n, 0).UTC()
 }
+
+// Restarting says whether the node has a restart grant that still counts.
+func (r NodeRecord) Restarting() bool { return r.Promise.Restart > 0 && !r.Gone() }

@@ -197,7 +197,7 @@ func (c *Controller) othersAway(node string) bool {
 		}
 	}
 	for r := range command.Records(c.cib) {
-		if r.Name != node && r.Promise.Restart > 0 && !r.Gone() {
+		if r.Name != node && r.Restarting() {
 			return true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"systole/crm/api"
 )
 
-// File is a [Keeper]: a JSON document for each event, one a line. It is not synced: what a power cut takes is
+// File is a [Storage]: a JSON document for each event, one a line. It is not synced: what a power cut takes is
 // derived again from the log, or asked of the others.
 type File string
 

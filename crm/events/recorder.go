@@ -25,7 +25,7 @@ const maxWaiting = 10_000
 // Recorder writes the events of one node's log into its journal. See may be called at any time; the goroutine of Run does the rest.
 type Recorder struct {
 	*Journal
-	keep Keeper
+	keep Storage
 	log  *slog.Logger
 
 	work  sync.Mutex // held while entries are looked at, one after the other
@@ -39,8 +39,8 @@ type Recorder struct {
 	grown  int // bytes appended since the file was written anew
 }
 
-// Keeper keeps a journal across a restart of the daemon.
-type Keeper interface {
+// Storage keeps a journal across a restart of the daemon.
+type Storage interface {
 	Load() ([]api.HistoryEvent, error)
 	// Append adds to what is kept, Replace takes its place.
 	Append([]api.HistoryEvent) error
@@ -48,7 +48,7 @@ type Keeper interface {
 }
 
 // NewRecorder makes one with the journal that keep has; nil keeps it in memory only.
-func NewRecorder(keep Keeper, log *slog.Logger) *Recorder {
+func NewRecorder(keep Storage, log *slog.Logger) *Recorder {
 	r := &Recorder{Journal: NewJournal(), keep: keep, log: log, wake: make(chan struct{}, 1), missed: make(chan string, 1), began: time.Now()}
 	if keep == nil {
 		return r

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/wake"
 	"systole/resources"
 )
 
@@ -197,7 +198,7 @@ func (f *fencing) named(ctx context.Context, id, action string) (err error) {
 
 // device tries one device as often as it is worth.
 func (f *fencing) device(ctx context.Context, d Device, action string) error {
-	if !pause(ctx, f.wait+d.Delay(f.Target, f.Share)) {
+	if !wake.Sleep(ctx, f.wait+d.Delay(f.Target, f.Share)) {
 		return context.Cause(ctx)
 	}
 	f.wait = 0
@@ -235,19 +236,4 @@ func ok(r resources.Result) bool { return r.Status == resources.StatusDone && r.
 // onOrOff says whether a status is an answer: 2 is "off" (fence agent API).
 func onOrOff(r resources.Result) bool {
 	return ok(r) || r.Status == resources.StatusDone && r.Code == 2
-}
-
-// pause waits; false when ctx is done.
-func pause(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

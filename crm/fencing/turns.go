@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"systole/crm/wake"
 	"systole/resources"
 )
 
@@ -12,7 +13,7 @@ import (
 type Turns struct {
 	mu    sync.Mutex
 	busy  map[string]int // calls under way, by device
-	freed chan struct{}  // closed when one of them ends
+	freed wake.Bell      // rings when one of them ends
 }
 
 // Around returns a Runner whose calls wait for their turn. The wait does not count towards a call's timeout.
@@ -38,10 +39,10 @@ func (t *Turns) take(d Device) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.busy == nil {
-		t.busy, t.freed = map[string]int{}, make(chan struct{})
+		t.busy = map[string]int{}
 	}
 	if t.busy[d.ID] >= d.Limit() {
-		return t.freed
+		return t.freed.Wait()
 	}
 	t.busy[d.ID]++
 	return nil
@@ -51,6 +52,5 @@ func (t *Turns) release(d Device) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.busy[d.ID]--
-	close(t.freed)
-	t.freed = make(chan struct{})
+	t.freed.Ring()
 }

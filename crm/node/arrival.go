@@ -7,7 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"systole/crm/api"
+	"systole/crm/transport"
+	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -22,50 +23,50 @@ type arrivalMessage struct {
 
 const pathArrival = "/rpc/arrival"
 
+// announcer is the source's side of a live migration.
+type announcer struct {
+	fabric transport.Fabric
+	rpc    caller
+	rules  rules
+}
+
 // announce tells the target of a live migration what is about to arrive, and repeats that until the target has
 // confirmed it. If it returns an error, the migration must not begin.
-func (n *Node) announce(ctx context.Context, o executor.Order) error {
+func (a announcer) announce(ctx context.Context, o executor.Order) error {
 	target := o.Op.Meta["migrate_target"]
-	if len(n.cfg.Fabric.Peer(target).Links) == 0 || n.cfg.rules.silent {
+	if len(a.fabric.Peer(target).Links) == 0 || a.rules.unannounced {
 		return nil // no daemon runs there that could be told
 	}
 	m := arrivalMessage{Op: o.Op, StopTimeout: o.StopTimeout}
 	attempt := func() error {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		return n.rpc.call(ctx, target, pathArrival, m, nil)
+		return a.rpc.call(ctx, target, pathArrival, m, nil)
 	}
-	for giveUp := time.Now().Add(orderPatience); ; {
+	for deadline := time.Now().Add(orderRetryFor); ; {
 		err := attempt()
 		if err == nil || errors.Is(err, errUnknownRequest) { // an older release does not know this request
 			return nil
 		}
 		r, refused := errors.AsType[*refusal](err)
-		if refused && !r.Later || time.Now().After(giveUp) || !sleep(ctx, orderRetry) {
+		if refused && !r.Later || time.Now().After(deadline) || !wake.Sleep(ctx, orderRetry) {
 			return fmt.Errorf("the live migration was not begun: %s has not confirmed it: %w", target, err)
 		}
 	}
 }
 
-// takeNote answers announce, on the target of the migration.
-func (n *Node) takeNote(w http.ResponseWriter, r *http.Request) {
-	m, err := api.Decode[arrivalMessage](http.MaxBytesReader(w, r.Body, maxMessage))
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
+// takeArrival answers announce, on the target of the migration.
+func (in *intake) takeArrival(r *http.Request, m arrivalMessage) (int, any) {
+	if target := m.Op.Meta["migrate_target"]; target != in.name {
+		return http.StatusBadRequest, fmt.Sprintf("this node is %s, but the migration goes to %s", in.name, target)
 	}
-	if target := m.Op.Meta["migrate_target"]; target != n.cfg.Name {
-		http.Error(w, fmt.Sprintf("this node is %s, but the migration goes to %s", n.cfg.Name, target), http.StatusBadRequest)
-		return
-	}
-	m.Op.Node = n.cfg.Name
-	refused := n.unprepared(m.Op)
+	m.Op.Node = in.name
+	refused := in.unprepared(m.Op)
 	if refused == nil {
-		refused = refusalOf(n.exec.Expect(r.Context(), executor.Order{Op: m.Op, StopTimeout: m.StopTimeout}))
+		refused = refusalOf(in.exec.Expect(r.Context(), executor.Order{Op: m.Op, StopTimeout: m.StopTimeout}))
 	}
 	if refused != nil {
-		answer(w, http.StatusPreconditionFailed, refused)
-		return
+		return http.StatusPreconditionFailed, refused
 	}
-	answer(w, http.StatusOK, struct{}{})
+	return http.StatusOK, struct{}{}
 }

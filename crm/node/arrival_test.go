@@ -29,7 +29,7 @@ func TestTargetKnowsWhatArrives(t *testing.T) {
 		a, b := c.nodes["a"], c.nodes["b"]
 		c.until("b holds a lease", func() bool { return b.Remaining() > 0 })
 		for _, to := range []string{"b", "a remote node"} {
-			if err := a.announce(t.Context(), leaving(to)); err != nil {
+			if err := (announcer{fabric: a.cfg.Fabric, rpc: a.gateway.rpc}).announce(t.Context(), leaving(to)); err != nil {
 				t.Fatalf("to %s: %v", to, err)
 			}
 		}
@@ -60,7 +60,9 @@ func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
 // A migration does not begin while its target cannot be told about it. A target with an older release need not be told.
 func TestMigrationWaitsForItsTarget(t *testing.T) {
 	refuse := func(err error) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusPreconditionFailed, refusalOf(err)) }
+		return func(w http.ResponseWriter, _ *http.Request) {
+			respond(w, http.StatusPreconditionFailed, refusalOf(err))
+		}
 	}
 	for _, c := range []struct {
 		name   string
@@ -69,13 +71,13 @@ func TestMigrationWaitsForItsTarget(t *testing.T) {
 		within time.Duration
 	}{
 		{"a release that knows no such request", http.NotFound, "", 0},
-		{"it holds no lease", refuse(executor.ErrLease), "b has not confirmed it: the node lease has ended", orderPatience + orderRetry},
+		{"it holds no lease", refuse(executor.ErrLease), "b has not confirmed it: the node lease has ended", orderRetryFor + orderRetry},
 		{"something else runs there", refuse(executor.ErrOccupied), "the resource may still run here with other parameters", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := grow(t, 3, 0, noFencing...).nodes["a"]
-				n := &Node{cfg: a.cfg, store: a.store, rpc: caller{&http.Client{Transport: answers{c.answer}}}}
+				n := announcer{fabric: a.cfg.Fabric, rpc: caller{&http.Client{Transport: answers{c.answer}}}}
 				began := time.Now()
 				err := n.announce(t.Context(), leaving("b"))
 				if c.error == "" && err != nil || c.error != "" && (err == nil || !strings.Contains(err.Error(), c.error)) {
@@ -98,10 +100,10 @@ func TestCleanupAsksTheTargetOfAMigration(t *testing.T) {
 		c.until("settled", c.settled)
 		to := c.nodes[map[string]string{"a": "b", "b": "c", "c": "a"}[from.name]]
 		b := c.dc().Node.backend()
-		e := b.n.gateway.userEntry(t.Context(), command.KindResult, "test")
+		e := b.documents.gateway.userEntry(t.Context(), command.KindResult, "test")
 		e.Results = []command.Result{{Node: from.name, Resource: "r1", Operation: "migrate_to", Call: 99, Status: int(resources.StatusError), RC: 1, Failure: command.Counted,
 			Key: transition.Key{UUID: "u7"}.String(), LastChange: time.Now(), Extra: map[string]string{"migrate_source": from.name, "migrate_target": to.name}}}
-		if _, err := b.n.gateway.write(t.Context(), e); err != nil {
+		if _, err := b.documents.gateway.write(t.Context(), e); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := b.Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1", Node: from.name}); err != nil {

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -13,13 +12,13 @@ import (
 	"systole/crm/attrs"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/wake"
 )
 
 // attributes reads and writes transient attributes, and keeps those that are not yet written to the CIB.
 type attributes struct {
-	name    string
+	*self
 	gateway *gateway
-	log     *slog.Logger
 
 	mu    sync.Mutex
 	table attrs.Table
@@ -28,10 +27,8 @@ type attributes struct {
 
 // UpdateAttr implements api.Backend.
 func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
-	if u.Node == "" {
-		u.Node = a.name
-	}
-	if u.Node != a.name && !slices.Contains(command.NodeNames(a.gateway.store.Snapshot().CIB), u.Node) { // at boot the CIB may not have this node yet
+	u.Node = cmp.Or(u.Node, a.name)
+	if u.Node != a.name && !slices.Contains(command.NodeNames(a.cib()), u.Node) { // at boot the CIB may not have this node yet
 		return &api.Error{Code: api.CodeNoSuch, Message: "node " + u.Node + " is not in this cluster"}
 	}
 	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private}
@@ -47,7 +44,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 		return &api.Error{Code: api.CodeUsage, Message: err.Error()}
 	}
 	if !commit {
-		nudge(a.due)
+		wake.Nudge(a.due)
 		return nil
 	}
 	p, err := a.gateway.write(ctx, a.attrEntry(ctx, []attrs.Change{change}))
@@ -130,7 +127,7 @@ func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, 
 // committedAttrs returns transient attributes in the CIB, at least those that were asked for. If this node's copy of the CIB
 // does not have yet what its users wrote, it asks the DC.
 func (a *attributes) committedAttrs(ctx context.Context, node, name string) map[attrs.Key]string {
-	s := a.gateway.store.Snapshot()
+	s := a.store.Snapshot()
 	if s.Index >= a.gateway.knownIndex.Load() {
 		return attributesOf(s.CIB)
 	}
@@ -166,5 +163,5 @@ func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.
 	if value != "" {
 		u.Value = &value
 	}
-	return n.attrs.UpdateAttr(ctx, u)
+	return n.api.UpdateAttr(ctx, u)
 }

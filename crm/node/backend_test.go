@@ -45,8 +45,8 @@ func TestAPIOnAFollower(t *testing.T) {
 		if part, err := b.Configuration(ctx); err != nil || !part.Linearizable || part.Version != fresh.Version || !strings.Contains(part.XML, "<configuration>") || strings.Contains(part.XML, "node_state") {
 			t.Errorf("configuration at %s, want %s and no status: %v in %s", part.Version, fresh.Version, err, part.XML)
 		}
-		if local, err := b.CIB(ctx, true); err != nil || local.Linearizable || local.Index < b.n.gateway.knownIndex.Load() {
-			t.Errorf("local read: index %d, own writes up to %d, %v", local.Index, b.n.gateway.knownIndex.Load(), err)
+		if local, err := b.CIB(ctx, true); err != nil || local.Linearizable || local.Index < b.documents.gateway.knownIndex.Load() {
+			t.Errorf("local read: index %d, own writes up to %d, %v", local.Index, b.documents.gateway.knownIndex.Load(), err)
 		}
 
 		if s, err := b.Settle(ctx, 10*time.Second); err != nil || !s.Settled {
@@ -96,7 +96,7 @@ func TestWatch(t *testing.T) {
 		c.until("settled", c.settled)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		seen, before := make(chan api.Event, 100), b.n.Store().Snapshot().Index
+		seen, before := make(chan api.Event, 100), b.documents.store.Snapshot().Index
 		go func() {
 			defer close(seen)
 			for e, err := range b.Watch(ctx, before) {
@@ -110,7 +110,7 @@ func TestWatch(t *testing.T) {
 		if err := b.UpdateAttr(ctx, api.AttrUpdate{Name: "x", Value: &value}); err != nil {
 			t.Fatal(err)
 		}
-		want := b.n.Store().Snapshot().Index
+		want := b.documents.store.Snapshot().Index
 		for e := range seen {
 			if e.Index >= want {
 				cancel()
@@ -132,7 +132,7 @@ func TestLostQuorum(t *testing.T) {
 		c.nodes["b"].powerOff()
 		c.nodes["c"].powerOff()
 		b := c.nodes["a"].backend()
-		c.until("the DC lease ended", func() bool { return b.n.Remaining() == 0 })
+		c.until("the DC lease ended", func() bool { return b.overview.right.Remaining() == 0 })
 		value := "1"
 		err := b.UpdateAttr(t.Context(), api.AttrUpdate{Name: "x", Value: &value})
 		if api.ExitCode(err) != api.CodeQuorum && api.ExitCode(err) != api.CodeTemporary {
@@ -141,7 +141,7 @@ func TestLostQuorum(t *testing.T) {
 		if _, err := b.CIB(t.Context(), false); api.ExitCode(err) != api.CodeQuorum {
 			t.Errorf("fresh read: %v", err)
 		}
-		b.n.cfg.Gossip = func() map[string]string { return map[string]string{"a": "alive", "b": "failed", "c": "alive"} }
+		b.documents.sight.gossip = func() map[string]string { return map[string]string{"a": "alive", "b": "failed", "c": "alive"} }
 		r, err := b.CIB(t.Context(), true)
 		if err != nil {
 			t.Errorf("local read: %v", err)
@@ -158,7 +158,7 @@ func TestLostQuorum(t *testing.T) {
 			t.Errorf("what is seen without quorum: %s", r.XML)
 		}
 		// crmsh reads twice, and no attribute may disappear in between.
-		for _, known := range b.n.CIB().Root().Attrs() {
+		for _, known := range b.documents.cib().Root().Attrs() {
 			if _, there := seen.Root().Lookup(known.Name); !there {
 				t.Errorf("%s is not seen without quorum: %s", known.Name, r.XML)
 			}
@@ -191,9 +191,9 @@ func TestReplacedCIBKeepsQuorum(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				root := b.n.CIB().Root()
+				root := b.documents.cib().Root()
 				if root.Get("have-quorum") != "1" || root.Get("dc-uuid") != "1" || c.world.count("stop r1 a") > 0 {
-					t.Errorf("r1 runs on %v; the CIB: %s", c.world.where("r1"), b.n.CIB())
+					t.Errorf("r1 runs on %v; the CIB: %s", c.world.where("r1"), b.documents.cib())
 				}
 			})
 		})
@@ -214,7 +214,7 @@ func (catalog) MetaData(context.Context, resources.AgentID) ([]byte, error) { re
 
 // GET /agents as crm/api's client documents it.
 func TestAgentLists(t *testing.T) {
-	b := backend{n: &Node{cfg: Config{Catalog: catalog{}}}}
+	b := agentList{catalog{}}
 	for _, c := range []struct{ class, provider, want string }{
 		{"", "", "[ocf systemd]"},
 		{"ocf", "", "[heartbeat:ocfheartbeatA heartbeat:ocfheartbeatB systole:ocfsystoleA systole:ocfsystoleB]"},

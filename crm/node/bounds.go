@@ -3,13 +3,17 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"systole/crm/api"
 	"systole/crm/bounds"
+	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/isotime"
 )
 
-// This file refuses changes that would make the configuration too large. The node calls it before it proposes a change.
+// This file has the checks of a change that the node makes before it proposes it.
 
 // smallChange is the size in bytes up to which a change is not checked against the limits. It cannot exceed them, and
 // checking takes longer the larger the configuration is.
@@ -17,7 +21,7 @@ const smallChange = 64 << 10
 
 // tooLarge refuses a change with parameters that are too long for an agent, or a configuration that is too large for
 // the nodes to read in time.
-func (n *Node) tooLarge(e command.Entry) error {
+func tooLarge(before *cib.CIB, e command.Entry) error {
 	size := 0
 	for _, op := range e.Change.Ops {
 		size += len(op.Data)
@@ -25,7 +29,6 @@ func (n *Node) tooLarge(e command.Entry) error {
 	if size < smallChange {
 		return nil
 	}
-	before := n.CIB()
 	after, reply := command.Apply(before, e)
 	if reply.Code != 0 {
 		return nil // the commit will return this error
@@ -36,6 +39,27 @@ func (n *Node) tooLarge(e command.Entry) error {
 	}
 	if err != nil {
 		return &api.Error{Code: api.CodeConfig, Message: err.Error()}
+	}
+	return nil
+}
+
+// watchdogTooShort refuses a change that sets stonith-watchdog-timeout to less than a node's watchdog needs. The DC would
+// wait longer anyway, and nobody would know why.
+func watchdogTooShort(before *cib.CIB, e command.Entry) error {
+	const name = "stonith-watchdog-timeout"
+	if !slices.ContainsFunc(e.Change.Ops, func(op command.Op) bool { return strings.Contains(op.Data, "watchdog-timeout") }) {
+		return nil
+	}
+	c, _ := command.Apply(before, e)
+	wait, err := isotime.ParseInterval(optionsOf(c).Text(name))
+	if err != nil || wait <= 0 || optionsOf(c).Text(name) == optionsOf(before).Text(name) {
+		return nil
+	}
+	for _, node := range command.NodeNames(c) {
+		if own := command.RecordOf(c, node).Watchdog; wait < 2*own {
+			return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf(
+				"%s=%s is too short: the watchdog of %s needs %v; set at least that, or -1 for what the watchdogs need", name, optionsOf(c).Text(name), node, 2*own)}
+		}
 	}
 	return nil
 }

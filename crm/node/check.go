@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/lease"
 	"systole/crm/transport"
 )
@@ -149,15 +148,11 @@ func (c *checker) exchange(ctx context.Context, node string, within time.Duratio
 	return a, err
 }
 
-// ServeHTTP answers a check.
-func (c *checker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	m, err := api.Decode[checkMessage](http.MaxBytesReader(w, r.Body, maxMessage))
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
+// takeCheck answers a check.
+func (c *checker) takeCheck(r *http.Request, m checkMessage) (int, any) {
+	var err error
 	if m.Within > 0 {
 		_, err = c.exchange(r.Context(), transport.RequestPeer(r), m.Within, checkMessage{})
 	}
-	answer(w, http.StatusOK, checkMessage{Incarnation: c.incarnation, Idle: c.idle(), NoWayBack: err != nil, Padding: padding})
+	return http.StatusOK, checkMessage{Incarnation: c.incarnation, Idle: c.idle(), NoWayBack: err != nil, Padding: padding}
 }

@@ -20,6 +20,7 @@ import (
 	"systole/crm/right"
 	"systole/crm/scheduler"
 	"systole/crm/store"
+	"systole/crm/wake"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )
@@ -44,7 +45,7 @@ type testNode struct {
 	name   string
 	disk   *store.Memory
 	state  *memoryState
-	kept   *memoryKeeper
+	kept   *memoryRight
 	fabric *fabric.Node
 	kernel *kernelGuard
 	// exclusive resources have no guard here.
@@ -89,7 +90,7 @@ func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 	slow, hang := w.slow, w.hang
 	w.mu.Unlock()
 	if op.Action == resources.ActionStart || op.Action == resources.ActionStop {
-		if !sleep(ctx, slow) {
+		if !wake.Sleep(ctx, slow) {
 			return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
 		}
 	}
@@ -213,15 +214,15 @@ type memoryState struct {
 func (m *memoryState) Load() ([]byte, error) { time.Sleep(m.slow); return m.b, nil }
 func (m *memoryState) Save(b []byte) error   { m.b = b; return nil }
 
-type memoryKeeper struct{ kept atomic.Pointer[right.Kept] }
+type memoryRight struct{ kept atomic.Pointer[right.Kept] }
 
-func (m *memoryKeeper) Load() (right.Kept, bool) {
+func (m *memoryRight) Load() (right.Kept, bool) {
 	if k := m.kept.Load(); k != nil {
 		return *k, true
 	}
 	return right.Kept{}, false
 }
-func (m *memoryKeeper) Save(k right.Kept) error { m.kept.Store(&k); return nil }
+func (m *memoryRight) Save(k right.Kept) error { m.kept.Store(&k); return nil }
 
 type memoryNote struct{ less atomic.Int64 }
 
@@ -315,7 +316,7 @@ func (n *testNode) addr() string { return n.name + ":1" }
 
 // start boots the machine (a fresh /run) with its daemon.
 func (n *testNode) start(bootstrap *cib.CIB) {
-	n.state, n.kept, n.note = &memoryState{}, &memoryKeeper{}, &memoryNote{}
+	n.state, n.kept, n.note = &memoryState{}, &memoryRight{}, &memoryNote{}
 	n.daemon(bootstrap)
 }
 
@@ -510,3 +511,5 @@ func halfSecond() lease.Timing {
 	}
 	return t
 }
+
+func (n *Node) backend() backend { return n.api }

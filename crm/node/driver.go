@@ -5,25 +5,35 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/alerts"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/exit"
 	"systole/crm/fencing"
+	"systole/crm/wake"
 )
 
 // driver runs the controller (crm/controller): it hands over events and the newest CIB, and does what the controller
 // decides. Only its goroutine may use the controller, and that must never wait for anything. Whatever may take time runs in
 // other goroutines, which end when this node is no longer DC.
 type driver struct {
-	n      *Node
-	log    *slog.Logger
-	ctl    *controller.Controller
-	events *queue[controller.Event]
+	*self
+	ctl      *controller.Controller
+	events   *wake.Queue[controller.Event]
+	gateway  *gateway
+	courier  *courier
+	fences   *fences
+	inputs   *inputs
+	survey   func(ask []string) controller.Hearing
+	remember func(command.Told)
+	changed  func() // the snapshot has another state or index
+
+	snapshot atomic.Pointer[controller.Snapshot] // for the other parts
 
 	// term is the context of the present term as DC. When it is cancelled, every order and fencing
 	// under way ends. wait waits for them.
@@ -31,43 +41,27 @@ type driver struct {
 	end  context.CancelCauseFunc
 	wait sync.WaitGroup
 	// proposals of the present term, in order.
-	proposals *queue[controller.Propose]
-	orders    map[string]orders // by node
-	sending   chan struct{}     // has one item for each message with orders that is on its way
-	loads     sync.Map          // node → toldLoad
+	proposals *wake.Queue[controller.Propose]
 }
-
-// orders are those that one node has not accepted yet. They are dropped when the node is lost.
-type orders struct {
-	cancel  context.CancelFunc
-	waiting *queue[*parcel]
-}
-
-func newDriver(n *Node, events *queue[controller.Event]) *driver {
-	return &driver{n: n, log: n.log, ctl: controller.New(n.cfg.Name, n.cfg.Planner), events: events,
-		sending: make(chan struct{}, ordersAtOnce)}
-}
-
-// post hands an event to the driver. It never waits.
-func (d *driver) post(e controller.Event) { d.events.post(e) }
 
 // run works until ctx is done.
 func (d *driver) run(ctx context.Context) {
 	defer func() {
 		d.endTerm("the node stops")
 		d.wait.Wait()
+		d.courier.wait.Wait()
 	}()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		snap := d.n.store.Snapshot()
-		events := d.events.take()
+		snap := d.store.Snapshot()
+		events := d.events.Take()
 		for _, e := range events {
 			d.beforeStep(ctx, e)
 			if p, ok := e.(controller.Proposed); ok && p.OK {
 				// The controller must first see the CIB with the proposal in it. So it knows that
 				// the change was its own.
-				snap = d.n.store.Snapshot()
+				snap = d.store.Snapshot()
 				d.step(controller.CIBChanged{CIB: snap.CIB, Index: snap.Index})
 			}
 			d.step(e)
@@ -85,7 +79,7 @@ func (d *driver) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-d.events.more:
+		case <-d.events.More():
 		case <-snap.Next:
 		case <-timer.C:
 		}
@@ -98,8 +92,8 @@ func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
 	case controller.Elected:
 		d.endTerm("another term began")
 		d.term, d.end = context.WithCancelCause(ctx)
-		d.orders = map[string]orders{}
-		d.proposals = newQueue[controller.Propose]()
+		d.courier.begin(d.term)
+		d.proposals = wake.NewQueue[controller.Propose]()
 		term, proposals := d.term, d.proposals
 		d.wait.Go(func() { d.commit(term, proposals) })
 	case controller.Deposed:
@@ -114,34 +108,26 @@ func (d *driver) endTerm(cause string) {
 	}
 }
 
-// giveUpOn stops sending orders to a node that is gone.
-func (d *driver) giveUpOn(node string) {
-	if o, ok := d.orders[node]; ok {
-		o.cancel()
-		delete(d.orders, node)
-	}
-}
-
 // step hands one event to the controller and carries out its effects, in order.
 func (d *driver) step(e controller.Event) {
 	for _, effect := range d.ctl.Step(e, time.Now()) {
 		switch f := effect.(type) {
 		case controller.Propose:
-			d.proposals.post(f)
+			d.proposals.Post(f)
 		case controller.Order:
-			d.order(f)
+			d.courier.order(f)
 		case controller.Fence:
 			d.fence(f)
 		case controller.Recall:
-			d.giveUpOn(f.Node)
+			d.courier.recall(f.Node)
 		case controller.Survey:
-			defer func() { d.step(d.n.heart.survey(f.Ask)) }()
+			defer func() { d.step(d.survey(f.Ask)) }()
 		case controller.WatchdogDone:
 			f.Caller.(chan error) <- f.Err
 		case controller.SaveInput:
-			d.save(f)
+			d.inputs.save(inputName(d.ctl.Snapshot().Term, f.Transition), f)
 		case controller.Tell:
-			d.n.history.remember(f.Told)
+			d.remember(f.Told)
 		case controller.Decided:
 			l := level(f.Level)
 			if f.Told {
@@ -156,9 +142,9 @@ func (d *driver) step(e controller.Event) {
 func (d *driver) fence(f controller.Fence) {
 	term := d.term
 	d.wait.Go(func() {
-		e := fencing.Event{Target: f.Target, Action: f.Action, Client: "systoled", Origin: d.n.cfg.Name, Reason: f.Reason}
+		e := fencing.Event{Target: f.Target, Action: f.Action, Client: "systoled", Origin: d.name, Reason: f.Reason}
 		done := controller.FenceDone{Target: f.Target, Transition: f.Transition, Action: f.ID, On: f.Action == "on", By: alerts.By(e)}
-		run, _, err := d.n.fenceNode(term, e, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay})
+		run, _, err := d.fences.fenceNode(term, e, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay})
 		if term.Err() != nil {
 			return
 		}
@@ -166,7 +152,7 @@ func (d *driver) fence(f controller.Fence) {
 		if err != nil {
 			done.Reason = err.Error()
 		}
-		d.post(done)
+		d.events.Post(done)
 	})
 }
 
@@ -182,30 +168,26 @@ func level(l controller.Level) slog.Level {
 
 func (d *driver) publish() {
 	s := d.ctl.Snapshot()
-	old := d.n.snapshot.Swap(&s)
+	old := d.snapshot.Swap(&s)
 	if old == nil || old.State != s.State || old.Index != s.Index {
-		d.n.changed()
+		d.changed()
 	}
 }
 
 // commit commits the proposals of one term, one after the other. What is not committed when the term
-// ends is dropped: the next DC decides anew.
-func (d *driver) commit(term context.Context, proposals *queue[controller.Propose]) {
-	for {
-		batch, ok := proposals.next(term)
-		if !ok {
-			return
-		}
+// ends is dropped: the next DC decides again.
+func (d *driver) commit(term context.Context, proposals *wake.Queue[controller.Propose]) {
+	for batch := range proposals.Batches(term) {
 		for len(batch) > 0 {
 			p, ids := together(batch)
 			batch = batch[len(ids):]
 			done := controller.Proposed{OK: true}
-			for _, e := range controller.Entries(p.Change, d.n.gateway.entry("")) {
-				reply, err := d.n.store.Propose(term, e)
+			for _, e := range controller.Entries(p.Change, d.gateway.entry("")) {
+				reply, err := d.store.Propose(term, e)
 				if err == nil {
 					err = reply.Err()
 				}
-				if err != nil && !harmless(p.Change, err) {
+				if err != nil && !madeAlready(p.Change, err) {
 					done.OK, done.Reason = false, err.Error()
 					break
 				}
@@ -214,7 +196,7 @@ func (d *driver) commit(term context.Context, proposals *queue[controller.Propos
 				return
 			}
 			for _, done.ID = range ids {
-				d.post(done)
+				d.events.Post(done)
 			}
 		}
 	}
@@ -240,21 +222,11 @@ func together(batch []controller.Propose) (p controller.Propose, ids []int) {
 	return p, ids
 }
 
-// harmless says whether a change was refused only because it was made already.
-func harmless(ch controller.Change, err error) bool {
+// madeAlready says whether a change was refused only because it was made already.
+func madeAlready(ch controller.Change, err error) bool {
 	switch ch.(type) {
 	case controller.ForgetHistory, controller.ForgetFailures, controller.NodeState:
 		return exit.Of(err) == exit.NoSuch
 	}
 	return false
-}
-
-// save has the scheduler's input written to this node's disk.
-func (d *driver) save(f controller.SaveInput) {
-	if d.n.cfg.Inputs == nil {
-		return
-	}
-	name := fmt.Sprintf("input-%d-%d", d.ctl.Snapshot().Term, f.Transition)
-	root := f.CIB.Root().With("execution-date", strconv.FormatInt(f.Now.Unix(), 10))
-	d.n.inputs.post(savedInput{name: name, cib: root})
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"log/slog"
-	"net"
 	"time"
 
 	"systole/crm/api"
@@ -13,18 +11,17 @@ import (
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/store"
-	"systole/crm/transport"
+	"systole/crm/wake"
 )
 
 // This file writes events about this node and the cluster into the replicated history, and answers requests for them.
 
 // history keeps this node's list of events complete, and answers the API's requests for them.
 type history struct {
-	name       string
+	*self
 	events     *events.Recorder
 	gateway    *gateway
-	log        *slog.Logger
-	toRemember *queue[command.Told]
+	toRemember *wake.Queue[command.Told]
 }
 
 // maxRemembered is how many events may wait for the log. If more come, they are dropped.
@@ -32,8 +29,8 @@ const maxRemembered = 100
 
 // remember has an event of the DC written into the log, for "crm history events". It never waits.
 func (h *history) remember(t command.Told) {
-	if h.toRemember.len() < maxRemembered {
-		h.toRemember.post(t)
+	if h.toRemember.Len() < maxRemembered {
+		h.toRemember.Post(t)
 	}
 }
 
@@ -51,14 +48,10 @@ func (n *Node) Remember(ctx context.Context, t command.Told) {
 // writeRemembered commits these events. Nothing else waits for that. What this node cannot commit, because it is no
 // longer DC, is lost.
 func (h *history) writeRemembered(ctx context.Context) {
-	for {
-		told, ok := h.toRemember.next(ctx)
-		if !ok {
-			return
-		}
+	for told := range h.toRemember.Batches(ctx) {
 		e := h.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, told
-		if _, err := h.gateway.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
+		if _, err := h.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
 			h.log.Debug("some events are missing in the history", "count", len(told), "err", err)
 		}
 	}
@@ -83,11 +76,11 @@ func (h *history) learnEvents(ctx context.Context) {
 		}
 		answered := map[string]bool{h.name: true}
 		for range askTimes {
-			if !sleep(ctx, askAfter) {
+			if !wake.Sleep(ctx, askAfter) {
 				return
 			}
 			left := false
-			for _, s := range h.gateway.store.Servers() {
+			for _, s := range h.store.Servers() {
 				if !answered[s.Node] {
 					answered[s.Node] = h.learnFrom(ctx, s, after)
 					left = left || !answered[s.Node]
@@ -102,11 +95,9 @@ func (h *history) learnEvents(ctx context.Context) {
 
 // learnFrom asks one node. An older release that has no events counts as having answered.
 func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (answered bool) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
-	c := api.NewClientDialer("node "+s.Node, func(ctx context.Context) (net.Conn, error) {
-		return h.gateway.fabric.Dial(ctx, s.Node, transport.ProtoAPI)
-	})
+	c := h.gateway.client("node", s.Node)
 	defer c.Close()
 	known, err := c.Events(ctx, api.EventQuery{After: after})
 	if err != nil {
@@ -121,7 +112,7 @@ func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (
 func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	h.gateway.caughtUp(ctx)
 	h.events.CatchUp()
-	out, _ := h.events.List(q, within(h.gateway.store.Snapshot().CIB, q.Resource))
+	out, _ := h.events.List(q, resourcesIn(h.cib(), q.Resource))
 	return out, nil
 }
 
@@ -131,7 +122,7 @@ func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[
 			q.After = h.events.Newest()
 		}
 		for {
-			events, more := h.events.List(q, within(h.gateway.store.Snapshot().CIB, q.Resource))
+			events, more := h.events.List(q, resourcesIn(h.cib(), q.Resource))
 			for _, e := range events {
 				if !yield(e, nil) {
 					return
@@ -147,8 +138,8 @@ func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[
 	}
 }
 
-// within returns the id of a resource and of everything in it, if it is a group, a clone or a tag.
-func within(c *cib.CIB, id string) []string {
+// resourcesIn returns the id of a resource and of everything in it, if it is a group, a clone or a tag.
+func resourcesIn(c *cib.CIB, id string) []string {
 	if id == "" {
 		return nil
 	}

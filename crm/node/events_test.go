@@ -45,7 +45,7 @@ func TestEventsOfALostNode(t *testing.T) {
 				t.Errorf("nobody is told %q, but\n%s", want, strings.Join(told, "\n"))
 			}
 		}
-		dc.history.events.Learn([]api.HistoryEvent{{ID: "1.9", Text: "before everything"}})
+		dc.api.history.events.Learn([]api.HistoryEvent{{ID: "1.9", Text: "before everything"}})
 		n.powerOff()
 		n.start(nil)
 		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })

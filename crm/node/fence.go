@@ -23,6 +23,21 @@ import (
 // byWatchdog stands in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
 
+// fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
+type fences struct {
+	*self
+	fencer     Fencer
+	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
+	gateway    *gateway
+	configured *configured
+	heart      *heart
+	post       func(controller.Event) // to the driver
+	tell       func(alerts.Event)
+
+	history fencing.History
+	turns   fencing.Turns
+}
+
 // fencedRun is the last run of a node's daemon that a fencing has ended.
 type fencedRun struct {
 	node        string
@@ -31,40 +46,64 @@ type fencedRun struct {
 
 // lastRun returns the highest incarnation that the present boot of a node can have. Fencing ends the boot, with every
 // run of the daemon in it.
-func (n *Node) lastRun(node string) fencedRun {
-	run := command.RecordOf(n.CIB(), node).Incarnation
-	if heard := n.heart.heard.Load(); heard != nil {
-		if h, ok := (*heard)[node]; ok {
-			run = h.incarnation
-		}
+func (f *fences) lastRun(node string) fencedRun {
+	run := command.RecordOf(f.cib(), node).Incarnation
+	if h, ok := f.heart.heard.all()[node]; ok {
+		run = h.incarnation
 	}
 	return fencedRun{node, run | (1<<controller.RestartBits - 1)}
 }
 
 // fenceNode fences a node and notes the result in the history. The target is down only if the error is nil. Then late
 // beats from before the fencing are ignored.
-func (n *Node) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request) (run fencedRun, delegate string, err error) {
+func (f *fences) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request) (run fencedRun, delegate string, err error) {
 	e.Requested = time.Now()
-	end := n.fences.history.Begin(e)
-	run = n.lastRun(r.Target)
+	end := f.history.Begin(e)
+	run = f.lastRun(r.Target)
 	defer func() {
 		if err == nil && r.Action != "on" && delegate != byWatchdog { // a watchdog does not reset a machine that has stopped everything
-			n.heart.dead.post(run)
+			f.heart.dead.Post(run)
 		}
 		end(delegate, err, time.Now())
 		if err != nil && ctx.Err() == nil {
-			n.Tell(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
+			f.tell(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
 		}
 	}()
-	c := n.CIB()
-	delegate, err = n.fences.byDevices(ctx, c, r)
+	c := f.cib()
+	delegate, err = f.byDevices(ctx, c, r)
 	if !errors.Is(err, fencing.ErrNoDevice) || r.Action == "on" {
 		return run, delegate, err
 	}
-	if starved := n.fenceByWatchdog(ctx, r.Target); starved != nil {
-		return run, "", fmt.Errorf("%w, and %w", err, starved)
+	if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
+		return run, "", fmt.Errorf("%w, and %w", err, failure)
 	}
 	return run, byWatchdog, nil
+}
+
+// fenceByWatchdog gives a node no more leases and waits until its watchdog has reset it.
+func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
+	if target == f.name {
+		if err := f.store.HandOver(ctx); err != nil {
+			return fmt.Errorf("only another DC can fence %s by its watchdog: %w", target, err)
+		}
+		return fmt.Errorf("the next DC fences %s by its watchdog", target)
+	}
+	if _, err := controller.WatchdogWait(f.cib(), target, time.Now()); err != nil {
+		return err // before the target misses a lease for nothing
+	}
+	term := f.store.DC().Term
+	defer f.heart.unleased.add(target)()
+	done := make(chan error, 1)
+	f.post(controller.LeaseWithheld{Target: target, Caller: done})
+	select {
+	case err := <-done:
+		if err == nil && f.store.LeaseEnd(term) <= f.clock() { // after a pause the controller may not know that yet
+			return controller.ErrDeposed
+		}
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // share is the random part of a fencing delay, computed from the two names. So two nodes that fence each other
@@ -75,21 +114,11 @@ func share(from, target string) float64 {
 	return float64(h.Sum32()) / (1 << 32)
 }
 
-// fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
-type fences struct {
-	self       string
-	fencer     Fencer
-	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
-	configured *configured
-	history    fencing.History
-	turns      fencing.Turns
-}
-
 // setup reads the devices and levels for a target. This node is the first choice for running a device, then the others that are online.
 func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
-	online := []string{f.self}
+	online := []string{f.name}
 	for r := range command.Records(c) {
-		if r.Name != f.self && r.Online {
+		if r.Name != f.name && r.Online {
 			online = append(online, r.Name)
 		}
 	}
@@ -99,7 +128,7 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 
 // byDevices carries out a request with the configured devices.
 func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
-	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), share(f.self, r.Target)
+	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), share(f.name, r.Target)
 	return fencing.Fence(ctx, f.setup(c, r.Target), r, f.turns.Around(f.run))
 }
 
@@ -108,7 +137,7 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 	tried := resources.Result{Status: resources.StatusNoFenceDevice, Reason: "no online node can run this fence device"}
 	for _, node := range call.Device.Nodes {
 		var res resources.Result
-		if node == f.self {
+		if node == f.name {
 			res = f.here(ctx, call)
 		} else if err := f.peers.call(ctx, node, "/rpc/fence", call, &res); err != nil {
 			res = resources.Result{Status: resources.StatusNotConnected, Reason: err.Error()}

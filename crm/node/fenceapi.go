@@ -16,28 +16,28 @@ import (
 // This file answers the API's requests about fencing. The DC answers them; other nodes pass them on.
 
 // Fence fences a node and returns when that is done or has failed.
-func (b backend) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
-	return ask(ctx, b.n.gateway, func() (api.FenceEvent, error) {
+func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
+	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
 		if r.Action == "" {
 			r.Action = "reboot"
 		}
-		if e, ok := b.n.fences.within(r.Target, r.Action, r.Tolerance.Duration()); ok {
+		if e, ok := f.recent(r.Target, r.Action, r.Tolerance.Duration()); ok {
 			return fenceEvent(e), nil
 		}
-		e := fencing.Event{Target: r.Target, Action: r.Action, Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name, Reason: r.Reason}
-		run, delegate, err := b.n.fenceNode(ctx, e, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()})
+		e := fencing.Event{Target: r.Target, Action: r.Action, Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: r.Reason}
+		run, delegate, err := f.fenceNode(ctx, e, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()})
 		if err != nil {
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: err.Error()}
 		}
-		b.n.driver.post(controller.FenceDone{Target: r.Target, OK: true, On: r.Action == "on", Run: run.incarnation, By: alerts.By(e)})
+		f.post(controller.FenceDone{Target: r.Target, OK: true, On: r.Action == "on", Run: run.incarnation, By: alerts.By(e)})
 		return api.FenceEvent{Target: r.Target, Action: r.Action, State: string(fencing.Success), Delegate: delegate,
 			Client: e.Client, Origin: e.Origin, Reason: r.Reason, Completed: time.Now()}, nil
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
 }
 
-// within finds a successful fencing that is not older than tolerance (stonith_admin --tolerance); none if that is 0.
+// recent finds a successful fencing that is not older than tolerance (stonith_admin --tolerance); none if that is 0.
 // The target may be running again since.
-func (f *fences) within(target, action string, tolerance time.Duration) (fencing.Event, bool) {
+func (f *fences) recent(target, action string, tolerance time.Duration) (fencing.Event, bool) {
 	for _, e := range f.history.List(target) {
 		if tolerance > 0 && e.State == fencing.Success && e.Action == action && time.Since(e.Completed) <= tolerance {
 			return e, true
@@ -53,19 +53,19 @@ func fenceEvent(e fencing.Event) api.FenceEvent {
 
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
 // fence device.
-func (b backend) ConfirmFence(ctx context.Context, target string) error {
-	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
-		if !slices.Contains(command.NodeNames(b.n.CIB()), target) {
+func (f *fences) ConfirmFence(ctx context.Context, target string) error {
+	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
+		if !slices.Contains(command.NodeNames(f.cib()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
-		if !b.n.heart.silent(target) {
+		if !f.heart.misses(target) {
 			return struct{}{}, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: switch it off first, then confirm again", target)}
 		}
-		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: b.n.cfg.Name,
+		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name,
 			Reason: "confirmed by hand", Requested: time.Now()}
-		b.n.fences.history.Begin(e)("a human", nil, time.Now())
-		b.n.heart.dead.post(b.n.lastRun(target))
-		b.n.driver.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
+		f.history.Begin(e)("a human", nil, time.Now())
+		f.heart.dead.Post(f.lastRun(target))
+		f.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ConfirmFence(ctx, target)
@@ -73,10 +73,10 @@ func (b backend) ConfirmFence(ctx context.Context, target string) error {
 	return err
 }
 
-func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
-	return ask(ctx, b.n.gateway, func() ([]api.FenceEvent, error) {
+func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
+	return ask(ctx, f.gateway, func() ([]api.FenceEvent, error) {
 		out := []api.FenceEvent{}
-		for _, e := range b.n.fences.history.List(target) {
+		for _, e := range f.history.List(target) {
 			out = append(out, fenceEvent(e))
 		}
 		return out, nil
@@ -85,9 +85,9 @@ func (b backend) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 	})
 }
 
-func (b backend) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := ask(ctx, b.n.gateway, func() (struct{}, error) {
-		b.n.fences.history.Forget(target)
+func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
+	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
+		f.history.Forget(target)
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ForgetFenceHistory(ctx, target)
@@ -96,9 +96,9 @@ func (b backend) ForgetFenceHistory(ctx context.Context, target string) error {
 }
 
 // FenceDevices lists the devices that may be able to fence a target; all without one.
-func (b backend) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
-	c := b.n.CIB()
-	setup := b.n.fences.setup(c, target)
+func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
+	c := f.cib()
+	setup := f.setup(c, target)
 	level := map[string]int{}
 	for _, l := range setup.Levels {
 		for _, id := range l.Devices {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,24 +14,24 @@ import (
 	"systole/crm/exit"
 	"systole/crm/store"
 	"systole/crm/transport"
+	"systole/crm/wake"
 )
 
 // This file is the way to the cluster's log and to the DC, from any node: it passes requests on to the leader.
 
 // gateway writes into the log and reads from it for all parts of a node. It is safe for concurrent use.
 type gateway struct {
-	name   string
-	store  *store.Store
+	*self
 	fabric transport.Fabric
 	rpc    caller
-	lag    time.Duration // how long a read waits for this node's copy of the CIB to catch up
 
 	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
 	leader     atomic.Pointer[leader] // client for the API of the node that leads
 }
 
-// close closes the connections to the DC's API.
+// close closes the connections to other nodes.
 func (g *gateway) close() {
+	g.rpc.CloseIdleConnections()
 	if l := g.leader.Load(); l != nil {
 		l.Close()
 	}
@@ -95,7 +96,7 @@ const pinTries = 20
 // adapt the entry too, in case the leader runs an older release that does not.
 func (g *gateway) commit(ctx context.Context, e command.Entry) (command.Reply, command.Entry, error) {
 	for range pinTries {
-		c := g.store.Snapshot().CIB
+		c := g.cib()
 		live, pin, err := command.Live(c, e, g.members())
 		leads := g.store.DC().Leader == g.name
 		switch {
@@ -113,7 +114,7 @@ func (g *gateway) commit(ctx context.Context, e command.Entry) (command.Reply, c
 			return reply, live, err
 		}
 	}
-	return command.Reply{Code: exit.Old, Msg: "other changes of the CIB came first again and again: repeat your change", Version: g.store.Snapshot().CIB.Version()}, e, nil
+	return command.Reply{Code: exit.Old, Msg: "other changes of the CIB came first again and again: repeat your change", Version: g.cib().Version()}, e, nil
 }
 
 // noteIndex notes that this node's users were told that everything up to index is committed.
@@ -130,7 +131,7 @@ func (g *gateway) caughtUp(ctx context.Context) store.Snapshot {
 	if s.Index >= told {
 		return s
 	}
-	ctx, cancel := context.WithTimeout(ctx, g.lag)
+	ctx, cancel := context.WithTimeout(ctx, g.timing.DetectWithin)
 	defer cancel()
 	if s, err := g.store.WaitIndex(ctx, told); err == nil {
 		return s
@@ -186,28 +187,17 @@ func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposal {
 func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposal, error) {
 	var p proposal
 	var err error
-	if !untilAnswered(ctx, func() (answered bool) { p, err = g.propose(ctx, e); return err == nil }) {
+	if !wake.Until(ctx, dcRetry, func() (answered bool) { p, err = g.propose(ctx, e); return err == nil }) {
 		return p, fmt.Errorf("%w (%w)", context.Cause(ctx), err)
 	}
 	return p, p.Reply.Err()
 }
 
-// proposeRetry is the pause before the next attempt when there is no DC.
-const proposeRetry = 50 * time.Millisecond
+// dcRetry is the pause before the next attempt when there is no DC. After the loss of a DC there is none for a moment.
+const dcRetry = 50 * time.Millisecond
 
-// untilAnswered calls attempt again and again until it returns true. After the loss of a DC there is none for a moment, so the
-// first attempts may fail. It returns false if ctx ended before.
-func untilAnswered(ctx context.Context, attempt func() (answered bool)) bool {
-	for !attempt() {
-		if !sleep(ctx, proposeRetry) {
-			return false
-		}
-	}
-	return true
-}
-
-// patience is how long a request waits for a DC.
-const patience = 10 * time.Second
+// dcWait is how long a request waits for a DC.
+const dcWait = 10 * time.Second
 
 // leader is a client for the API of the node that leads.
 type leader struct {
@@ -229,13 +219,16 @@ func (g *gateway) dc() (*leader, error) {
 	if known != nil && known.name == d.Leader {
 		return known, nil
 	}
-	c := &leader{d.Leader, api.NewClientDialer("DC "+d.Leader, func(ctx context.Context) (net.Conn, error) {
-		return g.fabric.Dial(ctx, d.Leader, transport.ProtoAPI)
-	})}
+	c := &leader{d.Leader, g.client("DC", d.Leader)}
 	if old := g.leader.Swap(c); old != nil {
 		old.Close()
 	}
 	return c, nil
+}
+
+// client makes a client for the API of another node. Its errors name the node with that role.
+func (g *gateway) client(role, node string) *api.Client {
+	return api.NewClientDialer(role+" "+node, func(ctx context.Context) (net.Conn, error) { return g.fabric.Dial(ctx, node, transport.ProtoAPI) })
 }
 
 // ask calls here if this node is the DC, otherwise there. A request that another node has passed on is not passed
@@ -258,9 +251,9 @@ func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there f
 
 // readIndex returns the log index that a node must have applied to answer a read that begins now.
 func (g *gateway) readIndex(ctx context.Context) (index uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
-	untilAnswered(ctx, func() (answered bool) {
+	wake.Until(ctx, dcRetry, func() (answered bool) {
 		index, err = g.store.ReadIndex(ctx)
 		if away, ok := errors.AsType[*store.NotLeaderError](err); ok {
 			if err = errNoDC; away.Leader != "" && away.Leader != g.name {
@@ -275,11 +268,11 @@ func (g *gateway) readIndex(ctx context.Context) (index uint64, err error) {
 // write commits a user's entry. It waits until there is a DC. It never tries again if the first attempt may have
 // been committed.
 func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
 	var p proposal
 	var err error
-	led := untilAnswered(ctx, func() (answered bool) {
+	led := wake.Until(ctx, dcRetry, func() (answered bool) {
 		p, err = g.propose(ctx, e)
 		return errors.Is(err, store.ErrMaybe) || !errors.Is(err, errNoDC)
 	})
@@ -303,12 +296,7 @@ func (g *gateway) entry(kind command.Kind) command.Entry {
 // userEntry makes a log entry with the name of the user who asks.
 func (g *gateway) userEntry(ctx context.Context, k command.Kind, client string) command.Entry {
 	e := g.entry(k)
-	if peer := api.PeerFrom(ctx); peer.User != "" {
-		e.User = peer.User
-	}
-	if client != "" {
-		e.Client = client
-	}
+	e.User, e.Client = cmp.Or(api.PeerFrom(ctx).User, e.User), cmp.Or(client, e.Client)
 	return e
 }
 

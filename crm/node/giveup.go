@@ -7,6 +7,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/harm"
 	"systole/crm/right"
+	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -39,22 +40,34 @@ func StandIn(ctx context.Context, c Config) error {
 	return right.StandIn(ctx, c.right(), c.executor())
 }
 
-// boundFacts is what the keeper must know for the give-up bound.
-func (n *Node) boundFacts() right.Facts {
-	c, voters := n.CIB(), n.store.Voters()
-	record := command.RecordOf(c, n.cfg.Name)
+// bound connects the keeper's give-up bound with what the CIB says about it.
+type bound struct {
+	*self
+	keeper     *right.Keeper
+	configured *configured
+	departure  *departure
+	hurry      chan struct{} // tells the heart to send a beat at once
+}
+
+// giveUp returns the bound to promise. It may take long.
+func (b *bound) giveUp() time.Duration { return b.keeper.GiveUp(b.facts) }
+
+// facts is what the keeper must know for the give-up bound.
+func (b *bound) facts() right.Facts {
+	c, voters := b.cib(), b.store.Voters()
+	record := command.RecordOf(c, b.name)
 	return right.Facts{
-		Recorded: record.Promise.GiveUp, Current: record.Incarnation == n.incarnation,
-		StopTimeout: func(op resources.Op) time.Duration { return n.configured.stopTimeout(c, op) },
-		Alone:       n.departure.at(announced) || len(voters) == 1 && voters.Has(n.cfg.Name),
+		Recorded: record.Promise.GiveUp, Current: record.Incarnation == b.incarnation,
+		StopTimeout: func(op resources.Op) time.Duration { return b.configured.stopTimeout(c, op) },
+		Alone:       b.departure.at(announced) || len(voters) == 1 && voters.Has(b.name),
 	}
 }
 
-// stopIsCovered says whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
-func (n *Node) stopIsCovered(op resources.Op) bool {
-	if optionsOf(n.CIB()).Fencing() || n.keeper.Covers(op, time.Now().Add(orderPatience), n.boundFacts) {
+// covers says whether the bound in the CIB covers the stop of what an order may activate; if not, it is asked for.
+func (b *bound) covers(op resources.Op) bool {
+	if optionsOf(b.cib()).Fencing() || b.keeper.Covers(op, time.Now().Add(orderRetryFor), b.facts) {
 		return true
 	}
-	nudge(n.hurry)
+	wake.Nudge(b.hurry)
 	return false
 }

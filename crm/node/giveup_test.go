@@ -75,7 +75,7 @@ func TestOrdersCountEachOther(t *testing.T) {
 		c := grow(t, 3, 0, noFencing...)
 		c.allIn()
 		covered := func(id string) bool {
-			return c.nodes["b"].stopIsCovered(resources.Op{Instance: id, Action: resources.ActionStart, Agent: resources.AgentID{Type: "Slow"}})
+			return c.nodes["b"].intake.bound.covers(resources.Op{Instance: id, Action: resources.ActionStart, Agent: resources.AgentID{Type: "Slow"}})
 		}
 		c.until("the first is covered", func() bool { return covered("one") })
 		if covered("two") {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/controller"
@@ -10,13 +11,34 @@ import (
 
 // This file tells others what the DC hears. It reads only what the heart has published, so it needs no lock.
 
+// hearing is what the DC knows about a node from its beats.
+type hearing struct {
+	age         time.Duration // since the last sign of life
+	applied     uint64        // log index of its CIB
+	incarnation uint64        // run of its daemon
+	beat        uint64        // sequence of the newest
+	losses      int           // how often it was lost in this term
+	restart     bool          // it asks for a restart grant
+}
+
+// hearings has the hearing of each node. The heart writes it, and other parts read it.
+type hearings struct {
+	atomic.Pointer[map[string]hearing]
+}
+
+// all returns nil before the first term as DC.
+func (h *hearings) all() map[string]hearing {
+	if m := h.Load(); m != nil {
+		return *m
+	}
+	return nil
+}
+
 // ages has the time since the last sign of life of each node. A beat is none if its node does not hear the DC, or does not work.
-func (h *heart) ages() map[string]time.Duration {
+func (h *hearings) ages() map[string]time.Duration {
 	ages := map[string]time.Duration{}
-	if heard := h.heard.Load(); heard != nil {
-		for name, of := range *heard {
-			ages[name] = of.silent
-		}
+	for name, of := range h.all() {
+		ages[name] = of.age
 	}
 	return ages
 }
@@ -27,7 +49,7 @@ func (h *heart) survey(ask []string) controller.Hearing {
 		h.send(node, lease.Encode(lease.Hello{DC: h.name, Term: h.store.DC().Term})) // if it is lost, the next survey repeats it
 	}
 	now := h.clock()
-	found := controller.Hearing{Ages: h.ages(), InOffice: now - time.Duration(h.dcSince.Load()), Punctual: math.MaxInt64,
+	found := controller.Hearing{Ages: h.heard.ages(), InOffice: now - time.Duration(h.dcSince.Load()), Punctual: math.MaxInt64,
 		Voters: h.store.Voters(), DetectWithin: h.timing.DetectWithin, Beat: h.timing.Beat, NoDoubt: h.rules.noDoubt}
 	if late := time.Duration(h.late.Load()); late > 0 {
 		found.Punctual = now - late
@@ -35,8 +57,8 @@ func (h *heart) survey(ask []string) controller.Hearing {
 	return found
 }
 
-// silent says whether this node is DC and has had no sign of life from a node for detect-within.
-func (h *heart) silent(node string) bool {
-	age, heard := h.ages()[node]
+// misses says whether this node is DC and has had no sign of life from a node for detect-within.
+func (h *heart) misses(node string) bool {
+	age, heard := h.heard.ages()[node]
 	return h.heard.Load() != nil && (!heard || age >= h.timing.DetectWithin)
 }

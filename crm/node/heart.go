@@ -2,15 +2,15 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"log/slog"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
@@ -19,6 +19,7 @@ import (
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
+	"systole/crm/wake"
 )
 
 // heart sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
@@ -28,26 +29,28 @@ import (
 // Three goroutines call it and do the work themselves, under its lock: the Fabric's reader, the alarm, and its own. Handing
 // the work to one goroutine would be simpler, but waking it dozens of times a second costs more than the work.
 type heart struct {
-	body
-	name    string
-	clock   lease.Clock
-	store   *store.Store
-	right   *right.Right
-	checker *checker
-	rules   rules
-	log     *slog.Logger
-	fabric  transport.Fabric
-	timing  lease.Timing
-	next    right.Alarm   // for this node's next beat
-	mark    chan struct{} // wakes markTerm: a term as DC has begun
-	hurry   chan struct{} // a promise has changed: send a beat at once
-	dead    *queue[fencedRun]
-	meter   meter
+	*self
+	right     *right.Right
+	checker   *checker
+	departure *departure
+	rules     rules
+	fabric    transport.Fabric
+	loaded    func(context.Context) bool // waits until the executor knows what runs here
+	bound     func() time.Duration       // the give-up bound; it may take long
+	post      func(controller.Event)
+	changed   func() // the CIB is another one
+
+	next     right.Alarm   // for this node's next beat
+	mark     chan struct{} // wakes markTerm: a term as DC has begun
+	hurry    chan struct{} // a promise has changed: send a beat at once
+	dead     *wake.Queue[fencedRun]
+	unleased unleased
+	meter    meter
 
 	// The heart writes these values, and other parts read them.
-	heard   atomic.Pointer[map[string]hearing] // of each node; nil before the first term as DC
-	dcSince atomic.Int64                       // on Clock, when this node became DC
-	late    atomic.Int64                       // on Clock, when this DC was last held up, or without a lease
+	heard   *hearings
+	dcSince atomic.Int64 // on Clock, when this node became DC
+	late    atomic.Int64 // on Clock, when this DC was last held up, or without a lease
 
 	life    context.Context // of run
 	workers sync.WaitGroup  // the alarm and the checks
@@ -69,32 +72,10 @@ type heart struct {
 	expected map[string]expectation
 }
 
-// body is what the heart needs from the rest of the node.
-type body struct {
-	loaded    func(context.Context) bool // waits until the executor knows what runs here
-	bound     func() time.Duration       // the give-up bound; it may take long
-	departure *departure
-	post      func(controller.Event)
-	changed   func() // the CIB is another one
-	termUUID  func() string
-	unleased  func(node string) bool // the node must get no lease now
-}
-
 // expectation is what the detector was last told about a node.
 type expectation struct {
 	record lease.Record
 	gone   bool
-}
-
-func newHeart(cfg Config, st *store.Store, r *right.Right, c *checker, hurry chan struct{}, b body) *heart {
-	alarm := cfg.Alarm
-	if alarm == nil {
-		alarm = right.NewTimerAlarm()
-	}
-	return &heart{
-		body: b, name: cfg.Name, clock: cfg.Clock, store: st, right: r, checker: c, rules: cfg.rules, log: cfg.Log, fabric: cfg.Fabric, timing: cfg.Timing,
-		next: alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: newQueue[fencedRun](),
-	}
 }
 
 // markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
@@ -152,7 +133,7 @@ func (h *heart) run(ctx context.Context) {
 			h.weigh(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
-		case <-h.dead.more:
+		case <-h.dead.More():
 			h.do(h.noteFenced)
 		}
 	}
@@ -311,7 +292,7 @@ func (h *heart) send(node string, msg []byte) {
 
 // noteFenced tells the detector which runs of a daemon were ended by fencing. That must happen before the next beat is read.
 func (h *heart) noteFenced() {
-	for _, run := range h.dead.take() {
+	for _, run := range h.dead.Take() {
 		if h.detector != nil {
 			h.detector.Fenced(run.node, run.incarnation)
 			h.health.Distrust(h.clock(), run.node)
@@ -363,13 +344,13 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
 	h.snap, h.expected = h.store.Snapshot(), map[string]expectation{}
 	h.learn()
-	h.post(controller.Elected{Term: h.term, UUID: h.termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
+	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
 	h.beat()
 	hello := lease.Encode(lease.Hello{DC: h.name, Term: h.term})
 	for _, name := range h.fabric.Peers() {
 		h.send(name, hello)
 	}
-	nudge(h.mark)
+	wake.Nudge(h.mark)
 }
 
 // detect asks the detector for events, for example lost nodes, and hands them to the controller. It must be called only after
@@ -395,17 +376,7 @@ func (h *heart) detect() {
 	}
 }
 
-// hearing is what the DC knows about a node from its beats.
-type hearing struct {
-	silent      time.Duration // since the last sign of life
-	applied     uint64        // log index of its CIB
-	incarnation uint64        // run of its daemon
-	beat        uint64        // sequence of the newest
-	losses      int           // how often it was lost in this term
-	restart     bool          // it asks for a restart grant
-}
-
-// publishHeard makes the present state of all nodes visible to the API and to keepVoters.
+// publishHeard makes the present state of all nodes visible to the API and to the electorate.
 func (h *heart) publishHeard(now time.Duration) {
 	out := make(map[string]hearing, len(h.nodes))
 	for _, name := range h.nodes {
@@ -458,5 +429,10 @@ func endPolicy(o options.Options) lease.Policy {
 	return p
 }
 
-// optionsOf returns the cluster's options as they are now.
-func optionsOf(c *cib.CIB) options.Options { return options.Read(c.Configuration(), time.Now()) }
+// termUUID makes the UUID for a term of this node as DC. It is part of all transition keys.
+func termUUID() string {
+	b := make([]byte, 16)
+	_, _ = rand.Read(b) // never fails (crypto/rand)
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}

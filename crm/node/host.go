@@ -7,42 +7,48 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cluster"
 	"systole/crm/command"
 	"systole/crm/exit"
-	"systole/crm/store"
+	"systole/crm/wake"
 )
 
-// Host returns what crm/cluster needs of this node to add, remove and show nodes.
-func (n *Node) Host() cluster.Host { return host{n} }
-
-type host struct{ n *Node }
+// host is what crm/cluster needs of this node to add, remove and show nodes. It keeps the CIB's list of nodes true.
+type host struct {
+	*self
+	witness    bool
+	gateway    *gateway
+	documents  *documents
+	electorate *electorate
+	departure  *departure
+	heard      *hearings
+	unleased   *unleased
+}
 
 // DC implements cluster.Host.
-func (h host) DC() (name string, self bool) {
-	d := h.n.store.DC()
+func (h *host) DC() (name string, here bool) {
+	d := h.store.DC()
 	return d.Leader, d.Active
 }
 
 // Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
 // Members waits for that.
-func (h host) Members(ctx context.Context) ([]cluster.Member, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, errNoDC)
+func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, dcWait, errNoDC)
 	defer cancel()
-	s := h.n.store.Snapshot()
+	s := h.store.Snapshot()
 	for s.Index == 0 {
 		select {
 		case <-s.Next:
-			s = h.n.store.Snapshot()
+			s = h.store.Snapshot()
 		case <-ctx.Done():
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node does not know the cluster yet: " + context.Cause(ctx).Error()}
 		}
 	}
-	c, servers := s.CIB, h.n.store.Servers()
+	c, servers := s.CIB, h.store.Servers()
 	var out []cluster.Member
 	for e := range command.ClusterNodes(c) {
 		m := cluster.Member{Name: e.Get("uname"), Witness: command.IsWitness(e)}
@@ -59,17 +65,17 @@ func (h host) Members(ctx context.Context) ([]cluster.Member, error) {
 }
 
 // CIB implements cluster.Host.
-func (h host) CIB(ctx context.Context) ([]byte, error) {
-	r, err := h.n.backend().CIB(ctx, false)
+func (h *host) CIB(ctx context.Context) ([]byte, error) {
+	r, err := h.documents.CIB(ctx, false)
 	return []byte(r.XML), err
 }
 
 // Drain implements cluster.Host.
-func (h host) Drain(ctx context.Context) (stay func(), err error) {
-	if err := cmp.Or(h.n.electorate.refuseLoss(h.n.cfg.Name), refuseUnmanaged(h.n.CIB(), h.n.cfg.Name)); err != nil {
+func (h *host) Drain(ctx context.Context) (stay func(), err error) {
+	if err := cmp.Or(h.electorate.refuseLoss(h.name), refuseUnmanaged(h.cib(), h.name)); err != nil {
 		return nil, err
 	}
-	stay, err = h.n.departure.drain(ctx, h.n.departure.abandoned)
+	stay, err = h.departure.drain(ctx, h.departure.abandoned)
 	if err != nil {
 		stay()
 	}
@@ -77,32 +83,32 @@ func (h host) Drain(ctx context.Context) (stay func(), err error) {
 }
 
 // HandOver implements cluster.Host.
-func (h host) HandOver(ctx context.Context) error { return h.n.store.HandOver(ctx) }
+func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx) }
 
 // Stop implements cluster.Host.
-func (h host) Stop(cause string) { h.n.cfg.Stop(cause) }
+func (h *host) Stop(cause string) { h.departure.stop(cause) }
 
 // Admit implements cluster.Host. It adds the node first to the CIB, so that it is known when its first beat
 // comes, then to raft.
-func (h host) Admit(ctx context.Context, e cluster.Entrant) error {
-	if err := h.n.configure(ctx, e); err != nil {
+func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
+	if err := h.configure(ctx, e); err != nil {
 		return err
 	}
-	for _, s := range h.n.store.Servers() {
+	for _, s := range h.store.Servers() {
 		if s.Node == e.Name && s.ID != e.RaftID {
-			if err := h.n.store.Remove(ctx, s.ID); err != nil {
+			if err := h.store.Remove(ctx, s.ID); err != nil {
 				return err
 			}
 		}
 	}
-	return h.n.store.AddNonvoter(ctx, e.RaftID, e.Addr)
+	return h.store.AddNonvoter(ctx, e.RaftID, e.Addr)
 }
 
 // configure adds a node to the CIB, or changes whether it is a witness. A witness never runs anything: it is always in
 // standby and is not probed.
-func (n *Node) configure(ctx context.Context, e cluster.Entrant) error {
+func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 	for {
-		c := n.CIB()
+		c := h.cib()
 		op := command.Op{Kind: cib.OpCreate, Section: "nodes"}
 		node := cib.New("node", "id", nextNodeID(c), "uname", e.Name)
 		for known := range c.Section("nodes").Each("node") {
@@ -115,10 +121,10 @@ func (n *Node) configure(ctx context.Context, e cluster.Entrant) error {
 		}
 		op.Data = asWitness(node, e.Witness).String()
 		v := c.Version()
-		entry := n.gateway.entry(command.KindCIB)
+		entry := h.gateway.entry(command.KindCIB)
 		entry.Client = "crm cluster join"
 		entry.Change = &command.Change{Expected: &v, Ops: []command.Op{op}}
-		p, err := n.gateway.propose(ctx, entry)
+		p, err := h.gateway.propose(ctx, entry)
 		if err != nil {
 			return err
 		}
@@ -159,11 +165,11 @@ func asWitness(node *cib.Element, witness bool) *cib.Element {
 
 // markWitness keeps the CIB in line with this node's systole.conf on whether the node is a witness. It removes only the
 // attributes that [asWitness] has added, not an administrator's.
-func (n *Node) markWitness(ctx context.Context) {
-	for sleep(ctx, voterInterval) {
-		for e := range n.CIB().Section("nodes").Each("node") {
-			if e.Get("uname") == n.cfg.Name && command.IsWitness(e) != n.cfg.Witness && (n.cfg.Witness || e.Find(witnessSet(e)) != nil) {
-				_ = n.configure(ctx, cluster.Entrant{Name: n.cfg.Name, Witness: n.cfg.Witness}) // tried again in the next round
+func (h *host) markWitness(ctx context.Context) {
+	for wake.Sleep(ctx, voterInterval) {
+		for e := range h.cib().Section("nodes").Each("node") {
+			if e.Get("uname") == h.name && command.IsWitness(e) != h.witness && (h.witness || e.Find(witnessSet(e)) != nil) {
+				_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
 			}
 		}
 	}
@@ -184,21 +190,21 @@ func nextNodeID(c *cib.CIB) string {
 }
 
 // Remove implements cluster.Host.
-func (h host) Remove(ctx context.Context, name string) error {
-	for _, s := range h.n.store.Servers() {
+func (h *host) Remove(ctx context.Context, name string) error {
+	for _, s := range h.store.Servers() {
 		if s.Node == name {
-			if err := h.n.store.Remove(ctx, s.ID); err != nil {
+			if err := h.store.Remove(ctx, s.ID); err != nil {
 				return err
 			}
 		}
 	}
-	e := h.n.gateway.entry(command.KindCIB)
+	e := h.gateway.entry(command.KindCIB)
 	e.Client = "crm cluster remove"
 	e.Change = &command.Change{Ops: []command.Op{{Kind: cib.OpDelete, XPath: fmt.Sprintf("/cib/configuration/nodes/node[@uname='%s']", name)}}}
-	forget := h.n.gateway.entry(command.KindNode)
+	forget := h.gateway.entry(command.KindNode)
 	forget.Node = &command.Node{Name: name, Forget: true}
 	for _, entry := range []command.Entry{e, forget} {
-		reply, err := h.n.store.Propose(ctx, entry)
+		reply, err := h.store.Propose(ctx, entry)
 		if err != nil {
 			return err
 		}
@@ -209,46 +215,31 @@ func (h host) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// nodeID returns the id of a configured node, "" for an unknown one.
-func nodeID(c *cib.CIB, name string) string {
-	for e := range c.Section("nodes").Each("node") {
-		if e.Get("uname") == name {
-			return e.ID()
+// keepMembers adds nodes to the CIB that have a copy of the log and are missing there. Only the DC calls it.
+func (h *host) keepMembers(ctx context.Context) {
+	known := command.NodeNames(h.cib())
+	for _, name := range h.gateway.members() {
+		if slices.Contains(known, name) {
+			continue
+		}
+		h.log.Warn("a node of the cluster was missing in the CIB: it is added again", "node", name)
+		if err := h.configure(ctx, cluster.Entrant{Name: name}); err != nil && ctx.Err() == nil {
+			h.log.Warn("the missing node could not be added to the CIB", "node", name, "err", err)
 		}
 	}
-	return ""
 }
 
-// voterInterval is how often the DC checks which nodes should vote, so that a new node has its vote soon.
-const voterInterval = 500 * time.Millisecond
-
 // keepVoters gives nodes a vote or takes it away while this node is DC.
-func (n *Node) keepVoters(ctx context.Context) {
-	for sleep(ctx, voterInterval) {
-		if dc := n.store.DC(); !dc.Active {
+func (h *host) keepVoters(ctx context.Context) {
+	for wake.Sleep(ctx, voterInterval) {
+		if dc := h.store.DC(); !dc.Active {
 			select {
 			case <-ctx.Done():
 			case <-dc.Next:
 			}
-			continue
+		} else if heard := h.heard.all(); heard != nil {
+			h.keepMembers(ctx)
+			h.electorate.adjust(ctx, heard)
 		}
-		heard := n.heart.heard.Load()
-		if heard == nil {
-			continue
-		}
-		n.keepMembers(ctx)
-		applied := n.store.Stats().Applied
-		peers := map[string]store.Peer{n.cfg.Name: {}}
-		for name, h := range *heard {
-			p := store.Peer{}
-			if h.silent >= n.cfg.Timing.DetectWithin {
-				p.Dead = h.silent
-			}
-			if applied > h.applied {
-				p.Behind = applied - h.applied
-			}
-			peers[name] = p
-		}
-		n.electorate.adjust(ctx, peers)
 	}
 }

@@ -2,10 +2,15 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"strconv"
 	"time"
 
+	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/controller"
+	"systole/crm/wake"
 )
 
 // This file saves what the scheduler was given, so that "crm simulate" can repeat its decisions.
@@ -21,25 +26,46 @@ type savedInput struct {
 // processor, compressing the input would delay a fence agent.
 const inputRest = time.Second
 
-// inputSaver has the inputs that wait to be written.
-type inputSaver struct {
-	*queue[savedInput]
-	to  Inputs
-	log *slog.Logger
+// inputs keeps the scheduler's inputs on this node's disk, and answers the API's requests for them.
+type inputs struct {
+	waiting *wake.Queue[savedInput]
+	to      Inputs // may be nil
+	log     *slog.Logger
+}
+
+func inputName(term uint64, transition int) string {
+	return fmt.Sprintf("input-%d-%d", term, transition)
+}
+
+// save has an input written. It never waits.
+func (s *inputs) save(name string, f controller.SaveInput) {
+	if s.to != nil {
+		s.waiting.Post(savedInput{name, f.CIB.Root().With("execution-date", strconv.FormatInt(f.Now.Unix(), 10))})
+	}
 }
 
 // run writes the inputs to the disk. If that fails, nothing else is affected.
-func (s inputSaver) run(ctx context.Context) {
-	for {
-		batch, ok := s.next(ctx)
-		if !ok {
-			return
-		}
-		sleep(ctx, inputRest) // or until the daemon ends
+func (s *inputs) run(ctx context.Context) {
+	for batch := range s.waiting.Batches(ctx) {
+		wake.Sleep(ctx, inputRest) // or until the daemon ends
 		for _, in := range batch {
 			if err := s.to.Save(in.name, in.cib); err != nil {
 				s.log.Warn("the scheduler's input could not be saved", "input", in.name, "err", err)
 			}
 		}
 	}
+}
+
+func (s *inputs) Inputs(context.Context) ([]api.InputFile, error) {
+	if s.to == nil {
+		return nil, nil
+	}
+	return s.to.List()
+}
+
+func (s *inputs) Input(_ context.Context, name string) ([]byte, error) {
+	if s.to == nil {
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: "this node does not keep the scheduler's inputs"}
+	}
+	return s.to.Load(name)
 }

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/wake"
 )
 
 // savedNames are the inputs saved, by name.
@@ -22,12 +23,12 @@ func (s savedNames) Load(string) ([]byte, error)            { return nil, nil }
 func TestInputsAreSavedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		saved := make(savedNames, 3)
-		s := inputSaver{newQueue[savedInput](), saved, slog.New(slog.DiscardHandler)}
+		s := &inputs{wake.NewQueue[savedInput](), saved, slog.New(slog.DiscardHandler)}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go s.run(ctx)
 		cib := testCIB(nil, 0, noFencing).Root()
-		s.post(savedInput{"1", cib})
+		s.waiting.Post(savedInput{"1", cib})
 		time.Sleep(inputRest - time.Millisecond)
 		synctest.Wait()
 		if len(saved) > 0 {
@@ -35,7 +36,7 @@ func TestInputsAreSavedLater(t *testing.T) {
 		}
 		time.Sleep(2 * time.Millisecond)
 		synctest.Wait()
-		s.post(savedInput{"2", cib})
+		s.waiting.Post(savedInput{"2", cib})
 		synctest.Wait()
 		stop()
 		synctest.Wait()

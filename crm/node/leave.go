@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,7 +14,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/right"
-	"systole/crm/store"
+	"systole/crm/wake"
 	"systole/resources/executor"
 )
 
@@ -25,8 +24,8 @@ const (
 	// A node that leaves reports what it waits for after firstReminder, and then at intervals of nextReminder.
 	firstReminder = 10 * time.Second
 	nextReminder  = time.Minute
-	// votePatience is how long the DC may take to pass this node's vote on. One of an older release never does.
-	votePatience = 10 * voterInterval
+	// voteWait is how long the DC may take to pass this node's vote on. One of an older release never does.
+	voteWait = 10 * voterInterval
 	// lastBeats is how many beats say that this node leaves. If all of them are lost, the DC notices the node's
 	// silence a moment later.
 	lastBeats = 3
@@ -45,22 +44,17 @@ const (
 
 // departure ends this run of the daemon in good order: the node leaves the cluster, or the daemon restarts (restart.go).
 type departure struct {
-	name    string
-	timing  lease.Timing
-	clock   lease.Clock
-	started time.Time
-	log     *slog.Logger
-	store   *store.Store
+	*self
 	voters  *electorate
 	gateway *gateway
 	exec    *executor.Executor
 	right   *right.Right
+	heard   *hearings
+	strays  strays
 
-	hurry         chan struct{}               // tells the heart to send a beat at once
-	stop          func(cause string)          // Config.Stop
-	show          func(text string)           // Config.Waiting
-	stopForgotten func(context.Context) error // stops what is missing in this node's history
-	restarting    func() []string             // the nodes that ask this DC for a restart grant
+	hurry chan struct{}      // tells the heart to send a beat at once
+	stop  func(cause string) // Config.Stop
+	show  func(text string)  // Config.Waiting
 
 	stage   atomic.Int32
 	restart atomic.Int64  // the restart grant that this node asks for, in nanoseconds
@@ -73,23 +67,21 @@ func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 // Leave takes this node out of the cluster in good order: the DC moves its resources to other nodes, then the node
 // tells the others that it leaves. Without a DC it stops everything itself. The caller must cancel Run's context
 // afterwards.
-func (n *Node) Leave(ctx context.Context) error { return n.departure.leave(ctx) }
-
-func (d *departure) leave(ctx context.Context) error {
+func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
-	escalation := optionsOf(d.store.Snapshot().CIB).Span("shutdown-escalation")
-	patient, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
+	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
+	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
 	defer cancel()
-	if optionsOf(d.store.Snapshot().CIB).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
+	if optionsOf(d.cib()).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
 		return d.leaveRunning(ctx)
 	}
-	quiet := d.remind(patient)
-	_, err := d.drain(patient, func() bool { return d.idleWithoutLease() || d.abandoned() })
+	quiet := d.remind(bounded)
+	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.abandoned() })
 	if quiet(); err != nil {
 		d.log.Warn("this node now stops its resources itself", "cause", err)
 		return d.stopAlone(context.WithoutCancel(ctx))
 	}
-	if err := d.stopForgotten(context.WithoutCancel(ctx)); err != nil {
+	if err := d.strays.stop(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
 	if len(d.exec.Active()) > 0 { // unmanaged: the DC has stopped the rest
@@ -101,14 +93,14 @@ func (d *departure) leave(ctx context.Context) error {
 
 // passVote waits until the DC has given this node's vote to a node that has none, if there is one.
 func (d *departure) passVote(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, votePatience)
+	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
 	for d.store.Voters().Has(d.name) && d.right.Remaining() > 0 {
 		change, due := d.voters.expected()
 		if change.ID == d.store.ID() {
 			d.handOver(ctx)
 		}
-		if !due || !sleep(ctx, glance) {
+		if !due || !wake.Sleep(ctx, glance) {
 			return
 		}
 	}
@@ -121,7 +113,7 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for pause := firstReminder; sleep(ctx, pause); pause = nextReminder {
+		for pause := firstReminder; wake.Sleep(ctx, pause); pause = nextReminder {
 			var ids []string
 			for _, a := range d.exec.Active() {
 				ids = append(ids, a.ID)
@@ -133,17 +125,11 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
 				d.log.Log(ctx, events.LevelNotable, text)
 			}
-			d.showWait(text)
+			d.show(text)
 		}
-		d.showWait("")
+		d.show("")
 	}()
 	return func() { cancel(); <-done }
-}
-
-func (d *departure) showWait(text string) {
-	if d.show != nil {
-		d.show(text)
-	}
 }
 
 // leaveRunning prepares the end of the daemon while the cluster is in maintenance: all resources go on running. The DC
@@ -156,10 +142,10 @@ func (d *departure) leaveRunning(ctx context.Context) error {
 	return nil
 }
 
-// drain asks the DC to move all resources to other nodes and returns when that is done. It fails as soon as hopeless says
+// drain asks the DC to move all resources to other nodes and returns when that is done. It fails as soon as noDC says
 // so. Call stay if the node does not leave after all.
-func (d *departure) drain(ctx context.Context, hopeless func() bool) (stay func(), err error) {
-	if hopeless() {
+func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), err error) {
+	if noDC() {
 		return func() {}, errNoDC
 	}
 	select {
@@ -176,7 +162,7 @@ func (d *departure) drain(ctx context.Context, hopeless func() bool) (stay func(
 		d.enter(staying)
 	}
 	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
-	heard, end := unless(ctx, hopeless)
+	heard, end := unless(ctx, noDC)
 	defer end()
 	return stay, d.awaitOrder(heard)
 }
@@ -219,8 +205,7 @@ func (d *departure) abandoned() bool {
 func unless(ctx context.Context, gone func() bool) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		for !gone() && sleep(ctx, glance) {
-		}
+		wake.Until(ctx, glance, gone)
 		cancel(errNoDC)
 	}()
 	return ctx, func() { cancel(nil) }
@@ -251,8 +236,8 @@ func (d *departure) sayLeaving(ctx context.Context) error {
 	d.handOver(ctx)
 	d.enter(announced)
 	for range lastBeats {
-		nudge(d.hurry)
-		if !sleep(ctx, glance) {
+		wake.Nudge(d.hurry)
+		if !wake.Sleep(ctx, glance) {
 			break
 		}
 	}
@@ -271,7 +256,7 @@ func (d *departure) handOver(ctx context.Context) {
 
 // shutdownOrdered is called when the DC has moved everything away and orders this node to leave.
 func (d *departure) shutdownOrdered() {
-	nudge(d.ordered)
+	wake.Nudge(d.ordered)
 	if d.at(staying) {
 		d.stop("the DC ordered this node to shut down")
 	}

@@ -13,7 +13,7 @@ func Break(cfg *Config, rule string) {
 	case "a late DC fences at once":
 		cfg.rules.noDoubt = true
 	case "a migration comes unannounced":
-		cfg.rules.silent = true
+		cfg.rules.unannounced = true
 	case "nobody acts for a dead daemon":
 		cfg.rules.right.Deserted = true
 	case "a lapsed DC forgets its grants":

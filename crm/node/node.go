@@ -2,12 +2,13 @@
 // (cmd/systoled) and the simulation. It never opens files or sockets itself: network, clocks and agents come from the
 // caller, so that integration/sim can run whole nodes in virtual time.
 //
-// These parts run at the same time; all end before Run returns:
+// These are the main parts. They run at the same time, and all end before Run returns:
 //
 //	heart       sends and answers beats, and notices lost nodes; it never waits
 //	driver      runs the controller (crm/controller) while this node is DC
 //	keeper      stops everything when the node's lease ends
-//	report      writes the results of operations into the log
+//	intake      accepts or refuses the DC's orders
+//	reporter    writes the results of operations into the log
 //	alerts      runs the configured alert programs; see crm/alerts
 //	events      keeps what has happened, for "crm history events"; see crm/events
 //	servers     answer other nodes, the API, and nodes that want to join
@@ -18,7 +19,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,13 +26,12 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"systole/crm/alerts"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/command"
+	"systole/crm/cluster"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/fencing"
@@ -106,7 +105,7 @@ type Config struct {
 	// Alerts runs one alert program (crm/alerts); nil means no alerts.
 	Alerts func(context.Context, alerts.Call) error
 	// Events keeps the history of events across a restart of the daemon. With nil, the other nodes are asked for it.
-	Events events.Keeper
+	Events events.Storage
 	// Directors asks all nodes for their IPVS directors; may be nil.
 	Directors func(context.Context) ([]api.NodeDirectors, error)
 	// Inputs keeps the scheduler's inputs for "crm simulate"; may be nil.
@@ -159,110 +158,20 @@ type Administration struct {
 
 // Node is one cluster node. Make it with [New], then call [Node.Run].
 type Node struct {
+	*self
+	*departure // Leave, Restart, Stay and RestartObstacle
 	cfg        Config
 	admin      Administration
-	log        *slog.Logger
-	store      *store.Store
 	exec       *executor.Executor
 	right      *right.Right
 	keeper     *right.Keeper
-	driver     *driver
-	heart      *heart
 	gateway    *gateway
-	departure  *departure
-	electorate *electorate
-	rpc        caller
-	inputs     inputSaver
-	fences     fences
-	configured configured
-	attrs      *attributes
-	unleased   unleased
-	agentRules *agentRules
+	heart      *heart
+	driver     *driver
+	intake     *intake
+	host       *host
+	api        backend
 	alerts     *alerts.Teller // nil without alerts
-	history    *history
-
-	incarnation uint64
-	started     time.Time
-
-	// These values are written by one part of the node and read by all.
-	snapshot atomic.Pointer[controller.Snapshot] // the driver's
-
-	hurry chan struct{} // tells the heart to send a beat at once: a promise has changed
-	news  broadcast     // wakes those who wait for changes
-}
-
-// New makes a node and opens its store. The node does nothing before Run.
-func New(cfg Config) (*Node, error) {
-	sc := cfg.Store
-	sc.Node, sc.Fabric, sc.Timing, sc.Clock, sc.Log = cfg.Name, cfg.Fabric, cfg.Timing, cfg.Clock, cfg.Log
-	var teller *alerts.Teller
-	if cfg.Alerts != nil {
-		teller = alerts.NewTeller()
-	}
-	recorder := events.NewRecorder(cfg.Events, cfg.Log)
-	forDriver := newQueue[controller.Event]()
-	sc.Applied = func(a store.Applied) {
-		if a.Entry.Kind == command.KindResult {
-			forDriver.post(controller.Written{Index: a.Index, Results: a.Entry.Results})
-		}
-		if teller != nil && a.After != a.Before {
-			teller.See(a.After)
-		}
-		recorder.See(events.Applied(a))
-	}
-	st, err := store.Open(sc)
-	if err != nil {
-		return nil, err
-	}
-	n := &Node{
-		cfg: cfg, log: cfg.Log, store: st, started: time.Now(), inputs: inputSaver{newQueue[savedInput](), cfg.Inputs, cfg.Log}, agentRules: newAgentRules(cfg.Lookup, cfg.Log),
-		hurry: make(chan struct{}, 1),
-	}
-	if n.right, err = n.newRight(); err != nil {
-		return nil, err
-	}
-	n.alerts = n.newTeller(teller)
-	n.driver = newDriver(n, forDriver)
-	n.snapshot.Store(&controller.Snapshot{})
-	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
-	n.rpc = caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
-	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
-	slow.MaxConnsPerHost = 0
-	n.fences = fences{self: cfg.Name, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, configured: &n.configured}
-	n.gateway = &gateway{name: cfg.Name, store: st, fabric: cfg.Fabric, rpc: n.rpc, lag: cfg.Timing.DetectWithin}
-	n.attrs = &attributes{name: cfg.Name, gateway: n.gateway, log: n.log, due: make(chan struct{}, 1)}
-	n.history = &history{name: cfg.Name, events: recorder, gateway: n.gateway, log: n.log, toRemember: newQueue[command.Told]()}
-	e := cfg.executor()
-	e.Incarnation, e.Fresh = incarnationText(n.incarnation), n.incarnation&(1<<controller.RestartBits-1) == 0
-	e.Sink, e.Lease, e.Announce, e.Vouches = n.report, n.right, n.announce, cfg.harmless
-	n.exec = executor.New(e)
-	n.keeper = right.NewKeeper(n.right, n.exec)
-	n.electorate = &electorate{store: st, want: cmp.Or(cfg.Voters, store.DefaultVoters), log: n.log}
-	n.departure = &departure{
-		name: cfg.Name, timing: cfg.Timing, clock: cfg.Clock, started: n.started, log: n.log,
-		store: st, voters: n.electorate, gateway: n.gateway, exec: n.exec, right: n.right, hurry: n.hurry,
-		stop: cfg.Stop, show: cfg.Waiting, stopForgotten: n.stopForgotten, restarting: n.restarting, ordered: make(chan struct{}, 1),
-	}
-	n.heart = newHeart(cfg, st, n.right, checker, n.hurry, body{
-		loaded: n.exec.Loaded, bound: func() time.Duration { return n.keeper.GiveUp(n.boundFacts) }, departure: n.departure,
-		post: n.driver.post, changed: n.changed, termUUID: n.termUUID, unleased: n.unleased.has,
-	})
-	return n, nil
-}
-
-// newRight makes the node's lease. If the daemon was only restarted, it takes over the rest of the earlier
-// run's lease.
-func (n *Node) newRight() (*right.Right, error) {
-	c := n.store.Snapshot().CIB
-	kept, ok := right.Kept{}, false
-	if n.cfg.Right != nil {
-		kept, ok = n.cfg.Right.Load()
-	}
-	var err error
-	if n.incarnation, err = n.nextIncarnation(kept, ok); err != nil {
-		return nil, err
-	}
-	return right.New(n.cfg.right(), n.incarnation, endPolicy(optionsOf(c)), kept), nil
 }
 
 // Mount adds the handlers of crm/cluster. Call it before Run. It is separate from New because crm/cluster needs the
@@ -282,35 +191,25 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		})
 	}
-	never := func(f func(context.Context)) func(context.Context) error {
-		return func(ctx context.Context) error { f(ctx); return nil }
-	}
-	part("heart", never(n.heart.run)) // first, because a restarted node must send beats before raft is ready
+	wait.Go(func() { n.heart.run(ctx) }) // first, because a restarted node must send beats before raft is ready
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
-	part("keeper", never(n.keeper.Run))
-	part("driver", never(n.driver.run))
-	part("inputs", never(n.inputs.run))
-	part("attributes", never(n.attrs.run))
-	part("manuals", never(n.agentRules.run))
-	part("mark", never(n.heart.markTerm))
-	part("voters", never(n.keepVoters))
-	part("witness", never(n.markWitness))
-	part("record", never(n.keepRecord))
-	part("watchdogs", never(n.tellWatchdogs))
-	part("events", never(n.history.events.Run))
-	part("missed events", never(n.history.learnEvents))
-	part("sayings", never(n.history.writeRemembered))
+	for _, run := range []func(context.Context){
+		n.keeper.Run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run, n.heart.markTerm,
+		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
+		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered,
+	} {
+		wait.Go(func() { run(ctx) })
+	}
 	if n.alerts != nil {
-		part("alerts", never(n.alerts.Run))
+		wait.Go(func() { n.alerts.Run(ctx) })
 	}
 	for _, s := range n.servers() {
 		part("server "+s.name, s.run)
 	}
 	<-ctx.Done()
 	wait.Wait()
-	n.rpc.CloseIdleConnections()
-	n.fences.peers.CloseIdleConnections()
+	n.api.fences.peers.CloseIdleConnections()
 	n.gateway.close()
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return cause
@@ -325,10 +224,10 @@ func (n *Node) Store() *store.Store { return n.store }
 func (n *Node) Executor() *executor.Executor { return n.exec }
 
 // CIB returns the node's own copy of the CIB.
-func (n *Node) CIB() *cib.CIB { return n.store.Snapshot().CIB }
+func (n *Node) CIB() *cib.CIB { return n.cib() }
 
 // Controller returns what this node is doing as DC. Its state is Off if this node is not DC.
-func (n *Node) Controller() controller.Snapshot { return *n.snapshot.Load() }
+func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load() }
 
 // Remaining is how long this node may still run resources.
 func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
@@ -336,13 +235,24 @@ func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
 // Ignoring says whether this node goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }
 
-// nudge sends on a channel with one place. If the place is taken, it does nothing.
-func nudge(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+// WatchdogCounts says whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
+func (n *Node) WatchdogCounts() bool {
+	return n.record().Watchdog > 0 && !n.Ignoring() && len(n.exec.Active()) > 0
+}
+
+// Tell sends an alert about an event that only this node knows about. It never waits.
+func (n *Node) Tell(e alerts.Event) {
+	if n.alerts != nil {
+		n.alerts.Tell(e)
 	}
 }
 
-// changed wakes everybody who waits for a change of this node's state.
-func (n *Node) changed() { n.news.tell() }
+// BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
+func (n *Node) BeatAges() map[string]time.Duration { return n.heart.heard.ages() }
+
+// Backend returns what answers the API, for callers in the same process. Their context must say who asks
+// ([api.WithPeer]).
+func (n *Node) Backend() api.Backend { return n.api }
+
+// Host returns what crm/cluster needs of this node to add, remove and show nodes.
+func (n *Node) Host() cluster.Host { return n.host }

@@ -1,20 +1,43 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"sync"
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/controller"
+	"systole/crm/effective"
 	"systole/crm/lease"
+	"systole/crm/right"
 	"systole/crm/transport"
+	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
 
 // This file accepts the orders of the DC, or refuses them.
+
+// intake is the only way to this node's executor for what the DC, another node or a person wants done.
+type intake struct {
+	*self
+	witness    bool
+	rules      rules
+	lookup     func(resources.AgentID) (resources.Agent, error)
+	load       func() controller.Load
+	shutDown   func() // the DC orders this node to leave
+	exec       *executor.Executor
+	right      *right.Right
+	bound      *bound
+	watchdog   *watchdog
+	configured *configured
+	paramCache *paramCache
+}
 
 // orderMessage is one order of the DC to a node (POST /rpc/orders).
 type orderMessage struct {
@@ -37,74 +60,89 @@ type orderMessage struct {
 }
 
 // takeOrders answers POST /rpc/orders.
-func (n *Node) takeOrders(w http.ResponseWriter, r *http.Request) {
-	messages, err := api.Decode[[]orderMessage](http.MaxBytesReader(w, r.Body, maxMessage))
-	if fromTheDC(w, r, err, messages...) {
-		answer(w, http.StatusOK, n.acceptAll(r.Context(), messages))
+func (in *intake) takeOrders(r *http.Request, messages []orderMessage) (int, any) {
+	if why := forged(r, messages...); why != "" {
+		return http.StatusForbidden, why
 	}
+	return http.StatusOK, in.acceptAll(r.Context(), messages)
 }
 
 // takeOrder answers POST /rpc/order, with which a DC of an older release sends one order.
-func (n *Node) takeOrder(w http.ResponseWriter, r *http.Request) {
-	m, err := api.Decode[orderMessage](http.MaxBytesReader(w, r.Body, maxMessage))
-	if !fromTheDC(w, r, err, m) {
-		return
+func (in *intake) takeOrder(r *http.Request, m orderMessage) (int, any) {
+	if why := forged(r, m); why != "" {
+		return http.StatusForbidden, why
 	}
-	switch refused := n.accept(r.Context(), m); {
+	switch refused := in.accept(r.Context(), m); {
 	case refused == nil:
-		answer(w, http.StatusOK, n.load())
+		return http.StatusOK, in.load()
 	case refused.Term > 0:
-		answer(w, http.StatusConflict, refused)
+		return http.StatusConflict, refused
 	default:
-		answer(w, http.StatusPreconditionFailed, refused)
+		return http.StatusPreconditionFailed, refused
 	}
 }
 
-// fromTheDC says whether a request could be read and all its orders come from the node in whose name they are. Otherwise it answers.
-func fromTheDC(w http.ResponseWriter, r *http.Request, err error, messages ...orderMessage) bool {
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return false
-	}
+// forged says in a sentence that an order does not come from the node in whose name it is; "" if all do.
+func forged(r *http.Request, messages ...orderMessage) string {
 	peer := transport.RequestPeer(r)
 	for _, m := range messages {
 		if m.DC != peer {
-			http.Error(w, "an order in the name of "+m.DC+" came from "+peer, http.StatusForbidden)
-			return false
+			return "an order in the name of " + m.DC + " came from " + peer
 		}
 	}
-	return true
+	return ""
+}
+
+// acceptAll accepts or refuses orders that came together: those for the same resource in their order, the others at the same time, so that
+// the executor saves its state once for all.
+func (in *intake) acceptAll(ctx context.Context, messages []orderMessage) ordersAnswer {
+	a := ordersAnswer{Refused: make([]*refusal, len(messages))}
+	byResource := map[string][]int{}
+	for i, m := range messages {
+		byResource[m.Op.Instance] = append(byResource[m.Op.Instance], i)
+	}
+	var all sync.WaitGroup
+	for _, orders := range byResource {
+		all.Go(func() {
+			for _, i := range orders {
+				a.Refused[i] = in.accept(ctx, messages[i])
+			}
+		})
+	}
+	all.Wait()
+	a.Load = in.load()
+	return a
 }
 
 // accept hands an order to this node's executor, or refuses it.
-func (n *Node) accept(ctx context.Context, m orderMessage) *refusal {
-	if m.Incarnation != 0 && m.Incarnation != n.incarnation {
-		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (%d) on %s; it has been restarted since (%d)", m.Incarnation, n.cfg.Name, n.incarnation)}
+func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
+	if m.Incarnation != 0 && m.Incarnation != in.incarnation {
+		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (%d) on %s; it has been restarted since (%d)", m.Incarnation, in.name, in.incarnation)}
 	}
-	if err := n.right.Order(m.DC, m.Term, m.Beat); err != nil && !(n.cfg.rules.endless && errors.Is(err, lease.ErrStale)) {
+	if err := in.right.Order(m.DC, m.Term, m.Beat); err != nil && !(in.rules.endless && errors.Is(err, lease.ErrStale)) {
 		if old, ok := errors.AsType[lease.OldTermError](err); ok {
 			return &refusal{Reason: err.Error(), Term: old.Acknowledged}
 		}
 		return &refusal{Reason: err.Error(), Later: true}
 	}
 	if m.Shutdown {
-		n.departure.shutdownOrdered()
+		in.shutDown()
 		return nil
 	}
-	if n.cfg.Witness && !forWitness(m.Op) {
-		return &refusal{Reason: fmt.Sprintf("%s is a witness: it runs no resources", n.cfg.Name)}
+	if in.witness && !forWitness(m.Op) {
+		return &refusal{Reason: fmt.Sprintf("%s is a witness: it runs no resources", in.name)}
 	}
 	if m.Op.Action == resources.ActionCancel && m.Op.Meta["operation"] == "" {
 		m.Op.Meta["operation"] = string(resources.ActionMonitor)
 	}
-	if refused := n.unprepared(m.Op); refused != nil {
+	if refused := in.unprepared(m.Op); refused != nil {
 		return refused
 	}
-	n.agentRules.ask(m.Op.Agent, true)
-	if m.Op.Action == resources.ActionReloadAgent && n.agentRules.of(ctx, m.Op.Agent).reload == resources.ActionReload {
+	in.paramCache.ask(m.Op.Agent, true)
+	if m.Op.Action == resources.ActionReloadAgent && in.paramCache.of(ctx, m.Op.Agent).reload == resources.ActionReload {
 		m.Op.Action = resources.ActionReload
 	}
-	return refusalOf(n.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: n.configured.own(n.CIB(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
+	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.configured.own(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
 }
 
 // forWitness says whether a witness carries out an operation: it may still have resources from before it became one, which
@@ -118,11 +156,11 @@ func forWitness(op resources.Op) bool {
 }
 
 // unprepared refuses an operation if the cluster does not yet know something that it must know before the operation begins.
-func (n *Node) unprepared(op resources.Op) *refusal {
-	if !n.watchdogTold() {
+func (in *intake) unprepared(op resources.Op) *refusal {
+	if !in.watchdog.recorded() {
 		return &refusal{Reason: "the cluster has not yet recorded that this machine's watchdog has changed", Later: true}
 	}
-	if !n.stopIsCovered(op) {
+	if !in.bound.covers(op) {
 		return &refusal{Reason: "the DC has not yet recorded how long the stop of this resource may take", Later: true}
 	}
 	return nil
@@ -130,23 +168,50 @@ func (n *Node) unprepared(op resources.Op) *refusal {
 
 // refusalOf turns an error of the executor into a refusal.
 func refusalOf(err error) *refusal {
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.Is(err, executor.ErrLease), errors.Is(err, executor.ErrBusy), errors.Is(err, executor.ErrStopping):
-		return &refusal{Reason: err.Error(), Later: true}
 	}
-	return &refusal{Reason: err.Error()}
+	return &refusal{Reason: err.Error(), Later: errors.Is(err, executor.ErrLease) || errors.Is(err, executor.ErrBusy) || errors.Is(err, executor.ErrStopping)}
 }
 
-// sleep waits for d. It returns false if ctx ended before.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
+// Force implements api.Backend.
+func (in *intake) Force(ctx context.Context, r api.ForceRequest) (api.ForceReply, error) {
+	op := resources.Op{Resource: "force", Instance: "force", Action: resources.Action(r.Action), Params: r.Params,
+		Timeout: r.Timeout.Duration(), CheckLevel: r.Level, Node: in.name, Meta: map[string]string{}}
+	if r.Resource != "" {
+		var ok bool
+		op.Instance = r.Resource
+		if op, ok = in.configured.operation(in.cib(), op); !ok {
+			return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s is not a primitive of this cluster", r.Resource)}
+		}
+		maps.Copy(op.Params, r.Params)
+		op.Timeout = cmp.Or(r.Timeout.Duration(), op.Timeout)
+		op.CheckLevel = cmp.Or(r.Level, effective.Number(op.Params["OCF_CHECK_LEVEL"]))
+	} else {
+		id, err := agentID(r.Agent)
+		if err != nil {
+			return api.ForceReply{}, err
+		}
+		op.Agent = id
 	}
+	if _, err := in.lookup(op.Agent); err != nil {
+		return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: err.Error()}
+	}
+	res, err := in.try(ctx, op)
+	if err != nil {
+		return api.ForceReply{}, &api.Error{Code: api.CodeTemporary, Message: fmt.Sprintf("%s of %s on %s: %v", op.Action, op.Instance, op.Node, err)}
+	}
+	return api.ForceReply{Code: int(res.Code), Status: int(res.Status), Reason: res.Reason, Output: res.Output}, nil
+}
+
+// try runs an operation that a person asked for. The same rules apply as for an order of the DC: it waits for its turn, needs a
+// lease, and begins only when the DC knows how long the stop of the resource may take.
+func (in *intake) try(ctx context.Context, op resources.Op) (resources.Result, error) {
+	covered, cancel := context.WithTimeout(ctx, orderRetryFor)
+	defer cancel()
+	if !wake.Until(covered, orderRetry, func() bool { return in.bound.covers(op) }) {
+		return resources.Result{}, errors.New("the DC has not recorded how long the stop of this resource may take")
+	}
+	c := in.cib()
+	return in.exec.Try(ctx, executor.Order{Op: op, Own: in.configured.own(c, op), StopTimeout: in.configured.stopTimeout(c, op)})
 }

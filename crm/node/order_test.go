@@ -17,13 +17,14 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/wake"
 	"systole/resources"
 )
 
 // An order that was under way while its node was fenced is not for the node that comes back.
 func TestOrderForAnEarlierRunIsRefused(t *testing.T) {
-	n := &Node{incarnation: 7 << 16, cfg: Config{Name: "b"}}
-	refused := n.accept(t.Context(), orderMessage{DC: "a", Term: 1, Incarnation: 6 << 16})
+	in := &intake{self: &self{name: "b", incarnation: 7 << 16}}
+	refused := in.accept(t.Context(), orderMessage{DC: "a", Term: 1, Incarnation: 6 << 16})
 	if refused == nil || refused.Later {
 		t.Errorf("order for another run: %+v, want a refusal for good", refused)
 	}
@@ -45,17 +46,17 @@ func TestLateOrderIsRefused(t *testing.T) {
 		dc := c.dc()
 		late := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Incarnation: n.incarnation, Key: "1:1:0:late",
 			Op: resources.Op{Instance: "r1", Resource: "r1", Node: n.name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
-		if r := dc.relyOn(&late, n.name, 0); r != nil {
+		if r := dc.driver.courier.relyOn(&late, n.name, 0); r != nil {
 			t.Fatal(r)
 		}
 		c.net.Isolate(n.addr())
 		c.until("it is lost", func() bool { return command.RecordOf(c.dc().CIB(), n.name).Gone() })
 		c.net.HealAll()
 		c.until("it is back", func() bool { return n.Remaining() > 0 && c.settled() })
-		if r := n.accept(t.Context(), late); r == nil {
+		if r := n.intake.accept(t.Context(), late); r == nil {
 			t.Error("the late order is taken")
 		}
-		if r := dc.relyOn(&late, n.name, 0); r == nil {
+		if r := dc.driver.courier.relyOn(&late, n.name, 0); r == nil {
 			t.Error("an order planned before the loss is renewed after it")
 		}
 		time.Sleep(time.Second)
@@ -81,7 +82,7 @@ func TestOrderInTheNameOfTheDC(t *testing.T) {
 		forged := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Key: "1:1:0:forged",
 			Op: resources.Op{Instance: "x", Resource: "x", Node: others[1].name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
 		for path, body := range map[string]any{pathOrder: forged, pathOrders: []orderMessage{forged}} {
-			if err := others[0].rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "came from "+others[0].name) {
+			if err := others[0].gateway.rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "came from "+others[0].name) {
 				t.Errorf("%s: %v, want it refused", path, err)
 			}
 		}
@@ -105,7 +106,7 @@ func TestOrdersKeepTheirOrder(t *testing.T) {
 				Op: resources.Op{Instance: "x", Resource: "x", Node: dc.name, Action: do, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}})
 			want = append(want, fmt.Sprintf("%s x %s", do, dc.name))
 		}
-		for i, r := range dc.acceptAll(t.Context(), messages).Refused {
+		for i, r := range dc.intake.acceptAll(t.Context(), messages).Refused {
 			if r != nil {
 				t.Fatalf("order %d: %v", i, r)
 			}
@@ -123,13 +124,13 @@ func TestOrdersKeepTheirOrder(t *testing.T) {
 // Orders one after the other use one connection: each new one costs a handshake at both ends.
 func TestOrdersShareAConnection(t *testing.T) {
 	var opened atomic.Int32
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, struct{}{}) }))
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, struct{}{}) }))
 	srv.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { opened.Add(1); return ctx }
 	srv.Start()
 	defer srv.Close()
-	n := &Node{rpc: caller{srv.Client()}}
+	rpc := caller{srv.Client()}
 	for range 20 {
-		if err := n.rpc.call(t.Context(), srv.Listener.Addr().String(), "/rpc/order", struct{}{}, nil); err != nil {
+		if err := rpc.call(t.Context(), srv.Listener.Addr().String(), "/rpc/order", struct{}{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -168,7 +169,7 @@ func TestOrdersGoTogether(t *testing.T) {
 				if err != nil {
 					t.Error(err)
 				}
-				answer(w, http.StatusOK, a)
+				respond(w, http.StatusOK, a)
 			})
 		}
 		mux.HandleFunc(pathOrder, func(w http.ResponseWriter, r *http.Request) {
@@ -179,9 +180,9 @@ func TestOrdersGoTogether(t *testing.T) {
 				t.Error(err)
 			}
 			if r := verdict(m); r != nil {
-				answer(w, http.StatusPreconditionFailed, r)
+				respond(w, http.StatusPreconditionFailed, r)
 			} else {
-				answer(w, http.StatusOK, controller.Load{})
+				respond(w, http.StatusOK, controller.Load{})
 			}
 		})
 		srv := httptest.NewServer(mux)
@@ -189,18 +190,19 @@ func TestOrdersGoTogether(t *testing.T) {
 		silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
 		one, other := srv.Listener.Addr().String(), silent.Listener.Addr().String()
 
-		n := &Node{cfg: Config{Name: "a"}, heart: &heart{}, rpc: caller{http.DefaultClient}}
-		n.heart.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
-		d := newDriver(n, newQueue[controller.Event]())
+		posted := wake.NewQueue[controller.Event]()
+		d := &courier{self: &self{name: "a"}, rpc: caller{http.DefaultClient}, heard: &hearings{}, post: posted.Post, sending: make(chan struct{}, ordersAtOnce)}
+		d.heard.Store(&map[string]hearing{one: {beat: 5}, other: {beat: 5}})
 		term, end := context.WithCancel(t.Context())
-		d.term, d.orders = term, map[string]orders{}
+		d.begin(term)
 		for i := range 200 {
-			d.toNode(other).post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.toNode(other).Post(&parcel{orderMessage: orderMessage{Action: i}})
 		}
 		for i := range 200 {
-			d.toNode(one).post(&parcel{orderMessage: orderMessage{Action: i}})
+			d.toNode(one).Post(&parcel{orderMessage: orderMessage{Action: i}})
 		}
-		events, _ := d.events.next(t.Context())
+		<-posted.More()
+		events := posted.Take()
 		if r, ok := events[0].(controller.OrderRefused); !ok || r.Action != 2 || r.Reason != "never" {
 			t.Errorf("old %v: event %+v, want the refusal of action 2", old, events[0])
 		}

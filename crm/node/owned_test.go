@@ -153,7 +153,7 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 			return r.Message, err
 		},
 		"cibadmin of the state's words": func(b backend, node string) (string, error) {
-			id := nodeID(b.n.CIB(), node)
+			id := command.NodeID(b.documents.cib(), node)
 			r, err := b.Propose(context.Background(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "status", XML: `<node_state id="` + id + `" expected="down" unproven="false"/>`}}})
 			return r.Message, err
 		},
@@ -164,7 +164,7 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 				n := c.holder("r1")
 				n.kernel.timer.Stop() // it serves on
 				n.kill()
-				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heart.silent(n.name) })
+				c.until("it is known to be lost", func() bool { return c.dc() != nil && c.settled() && c.dc().heart.misses(n.name) })
 				time.Sleep(time.Second)
 				said, err := do(c.dc().Node.backend(), n.name)
 				if err != nil {

@@ -9,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"systole/crm/cib"
+	"systole/crm/transition"
+	"systole/crm/wake"
 	"systole/resources"
 )
 
@@ -51,15 +54,15 @@ func newParamRules(m *resources.Metadata) paramRules {
 	return out
 }
 
-// agentRules keeps what was read, for each agent once in a run of the daemon. Agents are asked
+// paramCache keeps what was read, for each agent once in a run of the daemon. Agents are asked
 // beside the first operation they are ordered to do, so that results need not wait for it.
-type agentRules struct {
+type paramCache struct {
 	lookup func(resources.AgentID) (resources.Agent, error)
 	log    *slog.Logger
 
 	mu    sync.Mutex // guards known
 	known map[resources.AgentID]*reading
-	asked *queue[*reading]
+	asked *wake.Queue[*reading]
 }
 
 // reading is one agent's; nothing of it changes once done is closed.
@@ -70,20 +73,20 @@ type reading struct {
 	done       chan struct{}
 }
 
-func newAgentRules(lookup func(resources.AgentID) (resources.Agent, error), log *slog.Logger) *agentRules {
-	return &agentRules{lookup: lookup, log: log, known: map[resources.AgentID]*reading{}, asked: newQueue[*reading]()}
+func newParamCache(lookup func(resources.AgentID) (resources.Agent, error), log *slog.Logger) *paramCache {
+	return &paramCache{lookup: lookup, log: log, known: map[resources.AgentID]*reading{}, asked: wake.NewQueue[*reading]()}
 }
 
 // ask has the agent's metadata read, unless it was, or is being read. With again, an
 // agent that could not tell is asked once more.
-func (m *agentRules) ask(id resources.AgentID, again bool) *reading {
+func (m *paramCache) ask(id resources.AgentID, again bool) *reading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r := m.known[id]
 	if r == nil || again && r.hasFailed() {
 		r = &reading{agent: id, done: make(chan struct{})}
 		m.known[id] = r
-		m.asked.post(r)
+		m.asked.Post(r)
 	}
 	return r
 }
@@ -97,9 +100,9 @@ func (r *reading) hasFailed() bool {
 	}
 }
 
-// of is an agent's manual. One that cannot be read, or not before ctx is done, says
+// of is an agent's rules. Metadata that cannot be read, or not before ctx is done, says
 // nothing: then every change is a restart.
-func (m *agentRules) of(ctx context.Context, id resources.AgentID) paramRules {
+func (m *paramCache) of(ctx context.Context, id resources.AgentID) paramRules {
 	r := m.ask(id, false)
 	select {
 	case <-r.done:
@@ -113,21 +116,17 @@ func (m *agentRules) of(ctx context.Context, id resources.AgentID) paramRules {
 const metadataTimeout = 5 * time.Second
 
 // run asks the agents, each in a goroutine of its own: one that hangs holds up no other.
-func (m *agentRules) run(ctx context.Context) {
+func (m *paramCache) run(ctx context.Context) {
 	var wait sync.WaitGroup
 	defer wait.Wait()
-	for {
-		batch, ok := m.asked.next(ctx)
-		if !ok {
-			return
-		}
+	for batch := range m.asked.Batches(ctx) {
 		for _, r := range batch {
 			wait.Go(func() { m.read(ctx, r) })
 		}
 	}
 }
 
-func (m *agentRules) read(ctx context.Context, r *reading) {
+func (m *paramCache) read(ctx context.Context, r *reading) {
 	defer close(r.done)
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
@@ -140,7 +139,7 @@ func (m *agentRules) read(ctx context.Context, r *reading) {
 	r.paramRules = newParamRules(meta)
 }
 
-func (m *agentRules) metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error) {
+func (m *paramCache) metadata(ctx context.Context, id resources.AgentID) (*resources.Metadata, error) {
 	a, err := m.lookup(id)
 	if err != nil {
 		return nil, err
@@ -178,4 +177,16 @@ func only(op resources.Op, keep func(name string) bool) resources.Op {
 	op.Params = maps.Clone(op.Params)
 	maps.DeleteFunc(op.Params, func(name, _ string) bool { return !keep(name) })
 	return op
+}
+
+// digest returns the op-digest. The scheduler uses it to notice changed parameters.
+func digest(op resources.Op) string {
+	var attrs []cib.Attr
+	for k, v := range op.Params {
+		attrs = append(attrs, cib.Attr{Name: k, Value: v})
+	}
+	for k, v := range op.Meta {
+		attrs = append(attrs, cib.Attr{Name: "CRM_meta_" + k, Value: v})
+	}
+	return transition.Digest(attrs, op.Interval > 0)
 }

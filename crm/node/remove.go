@@ -16,25 +16,25 @@ import (
 
 // This file prepares the removal of a node from the cluster: nothing may run there any more.
 
-// proofPatience is how long a removal waits for the proof that a lost node is silent, in addition to the node's give-up
+// proofWait is how long a removal waits for the proof that a lost node is silent, in addition to the node's give-up
 // bound. A working fence device has answered by then.
-const proofPatience = 10 * time.Second
+const proofWait = 10 * time.Second
 
 // Silence implements cluster.Host. If the node is online, the DC first moves its resources to other nodes. If it is not,
 // Silence waits for the proof that it is silent, because it may only be cut off and still run everything. The
 // node gets no lease until release is called, so nothing can start there again.
-func (h host) Silence(ctx context.Context, name string) (release func(), err error) {
-	n, asked := h.n, false
+func (h *host) Silence(ctx context.Context, name string) (release func(), err error) {
+	asked := false
 	var lost time.Time
 	for {
-		s := n.store.Snapshot()
+		s := h.store.Snapshot()
 		online := command.RecordOf(s.CIB, name).Online
 		switch {
-		case !n.store.DC().Active:
+		case !h.store.DC().Active:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is not the DC any more: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
-			release := n.unleased.add(name)
-			if command.RecordOf(n.CIB(), name).Silent() {
+			release := h.unleased.add(name)
+			if command.RecordOf(h.cib(), name).Silent() {
 				return release, nil
 			}
 			release() // the node has come back at this moment
@@ -43,12 +43,12 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 			if err := refuseUnmanaged(s.CIB, name); err != nil {
 				return nil, err
 			}
-			release, err := n.electorate.retire(ctx, name)
+			release, err := h.electorate.retire(ctx, name)
 			defer release()
 			if err != nil {
 				return nil, err
 			}
-			if err := n.gateway.askToShutDown(ctx, name); err != nil {
+			if err := h.gateway.askToShutDown(ctx, name); err != nil {
 				return nil, err
 			}
 			asked = true
@@ -56,7 +56,7 @@ func (h host) Silence(ctx context.Context, name string) (release func(), err err
 			lost = time.Time{}
 		case lost.IsZero():
 			lost = time.Now()
-		case time.Since(lost) >= proofPatience+proofDue(s.CIB, name):
+		case time.Since(lost) >= proofWait+proofDue(s.CIB, name):
 			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still run resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove it", name, name)}
 		}
 		select {

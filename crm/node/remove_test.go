@@ -14,7 +14,7 @@ import (
 
 // remove does what crm cluster remove has the DC do.
 func (c *testCluster) remove(name string) error {
-	h := host{c.dc().Node}
+	h := c.dc().Host()
 	release, err := h.Silence(c.t.Context(), name)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"maps"
 	"time"
 
 	"systole/crm/cib"
@@ -10,26 +11,36 @@ import (
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/transition"
+	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
 
 // This file writes the results of operations on this node into the cluster's log.
 
+// reporter is the executor's sink.
+type reporter struct {
+	*self
+	gateway    *gateway
+	paramCache *paramCache
+	harmless   func(resources.AgentID) bool
+	post       func(controller.Event) // to the driver
+}
+
 // report is called by the executor with new results and returns when they are in the log. If it fails, the executor keeps
 // them and calls again. The log recognizes a result that comes twice.
-func (n *Node) report(ctx context.Context, batch []executor.Report) error {
-	c := n.CIB()
-	e := n.gateway.entry(command.KindResult)
+func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
+	c := rp.cib()
+	e := rp.gateway.entry(command.KindResult)
 	for _, r := range batch {
-		e.Results = append(e.Results, n.result(ctx, c, r))
-		n.note(r)
+		e.Results = append(e.Results, rp.result(ctx, c, r))
+		rp.logResult(r)
 	}
 	var p proposal
-	recorded := untilAnswered(ctx, func() (answered bool) {
+	recorded := wake.Until(ctx, dcRetry, func() (answered bool) {
 		var err error
-		if p, err = n.gateway.propose(ctx, e); err != nil && ctx.Err() == nil {
-			n.log.Debug("results cannot be written yet: there is no DC", "count", len(batch), "err", err)
+		if p, err = rp.gateway.propose(ctx, e); err != nil && ctx.Err() == nil {
+			rp.log.Debug("results cannot be written yet: there is no DC", "count", len(batch), "err", err)
 		}
 		return err == nil
 	})
@@ -37,17 +48,17 @@ func (n *Node) report(ctx context.Context, batch []executor.Report) error {
 		return context.Cause(ctx)
 	}
 	if refused := p.Reply.Err(); refused != nil {
-		n.log.Error("the CIB refused the results of some operations; the DC will count these operations as timed out", "count", len(batch), "err", refused)
+		rp.log.Error("the CIB refused the results of some operations; the DC will count these operations as timed out", "count", len(batch), "err", refused)
 	}
 	for _, r := range batch {
-		n.tellEnd(ctx, r)
+		rp.tellEnd(ctx, r)
 	}
 	return nil
 }
 
 // tellEnd tells the DC directly about the end of operations that leave no record in the CIB: notifications, and
 // operations that this node has cancelled because its lease had ended. Only a DC of an older release needs it: others read the log.
-func (n *Node) tellEnd(ctx context.Context, r executor.Report) {
+func (rp *reporter) tellEnd(ctx context.Context, r executor.Report) {
 	k, err := transition.ParseKey(r.Key)
 	done := controller.Done{Key: k}
 	if r.Op.Interval == 0 && r.Result.Status == resources.StatusCancelled {
@@ -56,43 +67,43 @@ func (n *Node) tellEnd(ctx context.Context, r executor.Report) {
 	if err != nil || done.Reason == "" && r.Op.Action != resources.ActionNotify {
 		return
 	}
-	d := n.store.DC()
+	d := rp.store.DC()
 	if d.Active {
-		n.driver.post(done)
+		rp.post(done)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	if err := n.gateway.callLeader(ctx, d.Leader, "/rpc/done", done, nil); err != nil && ctx.Err() == nil {
-		n.log.Debug("the DC could not be told that an operation has ended", "rsc", r.Op.Instance, "err", err)
+	if err := rp.gateway.callLeader(ctx, d.Leader, "/rpc/done", done, nil); err != nil && ctx.Err() == nil {
+		rp.log.Debug("the DC could not be told that an operation has ended", "rsc", r.Op.Instance, "err", err)
 	}
 }
 
-// changed has the log messages for operations that change a resource's role.
-var changed = map[resources.Action]string{
+// roleChanges has the log messages for operations that change a resource's role.
+var roleChanges = map[resources.Action]string{
 	resources.ActionStart: "resource started", resources.ActionStop: "resource stopped",
 	resources.ActionPromote: "resource promoted", resources.ActionDemote: "resource demoted",
 }
 
-// note logs a result if it matters to people: a resource was started, stopped, promoted or demoted, or an operation failed.
-func (n *Node) note(r executor.Report) {
+// logResult logs a result if it matters to people: a resource was started, stopped, promoted or demoted, or an operation failed.
+func (rp *reporter) logResult(r executor.Report) {
 	rsc := r.Op.Instance
 	switch {
-	case changed[r.Op.Action] != "" && r.Result.Code == resources.OK && r.Result.Status == resources.StatusDone:
-		n.log.Log(context.Background(), events.LevelFact, changed[r.Op.Action], "rsc", rsc, "took", r.Ended.Sub(r.Began))
+	case roleChanges[r.Op.Action] != "" && r.Result.Code == resources.OK && r.Result.Status == resources.StatusDone:
+		rp.log.Log(context.Background(), events.LevelFact, roleChanges[r.Op.Action], "rsc", rsc, "took", r.Ended.Sub(r.Began))
 	case r.Op.IsProbe() || r.Result.Status == resources.StatusCancelled:
 	case r.Result.Code != resources.OK && r.Result.Code != resources.RunningPromoted || r.Result.Status != resources.StatusDone:
-		n.log.Log(context.Background(), events.LevelFact, "operation failed", "rsc", rsc, "op", r.Op.Action, "rc", int(r.Result.Code), "status", int(r.Result.Status), "reason", r.Result.Reason)
+		rp.log.Log(context.Background(), events.LevelFact, "operation failed", "rsc", rsc, "op", r.Op.Action, "rc", int(r.Result.Code), "status", int(r.Result.Status), "reason", r.Result.Reason)
 	}
 }
 
 // result makes the log entry's record of a result.
-func (n *Node) result(ctx context.Context, c *cib.CIB, r executor.Report) command.Result {
+func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) command.Result {
 	if r.Key == "" {
 		r.Key = ownKey(r)
 	}
 	out := controller.ResultOf(r.Op, r.Key)
-	out.Node, out.Incarnation, out.Call = n.cfg.Name, r.Incarnation, r.Call
+	out.Node, out.Incarnation, out.Call = rp.name, r.Incarnation, r.Call
 	out.RC, out.Status, out.Reason = int(r.Result.Code), int(r.Result.Status), r.Result.Reason
 	out.LastChange = r.Ended
 	if !r.Began.IsZero() {
@@ -106,8 +117,8 @@ func (n *Node) result(ctx context.Context, c *cib.CIB, r executor.Report) comman
 		out.LastChange = time.Now()
 	}
 	out.Failure = failure(c, r)
-	out.Extra = extra(r.Op, n.agentRules.of(ctx, r.Op.Agent))
-	if n.cfg.harmless(r.Op.Agent) {
+	out.Extra = extra(r.Op, rp.paramCache.of(ctx, r.Op.Agent))
+	if rp.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
 	}
 	if r.Op.Action == resources.ActionReload || r.Op.Action == resources.ActionReloadAgent {
@@ -168,4 +179,12 @@ func failure(c *cib.CIB, r executor.Report) command.Failure {
 		return command.Fatal
 	}
 	return command.Counted
+}
+
+// extra returns the attributes of an lrm_rsc_op that command.Result has no field for.
+func extra(op resources.Op, m paramRules) map[string]string {
+	out := digests(op, m)
+	out["on_node"] = op.Node
+	maps.Copy(out, controller.MigrationEnds(op))
+	return out
 }

@@ -4,38 +4,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"systole/crm/command"
 	"systole/crm/lease"
+	"systole/crm/wake"
 )
 
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.
 
-// restartPatience is how long to wait for a restart grant. All nodes may ask at once and get theirs one after the
+// grantWait is how long to wait for a restart grant. All nodes may ask at once and get theirs one after the
 // other; each is away for seconds.
-const restartPatience = 10 * time.Minute
+const grantWait = 10 * time.Minute
 
 // Restart prepares a restart of the daemon during which its resources go on running. It asks the DC for a restart grant that
 // lasts for the pause, and returns when this node has it. The caller must then cancel Run's context and start the
 // daemon again within the pause, or call [Node.Stay]; otherwise the cluster starts the resources elsewhere. The DC lets only one node
 // restart at a time, and only if the others have quorum. Until then, and after an error, this node goes on as
 // before; [Node.RestartObstacle] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
-func (n *Node) Restart(ctx context.Context, pause time.Duration) error {
-	return n.departure.awaitGrant(ctx, pause)
-}
-
-func (d *departure) awaitGrant(ctx context.Context, pause time.Duration) error {
+func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
 		return fmt.Errorf("a restart may take up to %v, not %v", lease.MaxRestart, pause)
 	}
-	if d.onlyVoter() {
+	if len(d.store.Voters().Without(d.name)) == 0 {
 		d.log.Info("restarting without a restart grant: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, restartPatience, fmt.Errorf("waited for %v", restartPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
 	defer cancel()
 	for d.right.Remaining() <= pause-pause/8 {
 		switch voters := d.store.Voters(); {
@@ -44,20 +40,20 @@ func (d *departure) awaitGrant(ctx context.Context, pause time.Duration) error {
 			return nil
 		case len(voters) == 2 && voters.Has(d.name): // there is no quorum without it
 			if d.right.Remaining() > 0 {
-				d.stay()
+				d.Stay()
 				return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
-			d.stay()
+			d.Stay()
 			if d.othersStay() {
 				d.handOver(ctx)
 			}
 		case d.restart.Swap(int64(pause)) != int64(pause):
-			nudge(d.hurry)
+			wake.Nudge(d.hurry)
 		}
-		if !sleep(ctx, d.timing.Beat/2) {
-			d.stay()
-			return fmt.Errorf("the DC has not granted a restart (%w): %s", context.Cause(ctx), d.restartObstacle())
+		if !wake.Sleep(ctx, d.timing.Beat/2) {
+			d.Stay()
+			return fmt.Errorf("the DC has not granted a restart (%w): %s", context.Cause(ctx), d.RestartObstacle())
 		}
 	}
 	d.log.Info("restart granted", "pause", pause, "lease", d.right.Remaining())
@@ -65,11 +61,9 @@ func (d *departure) awaitGrant(ctx context.Context, pause time.Duration) error {
 }
 
 // Stay withdraws the request for a restart grant, and gives back one that this node has.
-func (n *Node) Stay() { n.departure.stay() }
-
-func (d *departure) stay() {
+func (d *departure) Stay() {
 	if d.restart.Swap(0) != 0 {
-		nudge(d.hurry)
+		wake.Nudge(d.hurry)
 	}
 }
 
@@ -80,15 +74,13 @@ func (d *departure) nothingToLose() bool {
 }
 
 // RestartObstacle says why the DC does not grant a restart now, as far as this node can tell.
-func (n *Node) RestartObstacle() string { return n.departure.restartObstacle() }
-
-func (d *departure) restartObstacle() string {
+func (d *departure) RestartObstacle() string {
 	if d.right.Remaining() == 0 {
 		return "no DC answers this node"
 	}
-	c := d.store.Snapshot().CIB
+	c := d.cib()
 	for _, s := range d.store.Servers() {
-		if s.Node != d.name && command.RecordOf(c, s.Node).Promise.Restart > 0 && !command.RecordOf(c, s.Node).Gone() {
+		if s.Node != d.name && command.RecordOf(c, s.Node).Restarting() {
 			return "node " + s.Node + " restarts first"
 		}
 	}
@@ -99,24 +91,12 @@ func (d *departure) restartObstacle() string {
 	return "other nodes restart first"
 }
 
-// othersStay says whether no other node restarts or wants to. Only the DC knows this. It lets the others restart first.
+// othersStay says whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.
 func (d *departure) othersStay() bool {
-	return !slices.ContainsFunc(d.restarting(), func(name string) bool { return name != d.name })
-}
-
-// onlyVoter says whether this node is the only one that can be DC.
-func (d *departure) onlyVoter() bool {
-	return len(d.store.Voters().Without(d.name)) == 0
-}
-
-// restarting lists the nodes that have a restart grant or ask this DC for one.
-func (n *Node) restarting() (names []string) {
-	if heard := n.heart.heard.Load(); heard != nil {
-		for name, h := range *heard {
-			if h.restart || command.RecordOf(n.CIB(), name).Promise.Restart > 0 && !command.RecordOf(n.CIB(), name).Gone() {
-				names = append(names, name)
-			}
+	for name, h := range d.heard.all() {
+		if name != d.name && (h.restart || command.RecordOf(d.cib(), name).Restarting()) {
+			return false
 		}
 	}
-	return names
+	return true
 }

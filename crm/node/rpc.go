@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"systole/crm/api"
 )
 
 // This file has the form of the requests that nodes send each other, and of their answers.
@@ -49,8 +51,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 			return fmt.Errorf("answer of %s to %s: %w", node, path, err)
 		}
 		return r
-	}
-	if resp.StatusCode == http.StatusNotFound {
+	case http.StatusNotFound:
 		return fmt.Errorf("%s to %s: %w", path, node, errUnknownRequest)
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
@@ -72,8 +73,25 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.Reason }
 
-func answer(w http.ResponseWriter, status int, v any) {
+func respond(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(v) // an error means that the client is gone; it will ask again
+}
+
+// handle makes the handler of a request from a function that returns the status and the answer. A string is sent as plain text.
+func handle[In any](f func(r *http.Request, in In) (status int, out any)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		in, err := api.Decode[In](http.MaxBytesReader(w, r.Body, maxMessage))
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		status, out := f(r, in)
+		if text, ok := out.(string); ok {
+			http.Error(w, text, status)
+			return
+		}
+		respond(w, status, out)
+	}
 }

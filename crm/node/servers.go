@@ -49,7 +49,7 @@ const (
 func (n *Node) servers() []server {
 	access := n.cfg.Access
 	access.CIB, access.Node = n.CIB, n.cfg.Name
-	a := api.Handler{Backend: n.backend(), Access: access, Cluster: n.admin.Admin, Metrics: n.cfg.Metrics, Log: n.log}.Routes()
+	a := api.Handler{Backend: n.api, Access: access, Cluster: n.admin.Admin, Metrics: n.cfg.Metrics, Log: n.log}.Routes()
 	out := []server{
 		{"rpc", n.cfg.Fabric.Listener(transport.ProtoRPC), n.membersOnly(n.rpcRoutes()), transport.ConnContext, n.log, 0},
 		{"api", n.cfg.Fabric.Listener(transport.ProtoAPI), n.membersOnly(a), api.ConnContext, n.log, idleTime},
@@ -122,7 +122,7 @@ func (n *Node) membersOnly(next http.Handler) http.Handler {
 		servers := n.store.Servers()
 		known := len(servers) == 0 || slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == peer })
 		if !known && r.URL.Path != pathOrder && r.URL.Path != pathOrders && (n.admin.Prefix == "" || !strings.HasPrefix(r.URL.Path, n.admin.Prefix)) {
-			answer(w, http.StatusForbidden, &api.Error{Code: api.CodePrivilege, Message: "node " + peer + " is not in the cluster yet"})
+			respond(w, http.StatusForbidden, &api.Error{Code: api.CodePrivilege, Message: "node " + peer + " is not in the cluster yet"})
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -146,43 +146,27 @@ func (l lines) Write(b []byte) (int, error) {
 // rpcRoutes has the requests that nodes send each other (see section 4 of the project's DESIGN.md).
 func (n *Node) rpcRoutes() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST "+pathOrder, n.takeOrder)
-	mux.HandleFunc("POST "+pathOrders, n.takeOrders)
-	mux.Handle("POST "+pathCheck, n.heart.checker)
-	mux.HandleFunc("POST "+pathArrival, n.takeNote)
-	mux.HandleFunc("POST /rpc/propose", func(w http.ResponseWriter, r *http.Request) {
-		e, err := api.Decode[command.Entry](http.MaxBytesReader(w, r.Body, maxMessage))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		answer(w, http.StatusOK, n.gateway.proposeHere(r.Context(), e))
-	})
-	mux.HandleFunc("POST /rpc/index", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("POST "+pathOrder, handle(n.intake.takeOrder))
+	mux.Handle("POST "+pathOrders, handle(n.intake.takeOrders))
+	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
+	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
+	mux.Handle("POST /rpc/propose", handle(func(r *http.Request, e command.Entry) (int, any) {
+		return http.StatusOK, n.gateway.proposeHere(r.Context(), e)
+	}))
+	mux.Handle("POST /rpc/index", handle(func(r *http.Request, _ struct{}) (int, any) {
 		index, err := n.store.ReadIndex(r.Context())
 		if err != nil {
-			answer(w, http.StatusPreconditionFailed, &refusal{Reason: err.Error(), Later: true})
-			return
+			return http.StatusPreconditionFailed, &refusal{Reason: err.Error(), Later: true}
 		}
-		answer(w, http.StatusOK, index)
-	})
-	mux.HandleFunc("POST /rpc/done", func(w http.ResponseWriter, r *http.Request) {
-		done, err := api.Decode[controller.Done](http.MaxBytesReader(w, r.Body, maxMessage))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		n.driver.post(done)
-		answer(w, http.StatusOK, struct{}{})
-	})
-	mux.HandleFunc("POST /rpc/fence", func(w http.ResponseWriter, r *http.Request) {
-		call, err := api.Decode[fencing.Call](http.MaxBytesReader(w, r.Body, maxMessage))
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		answer(w, http.StatusOK, n.fences.here(r.Context(), call))
-	})
+		return http.StatusOK, index
+	}))
+	mux.Handle("POST /rpc/done", handle(func(_ *http.Request, done controller.Done) (int, any) {
+		n.driver.events.Post(done)
+		return http.StatusOK, struct{}{}
+	}))
+	mux.Handle("POST /rpc/fence", handle(func(r *http.Request, call fencing.Call) (int, any) {
+		return http.StatusOK, n.api.fences.here(r.Context(), call)
+	}))
 	if n.admin.Peers != nil {
 		mux.Handle(n.admin.Prefix, n.admin.Peers)
 	}

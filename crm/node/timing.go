@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/lease"
-	"systole/crm/store"
 )
 
 // This file measures this machine and its network, for "crm cluster timing" and for warnings.
@@ -87,15 +85,15 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 }
 
 // measured returns the measurements for lease.Check.
-func (n *Node) measured() lease.Measured {
-	n.heart.meter.mu.Lock()
-	r, w, pause := n.heart.meter.rtt.quantile(0.99), n.heart.meter.lag.quantile(0.999), n.heart.meter.pauses.quantile(1)
-	n.heart.meter.mu.Unlock()
-	s := n.store.Stats()
-	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(n.CIB()).Fencing()}
-	m.Voters = len(n.store.Voters())
-	for _, v := range n.store.Servers() { // a node that has just joined gets its vote in a moment
-		if !v.Voter && m.Voters < cmp.Or(n.cfg.Voters, store.DefaultVoters) && command.RecordOf(n.CIB(), v.Node).Online {
+func (o *overview) measured() lease.Measured {
+	o.heart.meter.mu.Lock()
+	r, w, pause := o.heart.meter.rtt.quantile(0.99), o.heart.meter.lag.quantile(0.999), o.heart.meter.pauses.quantile(1)
+	o.heart.meter.mu.Unlock()
+	s := o.store.Stats()
+	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
+	m.Voters = len(o.store.Voters())
+	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment
+		if !v.Voter && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
 			m.Voters++
 		}
 	}
@@ -103,8 +101,8 @@ func (n *Node) measured() lease.Measured {
 }
 
 // Timing implements api.Backend.
-func (b backend) Timing(context.Context) (api.Timing, error) {
-	t, m := b.n.cfg.Timing, b.n.measured()
+func (o *overview) Timing(context.Context) (api.Timing, error) {
+	t, m := o.timing, o.measured()
 	value := func(name string, d time.Duration) api.TimingValue {
 		return api.TimingValue{Name: name, Value: api.FromDuration(d)}
 	}
@@ -113,13 +111,13 @@ func (b backend) Timing(context.Context) (api.Timing, error) {
 		Derived: []api.TimingValue{
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
-			value("stall-bound", t.Stall), value("give-up", b.n.keeper.GiveUp(b.n.boundFacts)), value("give-up of addresses", t.GiveUp),
+			value("stall-bound", t.Stall), value("give-up", o.heart.bound()), value("give-up of addresses", t.GiveUp),
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),
 			value("longest pause", m.Pause),
 		},
-		Realtime: b.n.cfg.Realtime,
+		Realtime: o.cfg.Realtime,
 		Smallest: api.FromDuration(smallest(m)),
 	}
 	broken := map[string]lease.Violation{}

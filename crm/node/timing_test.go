@@ -71,12 +71,12 @@ func TestPauseBetweenLooks(t *testing.T) {
 		c := grow(t, 1, 0, noFencing...)
 		n := c.nodes["a"]
 		time.Sleep(3 * lookEvery / 2)
-		if got := smallest(n.measured()); got != lease.MinDetectWithin {
+		if got := smallest(n.api.measured()); got != lease.MinDetectWithin {
 			t.Errorf("smallest detect-within %v without a pause", got)
 		}
 		n.heart.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
 		time.Sleep(lookEvery)
-		if timing, _ := lease.Derive(smallest(n.measured())); timing.DCLease < timing.Beat+pause {
+		if timing, _ := lease.Derive(smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {
 			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)
 		}
 	})

@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"sync"
+	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -14,16 +14,27 @@ import (
 
 // This file moves votes between nodes, so that a node that leaves does not take the majority with it.
 
+// voterInterval is how often the DC checks which nodes should vote, so that a new node has its vote soon.
+const voterInterval = 500 * time.Millisecond
+
 // electorate changes who votes. store.NextChange has the rules.
 type electorate struct {
-	store    *store.Store
-	want     int // voters
-	log      *slog.Logger
+	*self
+	want     int      // voters
 	removing sync.Map // the nodes that must not get a vote, by name
 }
 
 // adjust makes all changes that are due. Only the DC can.
-func (e *electorate) adjust(ctx context.Context, peers map[string]store.Peer) {
+func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) {
+	applied := e.store.Stats().Applied
+	peers := map[string]store.Peer{e.name: {}}
+	for name, h := range heard {
+		p := store.Peer{Behind: applied - min(applied, h.applied)}
+		if h.age >= e.timing.DetectWithin {
+			p.Dead = h.age
+		}
+		peers[name] = p
+	}
 	for {
 		change, due := e.next(peers)
 		if !due || change.ID == e.store.ID() { // a DC hands over before it gives up its vote
@@ -45,7 +56,7 @@ func (e *electorate) adjust(ctx context.Context, peers map[string]store.Peer) {
 
 // next returns the change that is due, given how the peers answer and what the CIB says about them.
 func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool) {
-	c, voters, dc := e.store.Snapshot().CIB, e.store.Voters(), e.store.DC().Leader
+	c, voters, dc := e.cib(), e.store.Voters(), e.store.DC().Leader
 	peers = maps.Clone(peers)
 	for node := range command.ClusterNodes(c) {
 		name := node.Get("uname")
@@ -68,7 +79,7 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 // expected returns the change that the DC should make next, as far as any node can tell.
 func (e *electorate) expected() (store.MemberChange, bool) {
 	peers := map[string]store.Peer{}
-	for r := range command.Records(e.store.Snapshot().CIB) {
+	for r := range command.Records(e.cib()) {
 		if r.Online {
 			peers[r.Name] = store.Peer{}
 		}
@@ -92,7 +103,7 @@ func stays(c *cib.CIB) func(node string) bool {
 
 // refuseLoss returns an error if the voters that stay would be no majority after the removal of a node.
 func (e *electorate) refuseLoss(name string) error {
-	voters, present := e.store.Voters(), stays(e.store.Snapshot().CIB)
+	voters, present := e.store.Voters(), stays(e.cib())
 	if rest := voters.Without(name); voters.Has(name) && !rest.Met(present) {
 		return &api.Error{Code: api.CodeUnsafe, Message: (&store.MajorityError{Node: name, Absent: rest.Absent(present)}).Error()}
 	}
@@ -108,7 +119,7 @@ func (e *electorate) retire(ctx context.Context, name string) (release func(), e
 		return release, err
 	}
 	for _, s := range e.store.Servers() {
-		if s.Node == name && s.Voter && !e.store.Voters().MetWithout(name, stays(e.store.Snapshot().CIB)) {
+		if s.Node == name && s.Voter && !e.store.Voters().MetWithout(name, stays(e.cib())) {
 			return release, e.store.Demote(ctx, s.ID)
 		}
 	}

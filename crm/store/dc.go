@@ -214,11 +214,3 @@ func (s *Store) mark(ctx context.Context, node string) error {
 	_, err := s.commit(ctx, raft.Log{Extensions: encodeMark(node)})
 	return err
 }
-
-// nudge sends on a channel with one place. If the place is taken, it does nothing.
-func nudge(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"systole/crm/lease"
+	"systole/crm/wake"
 )
 
 // This file is the gate between raft and the network: all of raft's messages go through it. It keeps the voter's
@@ -49,7 +50,7 @@ type gate struct {
 	leaseOf func(node string) time.Duration // the length of a node's DC lease, as it says on its streams
 
 	// These fields keep raft from sending needless messages; see quiet.go.
-	work, pulse bell          // work wakes waiting appends, pulse waiting heartbeats
+	work, pulse wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
 	beats       uint64        // renewals sent; used only by the goroutine that sends them
 	renewals    uint64        // renewals received; used only by the goroutine that receives them
 	heartbeats  chan raft.RPC // one place: heartbeats made from datagrams
@@ -295,7 +296,7 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 // renewedLease wakes the goroutine that waits for the lease.
 func (g *gate) renewedLease() {
 	if g.wake.Load() {
-		nudge(g.granted)
+		wake.Nudge(g.granted)
 	}
 }
 

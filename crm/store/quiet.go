@@ -1,7 +1,6 @@
 package store
 
 import (
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -65,7 +64,7 @@ func (g *gate) idle(q *raft.AppendEntriesRequest) bool {
 	if heartbeat(q) {
 		bell = &g.pulse
 	}
-	rung := bell.wait()
+	rung := bell.Wait()
 	if bell == &g.work && g.behind(q) {
 		return true
 	}
@@ -79,8 +78,8 @@ func (g *gate) idle(q *raft.AppendEntriesRequest) bool {
 
 // wakeWaiting wakes all messages that wait in idle.
 func (g *gate) wakeWaiting() {
-	g.pulse.ring()
-	g.work.ring()
+	g.pulse.Ring()
+	g.work.Ring()
 }
 
 // heartbeat says whether a message is a heartbeat: it has no entries and no position in the log.
@@ -162,12 +161,12 @@ func (g *gate) heartbeatForRaft(m lease.Renew) (commit uint64) {
 func (g *gate) countRenewal() {
 	switch g.beats++; g.beats % beatsAhead {
 	case 0:
-		g.pulse.ring()
+		g.pulse.Ring()
 	case beatsAhead - 1:
 		g.wakeRaft()
 	}
 	if g.beats%beatsIdle == 0 {
-		g.work.ring()
+		g.work.Ring()
 	}
 }
 
@@ -180,28 +179,4 @@ func (s *Store) follows() (addr raft.ServerAddress, id raft.ServerID, term, comm
 // moreThan says whether the log, or what is committed, has more than an append would tell.
 func (s *Store) moreThan(q *raft.AppendEntriesRequest) bool {
 	return s.disk.last.Load() > q.PrevLogEntry || s.machine.reached.Load() > q.LeaderCommitIndex
-}
-
-// bell wakes all goroutines that wait for it. The zero value can be used.
-type bell struct {
-	mu sync.Mutex
-	c  chan struct{}
-}
-
-func (b *bell) wait() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.c == nil {
-		b.c = make(chan struct{})
-	}
-	return b.c
-}
-
-func (b *bell) ring() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.c != nil {
-		close(b.c)
-		b.c = nil
-	}
 }

@@ -89,10 +89,7 @@ func TestQuietTimers(t *testing.T) {
 		time.Sleep(time.Second + time.Millisecond/2) // between the beats
 		for range time.Second / time.Millisecond {
 			time.Sleep(time.Millisecond)
-			dc.gate.pulse.mu.Lock()
-			waits := dc.gate.pulse.c != nil
-			dc.gate.pulse.mu.Unlock()
-			if !waits {
+			if !dc.gate.pulse.Awaited() {
 				t.Fatal("half a millisecond after a beat, heartbeats are not back")
 			}
 		}

@@ -5,6 +5,7 @@ import (
 
 	"systole/crm/lease"
 	"systole/crm/transport"
+	"systole/crm/wake"
 )
 
 // Renew asks all voters by datagram to renew their promises, if this node leads. Its DC lease depends on
@@ -15,7 +16,7 @@ func (s *Store) Renew() {
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
 	if r.term == 0 || s.LeaseEnd(r.term)-s.cfg.Clock() < s.soon() {
-		nudge(s.near)
+		wake.Nudge(s.near)
 	}
 	if r.term == 0 || r.over || !s.gate.mayRenew() {
 		s.gate.wakeWaiting() // waiting messages are now sent, or fail

@@ -1,6 +1,10 @@
 package store
 
-import "time"
+import (
+	"time"
+
+	"systole/crm/wake"
+)
 
 // This file lets a leader that cannot do its work give up the role, and keeps it from taking the role again while another
 // voter can (rule W5 in crm/lease/DESIGN.md).
@@ -33,7 +37,7 @@ func (s *Store) StepDown(term uint64) bool {
 	s.ownTerm.over = true
 	s.gate.stayBack()
 	s.gate.quit(term)
-	nudge(s.near)
+	wake.Nudge(s.near)
 	return true
 }
 

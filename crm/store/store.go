@@ -154,7 +154,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.behind = s.moreThan
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
-	s.disk.stored, s.machine.moved = s.gate.work.ring, s.gate.work.ring
+	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring
 	if cfg.Bootstrap != nil {
 		if err := begin(&cfg, rc, f, trans); err != nil {
 			trans.Close()

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"systole/crm/wake"
 )
 
 // This file decides whether a machine that uses a member's name from elsewhere is that member with new addresses, or a copy of it.
@@ -50,14 +52,14 @@ func (m *Mesh) takeClaim(p *peer, q probe, d Datagram, now time.Time) (isCopy bo
 	run := d.Sender.Run
 	if s, known := p.copies[run]; known {
 		if p.copies[run] = (sighting{d.Addr, now}); s.addr == "" {
-			nudge(m.changed)
+			wake.Nudge(m.changed)
 		}
 		return true
 	}
 	switch l := p.linkFrom(d.Addr); {
 	case l != nil: // the daemon was restarted
 		if now.Sub(l.asked) > probeWait { // two nodes that do not know each other's runs must not probe without a pause
-			nudge(l.askNow)
+			wake.Nudge(l.askNow)
 		}
 	case !p.examining:
 		p.examining = true

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"systole/crm/wake"
 )
 
 // This file turns names into addresses: it keeps the list of peers, and sends and receives their datagrams.
@@ -102,7 +104,7 @@ func (m *Mesh) readdress(p *peer, addrs []string) {
 		}
 	}
 	p.links = links
-	nudge(m.changed)
+	wake.Nudge(m.changed)
 }
 
 func (p *peer) addrs() (all []string) {
@@ -151,7 +153,7 @@ func (m *Mesh) Announce(addrs []string) {
 	for _, p := range m.peers {
 		p.probeNow()
 	}
-	nudge(m.changed)
+	wake.Nudge(m.changed)
 }
 
 // Introduce implements Fabric. The address of a known peer counts only while that peer is silent: see [Mesh.Dial].
@@ -292,14 +294,6 @@ func (m *Mesh) Close() error {
 func (m *Mesh) start(f func()) {
 	if m.life.Err() == nil {
 		m.running.Go(f)
-	}
-}
-
-// nudge sends on a channel with one place. If the place is taken, it does nothing.
-func nudge(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"systole/crm/wake"
 )
 
 // This file finds out which links work: with datagrams of full size, and with an echo over a stream.
@@ -120,14 +122,14 @@ func (m *Mesh) pause(p *peer, times int) time.Duration {
 // probeNow has all links probed at once. The caller holds the lock.
 func (p *peer) probeNow() {
 	for _, l := range p.links {
-		nudge(l.askNow)
+		wake.Nudge(l.askNow)
 	}
 }
 
 // redial has the echo sent at once, over a new stream. The caller holds the lock.
 func (l *link) redial() {
 	l.hangUp()
-	nudge(l.echoNow)
+	wake.Nudge(l.echoNow)
 }
 
 // countBeat notes a beat, and has those links probed over which the last ones have not come. The caller holds the lock.
@@ -139,7 +141,7 @@ func (p *peer) countBeat(over *link, now time.Time) {
 			continue
 		}
 		if l.missed++; l.missed == missedBeats*(len(p.links)-1) {
-			nudge(l.askNow)
+			wake.Nudge(l.askNow)
 		}
 	}
 }
@@ -147,7 +149,7 @@ func (p *peer) countBeat(over *link, now time.Time) {
 // hear notes a datagram. The first one after a silence has a failed link probed. The caller holds the lock.
 func (l *link) hear(now time.Time) {
 	if l.full == failed && now.Sub(l.heard) > probeTries*probeWait {
-		nudge(l.askNow)
+		wake.Nudge(l.askNow)
 	}
 	l.heard = now
 }
@@ -208,7 +210,7 @@ func (m *Mesh) refuge(p *peer, from *link, begin time.Time) bool {
 		return true
 	}
 	for _, l := range up {
-		nudge(l.askNow)
+		wake.Nudge(l.askNow)
 	}
 	return false
 }
@@ -218,7 +220,7 @@ func (m *Mesh) noting(p *peer, l *link) func() {
 	before := p.state(l)
 	return func() {
 		if p.state(l) != before {
-			nudge(m.changed)
+			wake.Nudge(m.changed)
 		}
 	}
 }
@@ -267,7 +269,7 @@ func (m *Mesh) takeAnswer(p *peer, a probe, d Datagram, now time.Time) {
 	}
 	if disowns := a.kind == kindDisown; disowns != p.disowns {
 		p.disowns = disowns
-		nudge(m.changed)
+		wake.Nudge(m.changed)
 	}
 	l.source, l.heard, l.small, l.smallRound = d.Addr, now, passed, l.round
 	if len(d.Payload) == MaxDatagram && l.fullRound != l.round {
@@ -278,7 +280,7 @@ func (m *Mesh) takeAnswer(p *peer, a probe, d Datagram, now time.Time) {
 		l.full, l.fullRound, l.proven = passed, l.round, now
 		// The first probe of the round may have been lost, or the peer held up: so the time may only grow slowly.
 		l.rtt = min(now.Sub(l.asked), 2*l.rtt+10*time.Millisecond)
-		nudge(l.answered)
+		wake.Nudge(l.answered)
 	}
 	m.takeAddresses(p, a)
 }

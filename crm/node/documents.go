@@ -1,0 +1,175 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/store"
+	"systole/crm/wake"
+)
+
+// documents answers the API's requests that read or change the CIB.
+type documents struct {
+	*self
+	gateway    *gateway
+	configured *configured
+	sight      sight
+}
+
+// CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
+// node's own copy is up to date, except for a large CIB.
+func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
+	if local {
+		s := d.gateway.caughtUp(ctx)
+		s.CIB = d.sight.asSeen(s.CIB)
+		return cibReply(s, s.CIB.Root(), false), nil
+	}
+	return d.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {
+		if large(d.cib()) {
+			return d.upToDate(ctx)
+		}
+		return dc.CIB(ctx, false)
+	})
+}
+
+// large says whether the histories in a CIB take more than about a megabyte.
+func large(c *cib.CIB) bool {
+	histories := 0
+	for r := range command.Records(c) {
+		histories += r.HistoryCount()
+	}
+	return histories > 1500
+}
+
+// upToDate returns this node's own copy, once it has every change that is committed by now.
+func (d *documents) upToDate(ctx context.Context) (api.CIBReply, error) {
+	index, err := d.gateway.readIndex(ctx)
+	if err != nil {
+		return api.CIBReply{}, err
+	}
+	s, err := d.store.WaitIndex(ctx, index)
+	if err != nil {
+		return api.CIBReply{}, err
+	}
+	return cibReply(s, s.CIB.Root(), true), nil
+}
+
+// Configuration implements api.Backend. It also has every committed change.
+func (d *documents) Configuration(ctx context.Context) (api.CIBReply, error) {
+	return d.fresh(ctx, func(c *cib.CIB) *cib.Element { return c.Root().WithChildren(c.Configuration()) },
+		func(ctx context.Context, dc *api.Client) (api.CIBReply, error) { return dc.Configuration(ctx) })
+}
+
+// fresh returns a part of the CIB with every change that is committed by now.
+func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element, there func(context.Context, *api.Client) (api.CIBReply, error)) (api.CIBReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, dcWait)
+	defer cancel()
+	var r api.CIBReply
+	var err error
+	wake.Until(ctx, dcRetry, func() (answered bool) {
+		r, err = ask(ctx, d.gateway, func() (api.CIBReply, error) {
+			s, err := d.store.Read(ctx)
+			if err != nil {
+				return api.CIBReply{}, err
+			}
+			return cibReply(s, part(s.CIB), true), nil
+		}, there)
+		return err == nil || api.PeerFrom(ctx).Node != ""
+	})
+	if err != nil {
+		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + lostQuorum + "; this node's own copy is read by crm status and cibadmin -l -Q"}
+	}
+	return r, nil
+}
+
+func cibReply(s store.Snapshot, part *cib.Element, linearizable bool) api.CIBReply {
+	return api.CIBReply{XML: part.String(), Version: s.CIB.Version().String(), Index: s.Index, Linearizable: linearizable}
+}
+
+func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeReply, error) {
+	e, err := d.change(ctx, p)
+	if err != nil {
+		return api.ProposeReply{}, err
+	}
+	c := d.cib()
+	if err := errors.Join(watchdogTooShort(c, e), tooLarge(c, e)); err != nil {
+		return api.ProposeReply{}, err
+	}
+	if p.DryRun {
+		live, _, err := command.Live(c, e, d.gateway.members())
+		if err != nil {
+			return api.ProposeReply{Code: int(exit.Of(err)), Message: err.Error(), Version: c.Version().String()}, nil
+		}
+		_, reply := command.Apply(c, live)
+		return replyOf(proposal{Reply: reply}), nil
+	}
+	out, err := d.gateway.write(ctx, e)
+	if err != nil {
+		return api.ProposeReply{}, err
+	}
+	return replyOf(out), nil
+}
+
+// change makes the log entry of a proposal.
+func (d *documents) change(ctx context.Context, p api.Proposal) (command.Entry, error) {
+	e := d.gateway.userEntry(ctx, command.KindCIB, p.Origin)
+	e.Change = &command.Change{Ops: p.Ops()}
+	for i, op := range e.Change.Ops {
+		if op.Kind == cib.OpReplace && op.XPath == "" {
+			e.Change.Ops[i].Data = withQuorum(d.cib(), op.Data)
+		}
+	}
+	if p.ExpectVersion != "" {
+		v, err := parseVersion(p.ExpectVersion)
+		if err != nil {
+			return e, err
+		}
+		e.Change.Expected = &v
+	}
+	return e, nil
+}
+
+// parseVersion reads "A.E.U" or "A.E"; the second form accepts any num_updates.
+func parseVersion(s string) (cib.Version, error) {
+	v := cib.Version{NumUpdates: cib.AnyNumUpdates}
+	n := strings.Count(s, ".")
+	var err error
+	if n == 2 {
+		_, err = fmt.Sscanf(s, "%d.%d.%d", &v.AdminEpoch, &v.Epoch, &v.NumUpdates)
+	} else {
+		_, err = fmt.Sscanf(s, "%d.%d", &v.AdminEpoch, &v.Epoch)
+	}
+	if err != nil {
+		return v, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("version %q is not of the form admin_epoch.epoch.num_updates", s)}
+	}
+	return v, nil
+}
+
+func replyOf(p proposal) api.ProposeReply {
+	return api.ProposeReply{Code: int(p.Reply.Code), Message: p.Reply.Msg, Version: p.Reply.Version.String(), Index: p.Index}
+}
+
+func (d *documents) History(context.Context) ([]api.Change, error) {
+	var out []api.Change
+	for _, r := range d.store.History() {
+		out = append(out, api.Change{Version: r.Version.String(), Index: r.Index, Time: r.Time, User: r.User,
+			Origin: strings.TrimSpace(r.Client + " on " + r.Origin), Comment: r.Summary})
+	}
+	slices.Reverse(out)
+	return out, nil
+}
+
+func (d *documents) HistoryShow(_ context.Context, version string) (api.CIBReply, error) {
+	r, e, ok := d.store.Revision(version)
+	if !ok {
+		return api.CIBReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("configuration %s is not in the history, or not any more: \"crm configure history\" lists what there is", version)}
+	}
+	return api.CIBReply{XML: e.String(), Version: r.Version.String(), Index: r.Index, Linearizable: true}, nil
+}

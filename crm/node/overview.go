@@ -1,0 +1,216 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/controller"
+	"systole/crm/right"
+	"systole/crm/store"
+	"systole/crm/transition"
+	"systole/crm/wake"
+)
+
+// overview answers the API's requests about the state of the cluster. It changes nothing.
+type overview struct {
+	*self
+	cfg     *Config // for what the daemon tells about itself
+	gateway *gateway
+	right   *right.Right
+	heart   *heart
+	sight   sight
+	news    *wake.Bell // rings when the CIB or the controller's snapshot has changed
+
+	snapshot *atomic.Pointer[controller.Snapshot] // the driver's
+}
+
+// Status implements api.Backend. The links are those of this node, even if the rest is the DC's.
+func (o *overview) Status(ctx context.Context) (api.Status, error) {
+	out, err := o.status(ctx)
+	for i := range out.Nodes {
+		ns := &out.Nodes[i]
+		ns.Links = nil
+		for _, l := range o.cfg.Fabric.Peer(ns.Name).Links {
+			ns.Links = append(ns.Links, api.LinkStatus{Address: l.Addr, State: string(l.State)})
+		}
+	}
+	return out, err
+}
+
+func (o *overview) status(ctx context.Context) (api.Status, error) {
+	s := o.store.Snapshot()
+	d := o.store.DC()
+	out := api.Status{
+		Cluster: o.cfg.Cluster, Node: o.name, Version: o.cfg.Version,
+		Index: s.Index, Uptime: api.FromDuration(time.Since(o.started)),
+		LeaseRemaining: api.FromDuration(o.right.Remaining()),
+		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
+		Warnings:       o.warnings(ctx),
+	}
+	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
+		out.DC, out.Term, out.Quorum = dc, term, true
+	}
+	servers := o.store.Servers()
+	heard, gossip, seen := o.heart.heard.all(), o.sight.gossip(), o.sight.asSeen(s.CIB)
+	for e := range s.CIB.Section("nodes").Each("node") {
+		name := e.Get("uname")
+		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: o.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}
+		ns.Voter = slices.ContainsFunc(servers, func(v store.Server) bool { return v.Node == name && v.Voter })
+		ns.Online = command.RecordOf(seen, name).Online
+		if h, ok := heard[name]; ok {
+			ns.LastBeat = api.FromDuration(h.age)
+		}
+		if name == o.name {
+			out.NodeID = ns.ID
+		}
+		o.heart.describe(&ns)
+		out.Nodes = append(out.Nodes, ns)
+	}
+	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
+	if d.Active {
+		out.Transition = transitionStatus(*o.snapshot.Load())
+		return withTroubles(out), nil
+	}
+	out.Transition.State = api.TransitionNoDC
+	// The short time-out lets the status of this node appear even if the DC does not answer.
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	there, err := ask(ctx, o.gateway, func() (api.Status, error) { return out, nil },
+		func(ctx context.Context, dc *api.Client) (api.Status, error) { return dc.Status(ctx) })
+	if err == nil {
+		out.Transition, out.Nodes = there.Transition, there.Nodes
+	} else if out.Quorum && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
+		out.Warnings = append(out.Warnings, unansweredDC(out.DC))
+	}
+	return withTroubles(out), nil
+}
+
+func transitionStatus(s controller.Snapshot) api.TransitionStatus {
+	out := api.TransitionStatus{ID: s.Transition, Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
+	for _, a := range s.Awaited() {
+		out.Awaited = append(out.Awaited, api.Awaited(a))
+	}
+	switch s.State {
+	case controller.Off:
+		out.State = api.TransitionNoDC
+	case controller.Waiting:
+		out.State = api.TransitionWaiting
+	case controller.Idle:
+		out.State = api.TransitionIdle
+	default:
+		out.State = api.TransitionRunning
+	}
+	if s.Transition > 0 {
+		out.Input = inputName(s.Term, s.Transition)
+	}
+	return out
+}
+
+// warnings are sentences about what is wrong with the cluster now.
+func (o *overview) warnings(ctx context.Context) []string {
+	out := append(o.cfg.Warnings(ctx), timingWarnings(o.timing, o.measured())...)
+	if full := o.store.RoomWarning(); full != "" {
+		out = append(out, full)
+	}
+	return append(out, lossWarnings(o.cib(), time.Now())...)
+}
+
+func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled api.Settled, err error) {
+	if timeout <= 0 {
+		timeout = time.Hour
+	}
+	index, err := o.gateway.readIndex(ctx)
+	if err != nil {
+		return api.Settled{}, &api.Error{Code: api.CodeQuorum, Message: err.Error()}
+	}
+	until := time.Now().Add(timeout)
+	deadline := time.Now().Add(dcWait)
+	wake.Until(ctx, dcRetry, func() (answered bool) {
+		asked := time.Now()
+		settled, err = ask(ctx, o.gateway, func() (api.Settled, error) { return o.settled(ctx, index, time.Until(until)) },
+			func(ctx context.Context, dc *api.Client) (api.Settled, error) {
+				return dc.Settle(ctx, time.Until(until))
+			})
+		if err == nil {
+			o.gateway.noteIndex(settled.Index)
+		}
+		if time.Since(asked) > time.Second { // there was a DC; wait for the next one again
+			deadline = time.Now().Add(dcWait)
+		}
+		return err == nil || api.PeerFrom(ctx).Node != "" || time.Now().After(deadline)
+	})
+	return settled, err
+}
+
+// settled runs on the DC. It waits until nothing is left to do for the CIB at the index, or until this node is no longer DC.
+func (o *overview) settled(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
+	ctx, leading := o.gateway.whileLeading(ctx, o.name)
+	defer leading()
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	for {
+		next := o.news.Wait()
+		s := *o.snapshot.Load()
+		if s.Settled() && s.Index >= index {
+			return api.Settled{Settled: true, Index: s.Index}, nil
+		}
+		select {
+		case <-next:
+		case <-timer.C:
+			return api.Settled{Index: s.Index, Pending: append(s.Pending(), s.Waiting...)}, nil
+		case <-ctx.Done():
+			return api.Settled{}, context.Cause(ctx)
+		}
+	}
+}
+
+func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event, error] {
+	return func(yield func(api.Event, error) bool) {
+		for {
+			next := o.news.Wait()
+			s := o.store.Snapshot()
+			dc, _ := o.right.DC()
+			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.right.Remaining() > 0}
+			if o.store.DC().Active {
+				e.Transition = string(transitionStatus(*o.snapshot.Load()).State)
+			}
+			if s.Index > after && !yield(e, nil) {
+				return
+			}
+			select {
+			case <-next:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// Directors implements api.Backend.
+func (o *overview) Directors(ctx context.Context) ([]api.NodeDirectors, error) {
+	if o.cfg.Directors == nil {
+		return []api.NodeDirectors{}, nil
+	}
+	return o.cfg.Directors(ctx)
+}
+
+func (o *overview) TransitionGraph(ctx context.Context) ([]byte, error) {
+	return ask(ctx, o.gateway, func() ([]byte, error) {
+		g := o.snapshot.Load().Graph
+		if g == nil {
+			return nil, &api.Error{Code: api.CodeNoSuch, Message: "no transition is running"}
+		}
+		var out bytes.Buffer
+		if err := transition.WriteXML(&out, g); err != nil {
+			return nil, err
+		}
+		return out.Bytes(), nil
+	}, func(ctx context.Context, dc *api.Client) ([]byte, error) { return dc.TransitionGraph(ctx) })
+}

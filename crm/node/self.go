@@ -1,0 +1,47 @@
+package node
+
+import (
+	"log/slog"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/controller"
+	"systole/crm/lease"
+	"systole/crm/options"
+	"systole/crm/right"
+	"systole/crm/store"
+)
+
+// self is what every part of the node knows. It does not change after [New].
+type self struct {
+	name        string
+	incarnation uint64 // of this run of the daemon
+	started     time.Time
+	timing      lease.Timing
+	clock       lease.Clock
+	log         *slog.Logger
+	store       *store.Store
+}
+
+// cib returns this node's copy of the CIB.
+func (s *self) cib() *cib.CIB { return s.store.Snapshot().CIB }
+
+// record returns what that copy says about this node.
+func (s *self) record() command.NodeRecord { return command.RecordOf(s.cib(), s.name) }
+
+// optionsOf returns the cluster's options as they are now.
+func optionsOf(c *cib.CIB) options.Options { return options.Read(c.Configuration(), time.Now()) }
+
+// nextIncarnation returns the number of this run of the daemon. It is always higher than all earlier ones, even if the clock
+// was set back. The upper bits name the boot, the lower [controller.RestartBits] count the runs in it. A run takes
+// over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in
+// milliseconds, because a virtual machine may boot twice in a second.
+func (s *self) nextIncarnation(kept right.Kept, sameBoot bool) (uint64, error) {
+	recorded := s.record().Incarnation
+	if sameBoot && kept.Incarnation >= recorded {
+		return kept.Incarnation + 1, nil
+	}
+	boot, err := s.store.NumberBoot(max(uint64(max(s.started.UnixMilli(), 0)), recorded>>controller.RestartBits+1))
+	return boot << controller.RestartBits, err
+}

@@ -1,0 +1,134 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"systole/crm/alerts"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/controller"
+	"systole/crm/events"
+	"systole/crm/right"
+	"systole/crm/store"
+	"systole/crm/transport"
+	"systole/crm/wake"
+	"systole/resources/executor"
+)
+
+// This file makes the parts of a node, and gives each what it needs of the others.
+
+// New makes a node and opens its store. The node does nothing before Run.
+func New(cfg Config) (*Node, error) {
+	cfg.setDefaults()
+	n := &Node{cfg: cfg}
+	if cfg.Alerts != nil {
+		n.alerts = alerts.NewTeller()
+	}
+	recorder, forDriver := events.NewRecorder(cfg.Events, cfg.Log), wake.NewQueue[controller.Event]()
+	sc := cfg.Store
+	sc.Node, sc.Fabric, sc.Timing, sc.Clock, sc.Log = cfg.Name, cfg.Fabric, cfg.Timing, cfg.Clock, cfg.Log
+	sc.Applied = func(a store.Applied) {
+		if a.Entry.Kind == command.KindResult {
+			forDriver.Post(controller.Written{Index: a.Index, Results: a.Entry.Results})
+		}
+		if n.alerts != nil && a.After != a.Before {
+			n.alerts.See(a.After)
+		}
+		recorder.See(events.Applied(a))
+	}
+	st, err := store.Open(sc)
+	if err != nil {
+		return nil, err
+	}
+	n.self = &self{name: cfg.Name, started: time.Now(), timing: cfg.Timing, clock: cfg.Clock, log: cfg.Log, store: st}
+	kept, sameBoot := right.Kept{}, false
+	if cfg.Right != nil {
+		kept, sameBoot = cfg.Right.Load() // a daemon that was only restarted takes over the rest of the lease
+	}
+	if n.incarnation, err = n.nextIncarnation(kept, sameBoot); err != nil {
+		return nil, err
+	}
+	n.right = right.New(cfg.right(), n.incarnation, endPolicy(optionsOf(n.cib())), kept)
+	if t := n.alerts; t != nil {
+		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
+		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
+		t.DC = func() bool { return st.DC().Active }
+	}
+	n.connect(recorder, forDriver)
+	return n, nil
+}
+
+// setDefaults fills in optional fields, so that the parts need not ask whether they are set.
+func (c *Config) setDefaults() {
+	c.Voters = cmp.Or(c.Voters, store.DefaultVoters)
+	if c.Alarm == nil {
+		c.Alarm = right.NewTimerAlarm()
+	}
+	if c.Load == nil {
+		c.Load = func() controller.Load { return controller.Load{} }
+	}
+	if c.Gossip == nil {
+		c.Gossip = func() map[string]string { return nil }
+	}
+	if c.Warnings == nil {
+		c.Warnings = func(context.Context) []string { return nil }
+	}
+	if c.Waiting == nil {
+		c.Waiting = func(string) {}
+	}
+}
+
+// connect makes the parts. Each is made after those that it calls; what must go the other way goes through the driver's
+// queue, heard, news or hurry.
+func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controller.Event]) {
+	cfg, me, post := &n.cfg, n.self, forDriver.Post
+	heard, news, hurry := &hearings{}, &wake.Bell{}, make(chan struct{}, 1)
+	configured, params := &configured{}, newParamCache(cfg.Lookup, cfg.Log)
+
+	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
+	rpc := caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
+	n.gateway = &gateway{self: me, fabric: cfg.Fabric, rpc: rpc}
+
+	e := cfg.executor()
+	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
+	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, harmless: cfg.harmless, post: post}).report
+	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
+	n.exec = executor.New(e)
+	n.keeper = right.NewKeeper(n.right, n.exec)
+
+	electorate := &electorate{self: me, want: cfg.Voters}
+	n.departure = &departure{self: me, voters: electorate, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
+		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1)}
+	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
+	n.heart = &heart{self: me, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
+		loaded: n.exec.Loaded, bound: bound.giveUp, post: post, changed: news.Ring, heard: heard,
+		next: cfg.Alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: wake.NewQueue[fencedRun]()}
+	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
+		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
+
+	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
+	slow.MaxConnsPerHost = 0
+	fences := &fences{self: me, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
+		configured: configured, heart: n.heart, post: post, tell: n.Tell}
+	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
+		sending: make(chan struct{}, ordersAtOnce)}
+	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
+	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
+	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, cfg.Planner), events: forDriver, gateway: n.gateway, courier: courier,
+		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
+	n.driver.snapshot.Store(&controller.Snapshot{})
+
+	sight := sight{n.store, n.right, cfg.Gossip}
+	n.api = backend{
+		attributes: &attributes{self: me, gateway: n.gateway, due: make(chan struct{}, 1)},
+		documents:  &documents{self: me, gateway: n.gateway, configured: configured, sight: sight},
+		overview:   &overview{self: me, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, sight: sight, news: news, snapshot: &n.driver.snapshot},
+		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
+	}
+	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
+		departure: n.departure, heard: heard, unleased: &n.heart.unleased}
+}

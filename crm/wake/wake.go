@@ -1,0 +1,74 @@
+// Package wake has the ways in which the daemon's goroutines wait, and wake each other. Whoever wakes another never waits.
+package wake
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Sleep waits for d. It returns false if ctx ended before.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-t.C:
+		return true
+	}
+}
+
+// Until calls done at once, and again after each pause, until it returns true. It returns false if ctx ended before.
+func Until(ctx context.Context, pause time.Duration, done func() bool) bool {
+	for !done() {
+		if !Sleep(ctx, pause) {
+			return false
+		}
+	}
+	return true
+}
+
+// Nudge sends on a channel with one place. If the place is taken, it does nothing.
+func Nudge(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Bell wakes all goroutines that wait for it. The zero value can be used.
+type Bell struct {
+	mu sync.Mutex
+	c  chan struct{}
+}
+
+// Wait returns a channel that is closed by the next call of Ring.
+func (b *Bell) Wait() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.c == nil {
+		b.c = make(chan struct{})
+	}
+	return b.c
+}
+
+// Awaited says whether anybody has called Wait since the last Ring.
+func (b *Bell) Awaited() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.c != nil
+}
+
+// Ring wakes those who have called Wait since the last Ring.
+func (b *Bell) Ring() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.c != nil {
+		close(b.c)
+		b.c = nil
+	}
+}
