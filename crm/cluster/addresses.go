@@ -67,7 +67,10 @@ func (a Addresses) check() error {
 				return err
 			}
 			if owner, taken := owners[addr]; taken {
-				return refuse(api.CodeExists, "node %s has the address %s already", owner, addr)
+				if owner == node {
+					return refuse(api.CodeExists, "node %s has the address %s already", node, addr)
+				}
+				return refuse(api.CodeExists, "nodes %s and %s cannot both have the address %s", owner, node, addr)
 			}
 			owners[addr] = node
 		}

@@ -30,10 +30,12 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	hint := ""
 	said := ""
 	for {
-		if _, self := s.o.Host.DC(); self { // nobody else can say where it is now, so joining machines would look for it in vain
-			return s.o.Host.Admit(ctx, e)
-		}
 		var last error
+		if _, self := s.o.Host.DC(); self { // nobody else can say where it is now, so joining machines would look for it in vain
+			if last = s.o.Host.Admit(ctx, e); last == nil {
+				return nil
+			}
+		}
 		for _, node := range s.askable(hint) {
 			var r enterReply
 			err := s.peer(ctx, node, verbEnter, e, &r)

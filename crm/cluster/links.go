@@ -117,6 +117,9 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 			}
 			all[node] = slices.Delete(all[node], i, i+1)
 		}
+		if len(all[node]) == 0 {
+			return nil, refuse(api.CodeUnsafe, "refused: node %s would have no working link; add another link first", node)
+		}
 		for _, from := range slices.Sorted(maps.Keys(all)) {
 			if !slices.ContainsFunc(list.Links, func(l LinkStatus) bool {
 				return l.From == from && l.To == node && l.State == string(transport.LinkUp) && slices.Contains(all[node], l.Addr)

@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/crm/api"
@@ -18,7 +22,9 @@ func TestNoLinkIsRemovedThatANodeNeeds(t *testing.T) {
 	_, err := list.after(LinkRequest{Addresses{"a": {one}}, true})
 	wantRefusal(t, err, api.CodeUnsafe, "node b would have no working link to node a")
 	_, err = list.after(LinkRequest{Addresses{"a": {other}}, false})
-	wantRefusal(t, err, api.CodeExists, other)
+	wantRefusal(t, err, api.CodeExists, "nodes a and b cannot both have the address "+other)
+	_, err = list.after(LinkRequest{Addresses{"b": {other}}, true})
+	wantRefusal(t, err, api.CodeUnsafe, "node b would have no working link; add")
 	_, err = list.after(LinkRequest{Addresses{"a": {"10.2.0.1:1", "10.3.0.1:1", "10.4.0.1:1"}}, false})
 	wantRefusal(t, err, api.CodeUsage, "the limit is 4")
 	if all, err := list.after(LinkRequest{Addresses{"a": {two}}, true}); err != nil || !slices.Equal(all["a"], []string{one}) {
@@ -78,4 +84,31 @@ func TestCertificateFromTheFutureIsRenewed(t *testing.T) {
 			t.Errorf("with the clock set by %d years the renewal is due: %t", years, got)
 		}
 	}
+}
+
+// unsteadyDC is a DC whose first change fails, as when it loses its role for a moment.
+type unsteadyDC struct {
+	Host
+	tries int
+}
+
+func (*unsteadyDC) DC() (string, bool) { return "a", true }
+
+func (h *unsteadyDC) Admit(context.Context, Entrant) error {
+	if h.tries++; h.tries == 1 {
+		return errors.New("leadership lost")
+	}
+	return nil
+}
+
+// An error of Enter ends the daemon, so a renumbered DC must try again like any other node.
+func TestDCRecordsItsAddressAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &unsteadyDC{}
+		s := &Server{}
+		s.o.Host, s.o.Dir, s.o.Log = h, &Dir{}, slog.New(slog.DiscardHandler)
+		if err := s.Enter(t.Context(), Entrant{Name: "a"}); err != nil || h.tries != 2 {
+			t.Errorf("after %d tries: %v", h.tries, err)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -63,9 +64,24 @@ func (s *Store) members() *members {
 func servers(c raft.Configuration) []Server {
 	out := make([]Server, len(c.Servers))
 	for i, v := range c.Servers {
-		out[i] = Server{ID: string(v.ID), Node: nodeOf(v.ID), Addr: string(v.Address), Voter: v.Suffrage == raft.Voter}
+		out[i] = Server{ID: string(v.ID), Node: nodeOf(v.ID), Addr: plainAddress(v.Address), Voter: v.Suffrage == raft.Voter}
 	}
 	return out
+}
+
+// uniqueAddress is how the configuration spells a server's address. Raft refuses to list an address twice, but a
+// renumbered machine may get one that is still on record for another. The id is appended then.
+func (s *Store) uniqueAddress(id, addr string) raft.ServerAddress {
+	if slices.ContainsFunc(s.members().all, func(v Server) bool { return v.ID != id && v.Addr == addr }) {
+		addr += "#" + id
+	}
+	return raft.ServerAddress(addr)
+}
+
+// plainAddress undoes uniqueAddress.
+func plainAddress(a raft.ServerAddress) string {
+	addr, _, _ := strings.Cut(string(a), "#")
+	return addr
 }
 
 // AddNonvoter adds a server without a vote, or changes its address.
@@ -74,7 +90,7 @@ func servers(c raft.Configuration) []Server {
 // committed. They may return [NotLeaderError], [ErrMaybe] or an error of raft.
 func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
 	return s.change(ctx, "add "+id, "", func() raft.IndexFuture {
-		return s.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, s.patience(ctx))
+		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr), 0, s.patience(ctx))
 	})
 }
 
@@ -84,7 +100,7 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 	for _, v := range s.Servers() {
 		if v.ID == id {
 			return s.change(ctx, "promote "+id, "", func() raft.IndexFuture {
-				return s.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(v.Addr), 0, s.patience(ctx))
+				return s.raft.AddVoter(raft.ServerID(id), s.uniqueAddress(id, v.Addr), 0, s.patience(ctx))
 			})
 		}
 	}

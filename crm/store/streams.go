@@ -139,7 +139,7 @@ func (s *streams) leaseOf(node string) (longest time.Duration) {
 
 // target joins a server's id and its address into the address that raft's transport dials.
 func target(id raft.ServerID, addr raft.ServerAddress) raft.ServerAddress {
-	return raft.ServerAddress(id) + "@" + addr
+	return raft.ServerAddress(string(id) + "@" + plainAddress(addr))
 }
 
 // dial opens a stream to a target and says what it is for.

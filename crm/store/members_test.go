@@ -1,0 +1,28 @@
+package store
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// Two renumbered machines have swapped their addresses. They report that one after the other, so for a while both have the same.
+func TestAddressesAreSwapped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, rules{})
+		dc, b := c.dc(), c.nodes["b"]
+		for _, move := range [][2]*node{{b, c.nodes["c"]}, {c.nodes["c"], b}} {
+			id, addr := move[0].ID(), move[1].addr()
+			if err := dc.AddNonvoter(t.Context(), id, addr); err != nil {
+				t.Fatal(err)
+			}
+			if err := dc.Promote(t.Context(), id); err != nil {
+				t.Fatal(err)
+			}
+			for _, s := range dc.Servers() {
+				if s.ID == id && (s.Addr != addr || !s.Voter) {
+					t.Errorf("got %+v, want a voter at %s", s, addr)
+				}
+			}
+		}
+	})
+}
