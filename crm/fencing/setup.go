@@ -82,6 +82,20 @@ func ways(v *effective.View, r effective.Resource, d Device, bans []effective.Ba
 	return out
 }
 
+// StartedFirst puts first, among the entries of each device, one for a node where the device is started. Its monitor has
+// tested only those parameters.
+func (s Setup) StartedFirst(started func(device, node string) bool) {
+	for rest := s.Devices; len(rest) > 0; {
+		ways := rest[:len(s.ways(rest[0].ID))]
+		if i := slices.IndexFunc(ways, func(d Device) bool {
+			return slices.ContainsFunc(d.Nodes, func(node string) bool { return started(d.ID, node) })
+		}); i > 0 {
+			ways[0], ways[i] = ways[i], ways[0]
+		}
+		rest = rest[len(ways):]
+	}
+}
+
 // ways are the entries of one device.
 func (s Setup) ways(id string) (out []Device) {
 	for _, d := range s.Devices {

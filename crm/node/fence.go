@@ -123,6 +123,7 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 		}
 	}
 	f.configured.with(c, func(v *effective.View) { s = fencing.Read(v, target, online) })
+	s.StartedFirst(func(device, node string) bool { return command.RecordOf(c, node).History(device).Last().Running() })
 	return s
 }
 

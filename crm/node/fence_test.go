@@ -166,3 +166,24 @@ func TestLateBeatOfAFencedRun(t *testing.T) {
 		}
 	})
 }
+
+// The parameters of a device depend on the node. Only those of the node where it is started are known to be right.
+func TestDeviceFencesAsItIsMonitored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.allIn()
+		dc := c.dc()
+		holder, target := c.others(dc)[0].name, c.others(dc)[1].name
+		dc.change(t, api.CIBOperation{Op: api.OpModify, Section: "resources", XML: `<primitive id="power"><instance_attributes id="p">` +
+			`<rule id="p-r" score="0"><expression id="p-e" attribute="#uname" operation="eq" value="` + holder + `"/></rule>` +
+			`<nvpair id="p-m" name="pcmk_host_map" value="` + target + `:7"/></instance_attributes></primitive>`})
+		c.ban("power", target)
+		dc.change(t, api.CIBOperation{Op: api.OpCreate, Section: "constraints", XML: `<rsc_location id="l" rsc="power" node="` + holder + `" score="INFINITY"/>`})
+		c.until("the device has moved", func() bool {
+			return c.settled() && command.RecordOf(dc.CIB(), holder).History("power").Last().Running()
+		})
+		if e, err := dc.Node.backend().Fence(t.Context(), api.FenceRequest{Target: target}); err != nil || e.Delegate != holder {
+			t.Errorf("fenced by %q, want %s: %v", e.Delegate, holder, err)
+		}
+	})
+}
