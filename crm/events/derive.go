@@ -108,7 +108,7 @@ func (s *story) happened(a alerts.Event) {
 		e.Kind = api.EventNode
 		text := a.Text()
 		if by := s.proofBy(a.Node); e.Warning && by != "" {
-			text += ": nothing is heard of it. " + by
+			text += ": it does not answer or does not work. " + by
 		}
 		s.tell(e, "%s", text)
 	case alerts.Fencing:

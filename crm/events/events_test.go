@@ -58,7 +58,7 @@ func TestStory(t *testing.T) {
 			"resource! monitor of db failed on a: not running: no answer from port 3306"},
 		{command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: "db", FailedOnly: true}}, "change: alice (crm on a) had failures forgotten of db"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "unproven": "true"}}},
-			"node! Node a is lost: nothing is heard of it. What it ran starts elsewhere when it is proved silent"},
+			"node! Node a is lost: it does not answer or does not work. What it ran starts elsewhere when it is proved silent"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Clear: true, Set: map[string]string{"unproven": ""}}},
 			"node: Node a is proved silent: its lease, and the time to stop everything, are over. What it ran may start elsewhere"},
 		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "pingd", Value: "0"}, {Name: "fail-count-db#start_0", Value: "1"}, {Name: "master-db", Value: "5"}}}},

@@ -105,13 +105,14 @@ var troubles = [...]string{
 	lease.Ignored:     "Node %[1]s answers, but it was fenced, confirmed to be off or replaced by a copy: stop its resources and restart systoled there, or reboot it.",
 }
 
-// withTroubles adds the sentences about the nodes to the warnings.
+// withTroubles adds the sentences about the nodes to the faults, and the faults to the warnings.
 func withTroubles(s api.Status) api.Status {
 	for _, n := range s.Nodes {
 		if n.Trouble != "" {
-			s.Warnings = append(s.Warnings, n.Trouble)
+			s.Faults = append(s.Faults, n.Trouble)
 		}
 	}
+	s.Warnings = append(s.Warnings, s.Faults...)
 	return s
 }
 

@@ -15,14 +15,14 @@ import (
 	"systole/resources"
 )
 
-// warns says whether the DC's status has a warning with the text.
+// warns says whether the DC's status has a warning with the text, and counts it as a fault.
 func (c *testCluster) warns(text string) bool {
 	dc := c.dc()
 	if dc == nil {
 		return false
 	}
 	s, err := dc.backend().Status(c.t.Context())
-	return err == nil && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) })
+	return err == nil && slices.ContainsFunc(s.Faults, func(w string) bool { return strings.Contains(w, text) && slices.Contains(s.Warnings, w) })
 }
 
 // A machine that boots half broken is not taken in, the status says why, and it is taken in after the repair.
@@ -135,6 +135,23 @@ func TestCheckOfAnEarlierRelease(t *testing.T) {
 			if fails := defect != ""; (found != lease.NoTrouble) != fails || c.suspects("b") != fails || answer.Idle {
 				t.Errorf("with the defect %q: found %d, suspected %v, idle %v", defect, found, c.suspects("b"), answer.Idle)
 			}
+		}
+	})
+}
+
+func TestNodeSaysThatItsDiskHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		c.allIn()
+		n := c.others(c.dc())[0]
+		n.disk.Hang(true)
+		defer n.disk.Hang(false)
+		if err := c.dc().Store().MarkDC(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Second)
+		if s, err := n.backend().Status(t.Context()); err != nil || !strings.Contains(strings.Join(s.Faults, " "), "on this node hangs") {
+			t.Errorf("got %q, %v", s.Faults, err)
 		}
 	})
 }

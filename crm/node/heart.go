@@ -397,6 +397,9 @@ func (h *heart) event(e lease.Event) controller.Event {
 	case lease.NodeLost:
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
 		trouble, _ := h.trouble(e.Node)
+		if trouble != "" { // the status forgets it after the repair
+			h.log.Warn("a node does not work", "node", e.Node, "reason", trouble)
+		}
 		return controller.NodeLost{Node: e.Node, Trouble: trouble, Proof: e.Proof}
 	case lease.NodeSilenced:
 		h.log.Info("the end of the lost node's lease has silenced its addresses", "node", e.Node, "silent", e.Silent)

@@ -53,6 +53,7 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 		LeaseRemaining: api.FromDuration(o.right.Remaining()),
 		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
 		Warnings:       o.warnings(ctx),
+		Faults:         o.store.DiskWarnings(),
 	}
 	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true
@@ -87,7 +88,7 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 	if err == nil {
 		out.Transition, out.Nodes = there.Transition, there.Nodes
 	} else if out.Quorum && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
-		out.Warnings = append(out.Warnings, unansweredDC(out.DC))
+		out.Faults = append(out.Faults, unansweredDC(out.DC))
 	}
 	return withTroubles(out), nil
 }
@@ -116,9 +117,6 @@ func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 // warnings are sentences about what is wrong with the cluster now.
 func (o *overview) warnings(ctx context.Context) []string {
 	out := append(o.cfg.Warnings(ctx), timingWarnings(o.timing, o.measured())...)
-	if full := o.store.RoomWarning(); full != "" {
-		out = append(out, full)
-	}
 	return append(out, lossWarnings(o.cib(), time.Now())...)
 }
 

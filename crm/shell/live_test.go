@@ -23,7 +23,17 @@ import (
 type running struct {
 	api.Backend
 	doc     string
+	status  api.Status
 	commits int
+}
+
+func (r *running) Status(context.Context) (api.Status, error) { return r.status, nil }
+
+func (r *running) FenceHistory(context.Context, string) ([]api.FenceEvent, error) { return nil, nil }
+
+func (r *running) UpdateAttr(context.Context, api.AttrUpdate) error {
+	r.commits++
+	return nil
 }
 
 func (r *running) CIB(context.Context, bool) (api.CIBReply, error) {
@@ -71,21 +81,61 @@ func TestCommitToARunningCluster(t *testing.T) {
 		if c.old {
 			h.Cluster = http.NotFoundHandler()
 		}
-		socket := filepath.Join(t.TempDir(), "s")
-		l, err := net.Listen("unix", socket)
-		if err != nil {
-			t.Fatal(err)
+		code, errs := crmAgainst(t, h, c.command)
+		if (code == 0) != (c.commits > 0) || r.commits != c.commits || !strings.Contains(errs, c.says) {
+			t.Errorf("crm %s: status %d, %d commits\n%s", c.command, code, r.commits, errs)
 		}
-		server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
-		go server.Serve(l)
-		var out, errs bytes.Buffer
-		io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
-			return map[string]string{"SYSTOLE_SOCKET": socket, "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
-		}}
-		code := shell.Run(t.Context(), &io, strings.Fields(c.command))
-		if (code == 0) != (c.commits > 0) || r.commits != c.commits || !strings.Contains(errs.String(), c.says) {
-			t.Errorf("crm %s: status %d, %d commits\n%s%s", c.command, code, r.commits, out.String(), errs.String())
+	}
+}
+
+// crmAgainst runs a command against a daemon's API, and returns the exit status and the standard error.
+func crmAgainst(t *testing.T, h api.Handler, command string) (int, string) {
+	socket := filepath.Join(t.TempDir(), "s")
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: h.Routes(), ConnContext: api.ConnContext}
+	go server.Serve(l)
+	defer server.Close()
+	var out, errs bytes.Buffer
+	io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
+		return map[string]string{"SYSTOLE_SOCKET": socket, "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
+	}}
+	code := shell.Run(t.Context(), &io, strings.Fields(command))
+	return int(code), errs.String()
+}
+
+const fenced = `<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
+<nodes><node id="1" uname="a"/><node id="2" uname="b"/><node id="3" uname="c"/></nodes>
+<resources><primitive id="f" class="stonith" type="fence_x"/></resources><constraints/></configuration><status/></cib>`
+
+func TestStatusNamesAMachineThatDoesNotWork(t *testing.T) {
+	const fault = "Node b takes no TCP."
+	h := api.Handler{Backend: &running{doc: fenced, status: api.Status{Faults: []string{fault}}}, Access: api.Access{UID: os.Getuid()}}
+	for command, want := range map[string]string{"status": "WARNING: " + fault + "\n", "status xml": ""} {
+		if code, errs := crmAgainst(t, h, command); code != 0 || errs != want {
+			t.Errorf("crm %s: status %d and %q, want %q", command, code, errs, want)
 		}
-		server.Close()
+	}
+}
+
+func TestFencingByHandKeepsTheQuorum(t *testing.T) {
+	for _, c := range []struct{ command, voters, online, says string }{
+		{"node fence b", "abc", "abc", ""},
+		{"node fence c", "abc", "ab", ""},
+		{"node fence b", "abc", "ab", "bring back c first"},
+		{"-F node fence b", "abc", "ab", ""},
+		{"node fence b", "ab", "ab", "add a witness first"},
+		{"node fence c", "ab", "abc", ""},
+	} {
+		r := &running{doc: fenced}
+		for _, name := range []string{"a", "b", "c"} {
+			r.status.Nodes = append(r.status.Nodes, api.NodeStatus{Name: name, Voter: strings.Contains(c.voters, name), Online: strings.Contains(c.online, name)})
+		}
+		code, errs := crmAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, c.command)
+		if refused := c.says != ""; (code == 107) != refused || (r.commits == 0) != refused || !strings.Contains(errs, c.says) {
+			t.Errorf("%+v: status %d, %d commits\n%s", c, code, r.commits, errs)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"systole/crm/cluster"
 	record "systole/crm/command"
 	"systole/crm/exit"
+	"systole/crm/quorum"
 	"systole/crm/status"
 	"systole/crm/tools"
 )
@@ -61,12 +62,8 @@ func (sh *Shell) localName(ctx context.Context) (string, error) {
 	if !sh.src.Live() {
 		return os.Hostname()
 	}
-	client, err := sh.src.Client()
-	if err != nil {
-		return "", err
-	}
-	st, err := client.Status(ctx)
-	return st.Node, source.Coded(err)
+	st, err := sh.daemonStatus(ctx)
+	return st.Node, err
 }
 
 // nodesNamed are the arguments, or this node.
@@ -279,6 +276,11 @@ func nodeFence(ctx context.Context, c *call) error {
 	case !s.HaveFencing:
 		return exit.Errorf(exit.Config, "there is no fence device; configure one (crm ra list stonith shows the agents)")
 	}
+	if !c.set.force && c.src.Live() {
+		if err := c.refuseQuorumLoss(ctx, c.args[0]); err != nil {
+			return err
+		}
+	}
 	if !c.set.force && c.typed && c.ask("Fencing ends everything on "+c.args[0]+". Go on (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
@@ -287,6 +289,30 @@ func nodeFence(ctx context.Context, c *call) error {
 		c.info("the cluster fences %s now; how it ends: stonith_admin --history %[1]s", c.args[0])
 	}
 	return err
+}
+
+// refuseQuorumLoss returns an error if the cluster has a quorum, and has none without the node.
+func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
+	st, err := c.daemonStatus(ctx)
+	if err != nil {
+		return err
+	}
+	var voters quorum.Voters
+	up := map[string]bool{}
+	for _, n := range st.Nodes {
+		if up[n.Name] = n.Online; n.Voter {
+			voters = append(voters, n.Name)
+		}
+	}
+	online := func(name string) bool { return up[name] }
+	if !voters.Met(online) || voters.MetWithout(node, online) {
+		return nil
+	}
+	remedy := "add a witness first"
+	if absent := voters.Absent(online); len(absent) > 0 {
+		remedy = "bring back " + strings.Join(absent, ", ") + " first"
+	}
+	return exit.Errorf(exit.Unsafe, "without node %s the cluster would lose its quorum and stop all resources; %s, or fence it anyway with crm -F", node, remedy)
 }
 
 // nodeClearstate states that a node is down, on the word of a human.

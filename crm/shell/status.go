@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/exit"
 	"systole/crm/tools/mon"
@@ -37,7 +39,22 @@ func showStatus(ctx context.Context, c *call) error {
 	if seen, err := c.src.ReadLocal(ctx); err == nil && withoutQuorum(seen.Root()) {
 		c.io.Println("\nQuorum is lost: what other nodes run is shown as it was last known; crm cluster status says who does not answer.")
 	}
+	if st, err := c.daemonStatus(ctx); err == nil {
+		for _, fault := range st.Faults {
+			c.warn("%s", fault)
+		}
+	}
 	return nil
+}
+
+// daemonStatus asks the daemon how the cluster is.
+func (sh *Shell) daemonStatus(ctx context.Context) (api.Status, error) {
+	client, err := sh.src.Client()
+	if err != nil {
+		return api.Status{}, err
+	}
+	st, err := client.Status(ctx)
+	return st, source.Coded(err)
 }
 
 // forPrograms are the formats of the status to which no sentence may be added.

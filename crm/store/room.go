@@ -80,8 +80,16 @@ func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
 	}
 }
 
-// RoomWarning is a sentence for the administrator if this node's file system is nearly full, and otherwise "".
-func (s *Store) RoomWarning() string { return roomWarning(s.cfg.Dir) }
+// DiskWarnings are sentences for the administrator if this node's disk hangs or its file system is nearly full.
+func (s *Store) DiskWarnings() (w []string) {
+	if s.stalled() {
+		w = append(w, fmt.Sprintf("A write to %s on this node hangs: check the disk.", s.cfg.Dir))
+	}
+	if full := roomWarning(s.cfg.Dir); full != "" {
+		w = append(w, full)
+	}
+	return w
+}
 
 func roomWarning(dir string) string {
 	r, known := roomIn(dir)

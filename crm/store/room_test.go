@@ -47,7 +47,7 @@ func TestFullFileSystem(t *testing.T) {
 				t.Fatalf("no reserve: %+v", r)
 			}
 		}
-		if w := s.RoomWarning(); w != "" {
+		if w := s.DiskWarnings(); w != nil {
 			t.Error(w)
 		}
 		if !last {
@@ -62,7 +62,7 @@ func TestFullFileSystem(t *testing.T) {
 				t.Fatalf("change %d: %v", i, err)
 			}
 		}
-		if w := s.RoomWarning(); !strings.Contains(w, "0 MiB are free") {
+		if w := strings.Join(s.DiskWarnings(), " "); !strings.Contains(w, "0 MiB are free") {
 			t.Errorf("the warning is %q", w)
 		}
 		stop()
