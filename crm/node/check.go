@@ -74,6 +74,13 @@ func (c *checker) begin(node string) (end func(error)) {
 	}
 }
 
+// doubt notes a failed request to a node's API. Those may take any time, so they are not watched while they are open.
+func (c *checker) doubt(node string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.failed[node] = true
+}
+
 // suspects says whether requests to a node fail or are slow.
 func (c *checker) suspects(node string) bool {
 	c.mu.Lock()

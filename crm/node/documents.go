@@ -84,7 +84,11 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 		return err == nil || api.PeerFrom(ctx).Node != ""
 	})
 	if err != nil {
-		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + lostQuorum + "; this node's own copy is read by crm status and cibadmin -l -Q"}
+		remedy := lostQuorum
+		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
+			remedy = "; the DC " + dc + " does not answer by TCP: check its firewall and the MTU, and try again"
+		}
+		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + remedy + "; this node's own copy is read by crm status and cibadmin -l -Q"}
 	}
 	return r, nil
 }

@@ -155,3 +155,22 @@ func TestNodeSaysThatItsDiskHangs(t *testing.T) {
 		}
 	})
 }
+
+// Nothing happens in the cluster, so only people's commands show that the DC takes no TCP.
+func TestCommandsFindAHalfBrokenDC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		c.allIn()
+		time.Sleep(5 * time.Second)
+		dc := c.dc()
+		b := c.others(dc)[0].backend()
+		c.net.Impair(dc.name+":1", fabric.NoStreamsIn)
+		if _, err := b.CIB(t.Context(), false); err != nil && !strings.Contains(err.Error(), "the DC "+dc.name+" does not answer") {
+			t.Errorf("the error does not name the DC: %v", err)
+		}
+		time.Sleep(15 * time.Second)
+		if _, err := b.CIB(t.Context(), false); err != nil || c.dc() == dc {
+			t.Errorf("%s is still the DC: %v", dc.name, err)
+		}
+	})
+}

@@ -22,8 +22,9 @@ import (
 // gateway writes into the log and reads from it for all parts of a node. It is safe for concurrent use.
 type gateway struct {
 	*self
-	fabric transport.Fabric
-	rpc    caller
+	fabric  transport.Fabric
+	rpc     caller
+	checker *checker
 
 	knownIndex atomic.Uint64          // highest log index that this node's users know to be committed
 	leader     atomic.Pointer[leader] // client for the API of the node that leads
@@ -246,7 +247,17 @@ func ask[T any](ctx context.Context, g *gateway, here func() (T, error), there f
 	}
 	ctx, cancel := g.whileLeading(ctx, dc.name)
 	defer cancel()
-	return there(ctx, dc.Client)
+	out, err := there(ctx, dc.Client)
+	if unanswered(err) {
+		g.checker.doubt(dc.name)
+	}
+	return out, err
+}
+
+// unanswered says whether a request to another node's API has got no answer, not even a refusal.
+func unanswered(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && e.Code == api.CodeNotConnected || errors.Is(err, context.DeadlineExceeded)
 }
 
 // readIndex returns the log index that a node must have applied to answer a read that begins now.

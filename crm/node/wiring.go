@@ -91,7 +91,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
 	rpc := caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
-	n.gateway = &gateway{self: me, fabric: cfg.Fabric, rpc: rpc}
+	n.gateway = &gateway{self: me, fabric: cfg.Fabric, rpc: rpc, checker: checker}
 
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
