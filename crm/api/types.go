@@ -125,7 +125,7 @@ type Status struct {
 	Transition TransitionStatus `json:"transition"`
 	// Warnings are complete sentences with their remedy.
 	Warnings []string `json:"warnings,omitempty"`
-	// Faults are those of the warnings that say that a machine does not work, or soon will not.
+	// Faults are those of the warnings that say that a machine does not work or soon will not, or that it has stopped an unmanaged resource.
 	Faults []string `json:"faults,omitempty"`
 	// ReadOnly says that the user may not change anything.
 	ReadOnly bool `json:"read_only,omitempty"`

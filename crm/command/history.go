@@ -20,6 +20,10 @@ import (
 // of the daemon may not have a kernel guard.
 const AttrSilenced = "silenced-by-lease"
 
+// AttrLeaseStop is the key in [Result.Extra] that marks the stop of an unmanaged resource at the end of its node's lease, and the
+// probe that finds it stopped when the node is back. The value is "true".
+const AttrLeaseStop = "stopped-by-lease"
+
 // History is the recorded operations of one resource on one node. The zero value has none.
 type History struct{ element *cib.Element }
 
@@ -206,6 +210,9 @@ func (o Operation) Outcome() string { return o.get("transition-magic") }
 func (o Operation) Same(other Operation) bool {
 	return o == other || o.Exists() && other.Exists() && cib.Equal(o.element, other.element)
 }
+
+// StoppedByLease says whether the record has [AttrLeaseStop].
+func (o Operation) StoppedByLease() bool { return cib.True(o.get(AttrLeaseStop)) }
 
 // MigrationTarget is the node that a live migration goes to.
 func (o Operation) MigrationTarget() string { return o.get("migrate_target") }

@@ -36,6 +36,14 @@ func (v *View) Meta(r Resource) map[string]string {
 	return v.Inherit(r.Resource, r.Within[0], v.Meta(Resource{r.Within[0], r.Within[1:]}))
 }
 
+// Managed tells whether its meta attributes let the cluster start and stop a resource. properties are those of the cluster.
+func Managed(meta, properties map[string]string) bool {
+	return TruthOr(meta["is-managed"], TruthOr(properties["is-managed-default"], true)) && !InMaintenance(meta)
+}
+
+// InMaintenance tells whether the meta attributes of a resource, or the attributes of a node, put it into maintenance.
+func InMaintenance(attributes map[string]string) bool { return TruthOr(attributes["maintenance"], false) }
+
 // Inherit is [View.Meta] for a caller who has the meta attributes of the parent already: the resource's own, then its parent's,
 // then the defaults. What the element itself says, such as its id and agent, counts as its own and is not inherited.
 func (v *View) Inherit(c, parent *model.Resource, ofParent map[string]string) map[string]string {

@@ -15,9 +15,10 @@ import (
 // configured shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
 // times a second, so the view is made only when the configuration has changed. The zero value is ready.
 type configured struct {
-	mu    sync.Mutex // guards the rest: a view belongs to one goroutine at a time
-	view  *effective.View
-	stops map[string]time.Duration // the answers of stopTimeout so far, by instance
+	mu      sync.Mutex // guards the rest: a view belongs to one goroutine at a time
+	view    *effective.View
+	stops   map[string]time.Duration // the answers of stopTimeout so far, by instance
+	managed map[string]bool          // those of isManaged
 }
 
 // with lends the view of a CIB to a function that does not block.
@@ -26,7 +27,7 @@ func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
 	defer k.mu.Unlock()
 	var same bool
 	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
-		k.stops = map[string]time.Duration{}
+		k.stops, k.managed = map[string]time.Duration{}, map[string]bool{}
 	}
 	use(k.view)
 }
@@ -44,6 +45,26 @@ func (k *configured) stopTimeout(c *cib.CIB, op resources.Op) (timeout time.Dura
 		k.stops[op.Instance] = timeout
 	})
 	return timeout
+}
+
+// isManaged says whether the cluster may start and stop an instance. One that is no longer configured is managed: it will be stopped.
+func (k *configured) isManaged(c *cib.CIB, instance string) (managed bool) {
+	k.with(c, func(v *effective.View) {
+		var known bool
+		if managed, known = k.managed[instance]; known {
+			return
+		}
+		r, ok := v.Resource(instance)
+		managed = !ok || effective.Managed(v.Meta(r), v.Options().All()) && !v.Options().Maintenance()
+		k.managed[instance] = managed
+	})
+	return managed
+}
+
+// inMaintenance says whether a node is in maintenance.
+func (k *configured) inMaintenance(c *cib.CIB, node string) (in bool) {
+	k.with(c, func(v *effective.View) { in = effective.InMaintenance(v.Node(node)) })
+	return in
 }
 
 // own returns the names of the parameters that the configuration gives to the operation itself, not to its resource.

@@ -37,6 +37,7 @@ type heart struct {
 	fabric    transport.Fabric
 	loaded    func(context.Context) bool // waits until the executor knows what runs here
 	bound     func() time.Duration       // the give-up bound; it may take long
+	unmanaged func() bool                // nothing that runs here is managed; it may take long
 	post      func(controller.Event)
 	changed   func() // the CIB is another one
 
@@ -67,6 +68,7 @@ type heart struct {
 	contact  time.Duration   // on Clock, when the DC was last heard
 	replies  []reply         // to the beats that are being read
 	giveUp   time.Duration   // the bound to promise
+	handsOff bool            // the last answer of unmanaged
 	recheck  *time.Timer     // the detector's next deadline
 	nodes    []string        // configured, this one included
 	expected map[string]expectation
@@ -144,7 +146,7 @@ func (h *heart) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.beating = true
-	h.giveUp = h.bound()
+	h.giveUp, h.handsOff = h.bound(), h.unmanaged()
 	h.snap, h.dc = h.store.Snapshot(), h.store.DC()
 	h.learn()
 	h.follow()
@@ -172,9 +174,9 @@ func (h *heart) do(something func()) {
 
 // weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
 func (h *heart) weigh(something func()) {
-	giveUp := h.bound()
+	giveUp, handsOff := h.bound(), h.unmanaged()
 	h.do(func() {
-		h.giveUp = giveUp
+		h.giveUp, h.handsOff = giveUp, handsOff
 		something()
 	})
 }
@@ -237,7 +239,7 @@ func (h *heart) learn() {
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
 	h.right.Promise(lease.Record{
-		Policy:  endPolicy(h.options),
+		Policy:  endPolicy(h.options, h.handsOff),
 		GiveUp:  h.giveUp,
 		Restart: time.Duration(h.departure.restart.Load()),
 	}, h.snap.Index)
@@ -420,16 +422,6 @@ func (h *heart) quorumWithout(node string) bool {
 		_, at, heard := h.detector.Heard(voter)
 		return voter == h.name || heard && now-at < h.timing.DetectWithin
 	})
-}
-
-// endPolicy is what a node must do when its lease ends. In maintenance it does nothing, because nothing is
-// managed then. Otherwise the option no-quorum-policy says it.
-func endPolicy(o options.Options) lease.Policy {
-	if o.Maintenance() {
-		return lease.PolicyIgnore
-	}
-	p, _ := lease.ParsePolicy(o.NoQuorumPolicy())
-	return p
 }
 
 // termUUID makes the UUID for a term of this node as DC. It is part of all transition keys.

@@ -21,12 +21,13 @@ import (
 // overview answers the API's requests about the state of the cluster. It changes nothing.
 type overview struct {
 	*self
-	cfg     *Config // for what the daemon tells about itself
-	gateway *gateway
-	right   *right.Right
-	heart   *heart
-	sight   sight
-	news    *wake.Bell // rings when the CIB or the controller's snapshot has changed
+	cfg       *Config // for what the daemon tells about itself
+	gateway   *gateway
+	right     *right.Right
+	heart     *heart
+	sight     sight
+	unmanaged *unmanaged
+	news      *wake.Bell // rings when the CIB or the controller's snapshot has changed
 
 	snapshot *atomic.Pointer[controller.Snapshot] // the driver's
 }
@@ -53,7 +54,7 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 		LeaseRemaining: api.FromDuration(o.right.Remaining()),
 		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
 		Warnings:       o.warnings(ctx),
-		Faults:         o.store.DiskWarnings(),
+		Faults:         append(o.store.DiskWarnings(), o.unmanaged.warnings()...),
 	}
 	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true

@@ -23,6 +23,7 @@ type reporter struct {
 	*self
 	gateway    *gateway
 	paramCache *paramCache
+	unmanaged  *unmanaged
 	harmless   func(resources.AgentID) bool
 	post       func(controller.Event) // to the driver
 }
@@ -120,6 +121,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	out.Extra = extra(r.Op, rp.paramCache.of(ctx, r.Op.Agent))
 	if rp.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
+	}
+	if rp.unmanaged.stoppedByLease(out.Resource, r) {
+		out.Extra[command.AttrLeaseStop] = "true"
 	}
 	if r.Op.Action == resources.ActionReload || r.Op.Action == resources.ActionReloadAgent {
 		out.Operation = string(afterReload(r.Result))

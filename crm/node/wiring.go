@@ -52,7 +52,7 @@ func New(cfg Config) (*Node, error) {
 	if n.incarnation, err = n.nextIncarnation(kept, sameBoot); err != nil {
 		return nil, err
 	}
-	n.right = right.New(cfg.right(), n.incarnation, endPolicy(optionsOf(n.cib())), kept)
+	n.right = right.New(cfg.right(), n.incarnation, endPolicy(optionsOf(n.cib()), false), kept)
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
@@ -88,6 +88,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	cfg, me, post := &n.cfg, n.self, forDriver.Post
 	heard, news, hurry := &hearings{}, &wake.Bell{}, make(chan struct{}, 1)
 	configured, params := &configured{}, newParamCache(cfg.Lookup, cfg.Log)
+	unmanaged := &unmanaged{me, configured, map[string]bool{}}
 
 	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
 	rpc := caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
@@ -95,7 +96,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
-	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, harmless: cfg.harmless, post: post}).report
+	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, post: post}).report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
@@ -105,8 +106,8 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1)}
 	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
 	n.heart = &heart{self: me, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
-		loaded: n.exec.Loaded, bound: bound.giveUp, post: post, changed: news.Ring, heard: heard,
-		next: cfg.Alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: wake.NewQueue[fencedRun]()}
+		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
+		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: wake.NewQueue[fencedRun]()}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
 		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
 
@@ -126,7 +127,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	n.api = backend{
 		attributes: &attributes{self: me, gateway: n.gateway, due: make(chan struct{}, 1)},
 		documents:  &documents{self: me, gateway: n.gateway, configured: configured, sight: sight},
-		overview:   &overview{self: me, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, sight: sight, news: news, snapshot: &n.driver.snapshot},
+		overview:   &overview{self: me, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
 		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,

@@ -115,7 +115,7 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 		err = k.exec.Freeze(ctx)
 	case lease.PolicySuicide:
 		if k.cfg.Suicide != nil {
-			k.cfg.Suicide(leaseEnded)
+			k.cfg.Suicide(LeaseEnded)
 		}
 		fallthrough
 	default:
@@ -128,7 +128,8 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 	return err == nil
 }
 
-const leaseEnded = "the node lease ended"
+// LeaseEnded is the cause in the executor's reports of what the keeper has stopped.
+const LeaseEnded = "the node lease ended"
 
 // stop stops, or demotes, what runs here. What is still there when its time is over is killed, and
 // stopped once more, since killing leaves parts: without fencing another node starts it soon.
@@ -143,7 +144,7 @@ func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error
 		}
 	}
 	if k.limit == 0 {
-		return all(ctx, leaseEnded)
+		return all(ctx, LeaseEnded)
 	}
 	killed := make(chan struct{})
 	force := time.AfterFunc(k.limit-k.cfg.Clock(), func() {
@@ -152,12 +153,12 @@ func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error
 			k.cfg.Log.Error("not everything could be ended by force", "err", err)
 		}
 	})
-	err := all(ctx, leaseEnded)
+	err := all(ctx, LeaseEnded)
 	if force.Stop() || ctx.Err() != nil {
 		return err
 	}
 	<-killed
-	return all(ctx, leaseEnded)
+	return all(ctx, LeaseEnded)
 }
 
 // delivered waits a moment for the results of all operations up to the end of the lease to be in the cluster's log. When a node comes

@@ -177,8 +177,8 @@ func (m *maker) describe(r *Resource, parent *Resource) {
 	}
 	r.FailureTimeout, _ = isotime.ParseInterval(meta["failure-timeout"])
 	r.MultipleActive = multipleActive[strings.ToLower(meta["multiple-active"])]
-	r.Managed = effective.TruthOr(meta["is-managed"], effective.TruthOr(m.Options.All["is-managed-default"], true))
-	if m.Options.Maintenance || cib.True(meta["maintenance"]) {
+	r.Managed = effective.Managed(meta, m.Options.All)
+	if m.Options.Maintenance || effective.InMaintenance(meta) {
 		r.Maintenance, r.Managed = true, false
 	}
 	r.Critical = effective.TruthOr(meta["critical"], true)

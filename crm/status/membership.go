@@ -188,7 +188,7 @@ func (m *maker) attributes(n *Node) {
 	own, amount := m.ev.Describe(effective.Node{ID: n.ID, Name: n.Name, Kind: kind, State: n.State}, m.Options.All["cluster-name"])
 	n.Attributes, n.Utilization = own, amounts(amount)
 	n.Standby = cib.True(own["standby"])
-	n.Maintenance = cib.True(own["maintenance"])
+	n.Maintenance = effective.InMaintenance(own)
 	n.RemoteWasFenced = n.IsRemote() && n.State != nil && cib.True(n.State.Get("node_fenced"))
 	n.Feature = own["#feature-set"]
 	if off, set := cib.ParseBool(own["resource-discovery-enabled"]); set && !off {

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/lease"
+	"systole/crm/options"
+	"systole/crm/right"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// This file keeps the end of a lease from stopping resources that nobody would start again, and says so where it has stopped
+// them all the same. See "Unmanaged resources" in crm/right/DESIGN.md.
+
+// endPolicy is what a node must do when its lease ends. The option no-quorum-policy says it, unless the node has nothing that
+// the cluster would start again: in maintenance of the cluster, and when all that runs there is unmanaged.
+func endPolicy(o options.Options, onlyUnmanaged bool) lease.Policy {
+	p, _ := lease.ParsePolicy(o.NoQuorumPolicy())
+	switch {
+	case o.Maintenance():
+		return lease.PolicyIgnore
+	case onlyUnmanaged && (p == lease.PolicyStop || p == lease.PolicyDemote):
+		return lease.PolicyFreeze
+	}
+	return p
+}
+
+// unmanaged knows which resources on this node the cluster leaves alone.
+type unmanaged struct {
+	*self
+	configured *configured
+	// stopped are the instances that the end of the lease has stopped here. The DC deletes the history of a lost node, so the
+	// cause must be told again with the probe that follows. Only the reporter's goroutine uses it.
+	stopped map[string]bool
+}
+
+// only says whether resources are active here, and the cluster manages none of them. Fence devices do not count.
+func (u *unmanaged) only(active []*executor.Active) (only bool) {
+	c := u.cib()
+	for _, a := range active {
+		switch {
+		case a.Op.Agent.Class == resources.ClassStonith:
+		case u.configured.isManaged(c, a.ID):
+			return u.configured.inMaintenance(c, u.name)
+		default:
+			only = true
+		}
+	}
+	return only
+}
+
+// stoppedByLease takes the results in their order, and says whether this one shows an unmanaged instance as the end of the lease has left it.
+func (u *unmanaged) stoppedByLease(instance string, r executor.Report) (so bool) {
+	switch {
+	case r.Cause == right.LeaseEnded && r.Op.Action == resources.ActionStop:
+		u.stopped[instance], so = true, true
+	case r.Op.IsProbe() || r.Op.Action.MayActivate():
+		so = u.stopped[instance] && r.Result.Code == resources.NotRunning
+		delete(u.stopped, instance)
+	}
+	return so && !u.configured.isManaged(u.cib(), instance)
+}
+
+// warnings name the unmanaged resources that the end of a lease has stopped, and that nobody has started since.
+func (u *unmanaged) warnings() (out []string) {
+	c := u.cib()
+	for r := range command.Records(c) {
+		var ids []string
+		for h := range r.Histories() {
+			if last := h.Last(); last.StoppedByLease() && last.Stopped() && !u.configured.isManaged(c, h.Resource()) && !handledSince(c, h) {
+				ids = append(ids, h.Resource())
+			}
+		}
+		if ids != nil {
+			out = append(out, fmt.Sprintf("Node %s stopped %s when it lost its lease, and the cluster does not start unmanaged resources: "+
+				`use "crm resource manage" or "crm resource maintenance RESOURCE off", or start them by hand and use "crm resource refresh".`, r.Name, some(ids)))
+		}
+	}
+	return out
+}
+
+// handledSince says whether the cluster has done more than probe a resource, on any node, since the last operation of a history.
+func handledSince(c *cib.CIB, h command.History) bool {
+	return slices.ContainsFunc(slices.Collect(command.Records(c)), func(r command.NodeRecord) bool {
+		last := r.History(h.Resource()).Last()
+		return last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease() && !last.Changed().Before(h.Last().Changed())
+	})
+}
