@@ -297,3 +297,19 @@ func TestNothingIsLostBehindASlowSink(t *testing.T) {
 		}
 	})
 }
+
+// Later operations of the resource wait for a delayed one, and those of other resources do not.
+func TestStartDelay(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.boot("i1", nil, 0)
+		if err := n.Execute(t.Context(), Order{Op: op("start a"), StartDelay: 4 * time.Second}); err != nil {
+			t.Error(err)
+		}
+		n.order("stop a")
+		n.order("start b")
+		time.Sleep(3 * time.Second)
+		want(t, "during the delay", w.took(), "+start b", "-start b")
+		time.Sleep(2 * time.Second)
+		want(t, "after it", w.took(), "+start a", "-start a", "+stop a", "-stop a")
+	})
+}

@@ -38,6 +38,7 @@ type loop struct {
 	outlived   map[string]func(context.Context) error // by resource, until it has ended
 	delivering bool
 	tasks      sync.WaitGroup
+	unsaved    bool // the last save has failed, and the log says so
 }
 
 type watch struct {
@@ -166,10 +167,10 @@ func (l *loop) save() {
 	if err == nil {
 		err = l.cfg.State.Save(data)
 	}
-	if err != nil {
-		l.m.dirty = true
+	if err != nil && !l.unsaved {
 		l.log.Error("the list of active resources could not be saved: after a restart the daemon would not know the newest changes", "err", err)
 	}
+	l.m.dirty, l.unsaved = err != nil, err != nil
 }
 
 // send hands an event to Run's goroutine. It does nothing when Run has ended.

@@ -75,6 +75,7 @@ type job struct {
 	adopting  bool         // a probe after a restart of the daemon: reported only if something has changed
 	cut       *jobRecord   // the operation that the restart has interrupted; this probe finds out what it did
 	queued    time.Time
+	due       time.Time // it begins no earlier
 	began     time.Time
 	before    standing               // the resource's state before, needed if the operation was not run after all
 	abandoned string                 // why its result is ignored; "" if it counts
@@ -127,7 +128,7 @@ func (m *machine) submit(o Order, leased bool, now time.Time) error {
 		if endsRecurring(o.Op.Action) {
 			m.dropMonitors(r)
 		}
-		m.queue = append(m.queue, &job{res: r, order: o, queued: now})
+		m.queue = append(m.queue, &job{res: r, order: o, queued: now, due: now.Add(o.StartDelay)})
 	}
 	return nil
 }
@@ -258,8 +259,14 @@ func (m *machine) tick(now time.Time) {
 			}
 		}
 	}
+	var delayed []*resource // what comes after a delayed operation waits for it
 	m.queue = slices.DeleteFunc(m.queue, func(j *job) bool {
-		if j.res.current != nil || (j.cause == "" && m.flying >= m.parallel) {
+		if j.due.After(now) {
+			delayed = append(delayed, j.res)
+		} else {
+			j.due = time.Time{}
+		}
+		if j.res.current != nil || slices.Contains(delayed, j.res) || (j.cause == "" && m.flying >= m.parallel) {
 			return false
 		}
 		j.began = now
@@ -292,6 +299,11 @@ func (m *machine) next() (at time.Time, ok bool) {
 	}
 	if !m.stale.IsZero() {
 		see(m.stale.Add(staleMost))
+	}
+	for _, j := range m.queue {
+		if !j.due.IsZero() {
+			see(j.due)
+		}
 	}
 	paused := len(m.out) >= MaxUndelivered || m.policy != nil
 	for _, r := range m.resources {

@@ -42,7 +42,7 @@ type Order struct {
 	// StopTimeout is the configured timeout of the resource's stop. The node needs it to stop the resource without an order. 0
 	// leaves the last known value, or DefaultTimeout.
 	StopTimeout time.Duration
-	// StartDelay is the pause before the first run of a recurring operation.
+	// StartDelay is the pause before the operation; for a recurring one, before its first run.
 	StartDelay time.Duration
 	// Origin, if set, makes a recurring operation run at Origin + n·Interval.
 	Origin time.Time
