@@ -74,6 +74,8 @@ type world struct {
 	hang   string                     // the call that only its time-out ends
 	meta   string                     // metadata of every agent
 	device func(target string)        // what the fence device does before it answers; may be nil
+	during func(resources.Op)         // what an agent does first; may be nil
+	limit  time.Duration              // the timeout of the last fencing
 	alerts []string                   // "a mail: node b lost": who told whom what
 }
 
@@ -87,8 +89,11 @@ func (w *world) change(set func()) {
 func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 	call := fmt.Sprintf("%s %s %s", op.Action, op.Resource, op.Node)
 	w.mu.Lock()
-	slow, hang := w.slow, w.hang
+	slow, hang, during := w.slow, w.hang, w.during
 	w.mu.Unlock()
+	if during != nil {
+		during(op)
+	}
 	if op.Action == resources.ActionStart || op.Action == resources.ActionStop {
 		if !wake.Sleep(ctx, slow) {
 			return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
@@ -151,6 +156,7 @@ func (w *world) Fence(_ context.Context, c fencing.Call) resources.Result {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	call := "fence " + c.Target
+	w.limit = c.Timeout
 	w.calls = append(w.calls, call)
 	if code, ok := w.failOn[call]; ok {
 		return resources.Result{Code: code}

@@ -1,6 +1,9 @@
 package scheduler_test
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,26 +15,26 @@ import (
 	"systole/crm/scheduler"
 )
 
-// testedElsewhere has the options whose effect no plan shows, with the file that tests it.
+// testedElsewhere has the options whose effect no plan shows, with a test that sets the option and expects what the default would not do.
 var testedElsewhere = map[string]string{
-	"accept-unfenced-data":     "crm/harm/harm_test.go",
-	"batch-limit":              "crm/controller/load_test.go",
-	"cluster-delay":            "crm/transition/run_test.go",
-	"cluster-recheck-interval": "crm/controller/controller_test.go",
-	"dc-deadtime":              "crm/controller/doubt_test.go",
-	"enable-acl":               "crm/acl/acl_test.go",
-	"interval-origin":          "crm/status/evaluator_test.go",
-	"load-threshold":           "crm/controller/load_test.go",
-	"migration-limit":          "crm/transition/run_test.go",
-	"node-action-limit":        "crm/controller/load_test.go",
-	"OCF_CHECK_LEVEL":          "agents/ocf/ocf_test.go",
-	"shutdown-escalation":      "crm/node/leave_test.go",
-	"start-delay":              "resources/executor/executor_test.go",
-	"start-failure-is-fatal":   "crm/node/reporter_test.go",
-	"stonith-max-attempts":     "crm/controller/controller_test.go",
-	"stonith-timeout":          "crm/transition/run_test.go",
-	"stonith-watchdog-timeout": "crm/controller/watchdog_test.go",
-	"timeout":                  "resources/executor/executor_test.go",
+	"accept-unfenced-data":     "crm/harm.TestLook",
+	"batch-limit":              "crm/node.TestOptionsTakeEffect",
+	"cluster-delay":            "crm/node.TestOptionsTakeEffect",
+	"cluster-recheck-interval": "crm/controller.TestRecheck",
+	"dc-deadtime":              "crm/controller.TestNodeThatWasNeverSeenGetsTimeForItsFirstBeat",
+	"enable-acl":               "crm/acl.TestWho",
+	"interval-origin":          "crm/node.TestOptionsTakeEffect",
+	"load-threshold":           "crm/controller.TestBurstIsBounded",
+	"migration-limit":          "crm/node.TestOptionsTakeEffect",
+	"node-action-limit":        "crm/controller.TestBurstIsBounded",
+	"OCF_CHECK_LEVEL":          "crm/node.TestOptionsTakeEffect",
+	"shutdown-escalation":      "crm/node.TestShutdownEscalation",
+	"start-delay":              "crm/node.TestOptionsTakeEffect",
+	"start-failure-is-fatal":   "crm/node.TestFailure",
+	"stonith-max-attempts":     "crm/controller.TestStonithMaxAttempts",
+	"stonith-timeout":          "crm/node.TestOptionsTakeEffect",
+	"stonith-watchdog-timeout": "crm/controller.TestWaitForAWatchdog",
+	"timeout":                  "crm/node.TestOptionsTakeEffect",
 }
 
 // Each cluster option and each attribute of resources and operations has an effect that a test shows, or the reference says that it has
@@ -51,10 +54,10 @@ func TestEveryOptionHasAnEffect(t *testing.T) {
 		matters := func(world string) bool {
 			return strings.Contains(world, " "+p.Name+"=") && plan(world) != plan(set.ReplaceAllString(world, ""))
 		}
-		switch file, elsewhere := testedElsewhere[p.Name]; {
+		switch test, elsewhere := testedElsewhere[p.Name]; {
 		case elsewhere:
-			if test, err := os.ReadFile(filepath.Join("..", "..", file)); err != nil || !strings.Contains(string(test), p.Name) {
-				t.Errorf("%s does not test %s (error: %v)", file, p.Name, err)
+			if !sets(t, test, p.Name) {
+				t.Errorf("%s does not exist, or does not set %s", test, p.Name)
 			}
 		case p.Name == "name": // an operation cannot be without it
 		case strings.Contains(p.Long, "without effect"), strings.HasSuffix(p.Short, "written by the cluster"):
@@ -62,6 +65,41 @@ func TestEveryOptionHasAnEffect(t *testing.T) {
 			t.Errorf("no plan depends on %s: add a case, name its test in testedElsewhere, or say that it is without effect", p.Name)
 		}
 	}
+}
+
+// sets says whether a test, given as PACKAGE.NAME, has an option in the text of its own data. Comments and failure messages do not count.
+func sets(t *testing.T, test, option string) (found bool) {
+	dir, name, _ := strings.Cut(test, ".")
+	word := regexp.MustCompile(`[" ]` + option + `["=]`)
+	files, _ := filepath.Glob(filepath.Join("..", "..", dir, "*_test.go")) // the pattern is valid
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(text), "func "+name+"(") {
+			continue
+		}
+		tree, err := parser.ParseFile(token.NewFileSet(), file, text, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(tree, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				return n.Name.Name == name
+			case *ast.GenDecl:
+				return false
+			case *ast.CallExpr:
+				method, ok := n.Fun.(*ast.SelectorExpr)
+				return !ok || !slices.Contains([]string{"Error", "Errorf", "Fatal", "Fatalf", "Log", "Logf"}, method.Sel.Name)
+			case *ast.BasicLit:
+				found = found || word.MatchString(n.Value)
+			}
+			return true
+		})
+	}
+	return found
 }
 
 // goldenWorlds returns the input of every plan under testdata.
