@@ -123,7 +123,7 @@ func (c *CIB) Section(scope string) *Element {
 }
 
 // FindID is the first configuration element with the id, in document order; nil
-// without one. It walks the configuration: for many look-ups use [IndexIDs].
+// without one. It walks the configuration.
 func (c *CIB) FindID(id string) *Element { return FindID(c.Configuration(), id) }
 
 // String is the whole document as cibadmin prints it.

@@ -150,16 +150,3 @@ func FindID(root *Element, id string) *Element {
 	}
 	return nil
 }
-
-// IndexIDs maps every id at or below root to the first element that has it.
-func IndexIDs(root *Element) map[string]*Element {
-	ids := make(map[string]*Element)
-	for e := range All(root) {
-		if id, ok := e.Lookup("id"); ok {
-			if _, taken := ids[id]; !taken {
-				ids[id] = e
-			}
-		}
-	}
-	return ids
-}

@@ -45,5 +45,6 @@ func NodeID(c *cib.CIB, name string) string {
 // The daemon writes the mark into the node's own sets. It does not count if another of these sets can override it.
 func IsWitness(node *cib.Element) bool {
 	possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
-	return slices.Equal(possible["witness"], []string{"true"})
+	marks := possible["witness"]
+	return len(marks) > 0 && !slices.ContainsFunc(marks, func(value string) bool { return !cib.True(value) })
 }

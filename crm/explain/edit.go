@@ -131,7 +131,7 @@ func withMeta(id, name, value string, rivals ...string) func(*cib.Element) *cib.
 					return e
 				}
 				e = withoutMeta(e, append(rivals, name))
-				return withPair(e, "meta_attributes", unusedID(root, id+"-meta_attributes"), name, value)
+				return withPair(e, "meta_attributes", id+"-meta_attributes", name, value)
 			})
 		})
 	}
@@ -156,29 +156,16 @@ func withoutMeta(e *cib.Element, names []string) *cib.Element {
 	})
 }
 
-// withPair sets a name in the attribute sets of an element: where it is already, else in the first set that always holds.
-func withPair(e *cib.Element, tag, defaultID, name, value string) *cib.Element {
-	first := -1
+// withPair gives a name its value in the attribute sets of an element, whichever of them is in force. The pairs that have the name
+// are changed, and a last set with the highest score overrides what comes from an id-ref or a template.
+func withPair(e *cib.Element, tag, id, name, value string) *cib.Element {
 	for i, set := range e.Children() {
-		if set.Name() != tag || set.Get("id-ref") != "" {
-			continue
-		}
-		for j, p := range set.Children() {
-			if p.Name() == "nvpair" && p.Get("name") == name {
-				return e.ReplaceChild(i, set.ReplaceChild(j, p.With("value", value)))
-			}
-		}
-		if first < 0 && set.Child("rule") == nil {
-			first = i
+		if j := set.IndexFunc(func(p *cib.Element) bool { return p.Get("name") == name }); set.Name() == tag && j >= 0 {
+			e = e.ReplaceChild(i, set.ReplaceChild(j, set.Children()[j].With("value", value)))
 		}
 	}
-	if first < 0 {
-		pair := cib.New("nvpair", "id", defaultID+"-"+name, "name", name, "value", value)
-		return e.Append(cib.New(tag, "id", defaultID).Append(pair))
-	}
-	set := e.Children()[first]
-	pair := cib.New("nvpair", "id", set.ID()+"-"+name, "name", name, "value", value)
-	return e.ReplaceChild(first, set.Append(pair))
+	id = unusedID(e, id+"-"+name)
+	return e.Append(cib.New(tag, "id", id, "score", "INFINITY").Append(cib.New("nvpair", "id", id+"-value", "name", name, "value", value)))
 }
 
 // withProperty sets a property of the cluster.

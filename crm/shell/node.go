@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -107,7 +108,7 @@ func nodeSwitch(comment, name, value string) func(context.Context, *call) error 
 				if err != nil {
 					return nil, err
 				}
-				root = change.With(root, n, setEverywhere(n, change.NodeAttr(n.ID(), name, false), value))
+				root = setEverywhere(root, n, name, value, c.now())
 			}
 			return root, nil
 		})
@@ -159,16 +160,13 @@ func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string)
 	return nil
 }
 
-// setEverywhere gives an attribute one value in all sets that have it, or else in the default one.
-func setEverywhere(n *cib.Element, a change.Attr, value string) *cib.Element {
-	found := change.Find(n, a)
-	for _, f := range found {
-		n, _, _ = change.Set(n, change.Attr{Tag: a.Tag, Set: f.Set.ID(), ID: f.Pair.ID(), Name: a.Name}, value)
+// setEverywhere gives an attribute of a node one value in all sets that have it, and makes sure that this value is in force.
+func setEverywhere(root, node *cib.Element, name, value string, now time.Time) *cib.Element {
+	a, changed := change.NodeAttr(node.ID(), name, false), node
+	for _, f := range change.Find(node, a) {
+		changed, _, _ = change.Set(changed, change.Attr{Tag: a.Tag, Set: f.Set.ID(), ID: f.Pair.ID(), Name: name}, value)
 	}
-	if len(found) == 0 {
-		n, _, _ = change.Set(n, a, value)
-	}
-	return n
+	return change.Put(change.With(root, node, changed), changed, a, value, nil, now)
 }
 
 // nodeAttribute is attribute, status-attr and utilization.
