@@ -1,6 +1,7 @@
 package events
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -194,4 +195,25 @@ func FuzzFile(f *testing.F) {
 		}
 		NewRecorder(file, slog.New(slog.DiscardHandler)).Learn(some(1, 3))
 	})
+}
+
+// disk is a Keeper whose writes fail with its error.
+type disk struct{ err error }
+
+func (d *disk) Load() ([]api.HistoryEvent, error) { return nil, nil }
+func (d *disk) Append([]api.HistoryEvent) error   { return d.err }
+func (d *disk) Replace([]api.HistoryEvent) error  { return d.err }
+
+func TestFullDiskIsLoggedOncePerEpisode(t *testing.T) {
+	var log strings.Builder
+	d := &disk{}
+	r := NewRecorder(d, slog.New(slog.NewTextHandler(&log, nil)))
+	full := errors.New("no space")
+	for i, err := range []error{full, full, full, nil, full, full} {
+		d.err = err
+		r.Learn([]api.HistoryEvent{{ID: fmt.Sprint(i+1, ".0"), Time: time.Now()}})
+	}
+	if got := strings.Count(log.String(), "no space"); got != 2 {
+		t.Errorf("%d lines, want 2:\n%s", got, &log)
+	}
 }

@@ -36,7 +36,8 @@ type Recorder struct {
 	began  time.Time // what is older was logged before
 	last   *cib.CIB  // after the entry that was looked at last
 	missed chan string
-	grown  int // bytes appended since the file was written anew
+	grown  int  // bytes appended since the file was written anew
+	failed bool // the last write has failed, and the log says so
 }
 
 // Storage keeps a journal across a restart of the daemon.
@@ -155,8 +156,9 @@ func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	} else {
 		err = r.keep.Append(fresh)
 	}
-	if err != nil {
+	if err != nil && !r.failed {
 		r.log.Warn("events are not kept on this node's disk", "err", err)
 	}
+	r.failed = err != nil
 	return fresh
 }

@@ -44,14 +44,17 @@ func (s *inputs) save(name string, f controller.SaveInput) {
 	}
 }
 
-// run writes the inputs to the disk. If that fails, nothing else is affected.
+// run writes the inputs to the disk. If that fails, nothing else is affected, and only the first failure in a row is logged.
 func (s *inputs) run(ctx context.Context) {
+	failed := false
 	for batch := range s.waiting.Batches(ctx) {
 		wake.Sleep(ctx, inputRest) // or until the daemon ends
 		for _, in := range batch {
-			if err := s.to.Save(in.name, in.cib); err != nil {
+			err := s.to.Save(in.name, in.cib)
+			if err != nil && !failed {
 				s.log.Warn("the scheduler's input could not be saved", "input", in.name, "err", err)
 			}
+			failed = err != nil
 		}
 	}
 }
