@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -370,5 +371,24 @@ func TestSecretPrintsNothing(t *testing.T) {
 	var back Secret
 	if err := back.UnmarshalText([]byte("!topsecret!")); err == nil || strings.Contains(err.Error(), "topsecret") {
 		t.Errorf("error: %v", err)
+	}
+}
+
+// A node may have the only copy of a secret. It hands its secrets on before anything else, or stays.
+func TestLeaveHandsOnSecrets(t *testing.T) {
+	w, _, b, _ := three(t)
+	before, fails := len(w.done), errors.New("nobody took them")
+	b.server.o.SyncSecrets = func(context.Context) error {
+		(*testHost)(b).note("secrets")
+		return fails
+	}
+	_, err := b.server.leave(t.Context(), struct{}{})
+	wantRefusal(t, err, api.CodeTemporary, "n2 stays", "nobody took them")
+	fails = nil
+	if _, err := b.server.leave(t.Context(), struct{}{}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := w.done[before:before+3], []string{"n2 secrets", "n2 secrets", "n2 drain"}; !slices.Equal(got, want) {
+		t.Errorf("done: %q, want %q", got, want)
 	}
 }

@@ -2,8 +2,11 @@ package transport
 
 import (
 	"context"
+	"net"
+	"os"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -102,4 +105,58 @@ func FuzzParseAddr(f *testing.F) {
 			}
 		}
 	})
+}
+
+// faulty is a Wire that loses what a link in some state would lose.
+type faulty struct {
+	Wire
+	state atomic.Value
+}
+
+func (f *faulty) is(states ...LinkState) bool {
+	return slices.Contains(states, f.state.Load().(LinkState))
+}
+
+func (f *faulty) SendTo(addr string, ch Channel, payload []byte) error {
+	if f.is(LinkDown, LinkNoUDP) || f.is(LinkSmallOnly) && len(payload) > 1200 {
+		return nil
+	}
+	return f.Wire.SendTo(addr, ch, payload)
+}
+
+func (f *faulty) DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error) {
+	c, err := f.Wire.DialAddr(ctx, addr, name, p)
+	return faultyStream{c, f}, err
+}
+
+type faultyStream struct {
+	net.Conn
+	wire *faulty
+}
+
+func (c faultyStream) Write(b []byte) (int, error) {
+	if c.wire.is(LinkDown, LinkNoTCP) || c.wire.is(LinkSmallOnly) && len(b) > 1200 {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return c.Conn.Write(b)
+}
+
+func TestProbesTellWhatALinkLoses(t *testing.T) {
+	t.Parallel()
+	ca := newTestCA(t)
+	b, _ := meshOf(t, ca.node("b"), nil)
+	s := open(t, ca.node("a"))
+	w := &faulty{Wire: s}
+	w.state.Store(LinkUp)
+	a := OpenMesh(w, MeshOptions{Name: "a", Own: []string{s.Addr()}, Peers: map[string][]string{"b": b.Own()}})
+	defer a.Close()
+	for _, want := range []LinkState{LinkUp, LinkNoUDP, LinkUp, LinkSmallOnly, LinkUp, LinkDown, LinkUp, LinkNoTCP, LinkUp} {
+		w.state.Store(want)
+		if a.Peer("b").Links[0].State == LinkNoTCP || want == LinkNoTCP {
+			a.mu.Lock()
+			a.peers["b"].links[0].redial() // the next echo may be 15 s away
+			a.mu.Unlock()
+		}
+		eventually(t, a, "the link is "+string(want), func() bool { return a.Peer("b").Links[0].State == want })
+	}
 }

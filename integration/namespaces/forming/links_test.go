@@ -3,7 +3,9 @@ package forming
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/api"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
@@ -77,19 +80,66 @@ func countIn(path, text string) int {
 	return strings.Count(string(b), text)
 }
 
-func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
-	w := wire(t, 0)
-	a, networks := w.c.Nodes[0], [][]string{nil, {"fd00:78::1", "fd00:78::2", "fd00:78::3"}}
+// twoLinks gives the cluster an IPv6 network beside its IPv4 one, a web server, and an alert that writes to a file.
+func (w wired) twoLinks() (networks [2][]string, told string) {
+	a := w.c.Nodes[0]
+	networks[1] = []string{"fd00:78::1", "fd00:78::2", "fd00:78::3"}
 	for i, n := range w.c.Nodes {
 		networks[0] = append(networks[0], n.Addr.String())
 		w.ip(n, "addr add %s/64 dev eth0 nodad", networks[1][i])
 	}
 	w.crm(a, "cluster", "link", "add", "fd00:78::1", "b=fd00:78::2", "c=fd00:78::3")
 	w.awaitLinks(12)
-	told := filepath.Join(a.Dir, "told")
-	if err := w.c.Configure(t.Context(), w.c.GroupText()+"alert told file to "+told+"\n"); err != nil {
-		t.Fatal(err)
+	told = filepath.Join(a.Dir, "told")
+	w.must(w.c.Configure(w.Context(), w.c.GroupText()+"alert told file to "+told+"\n"))
+	return networks, told
+}
+
+// A link that is broken in any way is a warning, an event, an alert and a metric, and corosync-cfgtool shows it.
+func TestBrokenLinkIsReported(t *testing.T) {
+	w := wire(t, calm)
+	_, told := w.twoLinks()
+	a, b := w.c.Nodes[0], w.c.Nodes[1]
+	client := api.NewClient(w.c.Socket(a))
+	defer client.Close()
+	metrics := func() string {
+		r, err := client.Open(t.Context(), http.MethodGet, api.PathMetrics, nil)
+		w.must(err)
+		defer r.Close()
+		text, err := io.ReadAll(r)
+		w.must(err)
+		return string(text)
 	}
+	const link = "The link from a to b at [fd00:78::2]:7737 "
+	shown := func(says string, times int, up, connection string) {
+		w.until("an alert says: "+says, func() bool { return countIn(told, link+says) == times })
+		w.until("an event says: "+says, func() bool { return strings.Count(w.crm(b, "history", "events"), link+says) == times })
+		w.until("the status agrees: "+says, func() bool { return strings.Contains(w.crm(a, "status"), link) == (up == "0") })
+		if got, want := metrics(), `systole_link_up{address="[fd00:78::2]:7737",node="b"} `+up; !strings.Contains(got, want) {
+			t.Errorf("%s: the metrics lack %s:\n%s", says, want, got)
+		}
+		out, err := w.c.Tool(t.Context(), a, "corosync-cfgtool", "-s")
+		want := "LINK ID 0 systole addr = " + a.Addr.String() + " status: nodeid: 1: localhost nodeid: 2: connected nodeid: 3: connected " +
+			"LINK ID 1 systole addr = fd00:78::1 status: nodeid: 1: localhost nodeid: 2: " + connection + " nodeid: 3: connected"
+		if err != nil || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), want) {
+			t.Errorf("%s: corosync-cfgtool -s: %v\n%s\nwant %s", says, err, out, want)
+		}
+	}
+	for i, fault := range []struct{ ip, says string }{
+		{"route %s blackhole fd00:78::2", "is down"},
+		{"-6 rule %s to fd00:78::2 ipproto tcp blackhole", "does not carry TCP"},
+		{"-6 rule %s to fd00:78::2 ipproto udp blackhole", "does not carry UDP"},
+	} {
+		w.ip(a, fault.ip, "add")
+		shown(fault.says, 1, "0", "disconnected")
+		w.ip(a, fault.ip, "del")
+		shown("works again", i+1, "1", "connected")
+	}
+}
+
+func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
+	w := wire(t, 0)
+	networks, told := w.twoLinks()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	go w.c.Client.Run(ctx)
@@ -101,8 +151,7 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 		}
 		return n
 	}
-	owner, before := w.c.Owner(), disturbances()
-	asked, good := w.c.Client.Counts()
+	began, owner, before, failed := time.Now(), w.c.Owner(), disturbances(), w.c.Client.Failed()
 	route := func(verb string, network []string) {
 		for i, n := range w.c.Nodes {
 			for j := range w.c.Nodes {
@@ -124,9 +173,11 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 			t.Logf("round %d, %s: %d leases have ended", round, link, disturbances()-before)
 		}
 	}
-	askedNow, goodNow := w.c.Client.Counts()
-	if failed := askedNow - asked - (goodNow - good); failed > 1 || disturbances() != before || w.c.Owner() != owner { // one may be under way
-		t.Errorf("%d of %d requests failed, %d leases ended, the address went from %s to %v", failed, askedNow-asked, disturbances()-before, owner.Name, w.c.Owner())
+	asked, _ := w.c.Client.Counts()
+	starts, _, _ := w.c.StartsSince(began)
+	if failed = w.c.Client.Failed() - failed; failed > 0 || starts > 0 || disturbances() != before || w.c.Owner() != owner {
+		t.Errorf("%d of %d requests failed, %d leases ended, %d resources were started, the address went from %s to %v",
+			failed, asked, disturbances()-before, starts, owner.Name, w.c.Owner())
 	}
 }
 

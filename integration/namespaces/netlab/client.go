@@ -34,6 +34,7 @@ type Client struct {
 	mu      sync.Mutex
 	answers []Answer // in order of arrival
 	asked   int
+	failed  int
 }
 
 // NewClient asks http://address:port/.
@@ -69,22 +70,35 @@ func (c *Client) ask(ctx context.Context) {
 	c.mu.Lock()
 	c.asked++
 	c.mu.Unlock()
+	body, ok := c.get(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ok {
+		c.answers = append(c.answers, Answer{sent, time.Now(), body})
+	} else if ctx.Err() == nil {
+		c.failed++
+	}
+}
+
+func (c *Client) get(ctx context.Context) (page string, ok bool) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
 	if err != nil {
-		return
+		return "", false
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return
+		return "", false
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err != nil || resp.StatusCode != http.StatusOK {
-		return
-	}
+	return strings.TrimSpace(string(body)), err == nil && resp.StatusCode == http.StatusOK
+}
+
+// Failed returns the number of requests that have ended without a good answer. Those under way do not count.
+func (c *Client) Failed() int {
 	c.mu.Lock()
-	c.answers = append(c.answers, Answer{sent, time.Now(), strings.TrimSpace(string(body))})
-	c.mu.Unlock()
+	defer c.mu.Unlock()
+	return c.failed
 }
 
 // Last returns the newest good answer; false if there was none.
