@@ -31,6 +31,18 @@ func (d *Dir) Addresses() Addresses {
 	return all
 }
 
+// ownerOf names the member that has an address, or returns "". Raft's record counts only if no links are known.
+func (d *Dir) ownerOf(addr string, members []Member) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, m := range members {
+		if links := d.links[m.Name]; slices.Contains(links, addr) || len(links) == 0 && m.Addr == addr {
+			return m.Name
+		}
+	}
+	return ""
+}
+
 // setAddresses replaces the addresses of the given nodes. What has not changed is not written.
 func (d *Dir) setAddresses(changed Addresses) error {
 	d.mu.Lock()

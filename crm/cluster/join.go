@@ -262,10 +262,8 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 	if m, ok := find(members, r.Node); ok && (m.RaftID != "" || m.Online) {
 		return joinReply{}, refuse(api.CodeExists, "a node %s is in the cluster already, at %s: choose another --node, or if this is the same machine set up anew, run \"crm cluster remove %s\" on another node first", r.Node, m.Addr, r.Node)
 	}
-	for _, m := range members {
-		if m.Addr == r.Addr && m.Name != r.Node {
-			return joinReply{}, refuse(api.CodeExists, "node %s has the address %s: give another one with --bind", m.Name, r.Addr)
-		}
+	if owner := s.o.Dir.ownerOf(r.Addr, members); owner != "" && owner != r.Node {
+		return joinReply{}, refuse(api.CodeExists, "node %s has the address %s: give another one with --bind", owner, r.Addr)
 	}
 	id := s.o.Dir.Identity()
 	_, ca := s.o.Dir.issuer()

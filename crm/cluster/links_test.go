@@ -112,3 +112,20 @@ func TestDCRecordsItsAddressAgain(t *testing.T) {
 		}
 	})
 }
+
+// Raft's record of an address is out of date after "link remove", and it never has a second link.
+func TestJoinGoesByThePresentAddresses(t *testing.T) {
+	w := newWorld(t)
+	a := w.begin()
+	w.join("n2", a)
+	old, first, second := w.nodes["n2"].fabric.Addr(), freeAddr(t), freeAddr(t)
+	if err := a.dir.setAddresses(Addresses{"n2": {first, second}}); err != nil {
+		t.Fatal(err)
+	}
+	members, _ := a.server.o.Host.Members(t.Context())
+	for addr, want := range map[string]string{old: "", first: "n2", second: "n2", a.fabric.Addr(): "n1"} {
+		if got := a.dir.ownerOf(addr, members); got != want {
+			t.Errorf("%s belongs to %q, want %q", addr, got, want)
+		}
+	}
+}

@@ -100,7 +100,7 @@ var troubles = [...]string{
 	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s by TCP, but not by UDP: is UDP port %[3]s open on both?",
 	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but takes no TCP: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and may %[1]s open connections?",
-	lease.LogUnheard:  "Node %[1]s does not take the log from the DC %[2]s: does its disk hang?",
+	lease.LogUnheard:  "Node %[1]s does not take the log from the DC %[2]s: does its disk hang, or are full-sized packets lost (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log from the DC %[2]s: is its disk full or broken?",
 	lease.Ignored:     "Node %[1]s answers, but it was fenced, confirmed to be off or replaced by a copy: stop its resources and restart systoled there, or reboot it.",
 }
