@@ -214,7 +214,7 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	}
 	n.beat, n.acknowledged = b, acknowledged
 	hears := b.Term >= d.term && b.Unanswered == 0
-	if (hears || first) && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc {
+	if (hears || first || d.timing.rules.deafLives) && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc {
 		n.last = now
 	}
 	switch {

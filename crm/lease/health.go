@@ -189,7 +189,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		switch troubled := h.troubled(now, n); {
 		case n.broken:
 			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
-		case troubled >= patience && sound:
+		case troubled >= patience && sound && !h.timing.rules.neverBroken:
 			n.broken, n.wanted = true, now
 		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
 			suspicion = max(suspicion, n.failing, n.back)
@@ -222,7 +222,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	} else if h.unfit == 0 {
 		h.unfit = now
 	}
-	if now-h.unfit < after {
+	if now-h.unfit < after || h.timing.rules.clings {
 		return ""
 	}
 	return why

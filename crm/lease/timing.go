@@ -27,7 +27,10 @@ type Timing struct {
 // rules are the safety rules that a test may switch off, to check that it notices the missing rule. The zero value keeps
 // all of them. They are part of Timing because every type here is made with a Timing.
 type rules struct {
-	lateGrants bool // a late grant may last longer than the newest beat asks
+	lateGrants  bool // a late grant may last longer than the newest beat asks
+	deafLives   bool // W1: a beat is a sign of life although its node does not hear the DC
+	neverBroken bool // W2: a node keeps its lease although it does no work
+	clings      bool // W5: a leader never steps down
 }
 
 // Grain is ε: how late a timer of the daemon may fire on an idle machine.

@@ -18,6 +18,10 @@ func Break(cfg *Config, rule string) {
 		cfg.rules.right.Deserted = true
 	case "a lapsed DC forgets its grants":
 		cfg.rules.forgetful = true
+	case "a stricter policy is only promised":
+		cfg.rules.right.Once = true
+	case "a voter leaves with its vote":
+		cfg.rules.keepsVote = true
 	default:
 		panic(fmt.Sprintf("no such rule: %q", rule))
 	}

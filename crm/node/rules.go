@@ -9,5 +9,6 @@ type rules struct {
 	noDoubt     bool // a DC fences a node at once, also if the silence may be its own fault
 	unannounced bool // the target of a live migration is not told what will arrive
 	forgetful   bool // a DC whose lease had ended forgets the leases that it granted before
+	keepsVote   bool // a voter that shuts down does not pass its vote on
 	right       right.Rules
 }

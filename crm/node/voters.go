@@ -20,7 +20,8 @@ const voterInterval = 500 * time.Millisecond
 // electorate changes who votes. store.NextChange has the rules.
 type electorate struct {
 	*self
-	want     int      // voters
+	want     int // voters
+	rules    rules
 	removing sync.Map // the nodes that must not get a vote, by name
 }
 
@@ -66,7 +67,7 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 		}
 		r := command.RecordOf(c, name)
 		if p.DC = name == dc; voters.Has(name) {
-			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) // a witness was placed for its vote, and would not get it back
+			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) && !e.rules.keepsVote // a witness was placed for its vote, and would not get it back
 		} else {
 			_, removing := e.removing.Load(name)
 			p.Leaving = removing || leaves(r)

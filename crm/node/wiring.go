@@ -101,7 +101,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
 
-	electorate := &electorate{self: me, want: cfg.Voters}
+	electorate := &electorate{self: me, want: cfg.Voters, rules: cfg.rules}
 	n.departure = &departure{self: me, voters: electorate, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
 		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1)}
 	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}

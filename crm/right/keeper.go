@@ -74,7 +74,7 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	if k.since != s.end || k.done.Proves() && len(k.exec.Active()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy
 	}
-	if !fulfils(k.done, s.policy) {
+	if !k.right.fulfils(k.done, s.policy) {
 		if !k.right.settle(lease.NoPolicy) {
 			return 0
 		}

@@ -35,6 +35,7 @@ type Config struct {
 // Rules are safety rules that a simulation may switch off, to check that it notices. Nothing but tests may set one.
 type Rules struct {
 	Deserted bool // nobody acts for a dead daemon
+	Once     bool // the keeper acts once for each end of the lease, also if the policy becomes stricter afterwards
 }
 
 // Guard makes the kernel silence this node's addresses when the lease ends. Renew sets for how long from now they may go on
@@ -114,11 +115,11 @@ func (r *Right) MustSettle() bool {
 	return r.unsettled()
 }
 
-func (r *Right) unsettled() bool { return r.ended() && !fulfils(r.done, r.lease.Policy()) }
+func (r *Right) unsettled() bool { return r.ended() && !r.fulfils(r.done, r.lease.Policy()) }
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
-func fulfils(done, policy lease.Policy) bool {
-	return done == policy || done.Proves() || done != lease.NoPolicy && policy == lease.PolicyIgnore
+func (r *Right) fulfils(done, policy lease.Policy) bool {
+	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
 }
 
 // ended says that there has been a lease, and that it is over. It needs the lock.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -19,12 +20,13 @@ type Memory struct {
 	snaps memorySnapshots
 
 	mu   sync.Mutex
-	hang chan struct{} // not nil while writes hang
-	full bool
+	hang chan struct{}   // not nil while writes hang
+	err  error           // of every write
+	keys map[string]bool // all that were written to store; true for a number
 }
 
 // NewMemory makes an empty disk.
-func NewMemory() *Memory { return &Memory{store: raft.NewInmemStore()} }
+func NewMemory() *Memory { return &Memory{store: raft.NewInmemStore(), keys: map[string]bool{}} }
 
 var errMemoryFull = fmt.Errorf("simulated disk: %w", ErrFull)
 
@@ -42,24 +44,55 @@ func (m *Memory) Hang(on bool) {
 }
 
 // Fill makes every write from now on fail for lack of space, or lets them succeed again.
-func (m *Memory) Fill(on bool) {
+func (m *Memory) Fill(on bool) { m.Fail(map[bool]error{true: errMemoryFull}[on]) }
+
+// Fail makes every write from now on fail with err, or lets them succeed again with nil.
+func (m *Memory) Fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.full = on
+	m.err = err
 }
 
-// write is called before each write: it waits while the disk hangs and fails if it is full.
+// Copy returns a new disk with the same content, as a cloned machine has.
+func (m *Memory) Copy() *Memory {
+	c := NewMemory()
+	m.mu.Lock()
+	c.keys = maps.Clone(m.keys)
+	m.mu.Unlock()
+	for key, number := range c.keys { // an InmemStore fails only for what it does not have
+		if k := []byte(key); number {
+			v, _ := m.store.GetUint64(k)
+			_ = c.store.SetUint64(k, v)
+		} else if v, err := m.store.Get(k); err == nil {
+			_ = c.store.Set(k, v)
+		}
+	}
+	first, _ := m.store.FirstIndex()
+	for e := new(raft.Log); m.store.GetLog(first, e) == nil; e, first = new(raft.Log), first+1 {
+		_ = c.store.StoreLog(e)
+	}
+	m.snaps.mu.Lock()
+	defer m.snaps.mu.Unlock()
+	c.snaps.meta, c.snaps.data = m.snaps.meta, m.snaps.data
+	return c
+}
+
+// note remembers a key for Copy.
+func (m *Memory) note(key []byte, number bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.keys[string(key)] = number
+}
+
+// write is called before each write: it waits while the disk hangs and fails if it is broken.
 func (m *Memory) write() error {
 	m.mu.Lock()
-	hang, full := m.hang, m.full
+	hang, err := m.hang, m.err
 	m.mu.Unlock()
 	if hang != nil {
 		<-hang
 	}
-	if full {
-		return errMemoryFull
-	}
-	return nil
+	return err
 }
 
 // memoryLog lets raft use a Memory for its log, its term and its votes.
@@ -81,6 +114,7 @@ func (l memoryLog) Set(k, v []byte) error {
 	if err := l.m.write(); err != nil {
 		return err
 	}
+	l.m.note(k, false)
 	return l.InmemStore.Set(k, v)
 }
 
@@ -88,6 +122,7 @@ func (l memoryLog) SetUint64(k []byte, v uint64) error {
 	if err := l.m.write(); err != nil {
 		return err
 	}
+	l.m.note(k, true)
 	return l.InmemStore.SetUint64(k, v)
 }
 

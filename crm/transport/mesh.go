@@ -20,6 +20,7 @@ import (
 type Mesh struct {
 	wire    Wire
 	name    string
+	rules   rules
 	taker   atomic.Pointer[func([]Datagram)]
 	changed chan struct{}
 	life    context.Context // ends with Close
@@ -55,12 +56,20 @@ type MeshOptions struct {
 	// Own are this node's addresses, at least one. Peers are those of the other nodes, as they were known last.
 	Own   []string
 	Peers map[string][]string
+
+	rules rules
+}
+
+// rules are what a simulation may switch off, to check that it notices the missing rule. The zero value keeps all of them.
+type rules struct {
+	oneLink bool // beats take only the best link
+	anyRun  bool // beats count whichever machine has sent them
 }
 
 // OpenMesh begins to use a Wire. The caller must call Close at the end, which closes the Wire too.
 func OpenMesh(w Wire, o MeshOptions) *Mesh {
 	m := &Mesh{
-		wire: w, name: o.Name, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
+		wire: w, name: o.Name, rules: o.rules, own: slices.Clone(o.Own), number: rand.Uint64(), changed: make(chan struct{}, 1),
 		peers: map[string]*peer{}, marks: map[uint32]*peer{},
 	}
 	m.life, m.end = context.WithCancel(context.Background())
@@ -212,7 +221,7 @@ func (m *Mesh) Send(node string, ch Channel, payload []byte) error {
 	m.mu.Lock()
 	var links []*link
 	if p := m.peers[node]; p != nil {
-		if links = p.links; ch != ChannelBeat {
+		if links = p.links; ch != ChannelBeat || m.rules.oneLink {
 			links = p.ranked()[:1]
 		}
 	}
@@ -270,7 +279,7 @@ func (m *Mesh) identify(d *Datagram, now time.Time) bool {
 		return true
 	}
 	l := p.linkFrom(d.Addr)
-	if d.Sender.Run != p.run && l == nil {
+	if d.Sender.Run != p.run && l == nil && !m.rules.anyRun {
 		return false // if it is the member after a restart, its probes will show that
 	}
 	d.From = p.name

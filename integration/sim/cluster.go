@@ -14,6 +14,7 @@ import (
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/store"
+	"systole/crm/transport"
 	"systole/integration/sim/fabric"
 )
 
@@ -21,13 +22,18 @@ import (
 type Options struct {
 	Seed  uint64
 	Nodes int           // 0 draws 3 … 5
+	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute
 
-	breaks func(*store.Config) // breaks a rule of the store, for mutants_test.go
-	breakN func(*node.Config)  // breaks a rule of the node
-	timing func(*lease.Timing) // breaks the timing
-	only   func(fault) bool    // the faults to use, nil for all
-	follow func(*trace)        // gets the trace at the beginning, to print it if the run is stuck
+	story  story // happens in place of the faults, the clients and the administrator
+	voters int   // how many nodes vote; 0 is all
+
+	breakM func(*transport.MeshOptions) // breaks a rule of the links
+	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
+	breakN func(*node.Config)           // breaks a rule of the node
+	timing func(*lease.Timing)          // breaks the timing
+	only   func(fault) bool             // the faults to use, nil for all
+	follow func(*trace)                 // gets the trace at the beginning, to print it if the run is stuck
 }
 
 // Report is what happened in one run.
@@ -53,6 +59,7 @@ type cluster struct {
 	breaks   func(*store.Config)
 	names    []string
 	machines map[string]*machine
+	links    int
 	fencing  bool
 	services []service
 	register register
@@ -73,6 +80,20 @@ func Run(o Options) Report {
 	c.form(ctx)
 	wg.Go(func() { c.watch(ctx) })
 	wg.Go(func() { c.revive(ctx) })
+	faults := 0
+	if o.story != nil {
+		c.tell(ctx, o.story)
+	} else if faults = c.underFaults(ctx, &wg); o.only == nil {
+		c.tell(ctx, c.anyStory())
+	}
+	cancel()
+	wg.Wait()
+	c.close()
+	return Report{Nodes: len(c.names), Fencing: c.fencing, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+}
+
+// underFaults is the first part of a usual run: faults, clients and the administrator, and then peace. It returns the number of faults.
+func (c *cluster) underFaults(ctx context.Context, wg *sync.WaitGroup) int {
 	clients, stop := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	for id := range 3 {
@@ -90,10 +111,7 @@ func Run(o Options) Report {
 	stop()
 	asking.Wait()
 	c.finish(ctx)
-	cancel()
-	wg.Wait()
-	c.close()
-	return Report{Nodes: len(c.names), Fencing: c.fencing, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+	return faults
 }
 
 // close ends all machines for good.
@@ -130,15 +148,23 @@ func newCluster(o Options) *cluster {
 		n = 3 + rng.IntN(3)
 	}
 	for i := range n {
-		name := string(rune('a' + i))
-		m := &machine{c: c, name: name, rate: 0.91 + 0.18*rng.Float64(), disk: store.NewMemory(), disks: 1, timing: c.timing, copies: make(map[thing]bool), orphans: make(map[string]*orphan)}
+		c.names = append(c.names, string(rune('a'+i)))
+	}
+	for _, name := range append(slices.Clone(c.names), spare) {
+		m := &machine{c: c, name: name, member: name, rate: 0.91 + 0.18*rng.Float64(), disk: store.NewMemory(), disks: 1, timing: c.timing, copies: make(map[thing]bool), orphans: make(map[string]*orphan)}
 		m.guard = &kernelGuard{w: c.world, m: m}
 		m.guard.timer = time.AfterFunc(time.Hour, m.guard.fall)
-		c.names = append(c.names, name)
 		c.machines[name] = m
 	}
 	c.services = firstServices(c.fencing, rng.IntN)
-	c.released()
+	if c.links = o.Links; c.links == 0 {
+		c.links = 1 + rng.IntN(3)/2
+	}
+	if c.links > 1 {
+		c.world.note("seeds with two links")
+	} else if o.story == nil { // the previous release has one link
+		c.released()
+	}
 	return c
 }
 
@@ -159,7 +185,7 @@ func (c *cluster) failed() bool {
 	return len(c.problems) > 0
 }
 
-// form boots the machines and makes all of them voters.
+// form boots the machines and makes them members.
 func (c *cluster) form(ctx context.Context) {
 	for i, n := range c.names {
 		m := c.machines[n]
@@ -177,13 +203,12 @@ func (c *cluster) form(ctx context.Context) {
 			continue
 		}
 		id := m.up().Store().ID()
-		for _, do := range []func() error{
-			func() error { return dc.up().Store().AddNonvoter(ctx, id, m.addr()) },
-			func() error { return dc.up().Store().Promote(ctx, id) },
-		} {
-			if err := do(); err != nil {
-				c.fail("%s cannot join: %v", n, err)
-			}
+		err := dc.up().Store().AddNonvoter(ctx, id, m.addr())
+		if err == nil && (c.opts.voters == 0 || i < c.opts.voters) {
+			err = dc.up().Store().Promote(ctx, id)
+		}
+		if err != nil {
+			c.fail("%s cannot join: %v", n, err)
 		}
 	}
 	if !c.until(30*time.Second, c.served) {

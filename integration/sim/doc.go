@@ -6,7 +6,8 @@
 // agents, the fencing devices, the kernel guard and the services themselves (world.go).
 // Each machine's clock is a little too fast or too slow.
 //
-// The seed decides the size of the cluster, whether it has fencing, and the mix of faults.
+// The seed decides the size of the cluster, whether it has fencing, whether it has two links (links.go), and the mix of faults.
+// Among them are defects of one protocol, of one direction, of large packets, of one link and of disks (halfbroken.go).
 // Meanwhile a simulated administrator works (admin.go, acts.go, configuring.go). He uses the
 // same API and the same functions as the tools: he changes, deletes and mistypes resources,
 // moves and cleans them up, sets policies, maintenance and detect-within, and empties a disk.
@@ -27,6 +28,10 @@
 //
 // Then all faults end, the administrator puts the configuration in order, and the cluster
 // must serve everything again and come to rest.
+//
+// Last, a story happens to the cluster at rest (stories.go): a minority of the machines stays half-broken, one link of two
+// fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
+// crash, all within 45 s (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //

@@ -37,6 +37,13 @@ const (
 	lateOrder     fault = "an order held back until its node is lost and back"
 	lostMove      fault = "a guest deleted while it moves live"
 	lostSource    fault = "daemon killed while its guest moves live"
+	halfNetwork   fault = "half-broken network"
+	halfDisk      fault = "half-broken disk"
+	halfBoot      fault = "boots half-broken"
+	oneLink       fault = "one link of two broken"
+	allDisks      fault = "all disks broken"
+	cloned        fault = "a copy of a member"
+	stricter      fault = "a stricter policy after the end of a lease"
 )
 
 var faultWeights = []struct {
@@ -45,6 +52,7 @@ var faultWeights = []struct {
 }{
 	{powerCut, 4}, {blackout, 1}, {daemonKill, 2}, {longKill, 1}, {quickKill, 4}, {planned, 2}, {isolation, 4}, {oneWay, 4}, {partition, 3}, {healing, 10},
 	{weather, 4}, {hungDisk, 3}, {slowDisk, 2}, {agents, 2}, {devices, 2}, {handOver, 2}, {restartVoters, 4}, {lateAnswer, 2}, {slowVote, 2}, {lostSilence, 3}, {lateOrder, 2}, {lostMove, 2}, {lostSource, 2},
+	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -52,20 +60,20 @@ func (c *cluster) injectFaults(ctx context.Context) (faults int) {
 	weights := make([]int, len(faultWeights))
 	total := 0
 	for i, d := range faultWeights {
-		if c.opts.only != nil && !c.opts.only(d.fault) {
+		if c.opts.only != nil && !c.opts.only(d.fault) || c.links == 1 && (d.fault == oneLink || d.fault == cloned) {
 			continue
 		}
 		weights[i] = d.weight * c.rng.IntN(3) // the seed decides which faults are frequent
-		if d.fault == healing || c.opts.only != nil {
+		if d.fault == healing || d.fault == oneLink || c.opts.only != nil {
 			weights[i] = d.weight
 		}
 		total += weights[i]
 	}
 	for end := time.Now().Add(c.opts.Time); time.Now().Before(end) && !c.failed(); {
-		draw := c.rng.IntN(total)
+		lot := c.rng.IntN(total)
 		i := 0
-		for draw >= weights[i] {
-			draw -= weights[i]
+		for lot >= weights[i] {
+			lot -= weights[i]
 			i++
 		}
 		if c.inject(ctx, faultWeights[i].fault) {
@@ -133,7 +141,27 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		c.net.Partition(left, right)
 	case healing:
 		c.net.HealAll()
-		victim.drive().Hang(false)
+		c.repair()
+	case halfNetwork:
+		victim.impair(draw(c, networkDefects), fabric.AllLinks)
+	case halfDisk:
+		victim.impair(draw(c, diskDefects), fabric.AllLinks)
+	case halfBoot:
+		c.reboot(victim.name)
+		victim.impair(draw(c, defects), fabric.AllLinks)
+	case oneLink:
+		victim.impair(draw(c, networkDefects), c.anyLink())
+	case allDisks:
+		d := draw(c, diskDefects)
+		for _, n := range c.names {
+			c.machines[n].impair(d, fabric.AllLinks)
+		}
+		time.Sleep(time.Duration(c.rng.IntN(4000)) * time.Millisecond)
+		c.repair()
+	case cloned:
+		return c.briefCopy(victim)
+	case stricter:
+		return c.stricterPolicy(ctx)
 	case weather:
 		c.net.SetFaults(fabric.Faults{
 			Delay: time.Duration(c.rng.IntN(15)) * time.Millisecond, Jitter: time.Duration(1+c.rng.IntN(25)) * time.Millisecond,
@@ -269,6 +297,7 @@ func (c *cluster) split() (dc *machine, kept, away []*machine) {
 		return nil, nil, nil
 	}
 	c.net.HealAll()
+	c.repair()
 	order := c.rng.Perm(len(c.names))
 	for _, i := range order {
 		m := c.machines[c.names[i]]
@@ -354,13 +383,13 @@ func (c *cluster) wake(m *machine) {
 func (c *cluster) heal(ctx context.Context) {
 	c.trace.add("", "all faults end")
 	c.net.HealAll()
+	c.repair()
 	c.net.SetFaults(fabric.Faults{Delay: 200 * time.Microsecond})
 	c.world.mu.Lock()
 	c.world.agentFaults, c.world.fence = agentFaults{}, deviceFaults{}
 	c.world.mu.Unlock()
 	for _, n := range c.names {
 		m := c.machines[n]
-		m.drive().Hang(false)
 		if m.nextTiming() != c.timing { // in the end all nodes must have the same
 			m.setTiming(c.timing)
 			m.kill()

@@ -66,13 +66,16 @@ func (c *cluster) ban(ctx context.Context, pattern, on string) error {
 
 // change changes the CIB through the DC.
 func (c *cluster) change(ctx context.Context, ops ...command.Op) error {
-	dc := c.dc()
-	if dc == nil {
+	var d *daemon
+	if dc := c.dc(); dc != nil {
+		d = dc.up()
+	}
+	if d == nil {
 		return errors.New("no DC")
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	reply, err := dc.up().Store().Propose(ctx, command.Entry{
+	reply, err := d.Store().Propose(ctx, command.Entry{
 		Kind: command.KindCIB, Time: time.Now(), User: "admin", Client: "sim", Origin: "sim", Change: &command.Change{Ops: ops},
 	})
 	if err != nil {

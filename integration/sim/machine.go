@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -18,7 +19,6 @@ import (
 	"systole/crm/scheduler"
 	"systole/crm/status"
 	"systole/crm/store"
-	"systole/crm/transport"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )
@@ -26,9 +26,10 @@ import (
 // machine is one simulated computer. Its disk survives a power cut. The files in /run, and what its
 // agents started, survive only a restart of the daemon.
 type machine struct {
-	c    *cluster
-	name string
-	rate float64 // of its clock: 1 is exact
+	c      *cluster
+	name   string
+	member string  // the name of its node: its own, unless it runs a copy
+	rate   float64 // of its clock: 1 is exact
 
 	// guarded by world.mu
 	on      bool
@@ -46,6 +47,7 @@ type machine struct {
 
 	mu     sync.Mutex // guards what follows; never held while waiting
 	disk   *store.Memory
+	defect fabric.Defect
 	disks  int          // how many it has had
 	out    bool         // it was taken out of the cluster
 	timing lease.Timing // of its next daemon
@@ -182,6 +184,7 @@ func (m *machine) end(politely bool) {
 	} else {
 		m.c.net.PowerOff(m.addr())
 	}
+	d.config.Fabric.Close() // a Mesh has goroutines
 	m.drive().Hang(false)
 	d.dead.Store(true)
 	d.stop()
@@ -196,20 +199,16 @@ func (m *machine) end(politely bool) {
 // start starts the daemon on a machine that is on.
 func (m *machine) start(first *cib.CIB) {
 	m.relieve()
-	m.drive().Hang(false)
+	m.spoilDisk()
 	c := m.c
-	f := c.net.Attach(m.addr(), m.name)
+	f := c.net.Attach(m.addr(), m.member)
 	sc := store.Config{Memory: m.drive(), Incarnation: fmt.Sprint(m.disks), Bootstrap: first}
 	if c.breaks != nil {
 		c.breaks(&sc)
 	}
 	dead := new(atomic.Bool)
-	var net transport.Fabric = f
-	if m.outdated() {
-		net = oldFabric{f}
-	}
 	nc := node.Config{
-		Name: m.name, Cluster: "sim", Fabric: net, Clock: m.clock, Timing: m.nextTiming(), Planner: planner(),
+		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: planner(),
 		Log:      slog.New(&listener{m: m}),
 		Store:    sc,
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
@@ -225,19 +224,35 @@ func (m *machine) start(first *cib.CIB) {
 	n, err := node.New(nc)
 	if err != nil {
 		c.fail("%s does not start: %v", m.name, err)
-		f.Close()
+		nc.Fabric.Close()
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, config: nc}
-	go func() { d.ended <- n.Run(ctx) }()
+	go func() {
+		err := n.Run(ctx)
+		if d.ended <- err; m.up() == d {
+			m.died(err)
+		}
+	}()
 	m.mu.Lock()
 	m.daemon, m.due = d, time.Time{}
 	newcomer := m.disks > 1
 	m.mu.Unlock()
+	m.spoilDisk()
 	if newcomer { // the first disks were taken in by form
 		go m.enter(d)
 	}
+}
+
+// died handles a daemon that has ended by itself. Only a failed write is a reason for that.
+func (m *machine) died(err error) {
+	m.c.trace.add(m.name, "the daemon ends: %v", err)
+	if !errors.Is(err, store.ErrCorrupt) && !errors.Is(err, store.ErrFull) {
+		m.c.fail("the daemon of %s has ended: %v", m.name, err)
+	}
+	m.comeBack(time.Now().Add(2 * time.Second))
+	m.kill()
 }
 
 // planner calls the scheduler as systoled does.

@@ -3,13 +3,17 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/store"
+	"systole/crm/transport"
+	"systole/integration/sim/fabric"
 )
 
 // TestMutants breaks the product on purpose, one rule at a time. The simulation must notice
@@ -18,9 +22,10 @@ func TestMutants(t *testing.T) {
 	first := setting(t, "SYSTOLE_SIM_SEED", 1)
 	for _, m := range []struct {
 		name   string
+		in     string // the package that has the rule; "" is store
 		timing func(*lease.Timing)
-		node   bool    // the rule is in crm/node, not in crm/store
 		only   []fault // inject only faults that can show the break, to save time
+		with   Options // or tell a story that shows it
 	}{
 		{name: "lead without a lease"},
 		{name: "act without a barrier", only: []fault{weather, powerCut, lostSilence, quickKill, healing}},
@@ -28,31 +33,36 @@ func TestMutants(t *testing.T) {
 		{name: "heartbeat fast path", only: []fault{slowVote}},
 		{name: "a grant counts from its arrival", only: []fault{lateAnswer}},
 		{name: "start before proof", timing: func(t *lease.Timing) { t.DetectWithin = 3 * t.Beat }},
-		{name: "an order has no end", node: true, only: []fault{lateOrder}},
-		{name: "a migration comes unannounced", node: true, only: []fault{lostMove}},
-		{name: "nobody acts for a dead daemon", node: true, only: []fault{longKill}},
+		{name: "an order has no end", in: "node", only: []fault{lateOrder}},
+		{name: "a migration comes unannounced", in: "node", only: []fault{lostMove}},
+		{name: "nobody acts for a dead daemon", in: "node", only: []fault{longKill}},
 		{name: "the former DC's services are forgotten", timing: func(t *lease.Timing) { t.FormerDC = 0 }, only: []fault{isolation, lostSilence, daemonKill, healing}},
 		{name: "node lease longer than the detection", timing: func(t *lease.Timing) { t.NodeLease = 4 * t.DetectWithin }},
+		{name: "a deaf node is alive", in: "lease", with: Options{story: lastingDefects(fabric.NoDatagramsIn, false, atAllBoot)}},
+		{name: "a node that does no work is alive", in: "lease", with: Options{Links: 1, story: lastingDefects(fabric.NoStreams, false, atWork)}},
+		{name: "a DC never steps down", in: "lease", with: Options{Links: 1, story: lastingDefects(fabric.NoStreams, true, atWork)}},
+		{name: "beats take one link", in: "transport", with: Options{Links: 2, story: brokenLink(fabric.Unplugged, false, 1)}},
+		{name: "a copy's beats count", in: "transport", with: Options{Links: 2, story: lastingCopy(false)}},
+		{name: "a stricter policy is only promised", in: "node", with: Options{story: strictStory}},
+		{name: "a voter leaves with its vote", in: "node", with: Options{Nodes: 5, voters: 3, story: votersLeave}},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			began := time.Now()
 			for seed := first; seed < first+mutantSeeds; seed++ {
-				o := Options{Seed: seed, Nodes: 3, timing: m.timing}
+				o := m.with
+				o.Seed, o.Nodes, o.timing = seed, cmp.Or(o.Nodes, 3), m.timing
 				switch {
-				case m.node:
+				case m.in == "lease":
+					o.timing = func(t *lease.Timing) { lease.Break(t, m.name) }
+				case m.in == "transport":
+					o.breakM = func(o *transport.MeshOptions) { transport.Break(o, m.name) }
+				case m.in == "node":
 					o.breakN = func(c *node.Config) { node.Break(c, m.name) }
 				case m.timing == nil:
 					o.breaks = func(c *store.Config) { store.Break(c, m.name) }
 				}
 				if m.only != nil {
-					o.only = func(f fault) bool {
-						for _, k := range m.only {
-							if f == k {
-								return true
-							}
-						}
-						return false
-					}
+					o.only = func(f fault) bool { return slices.Contains(m.only, f) }
 				}
 				if r := bubble(t, o); len(r.Problems) > 0 {
 					fmt.Printf("%-40s noticed with seed %d after %.1f s: %s\n", m.name, seed, time.Since(began).Seconds(), r.Problems[0])

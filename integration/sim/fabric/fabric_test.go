@@ -150,3 +150,36 @@ func TestDatagrams(t *testing.T) {
 		}
 	})
 }
+
+func TestDefectOfOneLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := New(1)
+		a, b := Wire{n.Attach("a:1", "a")}, Wire{n.Attach("b:1", "b")}
+		defer a.Close()
+		defer b.Close()
+		n.ImpairLink("b:1", 2, SmallPackets)
+		in, full := b.Datagrams(transport.ChannelBeat), make([]byte, transport.MaxDatagram)
+		b.Listener(transport.ProtoRaft)
+		for _, c := range []struct {
+			to      string
+			payload []byte
+			passes  bool
+		}{{"b:1", full, true}, {"b:2", full[:100], true}, {"b:2", full, false}} {
+			a.SendTo(c.to, transport.ChannelProbe, c.payload)
+			if arrived := len(in) == 1; arrived != c.passes {
+				t.Errorf("a datagram of %d bytes to %s arrives: %v", len(c.payload), c.to, arrived)
+			} else if arrived {
+				<-in
+			}
+			s, err := a.DialAddr(t.Context(), c.to, "b", transport.ProtoRaft)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Write(c.payload)
+			time.Sleep((userTimeout + 1) * time.Second)
+			if _, err := s.Write(c.payload); (err == nil) != c.passes {
+				t.Errorf("a stream to %s after a write of %d bytes: %v", c.to, len(c.payload), err)
+			}
+		}
+	})
+}

@@ -1,5 +1,5 @@
 // Package fabric simulates the network between the nodes of a cluster, in memory and in one
-// process. [Network.Attach] gives each node a [transport.Fabric]. Tests set faults on the
+// process. [Network.Attach] gives each node a [transport.Fabric], and [Wire] gives it several links. Tests set faults on the
 // [Network]: loss, duplication, delay, cuts in one or both directions, defects of one machine, crashes and power cuts.
 // integration/sim and the tests of crm packages use it.
 //
@@ -45,7 +45,9 @@ type Network struct {
 	barred map[string]bool // addresses whose connections peers refuse
 	conns  map[*conn]bool
 
-	defects map[string]Defect // by address
+	defects map[string]impairment // by address
+	filter  func(to string, payload []byte) bool
+	runs    uint64 // how many nodes were attached
 }
 
 type link struct{ from, to string }
@@ -58,7 +60,7 @@ func New(seed uint64) *Network {
 		homes: make(map[string]string),
 		cuts:  make(map[link]bool),
 		holds: make(map[link]bool), barred: make(map[string]bool),
-		conns: make(map[*conn]bool), defects: make(map[string]Defect),
+		conns: make(map[*conn]bool), defects: make(map[string]impairment),
 	}
 }
 
@@ -75,7 +77,8 @@ func (n *Network) Attach(addr, name string) *Node {
 	if old := n.nodes[addr]; old != nil {
 		panic(fmt.Sprintf("fabric: %s is still attached at %s", old.name, addr))
 	}
-	n.nodes[addr] = node
+	n.runs++
+	n.nodes[addr], node.sender = node, transport.Sender{Mark: transport.MarkOf(name), Run: n.runs}
 	if n.homes[name] == "" {
 		n.homes[name] = addr
 	}

@@ -13,11 +13,12 @@ import (
 
 // Node is one node's end of the simulated network. It implements transport.Fabric.
 type Node struct {
-	net  *Network
-	addr string
-	name string
-	done chan struct{}
-	once sync.Once
+	net    *Network
+	addr   string
+	name   string
+	sender transport.Sender
+	done   chan struct{}
+	once   sync.Once
 
 	mu        sync.Mutex
 	listeners map[transport.Proto]*listener
@@ -43,6 +44,10 @@ func (n *Node) Listener(p transport.Proto) net.Listener {
 
 // DialAddr opens a stream to an address. It waits while there is a cut, until ctx ends.
 func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Proto) (net.Conn, error) {
+	return n.dial(ctx, addr, AllLinks, name, p)
+}
+
+func (n *Node) dial(ctx context.Context, addr string, over Link, name string, p transport.Proto) (net.Conn, error) {
 	fail := func(why string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "fabric", Addr: address(addr), Err: fmt.Errorf("%s: %s", p, why)}
 	}
@@ -62,8 +67,7 @@ func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Prot
 		}
 		n.net.mu.Lock()
 		peer := n.net.nodes[addr]
-		through := n.net.open(n.addr, addr) && n.net.open(addr, n.addr) &&
-			n.net.spared(n.addr, addr, NoStreamsOut, NoStreamsIn) && n.net.spared(n.addr, addr, NoStreams, NoStreams)
+		through := n.net.open(n.addr, addr) && n.net.open(addr, n.addr) && n.net.spared(n.addr, addr, over, dials)
 		barred := n.addr != addr && (n.net.barred[n.addr] || n.net.barred[addr])
 		n.net.mu.Unlock()
 		if through && peer != nil {
@@ -73,7 +77,7 @@ func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Prot
 			if name != "" && name != peer.name {
 				return fail("the peer is " + peer.name + ", not " + name)
 			}
-			return peer.accept(n, p)
+			return peer.accept(n, over, p)
 		}
 		select { // then try again, as TCP repeats its SYN
 		case <-time.After(Retransmit):
@@ -86,7 +90,7 @@ func (n *Node) DialAddr(ctx context.Context, addr, name string, p transport.Prot
 }
 
 // accept puts the other end of a new stream into the listener's backlog.
-func (n *Node) accept(from *Node, p transport.Proto) (net.Conn, error) {
+func (n *Node) accept(from *Node, over Link, p transport.Proto) (net.Conn, error) {
 	refused := &net.OpError{Op: "dial", Net: "fabric", Addr: address(n.addr), Err: fmt.Errorf("%s: connection refused", p)}
 	n.mu.Lock()
 	l := n.listeners[p]
@@ -94,7 +98,7 @@ func (n *Node) accept(from *Node, p transport.Proto) (net.Conn, error) {
 	if l == nil {
 		return nil, refused
 	}
-	near, far := newStream(n.net, from, n)
+	near, far := newStream(n.net, from, n, over)
 	select {
 	case <-l.done:
 	case <-n.done:
@@ -112,8 +116,13 @@ func (n *Node) accept(from *Node, p transport.Proto) (net.Conn, error) {
 
 // SendTo sends a datagram to an address.
 func (n *Node) SendTo(addr string, ch transport.Channel, payload []byte) error {
-	if len(payload) > transport.MaxDatagram {
-		return fmt.Errorf("a datagram to %s has %d bytes; the limit is %d", addr, len(payload), transport.MaxDatagram)
+	return n.send(addr, AllLinks, ch, transport.Datagram{Payload: payload})
+}
+
+// send sends a datagram to the queue ch of an address.
+func (n *Node) send(addr string, over Link, ch transport.Channel, g transport.Datagram) error {
+	if len(g.Payload) > transport.MaxDatagram {
+		return fmt.Errorf("a datagram to %s has %d bytes; the limit is %d", addr, len(g.Payload), transport.MaxDatagram)
 	}
 	select {
 	case <-n.done:
@@ -124,22 +133,26 @@ func (n *Node) SendTo(addr string, ch transport.Channel, payload []byte) error {
 	if lost || n.net.noUDP() {
 		return nil
 	}
-	n.net.deliver(n.addr, addr, ch, slices.Clone(payload), d)
+	n.net.deliver(n.addr, addr, over, ch, g, d)
 	if again {
-		n.net.deliver(n.addr, addr, ch, slices.Clone(payload), 2*d)
+		n.net.deliver(n.addr, addr, over, ch, g, 2*d)
 	}
 	return nil
 }
 
 // deliver delivers a datagram after its delay, if there is no cut then.
-func (n *Network) deliver(from, to string, ch transport.Channel, payload []byte, after time.Duration) {
+func (n *Network) deliver(from, to string, over Link, ch transport.Channel, g transport.Datagram, after time.Duration) {
+	g.Addr, g.Payload = over.at(from), slices.Clone(g.Payload)
 	arrive := func() {
 		n.mu.Lock()
 		peer := n.nodes[to]
-		through, sender := n.open(from, to) && n.spared(from, to, NoDatagramsOut, NoDatagramsIn), n.nameAt(from)
+		through := n.open(from, to) && n.spared(from, to, over, datagrams.sized(len(g.Payload))) && (n.filter == nil || !n.filter(to, g.Payload))
+		if over == AllLinks { // otherwise the Mesh finds that out
+			g.From = n.nameAt(from)
+		}
 		n.mu.Unlock()
 		if peer != nil && through {
-			peer.queue(ch).put(transport.Datagram{From: sender, Addr: from, Payload: payload})
+			peer.queue(ch).put(g)
 		}
 	}
 	if after == 0 {

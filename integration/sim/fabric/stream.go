@@ -17,19 +17,24 @@ type conn struct {
 	net   *Network
 	owner *Node
 	peer  *Node
+	over  Link
 	in    *half
 	other *conn
 	held  bool // by HoldOpen; guarded by net.mu
 }
 
 // newStream makes both ends of a stream from one node to another.
-func newStream(n *Network, from, to *Node) (near, far *conn) {
-	near = &conn{net: n, owner: from, peer: to, in: newHalf()}
-	far = &conn{net: n, owner: to, peer: from, in: newHalf()}
+func newStream(n *Network, from, to *Node, over Link) (near, far *conn) {
+	near = &conn{net: n, owner: from, peer: to, over: over, in: newHalf()}
+	far = &conn{net: n, owner: to, peer: from, over: over, in: newHalf()}
 	near.other, far.other = far, near
 	n.mu.Lock()
 	n.conns[near], n.conns[far] = true, true
 	n.mu.Unlock()
+	if over != AllLinks {
+		near.keepAlive(0)
+		far.keepAlive(0)
+	}
 	return near, far
 }
 
@@ -192,7 +197,7 @@ func (c *conn) ended() bool {
 func (c *conn) through(from, to *Node) bool {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
-	return !c.held && c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}] && c.net.spared(from.addr, to.addr, NoStreams, NoStreams)
+	return !c.held && c.net.open(from.addr, to.addr) && !c.net.holds[link{from.addr, to.addr}] && c.net.spared(from.addr, to.addr, c.over, segments)
 }
 
 // rebooted says whether the peer has rebooted and no longer knows this stream.
@@ -227,10 +232,13 @@ func (c *conn) end(politely bool) {
 	h.mu.Unlock()
 }
 
+// PeerRun is the run of the daemon at the other end; see transport.Wire.
+func (c *conn) PeerRun() uint64 { return c.peer.sender.Run }
+
 // PeerName is the other end's node name; see transport.PeerName.
 func (c *conn) PeerName() string     { return c.peer.name }
-func (c *conn) LocalAddr() net.Addr  { return address(c.owner.addr) }
-func (c *conn) RemoteAddr() net.Addr { return address(c.peer.addr) }
+func (c *conn) LocalAddr() net.Addr  { return address(c.over.at(c.owner.addr)) }
+func (c *conn) RemoteAddr() net.Addr { return address(c.over.at(c.peer.addr)) }
 
 func (c *conn) SetDeadline(t time.Time) error {
 	c.SetReadDeadline(t)

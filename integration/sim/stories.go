@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/lease"
+	"systole/integration/sim/fabric"
+)
+
+// story is something that happens to a cluster at rest, while a majority stays healthy. It checks that the site runs.
+type story func(*cluster, context.Context)
+
+// tell lets a story happen, and then ends its faults.
+func (c *cluster) tell(ctx context.Context, s story) {
+	c.heal(ctx)
+	c.calm(ctx)
+	if c.failed() {
+		return
+	}
+	s(c, ctx)
+	c.heal(ctx)
+	c.converge(ctx)
+}
+
+// calm waits until the cluster has been at rest for longer than anything lasts that earlier faults have begun: a planned
+// restart, a hung disk, a slow fence device.
+func (c *cluster) calm(ctx context.Context) {
+	time.Sleep(4*time.Second + time.Duration(c.rng.IntN(1000))*time.Millisecond)
+	c.converge(ctx)
+}
+
+// anyStory draws the story with which a seed ends.
+func (c *cluster) anyStory() story {
+	withDC := c.rng.IntN(2) == 0
+	switch kind := c.rng.IntN(4); {
+	case c.links > 1 && kind == 0:
+		return brokenLink(draw(c, networkDefects), withDC, c.anyLink())
+	case c.links > 1 && kind == 1:
+		return lastingCopy(withDC)
+	}
+	return lastingDefects(draw(c, defects), withDC, draw(c, onsets))
+}
+
+func (c *cluster) anyLink() fabric.Link { return fabric.Link(1 + c.rng.IntN(c.links)) }
+
+// votersLeave is the story of a majority of the voters that shut down one after the other. It needs nodes without a vote.
+func votersLeave(c *cluster, ctx context.Context) {
+	for _, n := range c.names[:c.opts.voters/2+1] {
+		if err := c.machines[n].up().Leave(ctx); err != nil {
+			c.fail("%s cannot shut down: %v", n, err)
+		}
+		c.machines[n].powerOff()
+		time.Sleep(time.Second)
+	}
+	c.mustWork(ctx, "a majority of the first voters has shut down")
+}
+
+// strictStory is stricterPolicy as a story.
+func strictStory(c *cluster, ctx context.Context) {
+	if slices.Contains(c.world.where("fs1"), c.dc().name) {
+		c.dc().up().Store().HandOver(ctx)
+		c.calm(ctx)
+	}
+	if !c.stricterPolicy(ctx) {
+		c.fail("the policy cannot be changed: %s", c.describe())
+	}
+}
+
+// stricterPolicy lets a node's lease end under the policy freeze. Then the node learns that the policy is stop, and promises
+// that to the DC, but gets no grant. When it is cut off, the DC relies on the promise.
+func (c *cluster) stricterPolicy(ctx context.Context) bool {
+	on := c.world.where("fs1")
+	if dc, _, _ := c.split(); dc == nil || len(on) != 1 || on[0] == dc.name {
+		return false
+	}
+	m := c.machines[on[0]]
+	defer c.pauseClients()()
+	policy := func(p string) bool {
+		defer time.Sleep(time.Second)
+		return c.change(ctx, command.Op{Kind: cib.OpModify, Section: "crm_config", Data: `<nvpair id="o-1" value="` + p + `"/>`}) == nil
+	}
+	if !policy("freeze") {
+		return false
+	}
+	c.net.Filter(func(to string, payload []byte) bool {
+		messages, _ := lease.Decode(payload) // a probe has none
+		return to == m.addr() && slices.ContainsFunc(messages, func(m lease.Message) bool { _, is := m.(lease.Grant); return is })
+	})
+	defer c.net.Filter(nil)
+	time.Sleep(time.Second)
+	if !policy("stop") {
+		return false
+	}
+	time.Sleep(3 * time.Second) // the node keeps its old promise for that long
+	c.net.Isolate(m.addr())
+	c.until(7*time.Second, func() bool { return !slices.Contains(c.world.where("fs1"), m.name) })
+	return true
+}
