@@ -40,6 +40,16 @@ func (a AgentID) String() string {
 	return string(a.Class) + ":" + a.Provider + ":" + a.Type
 }
 
+// ParseAgentID reads what [AgentID.String] writes. Only agents of OCF have a provider, and they must have one.
+func ParseAgentID(s string) (_ AgentID, ok bool) {
+	class, rest, ok := strings.Cut(s, ":")
+	if Class(class) != ClassOCF {
+		return AgentID{Class: Class(class), Type: rest}, ok
+	}
+	provider, typ, ok := strings.Cut(rest, ":")
+	return AgentID{Class: ClassOCF, Provider: provider, Type: typ}, ok
+}
+
 // Action is what an agent is asked to do (OCF RA API 1.1, "Actions").
 type Action string
 
@@ -116,6 +126,17 @@ const (
 	DegradedPromoted Code = 191
 	CodeNone         Code = 193
 )
+
+// Plain returns the code without its warning: a degraded service counts as running.
+func (c Code) Plain() Code {
+	switch c {
+	case Degraded:
+		return OK
+	case DegradedPromoted:
+		return RunningPromoted
+	}
+	return c
+}
 
 // Status says how the execution itself ended, whatever the agent's exit code was. The numbers are Pacemaker's
 // values of op-status in an lrm_rsc_op.

@@ -67,7 +67,7 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 		return nil
 	}
 	for r := range command.RecordsIn(root) {
-		if slow := controller.SlowToStop(r); r.Promise.GiveUp > 0 && len(slow) > 0 {
+		if slow := r.SlowToStop(); r.Promise.GiveUp > 0 && len(slow) > 0 {
 			out = append(out, Wait{Node: r.Name, Bound: r.Promise.GiveUp.String(), Resources: slow})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -80,6 +81,22 @@ func (r NodeRecord) MayRun() (ids []string) {
 		}
 	}
 	return ids
+}
+
+// SlowToStop lists the resources that run on the node and that the end of its lease does not silence at once.
+// If the node is lost without fencing, they start elsewhere only after the give-up bound.
+func (r NodeRecord) SlowToStop() []string {
+	return slices.DeleteFunc(r.MayRun(), func(id string) bool { return r.History(id).SilencedBy(r.Incarnation) })
+}
+
+// RunsAnything says whether a resource is recorded as running on the node.
+func (r NodeRecord) RunsAnything() bool {
+	for h := range r.Histories() {
+		if h.Last().Running() {
+			return true
+		}
+	}
+	return false
 }
 
 // ForgetHistory returns the entry that deletes the history of a resource on a node.

@@ -3,6 +3,7 @@ package command
 import (
 	"iter"
 	"slices"
+	"strconv"
 	"time"
 
 	"systole/crm/cib"
@@ -47,4 +48,61 @@ func IsWitness(node *cib.Element) bool {
 	possible := effective.OnlySets(nil, time.Time{}).Possible(model.Sets(node, "instance_attributes"))
 	marks := possible["witness"]
 	return len(marks) > 0 && !slices.ContainsFunc(marks, func(value string) bool { return !cib.True(value) })
+}
+
+// AddNode returns the operation that adds a node to the configuration, or changes whether it is a witness. It returns
+// false if there is nothing to change. The operation is valid only for this version of the CIB.
+func AddNode(c *cib.CIB, name string, witness bool) (_ Op, needed bool) {
+	kind, node := cib.OpCreate, cib.New("node", "id", nextNodeID(c), "uname", name)
+	for known := range c.Section("nodes").Each("node") {
+		if known.Get("uname") == name {
+			kind, node = cib.OpReplace, known
+		}
+	}
+	return Op{Kind: kind, Section: "nodes", Data: AsWitness(node, witness).String()}, kind == cib.OpCreate || IsWitness(node) != witness
+}
+
+// MadeWitness says whether a node has the attributes that [AsWitness] adds.
+func MadeWitness(node *cib.Element) bool { return node.Find(witnessSet(node)) != nil }
+
+// witnessAttrs are the attributes that keep resources and probes away from a witness.
+var witnessAttrs = []struct{ name, value string }{{"standby", "true"}, {"witness", "true"}, {"resource-discovery-enabled", "false"}}
+
+// AsWitness returns a node's element of the CIB with the attributes of a witness, or without them.
+func AsWitness(node *cib.Element, witness bool) *cib.Element {
+	kept := node.WithChildren()
+	for _, set := range node.Children() {
+		var pairs []*cib.Element
+		for _, nv := range set.Children() {
+			if set.Name() != "instance_attributes" || !slices.ContainsFunc(witnessAttrs, func(a struct{ name, value string }) bool { return a.name == nv.Get("name") }) {
+				pairs = append(pairs, nv)
+			}
+		}
+		if len(pairs) > 0 {
+			kept = kept.Append(set.WithChildren(pairs...))
+		}
+	}
+	if !witness {
+		return kept
+	}
+	id := witnessSet(node)
+	set := cib.New("instance_attributes", "id", id)
+	for _, a := range witnessAttrs {
+		set = set.Append(cib.New("nvpair", "id", id+"-"+a.name, "name", a.name, "value", a.value))
+	}
+	return kept.Append(set)
+}
+
+// witnessSet is the id of the set that holds a node's witnessAttrs.
+func witnessSet(node *cib.Element) string { return "witness-" + node.ID() }
+
+// nextNodeID returns a free id for a node: the largest number in use, plus one.
+func nextNodeID(c *cib.CIB) string {
+	most := 0
+	for e := range c.Section("nodes").Each("node") {
+		if n, err := strconv.Atoi(e.ID()); err == nil {
+			most = max(most, n)
+		}
+	}
+	return strconv.Itoa(most + 1)
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -276,4 +277,24 @@ func (r Result) countFailure(state *cib.Element) *cib.Element {
 		return state
 	}
 	return AttrChange{Name: "last-failure-" + of, Value: strconv.FormatInt(r.LastChange.Unix(), 10)}.apply(state)
+}
+
+// ResultOf makes the log's record of an operation, still without its outcome.
+func ResultOf(op resources.Op, key string) Result {
+	return Result{
+		Resource: cmp.Or(op.Instance, op.Resource), Class: string(op.Agent.Class), Provider: op.Agent.Provider, Type: op.Agent.Type,
+		Operation: string(op.Action), IntervalMS: op.Interval.Milliseconds(), Key: key,
+	}
+}
+
+// MigrationEnds returns the attributes that name source and target of a live migration. Every record of the migration
+// must have them.
+func MigrationEnds(op resources.Op) map[string]string {
+	ends := map[string]string{}
+	for _, name := range []string{"migrate_source", "migrate_target"} {
+		if v := op.Meta[name]; v != "" {
+			ends[name] = v
+		}
+	}
+	return ends
 }

@@ -10,16 +10,6 @@ import (
 // is kept, and nothing happens as long as they are unmanaged. When a plan wants to start one of them on another node, the node
 // that left counts as lost first: it is fenced, or the cluster waits for the proof that it is silent.
 
-// runsAnything says whether a resource is recorded as running on a node.
-func runsAnything(r command.NodeRecord) bool {
-	for h := range r.Histories() {
-		if h.Last().Running() {
-			return true
-		}
-	}
-	return false
-}
-
 // claim finds the first resource that a plan starts or promotes although it still runs on a node that has left.
 // Instances of a clone do not count: they may run on several nodes.
 func (c *Controller) claim(g *transition.Graph) (node, resource string) {

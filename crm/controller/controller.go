@@ -42,12 +42,9 @@ const (
 // String is the word used in logs and the API.
 func (s State) String() string { return [...]string{"off", "waiting", "idle", "running"}[s] }
 
-// Times that have no option of their own.
-const (
-	// holdOff is the pause before the next plan after an order or a proposal was refused. Without it
-	// a refusal could cause a new plan every millisecond. One second is still "at once" for people.
-	holdOff = time.Second
-)
+// holdOff is the pause before the next plan after an order or a proposal was refused. Without it
+// a refusal could cause a new plan every millisecond. One second is still "at once" for people.
+const holdOff = time.Second
 
 // Controller is the DC's state machine. The zero value is not usable; see [New].
 type Controller struct {
@@ -76,7 +73,7 @@ type Controller struct {
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
 	fenceAttempts map[string]*attempts
 	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
-	starving      []*starving
+	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
 
 	now     time.Time // of the Step under way
@@ -100,7 +97,7 @@ func New(node string, plan Planner) *Controller {
 func (c *Controller) Step(e Event, now time.Time) []Effect {
 	c.effects, c.now = nil, now
 	if el, ok := e.(Elected); ok {
-		c.elected(el, now)
+		c.elected(el)
 	}
 	if c.state == Off {
 		if w, ok := e.(LeaseWithheld); ok {
@@ -121,7 +118,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		m.promise, m.quorumWithout = e.Promise, e.QuorumWithout
 	case NodeLoad:
 		m := c.member(e.Node)
-		m.load, m.loadAt = e.Load, now
+		m.load, m.loadAt = e.Load, c.now
 	case NodeLost:
 		c.nodeLost(e)
 	case NodeSilenced:
@@ -135,8 +132,6 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		delete(c.nodes, e.Node)
 	case OrderRefused:
 		c.refused(e)
-	case Done:
-		c.done(e)
 	case Written:
 		if c.run != nil {
 			c.run.written = append(c.run.written, e)
@@ -144,20 +139,17 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case Hearing:
 		c.heard(e)
 	case LeaseWithheld:
-		c.starving = append(c.starving, &starving{LeaseWithheld: e, since: now})
+		c.watchdogWaits = append(c.watchdogWaits, &watchdogWait{LeaseWithheld: e, since: c.now})
 	case FenceDone:
 		c.fenced(e)
 	case Proposed:
-		c.proposed(e, now)
-	case Reconsider:
-		c.want(e.Cause)
-		c.notUntil = time.Time{}
+		c.proposed(e)
 	}
 	c.watchWatchdogs()
 	c.confirmWritten()
 	c.writeNodes()
 	c.writeSilence()
-	c.advance(now)
+	c.advance()
 	return c.effects
 }
 
@@ -180,7 +172,7 @@ func (c *Controller) Wake() (at time.Time) {
 	default:
 		at = earliest(c.recheck, c.fenceAgain())
 	}
-	for _, s := range c.starving {
+	for _, s := range c.watchdogWaits {
 		at = earliest(at, s.until)
 	}
 	return at
@@ -194,16 +186,16 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-func (c *Controller) elected(e Elected, now time.Time) {
+func (c *Controller) elected(e Elected) {
 	if c.state != Off {
 		c.deposed("another term began")
 	}
 	*c = Controller{
 		node: c.node, plan: c.plan, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, cib: e.CIB, index: e.Index,
-		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: now,
+		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		cause: c.node + " became the DC",
-		grace: now.Add(options.Read(e.CIB.Configuration(), now).Span("dc-deadtime")),
+		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)
 	c.logEvent(Info, "elected DC", "term", e.Term)
@@ -213,7 +205,7 @@ func (c *Controller) deposed(cause string) {
 	if c.run != nil {
 		c.run.Terminate(cause)
 	}
-	for _, s := range c.starving {
+	for _, s := range c.watchdogWaits {
 		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: ErrDeposed})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
@@ -226,9 +218,7 @@ func (c *Controller) want(cause string) {
 	if cause == "" {
 		return
 	}
-	if c.cause == "" {
-		c.cause = cause
-	}
+	c.cause = cmp.Or(c.cause, cause)
 	if c.run != nil {
 		if _, already := c.run.Aborting(); !already {
 			c.run.Abort(transition.Abort{Priority: transition.Infinity, Cause: cause})
@@ -238,30 +228,30 @@ func (c *Controller) want(cause string) {
 }
 
 // advance does everything that is possible now: it sends the next actions of the transition, ends it, or makes a plan.
-func (c *Controller) advance(now time.Time) {
+func (c *Controller) advance() {
 	for {
 		switch {
 		case c.state == Waiting:
-			if len(c.waitingFor(now)) > 0 {
+			if len(c.waitingFor(c.now)) > 0 {
 				return
 			}
 			c.state = Idle
 		case c.run != nil:
-			c.walk(now)
+			c.walk()
 			if c.run.State() == transition.Active {
 				return
 			}
-			c.finish(now)
-		case c.cause == "" && !c.recheck.IsZero() && !now.Before(c.recheck):
+			c.finish()
+		case c.cause == "" && !c.recheck.IsZero() && !c.now.Before(c.recheck):
 			c.cause = "time for a recheck"
 			clear(c.fenceAttempts)
 			clear(c.misses)
 		case c.cause == "" && c.fenceDue():
 			c.cause = fenceRetry
-		case c.cause == "" || now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0:
+		case c.cause == "" || c.now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0:
 			return // a plan made while news of a node is not in the CIB would have to be made again at once
 		default:
-			c.makePlan(now)
+			c.makePlan()
 			if c.run == nil {
 				return
 			}
@@ -270,17 +260,17 @@ func (c *Controller) advance(now time.Time) {
 }
 
 // makePlan runs the scheduler. One run answers all changes since the last plan.
-func (c *Controller) makePlan(now time.Time) {
+func (c *Controller) makePlan() {
 	trigger := c.cause
 	c.cause, c.notUntil = "", time.Time{}
-	p, input, err := c.planAroundMisses(now)
+	p, input, err := c.planAroundMisses()
 	if err != nil {
 		c.log(Warn, "the scheduler could not make a plan", "cause", trigger, "err", err)
-		c.recheck = now.Add(holdOff)
+		c.recheck = c.now.Add(holdOff)
 		return
 	}
-	c.recheck = now.Add(c.options().Span("cluster-recheck-interval"))
-	if !p.RecheckBy.IsZero() && p.RecheckBy.After(now) && p.RecheckBy.Before(c.recheck) {
+	c.recheck = c.now.Add(c.options().Span("cluster-recheck-interval"))
+	if p.RecheckBy.After(c.now) && p.RecheckBy.Before(c.recheck) {
 		c.recheck = p.RecheckBy
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
@@ -298,15 +288,15 @@ func (c *Controller) makePlan(now time.Time) {
 	c.transition++
 	c.trigger = trigger
 	c.state = Running
-	c.run = &run{Run: transition.NewRun(p.Graph), graph: p.Graph, basis: basis{cib: c.cib, at: now}, orders: map[transition.ActionID]Order{}}
-	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: now})
+	c.run = &run{Run: transition.NewRun(p.Graph), graph: p.Graph, basis: basis{cib: c.cib, at: c.now}, orders: map[transition.ActionID]Order{}}
+	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
 		"actions", len(p.Graph.Synapses))
 	c.tellDecision(p.Intents)
 }
 
 // finish ends a transition that is over and asks for a new plan unless it completed.
-func (c *Controller) finish(now time.Time) {
+func (c *Controller) finish() {
 	state, counts := c.run.State(), c.run.Counts()
 	level := c.logLevel()
 	switch state {
@@ -324,7 +314,7 @@ func (c *Controller) finish(now time.Time) {
 		"confirmed", counts.Confirmed, "failed", counts.Failed, "skipped", counts.Waiting)
 	c.cause = cmp.Or(c.cause, c.run.basis.changed)
 	if c.run.refused {
-		c.notUntil = now.Add(holdOff)
+		c.notUntil = c.now.Add(holdOff)
 	}
 	c.run, c.state = nil, Idle
 }
@@ -346,7 +336,7 @@ func underWay[T Change](c *Controller) (changes []T) {
 	return changes
 }
 
-func (c *Controller) proposed(e Proposed, now time.Time) {
+func (c *Controller) proposed(e Proposed) {
 	p, ok := c.proposals[e.ID]
 	if !ok {
 		return
@@ -354,7 +344,7 @@ func (c *Controller) proposed(e Proposed, now time.Time) {
 	delete(c.proposals, e.ID)
 	if !e.OK {
 		c.log(Warn, "a change of the CIB was refused; the controller tries again", "reason", e.Reason)
-		c.notUntil = now.Add(holdOff)
+		c.notUntil = c.now.Add(holdOff)
 	}
 	if p.done != nil {
 		p.done(e.OK)

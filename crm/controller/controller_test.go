@@ -123,8 +123,8 @@ func TestOwnStopDuringAnOrder(t *testing.T) {
 		})
 		s.elect("a", "b")
 		o := s.orders[c.order]
-		result := ResultOf(o.Op, o.Key.String())
-		stop := ResultOf(o.Op, transition.Key{UUID: NoTransition}.String())
+		result := command.ResultOf(o.Op, o.Key.String())
+		stop := command.ResultOf(o.Op, transition.Key{UUID: NoTransition}.String())
 		stop.Operation = "stop"
 		e := command.Entry{Kind: command.KindResult, Time: s.now}
 		for _, r := range []command.Result{result, stop} {
@@ -325,7 +325,7 @@ func TestNothingIsSentToALostNode(t *testing.T) {
 	s.elect("a", "b")
 	s.next(func(g *transition.Graph) { chain("start r b", "start q a")(g); g.Synapses[1].Inputs = nil })
 	s.saw()
-	s.step(Reconsider{Cause: "a test"})
+	s.reconsider("a test")
 	s.step(NodeLost{Node: "b"})
 	s.commit()
 	s.want("propose pending r q", "warn node lost", "propose node b expected unproven", "order start q a")
@@ -343,7 +343,7 @@ func TestLossesBeginAgainAfterARemoval(t *testing.T) {
 			s.commit()
 		}
 		s.next(chain("monitor r b"))
-		s.step(Reconsider{Cause: "a test"})
+		s.reconsider("a test")
 		if got := s.orders["monitor r b"].Losses; got != want%3 {
 			t.Errorf("after %#v the order has %d losses, want %d", gone, got, want%3)
 		}
@@ -414,7 +414,7 @@ func TestFailedFencingHoldsUpNothingElse(t *testing.T) {
 	s.commit()
 	s.step(FenceDone{Target: "b", Transition: s.fences[0].Transition, Action: s.fences[0].ID, Reason: "no power"})
 	s.next(func(g *transition.Graph) { chain("stonith b", "start r a")(g); g.Synapses[1].Inputs = nil })
-	s.step(Reconsider{Cause: "a test"})
+	s.reconsider("a test")
 	s.commit()
 	if _, ordered := s.orders["start r a"]; !ordered || len(s.fences) != 1 || s.ctl.state != Running {
 		t.Errorf("orders %v, fenced %d times, want the start and no second shot", s.orders, len(s.fences))
@@ -503,7 +503,7 @@ func TestHistoryRemovedUnderAnOrder(t *testing.T) {
 			t.Fatalf("%s: %d plans before it has ended", last, s.planned)
 		}
 		if o, ordered := s.orders[last]; ordered {
-			r := ResultOf(o.Op, o.Key.String())
+			r := command.ResultOf(o.Op, o.Key.String())
 			r.Node, r.LastChange = o.Node, s.now
 			s.apply(command.Entry{Kind: command.KindResult, Time: s.now, Results: []command.Result{r}})
 		}
@@ -583,7 +583,7 @@ func TestRecheck(t *testing.T) {
 	}
 }
 
-// A notification leaves nothing in the CIB; its end is told.
+// A notification leaves nothing in the CIB; the log has its end.
 func TestNotification(t *testing.T) {
 	s := newScript(t, "a b", noFencing...)
 	s.next(chain("notify r b", "start r b"))
@@ -591,11 +591,11 @@ func TestNotification(t *testing.T) {
 	o := s.orders["notify r b"]
 	old := o.Key
 	old.UUID = "another term"
-	s.step(Done{Key: old})
+	s.step(Written{Index: s.index, Results: []command.Result{command.ResultOf(o.Op, old.String())}})
 	if _, ordered := s.orders["start r b"]; ordered {
 		t.Fatal("another term's notification counted")
 	}
-	s.step(Done{Key: o.Key})
+	s.step(Written{Index: s.index, Results: []command.Result{command.ResultOf(o.Op, o.Key.String())}})
 	s.commit()
 	if _, ordered := s.orders["start r b"]; !ordered {
 		t.Error("the transition did not go on")

@@ -27,10 +27,9 @@ func (c *Controller) cibChanged(e CIBChanged) {
 		return
 	}
 	c.cancelLeaving(old)
-	switch cause, settings := c.news(old, e.CIB); {
-	case cause != "" && settings && !c.concerned():
+	if cause, settings := c.news(old, e.CIB); cause != "" && settings && !c.concerned() {
 		c.run.basis.changed = cmp.Or(c.run.basis.changed, cause)
-	default:
+	} else {
 		c.want(cause)
 	}
 	c.confirmFenced()
@@ -41,16 +40,16 @@ func (c *Controller) cibChanged(e CIBChanged) {
 func (c *Controller) confirmWritten() {
 	for c.run != nil && len(c.run.written) > 0 && c.run.written[0].Index <= c.index {
 		for _, r := range c.run.written[0].Results {
-			k, err := transition.ParseKey(r.Key)
-			if err != nil || k.UUID != c.uuid || k.Transition != c.transition || r.IntervalMS > 0 {
+			k, ours := c.ownKey(r.Key)
+			if !ours || r.IntervalMS > 0 {
 				continue
 			}
 			switch status := resources.Status(r.Status); {
 			case status == resources.StatusPending:
 			case status == resources.StatusCancelled:
-				c.done(Done{Key: k, Reason: cmp.Or(r.Reason, "cancelled")})
-			case r.Operation == string(resources.ActionNotify):
-				c.done(Done{Key: k})
+				c.cancelled(k.Action, cmp.Or(r.Reason, "cancelled"))
+			case r.Operation == string(resources.ActionNotify): // its exit code is ignored, as in Pacemaker
+				c.confirm(k.Action, transition.Succeeded)
 			default:
 				c.confirm(k.Action, transition.ActionFailed)
 			}
@@ -99,7 +98,7 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 		if what != "" { // before the fail count that goes with it
 			note("%s", what)
 		}
-		if name, changed := attributeChanged(was, is, c.clearing(node)); changed {
+		if name, changed := attributeChanged(was, is, c.inFlight(node, transition.TaskClearFailCount) != nil); changed {
 			set("attribute %s of node %s changed", name, node)
 		}
 	}
@@ -119,25 +118,10 @@ func (c *Controller) cancelLeaving(old *cib.CIB) {
 			continue
 		}
 		m.turn(stays)
-		if c.run == nil {
-			continue
-		}
-		for _, p := range c.run.InFlight() {
-			if p.Action.Task == transition.TaskShutdown && p.Action.Node == name {
-				c.confirm(p.Action.ID, transition.ActionFailed)
-			}
+		for _, a := range c.inFlight(name, transition.TaskShutdown) {
+			c.confirm(a.ID, transition.ActionFailed)
 		}
 	}
-}
-
-// clearing says whether the transition is clearing fail counts on the node.
-func (c *Controller) clearing(node string) bool {
-	if c.run == nil {
-		return false
-	}
-	return slices.ContainsFunc(c.run.InFlight(), func(p transition.Pending) bool {
-		return p.Action.Task == transition.TaskClearFailCount && p.Action.Node == node
-	})
 }
 
 // attributeChanged names the first transient attribute that differs. Fail counts that
@@ -169,7 +153,7 @@ func (c *Controller) history(before, after command.NodeRecord) (cause string) {
 	for was, is := range command.ChangedHistories(before, after) {
 		if !is.Exists() {
 			if !c.forgetting(node, was.Resource()) {
-				c.giveUpMonitors(node, was.Resource())
+				c.dropMonitors(node, was.Resource())
 				cause = cmp.Or(cause, fmt.Sprintf("history of %s on %s was removed", was.Resource(), node))
 			}
 			continue
@@ -194,16 +178,12 @@ func (c *Controller) history(before, after command.NodeRecord) (cause string) {
 	return cause
 }
 
-// giveUpMonitors is called when the history of a resource was removed, or when a node has stopped or demoted it by itself because
+// dropMonitors is called when the history of a resource was removed, or when a node has stopped or demoted it by itself because
 // its lease had ended. Nothing may report the end of its monitors then, so the transition stops waiting for them. It goes on
 // waiting for starts and stops: the order may still be on its way to the node.
-func (c *Controller) giveUpMonitors(node, resource string) {
-	if c.run == nil {
-		return
-	}
-	for _, p := range c.run.InFlight() {
-		a := p.Action
-		if a.Node == node && a.Resource != nil && a.Resource.ID == resource && (a.Task == string(resources.ActionMonitor) || a.Task == transition.TaskCancel) {
+func (c *Controller) dropMonitors(node, resource string) {
+	for _, a := range c.inFlight(node, string(resources.ActionMonitor), transition.TaskCancel) {
+		if a.Resource != nil && a.Resource.ID == resource {
 			c.run.Confirm(a.ID, transition.ActionFailed)
 		}
 	}
@@ -214,10 +194,10 @@ func (c *Controller) result(node, resource string, op command.Operation) (cause 
 	if op.Pending() {
 		return ""
 	}
-	key, err := transition.ParseKey(op.Key())
-	if err == nil && c.run != nil && key.UUID == c.uuid && key.Transition == c.transition {
+	key, ours := c.ownKey(op.Key())
+	if ours && c.run != nil {
 		if _, sent := c.run.orders[key.Action]; sent {
-			if asExpected(op, key) {
+			if op.Status() == resources.StatusDone && op.Code().Plain() == key.TargetRC {
 				c.confirm(key.Action, transition.Succeeded)
 				return ""
 			}
@@ -226,33 +206,16 @@ func (c *Controller) result(node, resource string, op command.Operation) (cause 
 			c.confirm(key.Action, transition.ActionFailed)
 		}
 	}
-	if by := op.Action(); err == nil && key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
-		c.giveUpMonitors(node, resource)
+	if by := op.Action(); key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
+		c.dropMonitors(node, resource)
 	}
 	return fmt.Sprintf("%s of %s on %s gave %d", op.Action(), resource, node, op.Code())
 }
 
-// asExpected says whether the plan expected this result. A degraded
-// service counts as running.
-func asExpected(op command.Operation, key transition.Key) bool {
-	rc := op.Code()
-	switch rc {
-	case resources.Degraded:
-		rc = resources.OK
-	case resources.DegradedPromoted:
-		rc = resources.RunningPromoted
-	}
-	return op.Status() == resources.StatusDone && rc == key.TargetRC
-}
-
 // confirmCancel confirms that a recurring operation was cancelled: its record has disappeared from the CIB.
 func (c *Controller) confirmCancel(node, resource string, op command.Operation) bool {
-	if c.run == nil {
-		return false
-	}
-	for _, p := range c.run.InFlight() {
-		a := p.Action
-		if a.Task == transition.TaskCancel && a.Node == node && a.Resource != nil && a.Resource.ID == resource && metaMillis(a, "interval") == op.Interval() {
+	for _, a := range c.inFlight(node, transition.TaskCancel) {
+		if a.Resource != nil && a.Resource.ID == resource && a.Interval() == op.Interval() {
 			return c.run.Confirm(a.ID, transition.Succeeded)
 		}
 	}
@@ -261,16 +224,7 @@ func (c *Controller) confirmCancel(node, resource string, op command.Operation) 
 
 // forgetting says whether the transition itself asked for the removal of a resource's history.
 func (c *Controller) forgetting(node, resource string) bool {
-	if c.run == nil {
-		return false
-	}
-	for _, p := range c.run.InFlight() {
-		a := p.Action
-		if a.Task == transition.TaskDelete && a.Node == node && a.Resource.ID == resource {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.inFlight(node, transition.TaskDelete), func(a *transition.Action) bool { return a.Resource.ID == resource })
 }
 
 // confirmFenced confirms fencings once the CIB shows that nothing is left of the target.
@@ -279,10 +233,7 @@ func (c *Controller) confirmFenced() {
 		return
 	}
 	for _, p := range c.run.InFlight() {
-		if p.Action.Task != transition.TaskFence {
-			continue
-		}
-		if c.lifeOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
+		if p.Action.Task == transition.TaskFence && c.lifeOf(p.Action.Node) == fenced && c.record(p.Action.Node).Gone() {
 			c.run.Confirm(p.Action.ID, transition.Succeeded)
 		}
 	}

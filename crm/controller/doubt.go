@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -42,8 +43,8 @@ func (c *Controller) startFencing(a *transition.Action) {
 	}
 	m := c.member(a.Node)
 	m.fenceCause = c.fenceCause(a.Node)
-	f := Fence{Target: a.Node, Action: fenceAction(a), Transition: c.transition, ID: a.ID,
-		Timeout: metaMillis(a, "timeout"), Delay: a.FencingDelay(), Reason: m.fenceCause}
+	f := Fence{Target: a.Node, Action: cmp.Or(a.Meta("stonith_action"), "reboot"), Transition: c.transition, ID: a.ID,
+		Timeout: a.Timeout(), Delay: a.FencingDelay(), Reason: m.fenceCause}
 	if f.Action == "on" {
 		c.effects = append(c.effects, f)
 		return

@@ -29,18 +29,14 @@ type NodeState struct{ command.NodeUpdate }
 // Pending records operations that are about to be ordered.
 type Pending struct{ Orders []Order }
 
-// ForgetFailures clears fail counts of a resource on a node; with an operation
-// only that operation's.
-type ForgetFailures struct {
-	Node, NodeID, Resource, Operation string
-	Interval                          time.Duration
-}
+// ForgetFailures clears the fail counts of a resource on a node.
+type ForgetFailures struct{ Node, Resource string }
 
 // Silenced records that resources of a lost node are stopped, because the end of the node's lease has
 // silenced them. The records look like those of ordinary stops.
 type Silenced struct {
-	Node, NodeID string
-	Resources    []string
+	Node      string
+	Resources []string
 }
 
 // CancelPending cancels the record of an operation that will never have a result: the node
@@ -69,18 +65,16 @@ func (NewDC) change()          {}
 // Order sends an operation to a node. The driver sends it again until the node has
 // accepted it, or has refused it ([OrderRefused]), or until a [Recall].
 type Order struct {
-	Node, NodeID string
-	Term         uint64
-	Transition   int
-	Action       transition.ActionID
-	Key          transition.Key
+	Node       string
+	Term       uint64
+	Transition int
+	Action     transition.ActionID
+	Key        transition.Key
 	// Losses is how often the node had been lost in this term. After one more loss the order must not be sent.
 	Losses int
 	// Shutdown asks the node to leave; there is no operation then.
 	Shutdown bool
 	Op       resources.Op
-	// Attributes are the action's attributes in the transition graph; they hold what has no field in Op.
-	Attributes []cib.Attr
 }
 
 // Recall drops the orders that a node has not accepted yet: it is gone.
@@ -126,14 +120,14 @@ type Decided struct {
 // where crm/events reports it on every node.
 type Tell struct{ command.Told }
 
-// Level is how important a Decided is.
+// Level is how important a Decided is. The numbers are those of log/slog.
 type Level int
 
 // The levels: Debug for what changes nothing, Info for decisions, Warn for what goes wrong and is being handled.
 const (
-	Debug Level = iota
-	Info
-	Warn
+	Debug Level = -4
+	Info  Level = 0
+	Warn  Level = 4
 )
 
 func (Propose) effect()      {}

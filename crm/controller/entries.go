@@ -33,8 +33,7 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 			IntervalMS: ch.Interval.Milliseconds(), Key: ch.Key, Status: int(resources.StatusCancelled), RC: int(resources.CodeNone)}}
 	case ForgetFailures:
 		e.Kind = command.KindCleanup
-		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, Operation: ch.Operation,
-			IntervalMS: ch.Interval.Milliseconds(), FailuresOnly: true}
+		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, FailuresOnly: true}
 	case ForgetHistory:
 		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, stamp)}
 	case NewDC:
@@ -49,34 +48,10 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 
 // pendingResult is the "pending" record of an operation that is about to be ordered.
 func pendingResult(o Order, stamp command.Entry) command.Result {
-	r := ResultOf(o.Op, o.Key.String())
+	r := command.ResultOf(o.Op, o.Key.String())
 	r.Node, r.Call = o.Op.Node, -1
 	r.Status, r.RC = int(resources.StatusPending), int(resources.CodeNone)
 	r.LastChange = stamp.Time
-	r.Extra = MigrationEnds(o.Op)
+	r.Extra = command.MigrationEnds(o.Op)
 	return r
-}
-
-// MigrationEnds returns the attributes that name source and target of a live migration. Every record of the migration
-// must have them.
-func MigrationEnds(op resources.Op) map[string]string {
-	ends := map[string]string{}
-	for _, name := range []string{"migrate_source", "migrate_target"} {
-		if v := op.Meta[name]; v != "" {
-			ends[name] = v
-		}
-	}
-	return ends
-}
-
-// ResultOf makes the log's record of an operation, still without its outcome.
-func ResultOf(op resources.Op, key string) command.Result {
-	id := op.Instance
-	if id == "" {
-		id = op.Resource
-	}
-	return command.Result{
-		Resource: id, Class: string(op.Agent.Class), Provider: op.Agent.Provider, Type: op.Agent.Type,
-		Operation: string(op.Action), IntervalMS: op.Interval.Milliseconds(), Key: key,
-	}
 }

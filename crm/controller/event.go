@@ -80,13 +80,6 @@ type OrderRefused struct {
 	Reason     string
 }
 
-// Done: an operation has ended that leaves no record in the CIB. It was a notification, or the
-// node's own policy has cancelled it; then Reason says why, and it counts as failed. [Written] says the same, and is never lost.
-type Done struct {
-	Key    transition.Key
-	Reason string
-}
-
 // Written: the log has these results, in the entry with this index. It comes before the first CIB that has them.
 type Written struct {
 	Index   uint64
@@ -136,9 +129,6 @@ type Proposed struct {
 	Reason string
 }
 
-// Reconsider asks for a new plan although nothing in the CIB changed.
-type Reconsider struct{ Cause string }
-
 // Tick: the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
@@ -154,11 +144,9 @@ func (NodeProven) event()    {}
 func (NodeLeft) event()      {}
 func (NodeRemoved) event()   {}
 func (OrderRefused) event()  {}
-func (Done) event()          {}
 func (Written) event()       {}
 func (FenceDone) event()     {}
 func (Hearing) event()       {}
 func (LeaseWithheld) event() {}
 func (Proposed) event()      {}
-func (Reconsider) event()    {}
 func (Tick) event()          {}

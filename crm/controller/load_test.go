@@ -57,7 +57,7 @@ func TestBurstIsBounded(t *testing.T) {
 				}
 			})
 			s.saw()
-			s.step(Reconsider{Cause: "test"})
+			s.reconsider("test")
 			s.commit()
 			if got := s.ordered(); got != test.first {
 				t.Errorf("%d starts at once, want %d", got, test.first)

@@ -57,7 +57,9 @@ func refuse(s *script, o Order) {
 }
 
 func TestMissedOrderCountsInTheNextPlan(t *testing.T) {
-	drop := func(s *script, o Order) { s.step(Done{Key: o.Key, Reason: "dropped"}) }
+	drop := func(s *script, o Order) {
+		s.step(Written{Index: s.index, Results: []command.Result{{Key: o.Key.String(), Status: int(resources.StatusCancelled), Reason: "dropped"}}})
+	}
 	ignore := func(*script, Order) {}
 	for _, c := range []struct {
 		name, onA, order string
@@ -80,7 +82,7 @@ func TestMissedOrderCountsInTheNextPlan(t *testing.T) {
 func TestMissedOrderIsForgotten(t *testing.T) {
 	for name, forget := range map[string]func(*script){
 		"at the recheck":      func(s *script) { s.pass(13 * time.Minute) },
-		"when the node joins": func(s *script) { s.ready("b"); s.step(Reconsider{Cause: "test"}) },
+		"when the node joins": func(s *script) { s.ready("b"); s.reconsider("test") },
 		"after a change": func(s *script) {
 			s.apply(command.Entry{Kind: command.KindCIB, Time: s.now, Change: &command.Change{Ops: []command.Op{
 				{Kind: cib.OpModify, Section: "constraints", Data: `<rsc_location id="b" score="200"/>`}}}})
@@ -89,7 +91,7 @@ func TestMissedOrderIsForgotten(t *testing.T) {
 	} {
 		s := preferringB(t, "0")
 		s.serve("start r b", refuse)
-		s.step(Reconsider{Cause: "test"})
+		s.reconsider("test")
 		if got := s.serve("", nil); slices.Contains(got, "start r b") {
 			t.Errorf("too early: ordered %q", got)
 		}

@@ -125,13 +125,10 @@ func (c *Controller) nodeLeft(node string) {
 // to leave, that has succeeded. Everything else counts as failed, because its outcome is unknown.
 func (c *Controller) abandon(node string) {
 	c.effects = append(c.effects, Recall{Node: node})
-	if c.run == nil {
-		return
-	}
-	for _, p := range c.run.InFlight() {
-		switch a := p.Action; {
-		case a.Node != node || a.Task == transition.TaskFence:
-		case a.Task == transition.TaskShutdown:
+	for _, a := range c.inFlight(node) {
+		switch a.Task {
+		case transition.TaskFence:
+		case transition.TaskShutdown:
 			c.confirm(a.ID, transition.Succeeded)
 		default:
 			c.confirm(a.ID, transition.ActionFailed)
@@ -162,7 +159,7 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
 	case m.life == fenced:
 		s.Clear = true
-	case (orderly || cur.Behind) && runsAnything(cur):
+	case (orderly || cur.Behind) && cur.RunsAnything():
 		s.Behind = true
 		if m.life == claimed || cur.Expected && cur.Behind {
 			s.Expected, s.Unproven = true, !c.fencing()

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"systole/crm/command"
-	"systole/crm/transition"
 	"systole/resources"
 )
 
@@ -32,17 +31,12 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 		case !last.Stopped():
 			return false
 		default:
+			_, ours := c.ownKey(last.Key())
 			m := c.nodes[name]
-			had = had || c.stoppedNow(last) || m != nil && (m.life == silenced || m.life == proven) && m.ran[op.Instance]
+			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.life == silenced || m.life == proven) && m.ran[op.Instance]
 		}
 	}
 	return had
-}
-
-// stoppedNow says whether an operation is a stop that belongs to the running transition.
-func (c *Controller) stoppedNow(op command.Operation) bool {
-	k, err := transition.ParseKey(op.Key())
-	return err == nil && op.Action() == resources.ActionStop && k.UUID == c.uuid && k.Transition == c.transition
 }
 
 // rememberOwned notes what a lost node may have been running, because its history is deleted as soon as there is proof.

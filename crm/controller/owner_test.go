@@ -24,7 +24,7 @@ func running(t *testing.T) *script {
 	s.result("monitor r a", resources.NotRunning)
 	if _, ordered := s.orders["start r b"]; !ordered {
 		s.next(chain("start r b"))
-		s.step(Reconsider{Cause: "test"})
+		s.reconsider("test")
 		s.commit()
 	}
 	if got := s.ownerGone("start r b"); got != "" {
@@ -37,7 +37,7 @@ func running(t *testing.T) *script {
 func TestOwnerGoneAfterStop(t *testing.T) {
 	s := running(t)
 	s.next(chain("stop r b", "start r a"))
-	s.step(Reconsider{Cause: "test"})
+	s.reconsider("test")
 	s.result("stop r b", resources.OK)
 	if got := s.ownerGone("start r a"); got != "true" {
 		t.Errorf("owner_gone=%q after the confirmed stop", got)
@@ -48,10 +48,10 @@ func TestOwnerGoneAfterStop(t *testing.T) {
 func TestOwnerGoneIsNews(t *testing.T) {
 	s := running(t)
 	s.next(chain("stop r b"))
-	s.step(Reconsider{Cause: "test"})
+	s.reconsider("test")
 	s.result("stop r b", resources.OK)
 	s.next(chain("start r a"))
-	s.step(Reconsider{Cause: "test"})
+	s.reconsider("test")
 	s.commit()
 	if got := s.ownerGone("start r a"); got != "" {
 		t.Errorf("owner_gone=%q long after the stop", got)

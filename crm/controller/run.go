@@ -1,12 +1,11 @@
 package controller
 
 import (
-	"strconv"
-	"strings"
+	"cmp"
+	"slices"
 	"time"
 
 	"systole/crm/transition"
-	"systole/resources"
 )
 
 // This file carries out a transition: it starts the actions that may start and notes their outcomes.
@@ -33,8 +32,8 @@ type run struct {
 
 // walk marks overdue actions as failed and starts every action that may start now. Actions that end
 // at once allow others to start, so it repeats until nothing more can start.
-func (c *Controller) walk(now time.Time) {
-	for _, a := range c.run.Expire(now) {
+func (c *Controller) walk() {
+	for _, a := range c.run.Expire(c.now) {
 		c.log(Warn, "an action gave no result in time", "action", describe(a), "transition", c.transition)
 		c.missed(c.run.orders[a.ID])
 	}
@@ -42,7 +41,7 @@ func (c *Controller) walk(now time.Time) {
 	for started := true; started; {
 		started = false
 		var record []Order
-		for a := range c.run.Ready(now) {
+		for a := range c.run.Ready(c.now) {
 			started = true
 			if o, pending := c.start(a); pending {
 				record = append(record, o)
@@ -75,23 +74,15 @@ func (c *Controller) sendRecorded(orders []Order) {
 
 // start carries out one action. If the order must first be recorded as pending, start returns it instead of sending it.
 func (c *Controller) start(a *transition.Action) (o Order, record bool) {
-	switch a.Kind {
-	case transition.KindPseudo:
+	switch {
+	case a.Kind == transition.KindPseudo:
 		c.confirm(a.ID, transition.Succeeded)
-	case transition.KindCluster:
+	case a.Kind == transition.KindCluster:
 		c.startCluster(a)
-	case transition.KindResource:
-		if a.Task == transition.TaskDelete {
-			c.forget(a)
-			break
-		}
-		o := c.order(a)
-		if !c.lifeOf(o.Node).present() {
-			c.run.refused = true
-			c.confirm(a.ID, transition.ActionFailed)
-			break
-		}
-		if o.Op.Action.MayActivate() {
+	case a.Task == transition.TaskDelete:
+		c.proposeAction(a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
+	case c.takesOrders(cmp.Or(a.Router, a.Node), a):
+		if o = c.order(a); o.Op.Action.MayActivate() {
 			return o, true
 		}
 		c.send(o)
@@ -102,10 +93,20 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 	return Order{}, false
 }
 
+// takesOrders says whether a node is there to carry out an action. If it is not, the action fails.
+func (c *Controller) takesOrders(node string, a *transition.Action) bool {
+	present := c.lifeOf(node).present()
+	if !present {
+		c.run.refused = true
+		c.confirm(a.ID, transition.ActionFailed)
+	}
+	return present
+}
+
 // recorded says whether the CIB has a record of the recurring operation that an action cancels.
 func (c *Controller) recorded(a *transition.Action) bool {
 	for op := range c.record(a.Node).History(a.Resource.ID).Operations() {
-		if op.Interval() > 0 && op.Interval() == metaMillis(a, "interval") {
+		if op.Interval() > 0 && op.Interval() == a.Interval() {
 			return true
 		}
 	}
@@ -117,9 +118,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 	case transition.TaskFence:
 		c.startFencing(a)
 	case transition.TaskShutdown:
-		if !c.lifeOf(a.Node).present() {
-			c.run.refused = true
-			c.confirm(a.ID, transition.ActionFailed)
+		if !c.takesOrders(a.Node, a) {
 			return
 		}
 		c.member(a.Node).turn(isToldToLeave)
@@ -128,7 +127,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 		c.writeNodes() // expected=down before it goes
 		c.send(o)
 	case transition.TaskClearFailCount:
-		ch := ForgetFailures{Node: a.Node, NodeID: a.NodeID}
+		ch := ForgetFailures{Node: a.Node}
 		if a.Resource != nil {
 			ch.Resource = a.Resource.ID
 		}
@@ -139,21 +138,15 @@ func (c *Controller) startCluster(a *transition.Action) {
 	}
 }
 
-// forget carries out the action lrm_delete: it deletes the history of a resource on a node.
-func (c *Controller) forget(a *transition.Action) {
-	c.proposeAction(a, ForgetHistory{Node: a.Node, NodeID: a.NodeID, Resource: a.Resource.ID})
-}
-
 // proposeAction carries out an action that only changes the CIB.
 func (c *Controller) proposeAction(a *transition.Action, ch Change) {
-	number := c.transition
+	run := c.run
 	c.propose(ch, func(ok bool) {
-		if c.run == nil || c.transition != number {
-			return
-		}
-		if ok {
+		switch {
+		case c.run != run:
+		case ok:
 			c.confirm(a.ID, transition.Succeeded)
-		} else {
+		default:
 			c.confirm(a.ID, transition.ActionFailed)
 		}
 	})
@@ -173,43 +166,14 @@ func (c *Controller) confirm(id transition.ActionID, out transition.Outcome) (in
 	return inFlight
 }
 
-// order makes the order for a resource operation.
+// order makes the order for an action.
 func (c *Controller) order(a *transition.Action) Order {
-	o := Order{
-		Node: a.Node, NodeID: a.NodeID, Term: c.term, Transition: c.transition, Action: a.ID,
-		Key:        transition.Key{Action: a.ID, Transition: c.transition, TargetRC: targetRC(a), UUID: c.uuid},
-		Attributes: a.Attributes,
+	node := cmp.Or(a.Router, a.Node)
+	o := Order{Node: node, Term: c.term, Transition: c.transition, Action: a.ID, Losses: c.member(node).losses, Op: a.Op(),
+		Key: transition.Key{Action: a.ID, Transition: c.transition, TargetRC: a.TargetRC(), UUID: c.uuid}}
+	if c.ownerGone(o.Op) {
+		o.Op.Meta[metaOwnerGone] = "true"
 	}
-	if a.Router != "" {
-		o.Node = a.Router
-	}
-	o.Losses = c.member(o.Node).losses
-	if a.Resource == nil {
-		return o
-	}
-	op := resources.Op{
-		Resource: a.Resource.Name(),
-		Instance: a.Resource.ID,
-		Agent:    resources.AgentID{Class: resources.Class(a.Resource.Class), Provider: a.Resource.Provider, Type: a.Resource.Type},
-		Action:   resources.Action(a.Task),
-		Interval: metaMillis(a, "interval"),
-		Timeout:  metaMillis(a, "timeout"),
-		Params:   map[string]string{},
-		Meta:     map[string]string{},
-		Node:     a.Node,
-	}
-	for _, at := range a.Attributes {
-		if name, ok := strings.CutPrefix(at.Name, "CRM_meta_"); ok {
-			op.Meta[name] = at.Value
-		} else {
-			op.Params[at.Name] = at.Value
-		}
-	}
-	op.CheckLevel, _ = strconv.Atoi(op.Params["OCF_CHECK_LEVEL"])
-	if c.ownerGone(op) {
-		op.Meta[metaOwnerGone] = "true"
-	}
-	o.Op = op
 	return o
 }
 
@@ -230,43 +194,30 @@ func (c *Controller) refused(e OrderRefused) {
 	c.confirm(e.Action, transition.ActionFailed)
 }
 
-// done confirms an action that has no record in the CIB. The exit code of a notification is ignored,
-// as in Pacemaker.
-func (c *Controller) done(e Done) {
-	if c.run == nil || e.Key.UUID != c.uuid || e.Key.Transition != c.transition {
-		return
-	}
-	o, sent := c.run.orders[e.Key.Action]
-	switch {
-	case !sent:
-	case e.Reason == "":
-		c.confirm(e.Key.Action, transition.Succeeded)
-	case c.confirm(e.Key.Action, transition.ActionFailed):
-		c.log(Warn, "a node did not carry out an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
+// cancelled ends an order that the node's own policy has cancelled.
+func (c *Controller) cancelled(id transition.ActionID, reason string) {
+	if o, sent := c.run.orders[id]; sent && c.confirm(id, transition.ActionFailed) {
+		c.log(Warn, "a node did not carry out an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", reason)
 		c.run.refused = true
 		c.missed(o)
 	}
 }
 
-func fenceAction(a *transition.Action) string {
-	if v := a.Meta("stonith_action"); v != "" {
-		return v
-	}
-	return "reboot"
+// ownKey reads a transition key, and says whether it belongs to the newest transition of this term.
+func (c *Controller) ownKey(text string) (k transition.Key, ours bool) {
+	k, err := transition.ParseKey(text)
+	return k, err == nil && k.UUID == c.uuid && k.Transition == c.transition
 }
 
-func targetRC(a *transition.Action) resources.Code {
-	n, err := strconv.Atoi(a.Meta("op_target_rc"))
-	if err != nil {
-		return resources.OK
+// inFlight returns the actions that are under way on a node; with tasks, only those.
+func (c *Controller) inFlight(node string, tasks ...string) (actions []*transition.Action) {
+	if c.run == nil {
+		return nil
 	}
-	return resources.Code(n)
-}
-
-func metaMillis(a *transition.Action, name string) time.Duration {
-	n, err := strconv.ParseInt(a.Meta(name), 10, 64)
-	if err != nil || n < 0 {
-		return 0
+	for _, p := range c.run.InFlight() {
+		if a := p.Action; a.Node == node && (tasks == nil || slices.Contains(tasks, a.Task)) {
+			actions = append(actions, a)
+		}
 	}
-	return time.Duration(n) * time.Millisecond
+	return actions
 }

@@ -22,7 +22,7 @@ func (c *Controller) writeSilence() {
 		}
 		m, r := c.nodes[name], c.record(name)
 		if ids := silencedOn(r); len(ids) > 0 {
-			c.propose(Silenced{Node: name, NodeID: r.ID, Resources: ids}, func(ok bool) {
+			c.propose(Silenced{Node: name, Resources: ids}, func(ok bool) {
 				if !ok {
 					m.turn(silenceRefused)
 				}
@@ -43,10 +43,4 @@ func silencedOn(r command.NodeRecord) (out []string) {
 		}
 	}
 	return out
-}
-
-// SlowToStop lists the resources that run on a node and that the end of its lease does not silence at once.
-// If the node is lost without fencing, they start elsewhere only after the give-up bound.
-func SlowToStop(r command.NodeRecord) []string {
-	return slices.DeleteFunc(r.MayRun(), func(id string) bool { return r.History(id).SilencedBy(r.Incarnation) })
 }

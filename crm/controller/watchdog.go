@@ -17,8 +17,8 @@ import (
 // This file decides when a node that gets no more leases has surely been reset by its own watchdog. It relies only on what that
 // node has written into its record, never on the option have-watchdog.
 
-// starving is a node whose watchdog the DC waits for.
-type starving struct {
+// watchdogWait is the DC's wait for the watchdog of one node.
+type watchdogWait struct {
 	LeaseWithheld
 	since, until time.Time
 }
@@ -26,7 +26,7 @@ type starving struct {
 // watchWatchdogs answers the waits that are over. When one is due, its length is computed again, because the record of the
 // node or the option may have changed meanwhile.
 func (c *Controller) watchWatchdogs() {
-	c.starving = slices.DeleteFunc(c.starving, func(s *starving) bool {
+	c.watchdogWaits = slices.DeleteFunc(c.watchdogWaits, func(s *watchdogWait) bool {
 		if c.now.Before(s.until) {
 			return false
 		}

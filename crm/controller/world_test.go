@@ -117,6 +117,14 @@ func (s *script) step(e Event) {
 	}
 }
 
+// reconsider asks for a new plan although nothing in the CIB has changed.
+func (s *script) reconsider(cause string) {
+	s.t.Helper()
+	s.ctl.want(cause)
+	s.ctl.notUntil = time.Time{}
+	s.step(Tick{})
+}
+
 // pass lets time pass, with a Tick whenever the controller has asked for one.
 func (s *script) pass(span time.Duration) {
 	s.t.Helper()
@@ -195,7 +203,7 @@ func (s *script) result(what string, code resources.Code) {
 	if !ok {
 		s.t.Fatalf("%s was not ordered; ordered: %v", what, s.lines)
 	}
-	r := ResultOf(o.Op, o.Key.String())
+	r := command.ResultOf(o.Op, o.Key.String())
 	r.Node, r.RC, r.LastChange = o.Node, int(code), s.now
 	if code != o.Key.TargetRC {
 		r.Failure = command.Counted

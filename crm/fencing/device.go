@@ -118,21 +118,12 @@ const (
 
 // Action is the device's own word for an action (pcmk_reboot_action…).
 func (d Device) Action(action string) string {
-	if a := d.Params["pcmk_"+action+"_action"]; a != "" {
-		return a
-	}
-	return action
+	return cmp.Or(d.Params["pcmk_"+action+"_action"], action)
 }
 
 // Timeout of an action (pcmk_reboot_timeout…); whole is the request's default.
 func (d Device) Timeout(action string, whole time.Duration) time.Duration {
-	if t := interval(d.Params["pcmk_"+action+"_timeout"]); t > 0 {
-		return t
-	}
-	if whole > 0 {
-		return whole
-	}
-	return DefaultTimeout
+	return cmp.Or(interval(d.Params["pcmk_"+action+"_timeout"]), max(0, whole), DefaultTimeout)
 }
 
 // Tries is how often an action is tried (pcmk_reboot_retries…), at least once.
@@ -170,9 +161,6 @@ func (d Device) Delay(target string, share float64) time.Duration {
 }
 
 func interval(s string) time.Duration {
-	if s == "" {
-		return 0
-	}
 	d, err := isotime.ParseInterval(s)
 	if err != nil || d < 0 {
 		return 0

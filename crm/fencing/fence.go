@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -218,10 +219,7 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 			return context.Cause(ctx)
 		}
 	}
-	reason := res.Reason
-	if reason == "" {
-		reason = fmt.Sprintf("exit %d, status %d", res.Code, res.Status)
-	}
+	reason := cmp.Or(res.Reason, fmt.Sprintf("exit %d, status %d", res.Code, res.Status))
 	return fmt.Errorf("device %s: %s: %s", d.ID, call.Action, reason)
 }
 

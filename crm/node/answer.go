@@ -3,7 +3,6 @@ package node
 import (
 	"slices"
 	"strings"
-	"sync"
 
 	"systole/crm/lease"
 	"systole/crm/transport"
@@ -89,10 +88,9 @@ func (h *heart) promiseTo(m lease.Renew) {
 
 // answer answers a node's beat, if this node is the DC. It renews the node's lease if that is allowed.
 func (h *heart) answer(b lease.Beat) {
-	h.noteFenced()
 	now := h.clock()
 	h.admit(now, b)
-	if h.detector == nil || h.unleased.has(b.Node) {
+	if h.detector == nil || h.withheld[b.Node] > 0 {
 		return
 	}
 	msg, ok := h.detector.Beat(now, b, h.store.LeaseEnd(h.term) > now)
@@ -102,31 +100,4 @@ func (h *heart) answer(b lease.Beat) {
 	_, grant := msg.(lease.Grant)
 	h.replies = slices.DeleteFunc(h.replies, func(r reply) bool { return r.to == b.Node && r.grant == grant })
 	h.replies = append(h.replies, reply{b.Node, grant, msg})
-}
-
-// unleased has the nodes that get no lease at the moment.
-type unleased struct {
-	mu    sync.Mutex
-	nodes map[string]int
-}
-
-// add makes a node get no lease until the returned function is called.
-func (u *unleased) add(node string) (release func()) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.nodes == nil {
-		u.nodes = map[string]int{}
-	}
-	u.nodes[node]++
-	return func() {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		u.nodes[node]--
-	}
-}
-
-func (u *unleased) has(node string) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.nodes[node] > 0
 }

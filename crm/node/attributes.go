@@ -70,8 +70,6 @@ func (a *attributes) attrEntry(ctx context.Context, changes []attrs.Change) comm
 
 // run commits delayed attributes when their delay is over.
 func (a *attributes) run(ctx context.Context) {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
 	for {
 		a.mu.Lock()
 		due := a.table.Due(time.Now())
@@ -86,15 +84,14 @@ func (a *attributes) run(ctx context.Context) {
 		if len(due) > 0 {
 			continue
 		}
-		if next.IsZero() {
-			timer.Reset(time.Hour)
-		} else {
-			timer.Reset(max(0, time.Until(next)))
+		var later <-chan time.Time
+		if !next.IsZero() {
+			later = time.After(time.Until(next))
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-timer.C:
+		case <-later:
 		case <-a.due:
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"systole/crm/api"
 	"systole/crm/exit"
@@ -82,12 +81,9 @@ func (a agentList) AgentMeta(ctx context.Context, agent string) ([]byte, error) 
 
 // agentID reads "ocf:heartbeat:Dummy" or "systemd:nginx".
 func agentID(s string) (resources.AgentID, error) {
-	parts := strings.SplitN(s, ":", 3)
-	switch {
-	case len(parts) == 3 && parts[0] == string(resources.ClassOCF):
-		return resources.AgentID{Class: resources.ClassOCF, Provider: parts[1], Type: parts[2]}, nil
-	case len(parts) >= 2 && parts[0] != string(resources.ClassOCF):
-		return resources.AgentID{Class: resources.Class(parts[0]), Type: strings.Join(parts[1:], ":")}, nil
+	id, ok := resources.ParseAgentID(s)
+	if !ok {
+		return resources.AgentID{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("agent %q is not of the form ocf:PROVIDER:TYPE or CLASS:TYPE", s)}
 	}
-	return resources.AgentID{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("agent %q is not of the form ocf:PROVIDER:TYPE or CLASS:TYPE", s)}
+	return id, nil
 }

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"systole/crm/alerts"
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
@@ -129,7 +128,7 @@ func (d *driver) step(e controller.Event) {
 		case controller.Tell:
 			d.remember(f.Told)
 		case controller.Decided:
-			l := level(f.Level)
+			l := slog.Level(f.Level)
 			if f.Told {
 				l = min(l, events.LevelFact)
 			}
@@ -142,28 +141,11 @@ func (d *driver) step(e controller.Event) {
 func (d *driver) fence(f controller.Fence) {
 	term := d.term
 	d.wait.Go(func() {
-		e := fencing.Event{Target: f.Target, Action: f.Action, Client: "systoled", Origin: d.name, Reason: f.Reason}
-		done := controller.FenceDone{Target: f.Target, Transition: f.Transition, Action: f.ID, On: f.Action == "on", By: alerts.By(e)}
-		run, _, err := d.fences.fenceNode(term, e, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay})
-		if term.Err() != nil {
-			return
+		done, _ := d.fences.fenceNode(term, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}, "systoled", f.Reason)
+		if done.Transition, done.Action = f.Transition, f.ID; term.Err() == nil {
+			d.events.Post(done)
 		}
-		done.OK, done.Run = err == nil, run.incarnation
-		if err != nil {
-			done.Reason = err.Error()
-		}
-		d.events.Post(done)
 	})
-}
-
-func level(l controller.Level) slog.Level {
-	switch l {
-	case controller.Debug:
-		return slog.LevelDebug
-	case controller.Warn:
-		return slog.LevelWarn
-	}
-	return slog.LevelInfo
 }
 
 func (d *driver) publish() {

@@ -38,46 +38,42 @@ type fences struct {
 	turns   fencing.Turns
 }
 
-// fencedRun is the last run of a node's daemon that a fencing has ended.
-type fencedRun struct {
-	node        string
-	incarnation uint64
-}
-
 // lastRun returns the highest incarnation that the present boot of a node can have. Fencing ends the boot, with every
 // run of the daemon in it.
-func (f *fences) lastRun(node string) fencedRun {
+func (f *fences) lastRun(node string) uint64 {
 	run := command.RecordOf(f.cib(), node).Incarnation
 	if h, ok := f.heart.heard.all()[node]; ok {
 		run = h.incarnation
 	}
-	return fencedRun{node, run | (1<<controller.RestartBits - 1)}
+	return run | (1<<controller.RestartBits - 1)
 }
 
-// fenceNode fences a node and notes the result in the history. The target is down only if the error is nil. Then late
-// beats from before the fencing are ignored.
-func (f *fences) fenceNode(ctx context.Context, e fencing.Event, r fencing.Request) (run fencedRun, delegate string, err error) {
-	e.Requested = time.Now()
+// fenceNode fences a node, notes the result in the history and returns it for the controller. The target is down only if
+// it is OK. Then late beats from before the fencing are ignored.
+func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reason string) (done controller.FenceDone, delegate string) {
+	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
 	end := f.history.Begin(e)
-	run = f.lastRun(r.Target)
-	defer func() {
-		if err == nil && r.Action != "on" && delegate != byWatchdog { // a watchdog does not reset a machine that has stopped everything
-			f.heart.dead.Post(run)
+	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}
+	delegate, err := f.byDevices(ctx, f.cib(), r)
+	switch {
+	case done.On:
+	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
+		f.heart.fenced(r.Target, done.Run)
+	case errors.Is(err, fencing.ErrNoDevice):
+		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
+			err = fmt.Errorf("%w, and %w", err, failure)
+		} else {
+			delegate, err = byWatchdog, nil
 		}
-		end(delegate, err, time.Now())
-		if err != nil && ctx.Err() == nil {
+	}
+	end(delegate, err, time.Now())
+	if done.OK = err == nil; !done.OK {
+		done.Reason = err.Error()
+		if ctx.Err() == nil {
 			f.tell(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
 		}
-	}()
-	c := f.cib()
-	delegate, err = f.byDevices(ctx, c, r)
-	if !errors.Is(err, fencing.ErrNoDevice) || r.Action == "on" {
-		return run, delegate, err
 	}
-	if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
-		return run, "", fmt.Errorf("%w, and %w", err, failure)
-	}
-	return run, byWatchdog, nil
+	return done, delegate
 }
 
 // fenceByWatchdog gives a node no more leases and waits until its watchdog has reset it.
@@ -92,7 +88,7 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 		return err // before the target misses a lease for nothing
 	}
 	term := f.store.DC().Term
-	defer f.heart.unleased.add(target)()
+	defer f.heart.withhold(target)()
 	done := make(chan error, 1)
 	f.post(controller.LeaseWithheld{Target: target, Caller: done})
 	select {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,20 +19,18 @@ import (
 // Fence fences a node and returns when that is done or has failed.
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
-		if r.Action == "" {
-			r.Action = "reboot"
-		}
+		r.Action = cmp.Or(r.Action, "reboot")
 		if e, ok := f.recent(r.Target, r.Action, r.Tolerance.Duration()); ok {
 			return fenceEvent(e), nil
 		}
-		e := fencing.Event{Target: r.Target, Action: r.Action, Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: r.Reason}
-		run, delegate, err := f.fenceNode(ctx, e, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()})
-		if err != nil {
-			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: err.Error()}
+		user := api.PeerFrom(ctx).User
+		done, delegate := f.fenceNode(ctx, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
+		if !done.OK {
+			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 		}
-		f.post(controller.FenceDone{Target: r.Target, OK: true, On: r.Action == "on", Run: run.incarnation, By: alerts.By(e)})
+		f.post(done)
 		return api.FenceEvent{Target: r.Target, Action: r.Action, State: string(fencing.Success), Delegate: delegate,
-			Client: e.Client, Origin: e.Origin, Reason: r.Reason, Completed: time.Now()}, nil
+			Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
 }
 
@@ -64,7 +63,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name,
 			Reason: "confirmed by hand", Requested: time.Now()}
 		f.history.Begin(e)("a human", nil, time.Now())
-		f.heart.dead.Post(f.lastRun(target))
+		f.heart.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {

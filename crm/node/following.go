@@ -45,7 +45,6 @@ func (h *heart) check(node string) {
 	h.workers.Go(func() {
 		a, found := h.checker.check(h.life, node, h.timing.CheckWithin())
 		h.do(func() {
-			h.noteFenced()
 			if health.Checked(node, found) && a.Idle && health == h.health && h.detector != nil {
 				h.detector.Idle(node, a.Incarnation)
 			}

@@ -188,7 +188,12 @@ func (g *gateway) proposeHere(ctx context.Context, e command.Entry) proposal {
 func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (proposal, error) {
 	var p proposal
 	var err error
-	if !wake.Until(ctx, dcRetry, func() (answered bool) { p, err = g.propose(ctx, e); return err == nil }) {
+	if !wake.Until(ctx, dcRetry, func() (answered bool) {
+		if p, err = g.propose(ctx, e); err != nil && ctx.Err() == nil {
+			g.log.Debug("an entry cannot be written yet", "kind", e.Kind, "err", err)
+		}
+		return err == nil
+	}) {
 		return p, fmt.Errorf("%w (%w)", context.Cause(ctx), err)
 	}
 	return p, p.Reply.Err()

@@ -19,7 +19,6 @@ import (
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
-	"systole/crm/wake"
 )
 
 // heart sends and answers beats: it keeps this node's lease alive, and, while this node is DC, the leases of the
@@ -41,12 +40,9 @@ type heart struct {
 	post      func(controller.Event)
 	changed   func() // the CIB is another one
 
-	next     right.Alarm   // for this node's next beat
-	mark     chan struct{} // wakes markTerm: a term as DC has begun
-	hurry    chan struct{} // a promise has changed: send a beat at once
-	dead     *wake.Queue[fencedRun]
-	unleased unleased
-	meter    meter
+	next  right.Alarm   // for this node's next beat
+	hurry chan struct{} // a promise has changed: send a beat at once
+	meter meter
 
 	// The heart writes these values, and other parts read them.
 	heard   *hearings
@@ -54,7 +50,7 @@ type heart struct {
 	late    atomic.Int64 // on Clock, when this DC was last held up, or without a lease
 
 	life    context.Context // of run
-	workers sync.WaitGroup  // the alarm and the checks
+	workers sync.WaitGroup  // the alarm, the checks and the mark
 
 	mu       sync.Mutex // protects the fields below
 	beating  bool       // between the beginning and the end of run
@@ -72,27 +68,13 @@ type heart struct {
 	recheck  *time.Timer     // the detector's next deadline
 	nodes    []string        // configured, this one included
 	expected map[string]expectation
+	withheld map[string]int // by node: how many callers keep it from getting a lease
 }
 
 // expectation is what the detector was last told about a node.
 type expectation struct {
 	record lease.Record
 	gone   bool
-}
-
-// markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
-// lease. So the next DC need not wait longer than that lease.
-func (h *heart) markTerm(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-h.mark:
-		}
-		if err := h.store.MarkDC(ctx); err != nil && ctx.Err() == nil {
-			h.log.Debug("the mark of this DC could not be written: if this node is lost, the next DC waits longer", "err", err)
-		}
-	}
 }
 
 // run sends beats until ctx is done.
@@ -135,8 +117,6 @@ func (h *heart) run(ctx context.Context) {
 			h.weigh(func() { h.promise(); h.beat() })
 		case <-h.recheck.C:
 			h.do(func() {})
-		case <-h.dead.More():
-			h.do(h.noteFenced)
 		}
 	}
 }
@@ -259,10 +239,9 @@ func (h *heart) beat() {
 	h.next.Set(h.right.Pace())
 	b := h.nextBeat()
 	if h.detector != nil { // this node is the DC: it answers its own beat, so that its record is kept too
-		if m, ok := h.detector.Beat(h.clock(), b, true); ok {
-			if g, ok := m.(lease.Grant); ok {
-				h.right.Granted(g)
-			}
+		m, ok := h.detector.Beat(h.clock(), b, true)
+		if g, grant := m.(lease.Grant); ok && grant {
+			h.right.Granted(g)
 		}
 		return
 	}
@@ -292,14 +271,25 @@ func (h *heart) send(node string, msg []byte) {
 	}
 }
 
-// noteFenced tells the detector which runs of a daemon were ended by fencing. That must happen before the next beat is read.
-func (h *heart) noteFenced() {
-	for _, run := range h.dead.Take() {
+// fenced tells the detector that a fencing has ended the runs of a node's daemon up to this one. Their beats are ignored from now on.
+func (h *heart) fenced(node string, incarnation uint64) {
+	h.do(func() {
 		if h.detector != nil {
-			h.detector.Fenced(run.node, run.incarnation)
-			h.health.Distrust(h.clock(), run.node)
+			h.detector.Fenced(node, incarnation)
+			h.health.Distrust(h.clock(), node)
 		}
+	})
+}
+
+// withhold gives a node no lease until release is called.
+func (h *heart) withhold(node string) (release func()) {
+	count := func(by int) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.withheld[node] += by
 	}
+	count(1)
+	return func() { count(-1) }
 }
 
 // follow checks in the store whether this node is DC, and begins, continues or ends its term.
@@ -322,10 +312,9 @@ func (h *heart) follow() {
 		return
 	}
 	h.right.Lead(h.dc.Term, end)
-	if h.detector != nil {
-		return
+	if h.detector == nil {
+		h.beginTerm(now)
 	}
-	h.beginTerm(now)
 }
 
 // beginTerm begins a term as DC: it starts to watch all nodes and asks each for a beat at once.
@@ -352,7 +341,15 @@ func (h *heart) beginTerm(now time.Duration) {
 	for _, name := range h.fabric.Peers() {
 		h.send(name, hello)
 	}
-	wake.Nudge(h.mark)
+	h.workers.Go(h.markTerm)
+}
+
+// markTerm writes a mark into the log, once for each term as DC. It says that this node's own services depend on its DC
+// lease. So the next DC need not wait longer than that lease.
+func (h *heart) markTerm() {
+	if err := h.store.MarkDC(h.life); err != nil && h.life.Err() == nil {
+		h.log.Debug("the mark of this DC could not be written: if this node is lost, the next DC waits longer", "err", err)
+	}
 }
 
 // detect asks the detector for events, for example lost nodes, and hands them to the controller. It must be called only after

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"systole/crm/api"
@@ -25,7 +24,7 @@ type host struct {
 	electorate *electorate
 	departure  *departure
 	heard      *hearings
-	unleased   *unleased
+	withhold   func(node string) (release func()) // its lease
 }
 
 // DC implements cluster.Host.
@@ -39,14 +38,9 @@ func (h *host) DC() (name string, here bool) {
 func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, dcWait, errNoDC)
 	defer cancel()
-	s := h.store.Snapshot()
-	for s.Index == 0 {
-		select {
-		case <-s.Next:
-			s = h.store.Snapshot()
-		case <-ctx.Done():
-			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node does not know the cluster yet: " + context.Cause(ctx).Error()}
-		}
+	s, err := h.store.WaitIndex(ctx, 1)
+	if err != nil {
+		return nil, &api.Error{Code: api.CodeNoDC, Message: "this node does not know the cluster yet: " + cmp.Or(context.Cause(ctx), err).Error()}
 	}
 	c, servers := s.CIB, h.store.Servers()
 	var out []cluster.Member
@@ -109,17 +103,10 @@ func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
 func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 	for {
 		c := h.cib()
-		op := command.Op{Kind: cib.OpCreate, Section: "nodes"}
-		node := cib.New("node", "id", nextNodeID(c), "uname", e.Name)
-		for known := range c.Section("nodes").Each("node") {
-			if known.Get("uname") == e.Name {
-				op.Kind, node = cib.OpReplace, known
-			}
-		}
-		if op.Kind == cib.OpReplace && command.IsWitness(node) == e.Witness {
+		op, needed := command.AddNode(c, e.Name, e.Witness)
+		if !needed {
 			return nil
 		}
-		op.Data = asWitness(node, e.Witness).String()
 		v := c.Version()
 		entry := h.gateway.entry(command.KindCIB)
 		entry.Client = "crm cluster join"
@@ -135,58 +122,16 @@ func (h *host) configure(ctx context.Context, e cluster.Entrant) error {
 	}
 }
 
-// witnessAttrs are the attributes that keep resources and probes away from a witness.
-var witnessAttrs = []struct{ name, value string }{{"standby", "true"}, {"witness", "true"}, {"resource-discovery-enabled", "false"}}
-
-// asWitness returns a node's element of the CIB with the attributes of a witness, or without them.
-func asWitness(node *cib.Element, witness bool) *cib.Element {
-	kept := node.WithChildren()
-	for _, set := range node.Children() {
-		var pairs []*cib.Element
-		for _, nv := range set.Children() {
-			if set.Name() != "instance_attributes" || !slices.ContainsFunc(witnessAttrs, func(a struct{ name, value string }) bool { return a.name == nv.Get("name") }) {
-				pairs = append(pairs, nv)
-			}
-		}
-		if len(pairs) > 0 {
-			kept = kept.Append(set.WithChildren(pairs...))
-		}
-	}
-	if !witness {
-		return kept
-	}
-	id := witnessSet(node)
-	set := cib.New("instance_attributes", "id", id)
-	for _, a := range witnessAttrs {
-		set = set.Append(cib.New("nvpair", "id", id+"-"+a.name, "name", a.name, "value", a.value))
-	}
-	return kept.Append(set)
-}
-
 // markWitness keeps the CIB in line with this node's systole.conf on whether the node is a witness. It removes only the
-// attributes that [asWitness] has added, not an administrator's.
+// attributes that [command.AsWitness] has added, not an administrator's.
 func (h *host) markWitness(ctx context.Context) {
 	for wake.Sleep(ctx, voterInterval) {
 		for e := range h.cib().Section("nodes").Each("node") {
-			if e.Get("uname") == h.name && command.IsWitness(e) != h.witness && (h.witness || e.Find(witnessSet(e)) != nil) {
+			if e.Get("uname") == h.name && command.IsWitness(e) != h.witness && (h.witness || command.MadeWitness(e)) {
 				_ = h.configure(ctx, cluster.Entrant{Name: h.name, Witness: h.witness}) // tried again in the next round
 			}
 		}
 	}
-}
-
-// witnessSet is the id of the set that holds a node's witnessAttrs.
-func witnessSet(node *cib.Element) string { return "witness-" + node.ID() }
-
-// nextNodeID returns a free id for a node: the largest number in use, plus one.
-func nextNodeID(c *cib.CIB) string {
-	most := 0
-	for e := range c.Section("nodes").Each("node") {
-		if n, err := strconv.Atoi(e.ID()); err == nil {
-			most = max(most, n)
-		}
-	}
-	return strconv.Itoa(most + 1)
 }
 
 // Remove implements cluster.Host.

@@ -195,7 +195,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
-		n.keeper.Run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run, n.heart.markTerm,
+		n.keeper.Run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
 		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered,
 	} {
@@ -205,7 +205,7 @@ func (n *Node) Run(ctx context.Context) error {
 		wait.Go(func() { n.alerts.Run(ctx) })
 	}
 	for _, s := range n.servers() {
-		part("server "+s.name, s.run)
+		part("server "+s.Name, s.Run)
 	}
 	<-ctx.Done()
 	wait.Wait()

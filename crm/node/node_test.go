@@ -326,11 +326,11 @@ func TestWitnessOfAKnownName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	witness := asWitness(node, true)
-	if !command.IsWitness(witness) || command.IsWitness(asWitness(witness, false)) {
-		t.Errorf("as a witness: %s; no longer: %s", witness, asWitness(witness, false))
+	witness := command.AsWitness(node, true)
+	if !command.IsWitness(witness) || command.IsWitness(command.AsWitness(witness, false)) {
+		t.Errorf("as a witness: %s; no longer: %s", witness, command.AsWitness(witness, false))
 	}
-	if back := asWitness(witness, false); back.String() != node.String() {
+	if back := command.AsWitness(witness, false); back.String() != node.String() {
 		t.Errorf("its own attributes changed: %s", back)
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -139,7 +139,7 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 		return refused
 	}
 	in.paramCache.ask(m.Op.Agent, true)
-	if m.Op.Action == resources.ActionReloadAgent && in.paramCache.of(ctx, m.Op.Agent).reload == resources.ActionReload {
+	if m.Op.Action == resources.ActionReloadAgent && in.paramCache.of(ctx, m.Op.Agent).Reload == resources.ActionReload {
 		m.Op.Action = resources.ActionReload
 	}
 	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.configured.own(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))

@@ -12,6 +12,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/lease"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transition"
@@ -94,20 +95,15 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 	return withTroubles(out), nil
 }
 
+var transitionStates = [...]api.TransitionState{
+	controller.Off: api.TransitionNoDC, controller.Waiting: api.TransitionWaiting,
+	controller.Idle: api.TransitionIdle, controller.Running: api.TransitionRunning,
+}
+
 func transitionStatus(s controller.Snapshot) api.TransitionStatus {
-	out := api.TransitionStatus{ID: s.Transition, Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
+	out := api.TransitionStatus{ID: s.Transition, State: transitionStates[s.State], Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
 	for _, a := range s.Awaited() {
 		out.Awaited = append(out.Awaited, api.Awaited(a))
-	}
-	switch s.State {
-	case controller.Off:
-		out.State = api.TransitionNoDC
-	case controller.Waiting:
-		out.State = api.TransitionWaiting
-	case controller.Idle:
-		out.State = api.TransitionIdle
-	default:
-		out.State = api.TransitionRunning
 	}
 	if s.Transition > 0 {
 		out.Input = inputName(s.Term, s.Transition)
@@ -117,7 +113,7 @@ func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 
 // warnings are sentences about what is wrong with the cluster now.
 func (o *overview) warnings(ctx context.Context) []string {
-	out := append(o.cfg.Warnings(ctx), timingWarnings(o.timing, o.measured())...)
+	out := append(o.cfg.Warnings(ctx), lease.Warnings(o.timing, o.measured())...)
 	return append(out, lossWarnings(o.cib(), time.Now())...)
 }
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -95,32 +94,5 @@ func configureToy(t *testing.T, n *testNode, port, colour int) {
 	r, err := n.Node.backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{{Op: api.OpReplace, Section: "resources", XML: "<resources>" + xml + "</resources>"}}})
 	if err != nil || r.Code != 0 {
 		t.Fatal(r, err)
-	}
-}
-
-func TestManual(t *testing.T) {
-	m, err := resources.ParseMetadata([]byte(modernAgent))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := newParamRules(m)
-	if got.reload != resources.ActionReloadAgent || !slices.Equal(got.restart, []string{"port"}) || !slices.Equal(got.private, []string{"password"}) {
-		t.Errorf("got %+v", got)
-	}
-	op := resources.Op{Params: map[string]string{"port": "1", "colour": "2", "password": "x"}}
-	d := digests(op, got)
-	if d["op-force-restart"] != " port " || d["op-secure-params"] != " password " {
-		t.Errorf("lists: %q", d)
-	}
-	op.Params["password"] = "y"
-	if e := digests(op, got); e["op-digest"] == d["op-digest"] || e["op-secure-digest"] != d["op-secure-digest"] || e["op-restart-digest"] != d["op-restart-digest"] {
-		t.Errorf("a new password gives %q, before %q", e, d)
-	}
-	op.Interval = 1e9
-	if _, ok := digests(op, got)["op-restart-digest"]; ok {
-		t.Error("a recurring operation cannot be reloaded")
-	}
-	if list(nil) != " " {
-		t.Error("an empty list must still be one, or every parameter counts")
 	}
 }

@@ -33,7 +33,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		case !h.store.DC().Active:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is not the DC any more: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
-			release := h.unleased.add(name)
+			release := h.withhold(name)
 			if command.RecordOf(h.cib(), name).Silent() {
 				return release, nil
 			}

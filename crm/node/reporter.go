@@ -11,7 +11,6 @@ import (
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/transition"
-	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -25,7 +24,6 @@ type reporter struct {
 	paramCache *paramCache
 	unmanaged  *unmanaged
 	harmless   func(resources.AgentID) bool
-	post       func(controller.Event) // to the driver
 }
 
 // report is called by the executor with new results and returns when they are in the log. If it fails, the executor keeps
@@ -37,19 +35,10 @@ func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
 		e.Results = append(e.Results, rp.result(ctx, c, r))
 		rp.logResult(r)
 	}
-	var p proposal
-	recorded := wake.Until(ctx, dcRetry, func() (answered bool) {
-		var err error
-		if p, err = rp.gateway.propose(ctx, e); err != nil && ctx.Err() == nil {
-			rp.log.Debug("results cannot be written yet: there is no DC", "count", len(batch), "err", err)
-		}
-		return err == nil
-	})
-	if !recorded {
-		return context.Cause(ctx)
-	}
-	if refused := p.Reply.Err(); refused != nil {
-		rp.log.Error("the CIB refused the results of some operations; the DC will count these operations as timed out", "count", len(batch), "err", refused)
+	if p, err := rp.gateway.proposeUntilDone(ctx, e); p.Reply.Err() != nil {
+		rp.log.Error("the CIB refused the results of some operations; the DC will count these operations as timed out", "count", len(batch), "err", err)
+	} else if err != nil {
+		return err
 	}
 	for _, r := range batch {
 		rp.tellEnd(ctx, r)
@@ -61,21 +50,17 @@ func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
 // operations that this node has cancelled because its lease had ended. Only a DC of an older release needs it: others read the log.
 func (rp *reporter) tellEnd(ctx context.Context, r executor.Report) {
 	k, err := transition.ParseKey(r.Key)
-	done := controller.Done{Key: k}
+	reason := ""
 	if r.Op.Interval == 0 && r.Result.Status == resources.StatusCancelled {
-		done.Reason = cmp.Or(r.Result.Reason, "cancelled")
+		reason = cmp.Or(r.Result.Reason, "cancelled")
 	}
-	if err != nil || done.Reason == "" && r.Op.Action != resources.ActionNotify {
-		return
-	}
-	d := rp.store.DC()
-	if d.Active {
-		rp.post(done)
+	if err != nil || reason == "" && r.Op.Action != resources.ActionNotify || rp.store.DC().Active {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	if err := rp.gateway.callLeader(ctx, d.Leader, "/rpc/done", done, nil); err != nil && ctx.Err() == nil {
+	err = rp.gateway.callLeader(ctx, rp.store.DC().Leader, "/rpc/done", map[string]any{"Key": k, "Reason": reason}, nil)
+	if err != nil && ctx.Err() == nil {
 		rp.log.Debug("the DC could not be told that an operation has ended", "rsc", r.Op.Instance, "err", err)
 	}
 }
@@ -103,10 +88,10 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if r.Key == "" {
 		r.Key = ownKey(r)
 	}
-	out := controller.ResultOf(r.Op, r.Key)
+	out := command.ResultOf(r.Op, r.Key)
 	out.Node, out.Incarnation, out.Call = rp.name, r.Incarnation, r.Call
 	out.RC, out.Status, out.Reason = int(r.Result.Code), int(r.Result.Status), r.Result.Reason
-	out.LastChange = r.Ended
+	out.LastChange = cmp.Or(r.Ended, time.Now())
 	if !r.Began.IsZero() {
 		out.ExecMS = r.Ended.Sub(r.Began).Milliseconds()
 		out.QueueMS = r.Began.Sub(r.Queued).Milliseconds()
@@ -114,11 +99,10 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 			out.ExecMS = max(0, out.ExecMS)
 		}
 	}
-	if out.LastChange.IsZero() {
-		out.LastChange = time.Now()
-	}
 	out.Failure = failure(c, r)
-	out.Extra = extra(r.Op, rp.paramCache.of(ctx, r.Op.Agent))
+	out.Extra = rp.paramCache.of(ctx, r.Op.Agent).Digests(r.Op)
+	out.Extra["on_node"] = r.Op.Node
+	maps.Copy(out.Extra, command.MigrationEnds(r.Op))
 	if rp.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
 	}
@@ -159,15 +143,9 @@ func failure(c *cib.CIB, r executor.Report) command.Failure {
 	case resources.StatusCancelled, resources.StatusPending:
 		return command.NotFailed
 	}
-	code, want := r.Result.Code, resources.OK
+	code, want := r.Result.Code.Plain(), resources.OK
 	if k, err := transition.ParseKey(r.Key); err == nil {
 		want = k.TargetRC
-	}
-	switch code {
-	case resources.Degraded:
-		code = resources.OK
-	case resources.DegradedPromoted:
-		code = resources.RunningPromoted
 	}
 	done := r.Result.Status == resources.StatusDone
 	switch {
@@ -183,12 +161,4 @@ func failure(c *cib.CIB, r executor.Report) command.Failure {
 		return command.Fatal
 	}
 	return command.Counted
-}
-
-// extra returns the attributes of an lrm_rsc_op that command.Result has no field for.
-func extra(op resources.Op, m paramRules) map[string]string {
-	out := digests(op, m)
-	out["on_node"] = op.Node
-	maps.Copy(out, controller.MigrationEnds(op))
-	return out
 }

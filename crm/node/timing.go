@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -118,7 +117,7 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 			value("longest pause", m.Pause),
 		},
 		Realtime: o.cfg.Realtime,
-		Smallest: api.FromDuration(smallest(m)),
+		Smallest: api.FromDuration(lease.Smallest(m)),
 	}
 	broken := map[string]lease.Violation{}
 	for _, v := range lease.Check(t, m) {
@@ -128,71 +127,9 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 		v, bad := broken[name]
 		i := api.TimingInequality{Name: name, Text: v.Text, Holds: !bad, Warning: v.Warning}
 		if bad {
-			i.Remedy = remedy(t, m, name)
+			i.Remedy = lease.Remedy(t, m, name)
 		}
 		out.Inequalities = append(out.Inequalities, i)
 	}
 	return out, nil
-}
-
-// Two rules have nothing to do with detect-within.
-const (
-	ruleGiveUp = "I8"
-	ruleVoters = "I11"
-)
-
-// smallest returns the smallest detect-within that is safe with these measurements; 0 if none is.
-func smallest(m lease.Measured) time.Duration {
-	return firstWithout(lease.MinDetectWithin, m, func(v lease.Violation) bool { return !v.Warning })
-}
-
-// firstWithout returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
-func firstWithout(from time.Duration, m lease.Measured, matters func(lease.Violation) bool) time.Duration {
-	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
-		t, err := lease.Derive(d)
-		if err != nil {
-			return 0
-		}
-		if !slices.ContainsFunc(lease.Check(t, m), func(v lease.Violation) bool { return v.Name != ruleGiveUp && v.Name != ruleVoters && matters(v) }) {
-			return d
-		}
-	}
-}
-
-// remedy says what makes a broken rule hold. A detect-within is named only if it is safe, and this rule holds with it.
-func remedy(t lease.Timing, m lease.Measured, rule string) string {
-	switch rule {
-	case ruleVoters:
-		return ""
-	case ruleGiveUp:
-		return "configure fencing, or find out why programs wake up late here; no detect-within changes this"
-	}
-	if d := firstWithout(t.DetectWithin, m, func(v lease.Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
-		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
-	}
-	return "find out what keeps this machine busy; no detect-within is enough"
-}
-
-// timingWarnings returns sentences about a machine that is too slow, and about the number of voters.
-func timingWarnings(t lease.Timing, m lease.Measured) []string {
-	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
-	var out []string
-	danger, rule := "", ""
-	for _, v := range lease.Check(t, m) {
-		switch {
-		case v.Name == ruleVoters:
-			out = append(out, v.Text)
-		case v.Name == ruleGiveUp:
-			out = append(out, fmt.Sprintf("Programs on this machine wake up %v late, so after its loss an address may answer on two nodes for a moment. To fix that, %s.", ms(m.WakeLag), remedy(t, m, v.Name)))
-		case !v.Warning:
-			danger, rule = "Healthy nodes may be taken for lost.", v.Name
-		case danger == "":
-			danger, rule = "When the DC is lost, services of healthy nodes may stop for a moment.", v.Name
-		}
-	}
-	if danger == "" {
-		return out
-	}
-	return append(out, fmt.Sprintf("This machine is slow for detect-within = %v: its disk writes in %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; crm cluster timing tells more.",
-		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, remedy(t, m, rule)))
 }

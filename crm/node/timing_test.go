@@ -1,68 +1,12 @@
 package node
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"systole/crm/lease"
 )
-
-// The status explains slow machines in sentences, not in formulas.
-func TestTimingWarnings(t *testing.T) {
-	const ms = time.Millisecond
-	for _, c := range []struct {
-		measured lease.Measured
-		want     string
-	}{
-		{lease.Measured{RTT: ms, Fsync: 5 * ms, WakeLag: ms, Voters: 3}, ""},
-		{lease.Measured{Voters: 4}, "with 4 voters the cluster stops when it loses 2, and with 5 only when it loses 3: add one voter, or a witness"},
-		{lease.Measured{RTT: 2 * ms, Fsync: 60 * ms, WakeLag: 3 * ms, Voters: 3}, "This machine is slow for detect-within = 350ms: its disk writes in 60ms, programs wake up 3ms late, and the DC answers in 2ms. " +
-			"Healthy nodes may be taken for lost. To fix that, set detect-within to 1.2s on all nodes, or find out what keeps this machine busy; crm cluster timing tells more."},
-		{lease.Measured{Fsync: 4 * time.Second, Voters: 3}, "This machine is slow for detect-within = 350ms: its disk writes in 4s, programs wake up 0s late, and the DC answers in 0s. " +
-			"Healthy nodes may be taken for lost. To fix that, find out what keeps this machine busy; no detect-within is enough; crm cluster timing tells more."},
-		{lease.Measured{WakeLag: 20*ms + 1, Voters: 3}, "Programs on this machine wake up 20ms late, so after its loss an address may answer on two nodes for a moment. " +
-			"To fix that, configure fencing, or find out why programs wake up late here; no detect-within changes this."},
-		{lease.Measured{WakeLag: 20*ms + 1, Voters: 3, Fencing: true}, ""},
-	} {
-		got := ""
-		for _, w := range timingWarnings(lease.Default(), c.measured) {
-			got += w
-		}
-		if got != c.want {
-			t.Errorf("%+v:\n%s\nwant\n%s", c.measured, got, c.want)
-		}
-	}
-}
-
-// Whoever follows a remedy finds that rule fixed.
-func TestRemediesWork(t *testing.T) {
-	named := 0
-	for _, d := range []time.Duration{lease.MinDetectWithin, lease.DefaultDetectWithin, 3 * time.Second} {
-		timing, _ := lease.Derive(d)
-		for slow := 30 * time.Millisecond; slow < 3*time.Second; slow *= 3 {
-			for _, m := range []lease.Measured{{RTT: slow}, {Fsync: slow}, {WakeLag: slow}, {Pause: slow}, {Apply: slow}, {Voters: 9}} {
-				for _, v := range lease.Check(timing, m) {
-					value, ok := strings.CutPrefix(remedy(timing, m, v.Name), "set detect-within to ")
-					if !ok {
-						continue
-					}
-					named++
-					longer, _ := time.ParseDuration(strings.Fields(value)[0])
-					then, err := lease.Derive(longer)
-					if err != nil || longer <= d || slices.ContainsFunc(lease.Check(then, m), func(w lease.Violation) bool { return w.Name == v.Name }) {
-						t.Errorf("%+v with %v: %v does not fix %s", m, d, longer, v)
-					}
-				}
-			}
-		}
-	}
-	if named == 0 {
-		t.Error("no detect-within was named")
-	}
-}
 
 // A pause that falls between two looks at the clock is measured too, and the smallest detect-within outlasts it.
 func TestPauseBetweenLooks(t *testing.T) {
@@ -71,12 +15,12 @@ func TestPauseBetweenLooks(t *testing.T) {
 		c := grow(t, 1, 0, noFencing...)
 		n := c.nodes["a"]
 		time.Sleep(3 * lookEvery / 2)
-		if got := smallest(n.api.measured()); got != lease.MinDetectWithin {
+		if got := lease.Smallest(n.api.measured()); got != lease.MinDetectWithin {
 			t.Errorf("smallest detect-within %v without a pause", got)
 		}
 		n.heart.meter.beat(0, n.cfg.Clock()+n.cfg.Timing.Beat+pause, n.cfg.Timing.Beat)
 		time.Sleep(lookEvery)
-		if timing, _ := lease.Derive(smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {
+		if timing, _ := lease.Derive(lease.Smallest(n.api.measured())); timing.DCLease < timing.Beat+pause {
 			t.Errorf("detect-within %v does not outlast a pause of %v", timing.DetectWithin, pause)
 		}
 	})

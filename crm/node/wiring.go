@@ -96,7 +96,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
-	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, post: post}).report
+	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless}).report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
@@ -107,7 +107,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
 	n.heart = &heart{self: me, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
-		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, mark: make(chan struct{}, 1), hurry: hurry, dead: wake.NewQueue[fencedRun]()}
+		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
 		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
 
@@ -131,5 +131,5 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
-		departure: n.departure, heard: heard, unleased: &n.heart.unleased}
+		departure: n.departure, heard: heard, withhold: n.heart.withhold}
 }

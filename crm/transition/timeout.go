@@ -51,7 +51,7 @@ func (a *Action) Interval() time.Duration { return metaMillis(a, "interval") }
 func (a *Action) Timeout() time.Duration { return metaMillis(a, "timeout") }
 
 func metaMillis(a *Action, name string) time.Duration {
-	n, err := strconv.ParseUint(a.Meta(name), 10, 32)
+	n, err := strconv.ParseUint(a.Meta(name), 10, 41) // 69 years: a sum of several still fits into a Duration
 	if err != nil {
 		return 0
 	}

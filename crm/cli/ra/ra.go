@@ -52,21 +52,15 @@ func open(live bool) *Agents {
 // ParseID reads "ocf:heartbeat:Dummy", "systemd:nginx" or "stonith:fence_x"; a
 // type alone is looked for as crmsh does.
 func (a *Agents) ParseID(ctx context.Context, s string) (resources.AgentID, error) {
-	parts := strings.SplitN(s, ":", 3)
-	switch {
-	case len(parts) == 3 && parts[0] == "ocf":
-		return resources.AgentID{Class: resources.ClassOCF, Provider: parts[1], Type: parts[2]}, nil
-	case len(parts) >= 2 && parts[0] != "ocf":
-		return resources.AgentID{Class: resources.Class(parts[0]), Type: strings.Join(parts[1:], ":")}, nil
-	case len(parts) <= 2:
-		typ := parts[len(parts)-1]
-		class, provider := a.Resolve(ctx, typ)
-		if class == "" {
-			return resources.AgentID{}, exit.Errorf(exit.NoSuch, "no agent %q is installed; %s", typ, a.hint(ctx, "ocf", "", typ))
-		}
-		return resources.AgentID{Class: resources.Class(class), Provider: provider, Type: typ}, nil
+	if id, ok := resources.ParseAgentID(s); ok {
+		return id, nil
 	}
-	return resources.AgentID{}, exit.Errorf(exit.Usage, "%q is not an agent: write class:provider:type", s)
+	typ := strings.TrimPrefix(s, "ocf:")
+	class, provider := a.Resolve(ctx, typ)
+	if class == "" {
+		return resources.AgentID{}, exit.Errorf(exit.NoSuch, "no agent %q is installed; %s", typ, a.hint(ctx, "ocf", "", typ))
+	}
+	return resources.AgentID{Class: resources.Class(class), Provider: provider, Type: typ}, nil
 }
 
 // Resolve finds the class and provider of an agent named by its type alone:

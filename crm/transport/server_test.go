@@ -1,4 +1,4 @@
-package node
+package transport
 
 import (
 	"context"
@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"systole/crm/api"
 )
 
 // pipes is a listener whose connections are in memory.
@@ -38,22 +36,22 @@ func TestConnectionsEnd(t *testing.T) {
 		takes time.Duration // the handler
 		ends  time.Duration // the connection, 0 for never
 	}{
-		"joiner, no request":    {noNext, "", 0, headerTime},
-		"joiner, half a body":   {noNext, half, 0, joiningTime},
-		"joiner, after one":     {noNext, whole, 0, time.Second},
-		"tool, half a body":     {idleTime, half, 0, bodyTime},
-		"tool, after one":       {idleTime, whole, 0, idleTime},
-		"tool, a long answer":   {idleTime, whole, time.Hour, time.Hour + idleTime},
+		"joiner, no request":    {NoNext, "", 0, headerTime},
+		"joiner, half a body":   {NoNext, half, 0, joiningTime},
+		"joiner, after one":     {NoNext, whole, 0, time.Second},
+		"tool, half a body":     {IdleTime, half, 0, bodyTime},
+		"tool, after one":       {IdleTime, whole, 0, IdleTime},
+		"tool, a long answer":   {IdleTime, whole, time.Hour, time.Hour + IdleTime},
 		"node, half a body":     {0, half, 0, bodyTime},
 		"node, after one":       {0, whole, 0, 0},
-		"joiner, a long answer": {noNext, whole, time.Hour, time.Hour + time.Second},
+		"joiner, a long answer": {NoNext, whole, time.Hour, time.Hour + time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				asked := error(nil)
-				s := server{"test", make(pipes, 1), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					_, asked = api.Decode[string](r.Body)
+				s := Server{"test", make(pipes, 1), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					_, asked = io.ReadAll(r.Body)
 					select {
 					case <-time.After(c.takes):
 					case <-r.Context().Done():
@@ -61,8 +59,8 @@ func TestConnectionsEnd(t *testing.T) {
 					}
 				}), func(ctx context.Context, _ net.Conn) context.Context { return ctx }, slog.New(slog.DiscardHandler), c.idle}
 				here, there := net.Pipe()
-				s.listen.(pipes) <- there
-				go s.run(ctx)
+				s.Listen.(pipes) <- there
+				go s.Run(ctx)
 				began := time.Now()
 				if _, err := io.WriteString(here, c.sent); err != nil {
 					t.Fatal(err)
@@ -83,7 +81,7 @@ func TestConnectionsEnd(t *testing.T) {
 					t.Errorf("a whole request: %v", asked)
 				}
 				cancel()
-				close(s.listen.(pipes))
+				close(s.Listen.(pipes))
 				here.Close()
 				synctest.Wait()
 			})

@@ -1,0 +1,71 @@
+package lease
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file turns the broken rules of check.go into advice for people.
+
+// Two rules have nothing to do with detect-within.
+const (
+	ruleGiveUp = "I8"
+	ruleVoters = "I11"
+)
+
+// Smallest returns the smallest detect-within that is safe with these measurements; 0 if none is.
+func Smallest(m Measured) time.Duration {
+	return firstWithout(MinDetectWithin, m, func(v Violation) bool { return !v.Warning })
+}
+
+// firstWithout returns the first detect-within, in steps of 10 ms up to 5 s and longer ones from there, at which none of its rules is broken in a way that matters; 0 if there is none.
+func firstWithout(from time.Duration, m Measured, matters func(Violation) bool) time.Duration {
+	for d := from; ; d += max(10*time.Millisecond, (d / 50).Truncate(100*time.Millisecond)) {
+		t, err := Derive(d)
+		if err != nil {
+			return 0
+		}
+		if !slices.ContainsFunc(Check(t, m), func(v Violation) bool { return v.Name != ruleGiveUp && v.Name != ruleVoters && matters(v) }) {
+			return d
+		}
+	}
+}
+
+// Remedy says what makes a broken rule hold. A detect-within is named only if it is safe, and this rule holds with it.
+func Remedy(t Timing, m Measured, rule string) string {
+	switch rule {
+	case ruleVoters:
+		return ""
+	case ruleGiveUp:
+		return "configure fencing, or find out why programs wake up late here; no detect-within changes this"
+	}
+	if d := firstWithout(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
+		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
+	}
+	return "find out what keeps this machine busy; no detect-within is enough"
+}
+
+// Warnings returns sentences about a machine that is too slow, and about the number of voters.
+func Warnings(t Timing, m Measured) []string {
+	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
+	var out []string
+	danger, rule := "", ""
+	for _, v := range Check(t, m) {
+		switch {
+		case v.Name == ruleVoters:
+			out = append(out, v.Text)
+		case v.Name == ruleGiveUp:
+			out = append(out, fmt.Sprintf("Programs on this machine wake up %v late, so after its loss an address may answer on two nodes for a moment. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
+		case !v.Warning:
+			danger, rule = "Healthy nodes may be taken for lost.", v.Name
+		case danger == "":
+			danger, rule = "When the DC is lost, services of healthy nodes may stop for a moment.", v.Name
+		}
+	}
+	if danger == "" {
+		return out
+	}
+	return append(out, fmt.Sprintf("This machine is slow for detect-within = %v: its disk writes in %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; crm cluster timing tells more.",
+		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, Remedy(t, m, rule)))
+}
