@@ -100,6 +100,8 @@ func TestBrokenLinkIsReported(t *testing.T) {
 	w := wire(t, calm)
 	_, told := w.twoLinks()
 	a, b := w.c.Nodes[0], w.c.Nodes[1]
+	cfgtool := filepath.Join(a.Dir, "corosync-cfgtool")
+	w.must(os.Symlink(filepath.Join(stage.Bin(), "crm"), cfgtool))
 	client := api.NewClient(w.c.Socket(a))
 	defer client.Close()
 	metrics := func() string {
@@ -114,11 +116,11 @@ func TestBrokenLinkIsReported(t *testing.T) {
 	shown := func(says string, times int, up, connection string) {
 		w.until("an alert says: "+says, func() bool { return countIn(told, link+says) == times })
 		w.until("an event says: "+says, func() bool { return strings.Count(w.crm(b, "history", "events"), link+says) == times })
-		w.until("the status agrees: "+says, func() bool { return strings.Contains(w.crm(a, "status"), link) == (up == "0") })
+		w.until("the status agrees: "+says, func() bool { return strings.Contains(w.crm(a, "cluster", "status"), link) == (up == "0") })
 		if got, want := metrics(), `systole_link_up{address="[fd00:78::2]:7737",node="b"} `+up; !strings.Contains(got, want) {
 			t.Errorf("%s: the metrics lack %s:\n%s", says, want, got)
 		}
-		out, err := w.c.Tool(t.Context(), a, "corosync-cfgtool", "-s")
+		out, err := w.sh(a, cfgtool+" -s")
 		want := "LINK ID 0 systole addr = " + a.Addr.String() + " status: nodeid: 1: localhost nodeid: 2: connected nodeid: 3: connected " +
 			"LINK ID 1 systole addr = fd00:78::1 status: nodeid: 1: localhost nodeid: 2: " + connection + " nodeid: 3: connected"
 		if err != nil || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), want) {
