@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"systole/crm/exit"
 )
@@ -31,6 +32,20 @@ func (v Version) Compare(w Version) int {
 
 // AnyNumUpdates as NumUpdates of an expected version: the status may have moved on.
 const AnyNumUpdates = -1
+
+// ParseExpected reads an expected version: "A.E.U", or "A.E", which accepts any num_updates.
+func ParseExpected(s string) (v Version, err error) {
+	v.NumUpdates = AnyNumUpdates
+	if strings.Count(s, ".") == 2 {
+		_, err = fmt.Sscanf(s, "%d.%d.%d", &v.AdminEpoch, &v.Epoch, &v.NumUpdates)
+	} else {
+		_, err = fmt.Sscanf(s, "%d.%d", &v.AdminEpoch, &v.Epoch)
+	}
+	if err != nil {
+		return v, fmt.Errorf("version %q is not of the form admin_epoch.epoch.num_updates", s)
+	}
+	return v, nil
+}
 
 // expects tells whether have is the version expected.
 func (v Version) expects(have Version) bool {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/resources"
 )
 
 // apply forgets what is asked for on each node that is meant.
@@ -105,4 +106,26 @@ func (cl *Cleanup) forgetFailures(state *cib.Element) *cib.Element {
 		}
 		return transient
 	})
+}
+
+// NotArrived says whether the target of a migration is recorded as not running the resource.
+func (r NodeRecord) NotArrived(resource string) bool {
+	h := r.History(resource)
+	return h.Last().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
+}
+
+// Doubtful is for whoever deletes a resource's history on a node on a person's behalf ("" is every resource). It returns what has to be
+// deleted first: a live migration, even a failed one, may have brought the resource to another node after that one was asked.
+func Doubtful(c *cib.CIB, source, resource string) (first []Cleanup) {
+	for h := range RecordOf(c, source).Histories() {
+		for op := range h.Operations() {
+			target := op.MigrationTarget()
+			if (resource == "" || h.Resource() == resource) && op.Action() == resources.ActionMigrateTo && RecordOf(c, target).NotArrived(h.Resource()) {
+				if again := (Cleanup{Node: target, Resource: h.Resource()}); !slices.Contains(first, again) { // a failure is recorded twice
+					first = append(first, again)
+				}
+			}
+		}
+	}
+	return first
 }

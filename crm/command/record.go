@@ -276,16 +276,6 @@ func WithAttributesOf(c, other *cib.CIB, keep func(node string) bool) *cib.CIB {
 	return c.WithStatus(status)
 }
 
-// ShownOffline returns a status section in which the nodes that unheard returns true for are offline. It is for display only.
-func ShownOffline(status *cib.Element, unheard func(node string) bool) *cib.Element {
-	for i, state := range status.Children() {
-		if r := ReadRecord(state); r.Exists() && unheard(r.Name) {
-			status = status.ReplaceChild(i, state.With("in_ccm", "false").With("crmd", "offline").With("join", "down"))
-		}
-	}
-	return status
-}
-
 func deletion(xpath string, stamp Entry) Entry {
 	stamp.Kind, stamp.Change = KindCIB, &Change{Ops: []Op{{Kind: cib.OpDelete, XPath: xpath}}}
 	return stamp

@@ -1,12 +1,6 @@
 package controller
 
-import (
-	"slices"
-
-	"systole/crm/cib"
-	"systole/crm/command"
-	"systole/resources"
-)
+import "systole/resources"
 
 // What this file is for: a live migration may have reached its target although the target is recorded as not running the
 // resource. Such a target is probed again before the resource may start elsewhere.
@@ -23,29 +17,7 @@ func (c *Controller) reprobeTargets(source string) {
 
 // reprobeTarget forgets what a migration's target has recorded as "not running", so that the next plan probes it again.
 func (c *Controller) reprobeTarget(resource, target string) {
-	if r := c.record(target); saysNotRunning(r, resource) {
+	if r := c.record(target); r.NotArrived(resource) {
 		c.propose(ForgetHistory{Node: target, NodeID: r.ID, Resource: resource}, nil)
 	}
-}
-
-// saysNotRunning says whether the target of a migration is recorded as not running the resource.
-func saysNotRunning(target command.NodeRecord, resource string) bool {
-	h := target.History(resource)
-	return h.Last().Stopped() && h.Migration(resources.ActionMigrateFrom).Code() != resources.OK
-}
-
-// Doubtful is for whoever deletes a resource's history on a node on a person's behalf ("" is every resource). It returns what has to be
-// deleted first: a live migration, even a failed one, may have brought the resource to another node after that one was asked.
-func Doubtful(c *cib.CIB, source, resource string) (first []command.Cleanup) {
-	for h := range command.RecordOf(c, source).Histories() {
-		for op := range h.Operations() {
-			target := op.MigrationTarget()
-			if (resource == "" || h.Resource() == resource) && op.Action() == resources.ActionMigrateTo && saysNotRunning(command.RecordOf(c, target), h.Resource()) {
-				if again := (command.Cleanup{Node: target, Resource: h.Resource()}); !slices.Contains(first, again) { // a failure is recorded twice
-					first = append(first, again)
-				}
-			}
-		}
-	}
-	return first
 }

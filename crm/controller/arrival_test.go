@@ -84,11 +84,11 @@ func TestCleanupAsksTheTargetAgain(t *testing.T) {
 			s.commitResult(r)
 		}
 		for _, resource := range []string{"vm", ""} {
-			if got := Doubtful(s.cib, "b", resource); !slices.Equal(got, test.want) {
+			if got := command.Doubtful(s.cib, "b", resource); !slices.Equal(got, test.want) {
 				t.Errorf("%s there, %q is cleaned up: %v, want %v", test.what, resource, got, test.want)
 			}
 		}
-		if got := Doubtful(s.cib, "b", "other"); got != nil {
+		if got := command.Doubtful(s.cib, "b", "other"); got != nil {
 			t.Errorf("another resource is cleaned up: %v", got)
 		}
 	}

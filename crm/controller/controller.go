@@ -378,41 +378,20 @@ type Snapshot struct {
 	Trigger    string
 	Waiting    []string // what a waiting DC waits for, by node, with the reason
 	Graph      *transition.Graph
-
-	flight []transition.Pending
+	InFlight   []transition.Pending // in the order in which they were started
 }
 
 // Pending are the actions in flight, "KEY on NODE".
 func (s Snapshot) Pending() (out []string) {
-	for _, p := range s.flight {
+	for _, p := range s.InFlight {
 		out = append(out, describe(p.Action))
 	}
 	slices.Sort(out)
 	return out
 }
 
-// Awaited are the actions in flight, in the order in which they were started.
-func (s Snapshot) Awaited() (out []Awaited) {
-	for _, p := range s.flight {
-		w := Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline}
-		if p.Action.Resource != nil {
-			w.Resource = p.Action.Resource.ID
-		}
-		out = append(out, w)
-	}
-	return out
-}
-
 // Settled says whether nothing is left to do for any CIB up to Index.
 func (s Snapshot) Settled() bool { return s.State == Idle }
-
-// Awaited is an action in flight.
-type Awaited struct {
-	Node, Resource string // Resource is empty for what is done to a node
-	Task           string // "start", "stonith"
-	// Since is when it was ordered, Until when it counts as failed.
-	Since, Until time.Time
-}
 
 // Snapshot is the present state.
 func (c *Controller) Snapshot() Snapshot {
@@ -421,7 +400,7 @@ func (c *Controller) Snapshot() Snapshot {
 	case c.state == Waiting:
 		s.Waiting = c.waitingFor(time.Time{})
 	case c.run != nil:
-		s.Graph, s.flight = c.run.graph, c.run.InFlight()
+		s.Graph, s.InFlight = c.run.graph, c.run.InFlight()
 	case c.cause != "" || len(c.proposals) > 0:
 		s.State = Running // a plan is about to be made
 	default:

@@ -79,7 +79,7 @@ func TestStartIsOnRecordBeforeItIsOrdered(t *testing.T) {
 	s.want("propose DC a", "propose node a online expected", "propose node b online expected")
 	s.commit()
 	s.want("propose pending r", "order start r b")
-	if w := s.ctl.Snapshot().Awaited(); len(w) != 1 || w[0].Node != "b" || w[0].Resource != "r" || w[0].Task != "start" || w[0].Since != s.now || !w[0].Until.After(s.now) {
+	if w := s.ctl.Snapshot().InFlight; len(w) != 1 || w[0].Action.Node != "b" || w[0].Action.Resource.ID != "r" || w[0].Action.Task != "start" || w[0].Since != s.now || !w[0].Deadline.After(s.now) {
 		t.Errorf("awaited %+v, want the start of r on b, with an end", w)
 	}
 	op := s.cib.Status().Children()[1].Path("lrm", "lrm_resources", "lrm_resource", "lrm_rsc_op")

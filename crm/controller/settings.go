@@ -6,7 +6,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/transition"
 )
 
 // This file finds out whether a changed setting, in the configuration or among the nodes' attributes, concerns the
@@ -39,9 +38,5 @@ func (c *Controller) concerned() bool {
 	c.run.basis.reviews++
 	then := c.cib.WithStatus(c.run.basis.cib.Status())
 	p, err := c.plan(command.WithAttributesOf(then, c.cib, c.expectedDown), c.run.basis.at)
-	return err != nil || !sameGraph(p.Graph, c.run.graph)
-}
-
-func sameGraph(a, b *transition.Graph) bool {
-	return a.Options == b.Options && reflect.DeepEqual(a.Synapses, b.Synapses)
+	return err != nil || p.Graph.Options != c.run.graph.Options || !reflect.DeepEqual(p.Graph.Synapses, c.run.graph.Synapses)
 }

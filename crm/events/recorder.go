@@ -162,3 +162,25 @@ func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 	r.failed = err != nil
 	return fresh
 }
+
+// ResourcesIn returns the id of a resource and of everything in it, if it is a group, a clone or a tag.
+func ResourcesIn(c *cib.CIB, id string) []string {
+	if id == "" {
+		return nil
+	}
+	out := []string{id}
+	tops := []string{id}
+	for tag := range c.Section("tags").Each("tag") {
+		for ref := range tag.Each("obj_ref") {
+			if tag.ID() == id {
+				tops = append(tops, ref.ID())
+			}
+		}
+	}
+	for _, top := range tops {
+		for e := range cib.All(cib.FindID(c.Section("resources"), top)) {
+			out = append(out, e.ID())
+		}
+	}
+	return out
+}

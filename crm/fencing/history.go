@@ -4,25 +4,18 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"systole/crm/api"
 )
 
 // Event is one fencing, asked for or done.
-type Event struct {
-	Target, Action         string
-	State                  State
-	Delegate               string
-	Client, Origin, Reason string
-	Requested, Completed   time.Time
-}
+type Event = api.FenceEvent
 
-// State of an event.
-type State string
-
-// The states.
+// The states of an event.
 const (
-	Pending State = "pending"
-	Success State = "success"
-	Failed  State = "failed"
+	Pending = "pending"
+	Success = "success"
+	Failed  = "failed"
 )
 
 // historyKept bounds the events kept (Pacemaker's fencer keeps 500).

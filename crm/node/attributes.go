@@ -47,24 +47,21 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 		wake.Nudge(a.due)
 		return nil
 	}
-	p, err := a.gateway.write(ctx, a.attrEntry(ctx, []attrs.Change{change}))
+	p, err := a.gateway.write(ctx, a.attrEntry(ctx, change))
 	if err != nil {
 		return err
 	}
 	return failed(p.Reply.Err())
 }
 
-// attrEntry makes the log entry for changed attributes of one node.
-func (a *attributes) attrEntry(ctx context.Context, changes []attrs.Change) command.Entry {
-	e := a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
-	e.Attrs = &command.Attrs{Node: changes[0].Node}
-	for _, c := range changes {
-		ch := command.AttrChange{Name: c.Name, Set: c.Set, Delete: c.Value == nil}
-		if c.Value != nil {
-			ch.Value = *c.Value
-		}
-		e.Attrs.Changes = append(e.Attrs.Changes, ch)
+// attrEntry makes the log entry for a changed attribute.
+func (a *attributes) attrEntry(ctx context.Context, c attrs.Change) command.Entry {
+	ch := command.AttrChange{Name: c.Name, Set: c.Set, Delete: c.Value == nil}
+	if c.Value != nil {
+		ch.Value = *c.Value
 	}
+	e := a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
+	e.Attrs = &command.Attrs{Node: c.Node, Changes: []command.AttrChange{ch}}
 	return e
 }
 
@@ -77,7 +74,7 @@ func (a *attributes) run(ctx context.Context) {
 		a.mu.Unlock()
 		for _, c := range due {
 			// Writing a value twice does no harm, so this is repeated until it succeeds.
-			if _, err := a.gateway.proposeUntilDone(ctx, a.attrEntry(ctx, []attrs.Change{c})); err != nil && ctx.Err() == nil {
+			if _, err := a.gateway.proposeUntilDone(ctx, a.attrEntry(ctx, c)); err != nil && ctx.Err() == nil {
 				a.log.Warn("an attribute could not be written", "node", c.Node, "attribute", c.Name, "err", err)
 			}
 		}

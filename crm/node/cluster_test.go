@@ -470,7 +470,7 @@ func (c *testCluster) dump() string {
 		if n := c.nodes[name]; n != nil && n.stop != nil {
 			ctl := n.Controller()
 			fmt.Fprintf(&b, "%s: dc %+v controller %v, index %d, cause %q, waits for %v %+v, lease %v\n",
-				name, n.Store().DC(), ctl.State, ctl.Index, ctl.Trigger, ctl.Waiting, ctl.Awaited(), n.Remaining())
+				name, n.Store().DC(), ctl.State, ctl.Index, ctl.Trigger, ctl.Waiting, ctl.Pending(), n.Remaining())
 			if n.Store().DC().Active {
 				b.WriteString(n.CIB().String())
 			}

@@ -127,33 +127,17 @@ func (d *documents) change(ctx context.Context, p api.Proposal) (command.Entry, 
 	e.Change = &command.Change{Ops: p.Ops()}
 	for i, op := range e.Change.Ops {
 		if op.Kind == cib.OpReplace && op.XPath == "" {
-			e.Change.Ops[i].Data = withQuorum(d.cib(), op.Data)
+			e.Change.Ops[i].Data = command.WithQuorum(d.cib(), op.Data)
 		}
 	}
 	if p.ExpectVersion != "" {
-		v, err := parseVersion(p.ExpectVersion)
+		v, err := cib.ParseExpected(p.ExpectVersion)
 		if err != nil {
-			return e, err
+			return e, &api.Error{Code: api.CodeUsage, Message: err.Error()}
 		}
 		e.Change.Expected = &v
 	}
 	return e, nil
-}
-
-// parseVersion reads "A.E.U" or "A.E"; the second form accepts any num_updates.
-func parseVersion(s string) (cib.Version, error) {
-	v := cib.Version{NumUpdates: cib.AnyNumUpdates}
-	n := strings.Count(s, ".")
-	var err error
-	if n == 2 {
-		_, err = fmt.Sscanf(s, "%d.%d.%d", &v.AdminEpoch, &v.Epoch, &v.NumUpdates)
-	} else {
-		_, err = fmt.Sscanf(s, "%d.%d", &v.AdminEpoch, &v.Epoch)
-	}
-	if err != nil {
-		return v, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("version %q is not of the form admin_epoch.epoch.num_updates", s)}
-	}
-	return v, nil
 }
 
 func replyOf(p proposal) api.ProposeReply {

@@ -54,8 +54,7 @@ func (d *driver) run(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		snap := d.store.Snapshot()
-		events := d.events.Take()
-		for _, e := range events {
+		for _, e := range d.events.Take() {
 			d.beforeStep(ctx, e)
 			if p, ok := e.(controller.Proposed); ok && p.OK {
 				// The controller must first see the CIB with the proposal in it. So it knows that
@@ -150,8 +149,7 @@ func (d *driver) fence(f controller.Fence) {
 
 func (d *driver) publish() {
 	s := d.ctl.Snapshot()
-	old := d.snapshot.Swap(&s)
-	if old == nil || old.State != s.State || old.Index != s.Index {
+	if old := d.snapshot.Swap(&s); old.State != s.State || old.Index != s.Index {
 		d.changed()
 	}
 }

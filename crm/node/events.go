@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"systole/crm/api"
-	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/store"
@@ -112,7 +111,7 @@ func (h *history) learnFrom(ctx context.Context, s store.Server, after string) (
 func (h *history) Events(ctx context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	h.gateway.caughtUp(ctx)
 	h.events.CatchUp()
-	out, _ := h.events.List(q, resourcesIn(h.cib(), q.Resource))
+	out, _ := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
 	return out, nil
 }
 
@@ -122,8 +121,8 @@ func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[
 			q.After = h.events.Newest()
 		}
 		for {
-			events, more := h.events.List(q, resourcesIn(h.cib(), q.Resource))
-			for _, e := range events {
+			found, more := h.events.List(q, events.ResourcesIn(h.cib(), q.Resource))
+			for _, e := range found {
 				if !yield(e, nil) {
 					return
 				}
@@ -136,26 +135,4 @@ func (h *history) FollowEvents(ctx context.Context, q api.EventQuery) iter.Seq2[
 			}
 		}
 	}
-}
-
-// resourcesIn returns the id of a resource and of everything in it, if it is a group, a clone or a tag.
-func resourcesIn(c *cib.CIB, id string) []string {
-	if id == "" {
-		return nil
-	}
-	out := []string{id}
-	tops := []string{id}
-	for tag := range c.Section("tags").Each("tag") {
-		for ref := range tag.Each("obj_ref") {
-			if tag.ID() == id {
-				tops = append(tops, ref.ID())
-			}
-		}
-	}
-	for _, top := range tops {
-		for e := range cib.All(cib.FindID(c.Section("resources"), top)) {
-			out = append(out, e.ID())
-		}
-	}
-	return out
 }

@@ -20,8 +20,10 @@ import (
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
 		r.Action = cmp.Or(r.Action, "reboot")
-		if e, ok := f.recent(r.Target, r.Action, r.Tolerance.Duration()); ok {
-			return fenceEvent(e), nil
+		for _, e := range f.history.List(r.Target) { // stonith_admin --tolerance: the target may be running again since
+			if r.Tolerance > 0 && e.State == fencing.Success && e.Action == r.Action && time.Since(e.Completed) <= r.Tolerance.Duration() {
+				return e, nil
+			}
 		}
 		user := api.PeerFrom(ctx).User
 		done, delegate := f.fenceNode(ctx, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
@@ -29,25 +31,9 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 		}
 		f.post(done)
-		return api.FenceEvent{Target: r.Target, Action: r.Action, State: string(fencing.Success), Delegate: delegate,
+		return api.FenceEvent{Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
 			Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
-}
-
-// recent finds a successful fencing that is not older than tolerance (stonith_admin --tolerance); none if that is 0.
-// The target may be running again since.
-func (f *fences) recent(target, action string, tolerance time.Duration) (fencing.Event, bool) {
-	for _, e := range f.history.List(target) {
-		if tolerance > 0 && e.State == fencing.Success && e.Action == action && time.Since(e.Completed) <= tolerance {
-			return e, true
-		}
-	}
-	return fencing.Event{}, false
-}
-
-func fenceEvent(e fencing.Event) api.FenceEvent {
-	return api.FenceEvent{Target: e.Target, Action: e.Action, State: string(e.State), Delegate: e.Delegate,
-		Client: e.Client, Origin: e.Origin, Reason: e.Reason, Requested: e.Requested, Completed: e.Completed}
 }
 
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
@@ -74,11 +60,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 
 func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
 	return ask(ctx, f.gateway, func() ([]api.FenceEvent, error) {
-		out := []api.FenceEvent{}
-		for _, e := range f.history.List(target) {
-			out = append(out, fenceEvent(e))
-		}
-		return out, nil
+		return append([]api.FenceEvent{}, f.history.List(target)...), nil
 	}, func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
 		return dc.FenceHistory(ctx, target)
 	})

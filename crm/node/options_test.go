@@ -101,8 +101,8 @@ func patienceOfTheDC(c *testCluster, _, _ string) any {
 	c.world.change(func() { c.world.slow = time.Second })
 	c.dc().change(c.t, create(quick("r1")))
 	time.Sleep(time.Second / 2)
-	for _, a := range c.dc().Controller().Awaited() {
-		return a.Until.Sub(a.Since)
+	for _, a := range c.dc().Controller().InFlight {
+		return a.Deadline.Sub(a.Since)
 	}
 	return "no action"
 }

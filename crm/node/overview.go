@@ -35,7 +35,7 @@ type overview struct {
 
 // Status implements api.Backend. The links are those of this node, even if the rest is the DC's.
 func (o *overview) Status(ctx context.Context) (api.Status, error) {
-	out, err := o.status(ctx)
+	out := withTroubles(o.status(ctx))
 	for i := range out.Nodes {
 		ns := &out.Nodes[i]
 		ns.Links = nil
@@ -43,10 +43,10 @@ func (o *overview) Status(ctx context.Context) (api.Status, error) {
 			ns.Links = append(ns.Links, api.LinkStatus{Address: l.Addr, State: string(l.State)})
 		}
 	}
-	return out, err
+	return out, nil
 }
 
-func (o *overview) status(ctx context.Context) (api.Status, error) {
+func (o *overview) status(ctx context.Context) api.Status {
 	s := o.store.Snapshot()
 	d := o.store.DC()
 	out := api.Status{
@@ -79,7 +79,7 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 	slices.SortFunc(out.Nodes, func(a, b api.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
 	if d.Active {
 		out.Transition = transitionStatus(*o.snapshot.Load())
-		return withTroubles(out), nil
+		return out
 	}
 	out.Transition.State = api.TransitionNoDC
 	// The short time-out lets the status of this node appear even if the DC does not answer.
@@ -92,7 +92,7 @@ func (o *overview) status(ctx context.Context) (api.Status, error) {
 	} else if out.Quorum && out.DC == d.Leader && out.DC != out.Node && api.PeerFrom(ctx).Node == "" {
 		out.Faults = append(out.Faults, unansweredDC(out.DC))
 	}
-	return withTroubles(out), nil
+	return out
 }
 
 var transitionStates = [...]api.TransitionState{
@@ -102,8 +102,12 @@ var transitionStates = [...]api.TransitionState{
 
 func transitionStatus(s controller.Snapshot) api.TransitionStatus {
 	out := api.TransitionStatus{ID: s.Transition, State: transitionStates[s.State], Trigger: s.Trigger, Pending: s.Pending(), Waiting: s.Waiting}
-	for _, a := range s.Awaited() {
-		out.Awaited = append(out.Awaited, api.Awaited(a))
+	for _, p := range s.InFlight {
+		a := api.Awaited{Node: p.Action.Node, Task: p.Action.Task, Since: p.Since, Until: p.Deadline}
+		if p.Action.Resource != nil {
+			a.Resource = p.Action.Resource.ID
+		}
+		out.Awaited = append(out.Awaited, a)
 	}
 	if s.Transition > 0 {
 		out.Input = inputName(s.Term, s.Transition)
@@ -148,8 +152,7 @@ func (o *overview) Settle(ctx context.Context, timeout time.Duration) (settled a
 func (o *overview) settled(ctx context.Context, index uint64, timeout time.Duration) (api.Settled, error) {
 	ctx, leading := o.gateway.whileLeading(ctx, o.name)
 	defer leading()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
+	late := time.After(timeout)
 	for {
 		next := o.news.Wait()
 		s := *o.snapshot.Load()
@@ -158,7 +161,7 @@ func (o *overview) settled(ctx context.Context, index uint64, timeout time.Durat
 		}
 		select {
 		case <-next:
-		case <-timer.C:
+		case <-late:
 			return api.Settled{Index: s.Index, Pending: append(s.Pending(), s.Waiting...)}, nil
 		case <-ctx.Done():
 			return api.Settled{}, context.Cause(ctx)
@@ -174,7 +177,7 @@ func (o *overview) Watch(ctx context.Context, after uint64) iter.Seq2[api.Event,
 			dc, _ := o.right.DC()
 			e := api.Event{Index: s.Index, Version: s.CIB.Version().String(), DC: dc, Quorum: o.right.Remaining() > 0}
 			if o.store.DC().Active {
-				e.Transition = string(transitionStatus(*o.snapshot.Load()).State)
+				e.Transition = string(transitionStates[o.snapshot.Load().State])
 			}
 			if s.Index > after && !yield(e, nil) {
 				return

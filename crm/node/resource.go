@@ -35,7 +35,7 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 		for _, target := range targets {
 			e := d.gateway.userEntry(ctx, command.KindCleanup, "crm_resource")
 			if r.Verb != api.ResourceFail {
-				for _, first := range controller.Doubtful(d.cib(), node, target) {
+				for _, first := range command.Doubtful(d.cib(), node, target) {
 					e.Cleanup = &first
 					if _, err := d.gateway.write(ctx, e); err != nil { // a reply that refuses it leaves that history, which is safe too
 						return reply, err
@@ -91,16 +91,12 @@ func wholeResource(v *effective.View, id string) (out []string) {
 // (crm_resource --fail). Its number must be higher than that of all recorded operations, and lower than that of the
 // recovery.
 func failedByHand(c *cib.CIB, node, resource string, agent resources.AgentID) command.Result {
-	return command.Result{Node: node, Call: 1 + lastCall(c, node, resource), Resource: resource, Operation: "asyncmon", RC: int(resources.ErrGeneric),
-		Class: string(agent.Class), Provider: agent.Provider, Type: agent.Type,
-		Status: int(resources.StatusDone), Reason: "declared failed by hand", LastChange: time.Now(), Failure: command.Counted,
-		Key: transition.Key{UUID: controller.NoTransition}.String()}
-}
-
-// lastCall returns the highest call id in a resource's history on a node.
-func lastCall(c *cib.CIB, node, resource string) (last int) {
+	last := 0
 	for op := range command.RecordOf(c, node).History(resource).Operations() {
 		last = max(last, op.Call())
 	}
-	return last
+	return command.Result{Node: node, Call: last + 1, Resource: resource, Operation: "asyncmon", RC: int(resources.ErrGeneric),
+		Class: string(agent.Class), Provider: agent.Provider, Type: agent.Type,
+		Status: int(resources.StatusDone), Reason: "declared failed by hand", LastChange: time.Now(), Failure: command.Counted,
+		Key: transition.Key{UUID: controller.NoTransition}.String()}
 }

@@ -33,29 +33,25 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		return fmt.Errorf("request %s to %s: %w", path, node, err)
 	}
 	defer resp.Body.Close()
-	dec := json.NewDecoder(io.LimitReader(resp.Body, maxMessage))
+	var refused error
 	switch resp.StatusCode {
 	case http.StatusOK:
-		if out == nil {
-			// The connection can be used again only if the answer was read to its end.
-			_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
-			return nil
-		}
-		if err := dec.Decode(out); err != nil {
-			return fmt.Errorf("answer of %s to %s: %w", node, path, err)
-		}
-		return nil
 	case http.StatusConflict, http.StatusPreconditionFailed:
-		r := &refusal{}
-		if err := dec.Decode(r); err != nil {
-			return fmt.Errorf("answer of %s to %s: %w", node, path, err)
-		}
-		return r
+		refused = &refusal{}
+		out = refused
 	case http.StatusNotFound:
 		return fmt.Errorf("%s to %s: %w", path, node, errUnknownRequest)
+	default:
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
+		return fmt.Errorf("%s answered %s to %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
 	}
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-	return fmt.Errorf("%s answered %s to %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
+	if out == nil {
+		// The connection can be used again only if the answer was read to its end.
+		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
+	} else if err := json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(out); err != nil {
+		return fmt.Errorf("answer of %s to %s: %w", node, path, err)
+	}
+	return refused
 }
 
 // errUnknownRequest means that the node runs an older release, which does not have this request.

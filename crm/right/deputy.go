@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"systole/crm/wake"
 	"systole/resources/executor"
 )
 
@@ -29,10 +30,8 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 		return nil
 	}
 	for left := kept.End - cfg.Clock(); left > 0; left = kept.End - cfg.Clock() {
-		select {
-		case <-ctx.Done():
+		if !wake.Sleep(ctx, min(left, lookAgain)) {
 			return context.Cause(ctx)
-		case <-time.After(min(left, lookAgain)):
 		}
 		if now, _ := cfg.Store.Load(); now.Incarnation != kept.Incarnation || now.End > kept.End {
 			return nil // a daemon of an earlier release, which has no deputies, has taken over; it may have done so before the first look

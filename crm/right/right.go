@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"systole/crm/lease"
+	"systole/crm/wake"
 	"systole/resources"
 )
 
@@ -330,12 +331,7 @@ func (r *Right) state() standing {
 	return standing{end, max(end, r.stricter), r.lease.Usual(), r.lease.Policy(), r.policyIndex, r.resting}
 }
 
-func (r *Right) wake() {
-	select {
-	case r.moved <- struct{}{}:
-	default:
-	}
-}
+func (r *Right) wake() { wake.Nudge(r.moved) }
 
 // tell hands on what has changed. The alarm is set anew by every grant, so nobody wakes up at an end that has moved on.
 func (r *Right) tell(s standing) {

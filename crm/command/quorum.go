@@ -1,0 +1,43 @@
+package command
+
+import "systole/crm/cib"
+
+// This file edits what the root of a CIB says about quorum and the DC, outside the log.
+
+// WithoutQuorum returns a copy of a CIB for display: have-quorum is 0, dc-uuid is empty, and unheard nodes are offline.
+// The attribute dc-uuid must never be missing, because crmsh would crash. It is always there in a running Pacemaker, too.
+func WithoutQuorum(c *cib.CIB, unheard func(node string) bool) *cib.CIB {
+	root := c.Root().With("have-quorum", "0").With("dc-uuid", "")
+	if status := root.Child("status"); status != nil {
+		at := root.IndexFunc(func(e *cib.Element) bool { return e == status })
+		for i, state := range status.Children() {
+			if r := ReadRecord(state); r.Exists() && unheard(r.Name) {
+				status = status.ReplaceChild(i, state.With("in_ccm", "false").With("crmd", "offline").With("join", "down"))
+			}
+		}
+		root = root.ReplaceChild(at, status)
+	}
+	seen, err := cib.FromRoot(root)
+	if err != nil {
+		return c
+	}
+	return seen
+}
+
+// WithQuorum is called when somebody replaces the whole CIB with a document. It puts the present values for quorum and DC
+// into the document. The document has those of the time when it was saved, and the DC might plan as if it had no
+// quorum. Other documents stay as they are.
+func WithQuorum(present *cib.CIB, doc string) string {
+	root, err := cib.Parse([]byte(doc))
+	if err != nil || root.Name() != "cib" {
+		return doc // a part of a CIB, or not valid and refused later
+	}
+	now := present.Root()
+	for _, name := range []string{"have-quorum", "dc-uuid"} {
+		if value, known := now.Lookup(name); known && value != root.Get(name) {
+			root = root.With(name, value)
+			doc = root.String()
+		}
+	}
+	return doc
+}
