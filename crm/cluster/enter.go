@@ -184,6 +184,9 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			if err == nil || errors.Is(err, transport.ErrRevoked) {
 				return nil
 			}
+			if api.ExitCode(err) == api.CodeUnsafe { // the others would be no majority
+				return err
+			}
 			errs = errors.Join(errs, err)
 		}
 		select {

@@ -31,6 +31,7 @@ type world struct {
 	nodes   map[string]*testNode
 	skew    time.Duration // of every clock
 	unknown bool          // hosts know nothing of the cluster, and wait
+	refusal error         // of every removal
 	done    []string      // what hosts were told to do, in order
 }
 
@@ -261,6 +262,9 @@ func (h *testHost) Remove(_ context.Context, name string) error {
 	h.note("remove %s", name)
 	h.world.mu.Lock()
 	defer h.world.mu.Unlock()
+	if h.world.refusal != nil {
+		return h.world.refusal
+	}
 	delete(h.world.members, name)
 	return nil
 }

@@ -270,6 +270,15 @@ func TestDistrustReplacesEverything(t *testing.T) {
 	wantAllConnected(t, a, c)
 }
 
+func TestLeaveEndsAtARefusal(t *testing.T) {
+	w, _, b, _ := three(t)
+	w.mu.Lock()
+	w.refusal = refuse(api.CodeUnsafe, "no majority")
+	w.mu.Unlock()
+	_, err := b.server.leave(t.Context(), struct{}{})
+	wantRefusal(t, err, api.CodeUnsafe, "no majority")
+}
+
 func TestLeave(t *testing.T) {
 	w, a, b, c := three(t)
 	if _, err := a.server.leave(t.Context(), struct{}{}); err != nil { // the DC leaves

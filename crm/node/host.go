@@ -139,7 +139,7 @@ func (h *host) Remove(ctx context.Context, name string) error {
 	for _, s := range h.store.Servers() {
 		if s.Node == name {
 			if err := h.store.Remove(ctx, s.ID); err != nil {
-				return err
+				return refusedVote(err)
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -106,9 +107,17 @@ func stays(c *cib.CIB) func(node string) bool {
 func (e *electorate) refuseLoss(name string) error {
 	voters, present := e.store.Voters(), stays(e.cib())
 	if rest := voters.Without(name); voters.Has(name) && !rest.Met(present) {
-		return &api.Error{Code: api.CodeUnsafe, Message: (&store.MajorityError{Node: name, Absent: rest.Absent(present)}).Error()}
+		return refusedVote(&store.MajorityError{Node: name, Absent: rest.Absent(present)})
 	}
 	return nil
+}
+
+// refusedVote gives the store's refusal to take a vote away its exit status. Other errors stay as they are.
+func refusedVote(err error) error {
+	if _, refused := errors.AsType[*store.MajorityError](err); refused {
+		return &api.Error{Code: api.CodeUnsafe, Message: err.Error()}
+	}
+	return err
 }
 
 // retire prepares the shutdown of a node that will be removed. If the cluster needs the node as long as it has a vote, retire
@@ -121,7 +130,7 @@ func (e *electorate) retire(ctx context.Context, name string) (release func(), e
 	}
 	for _, s := range e.store.Servers() {
 		if s.Node == name && s.Voter && !e.store.Voters().MetWithout(name, stays(e.cib())) {
-			return release, e.store.Demote(ctx, s.ID)
+			return release, refusedVote(e.store.Demote(ctx, s.ID))
 		}
 	}
 	return release, nil

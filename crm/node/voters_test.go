@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +10,6 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/command"
-	"systole/crm/store"
 )
 
 // growOnline grows a cluster in which r1 runs on the DC, a, and all nodes are online.
@@ -58,7 +56,7 @@ func TestRemovalKeepsTheMajority(t *testing.T) {
 			}
 		}
 		err := c.dc().Host().Remove(t.Context(), "b") // as if c had been lost during the drain
-		if _, refused := errors.AsType[*store.MajorityError](err); !refused {
+		if api.ExitCode(err) != api.CodeUnsafe {
 			t.Fatalf("the last step: %v", err)
 		}
 		c.undisturbed()

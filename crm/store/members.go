@@ -150,17 +150,20 @@ func (s *Store) change(ctx context.Context, what, unvoted string, do func() raft
 	}
 }
 
-// keepsMajority returns an error unless a majority of the voters that remain without a server answers now. Raft
-// uses a new configuration before it is committed, so a change that cannot be committed cannot be taken back either.
+// keepsMajority returns an error unless a majority of the voters that remain without a server answers now and stores
+// a new entry. Raft uses a new configuration before it is committed, so a change that cannot be committed cannot be taken back either.
 func (s *Store) keepsMajority(without string) error {
 	voters, asked := quorum.Voters(s.members().voters), s.cfg.Clock()
 	if !voters.Has(without) {
 		return nil
 	}
+	term, probe := s.raft.CurrentTerm(), s.raft.LastIndex()+1
+	s.raft.Barrier(s.cfg.Timing.DetectWithin) // an empty entry, which shows who takes the log
 	answers := func(id string) bool {
 		s.gate.mu.Lock()
 		defer s.gate.mu.Unlock()
-		return id == s.ID() || s.gate.contacts[raft.ServerID(id)].sent >= asked
+		peer := raft.ServerID(id)
+		return id == s.ID() || s.gate.contacts[peer].sent >= asked && s.gate.follower(peer, term).has >= probe
 	}
 	for rest := voters.Without(without); !rest.Met(answers); time.Sleep(s.cfg.Timing.Beat / 4) {
 		if s.raft.State() != raft.Leader {

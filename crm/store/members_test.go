@@ -1,8 +1,14 @@
 package store
 
 import (
+	"context"
+	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"systole/integration/sim/fabric"
 )
 
 // Two renumbered machines have swapped their addresses. They report that one after the other, so for a while both have the same.
@@ -24,5 +30,21 @@ func TestAddressesAreSwapped(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// A voter that answers datagrams and takes no log would leave the new configuration uncommitted, and every change after it.
+func TestRemovalNeedsVotersThatTakeTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, rules{})
+		dc := c.dc()
+		c.net.Impair("c:1", fabric.NoStreams)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		err := dc.Remove(ctx, c.nodes["b"].ID())
+		if refusal, ok := errors.AsType[*MajorityError](err); !ok || !slices.Equal(refusal.Absent, []string{"c"}) {
+			t.Fatalf("got %v, want a refusal that names c", err)
+		}
+		dc.must(set("x", "1"))
 	})
 }

@@ -45,7 +45,8 @@ func (s *Store) leads(id raft.ServerID, term uint64) bool {
 type follower struct {
 	lease.Replication
 	term uint64
-	read int64 // the most bytes of a snapshot that were sent since the peer last took anything
+	has  uint64 // the last entry that the peer has stored
+	read int64  // the most bytes of a snapshot that were sent since the peer last took anything
 }
 
 // follower needs the lock.
@@ -86,6 +87,7 @@ func (f *follower) answered(now time.Duration, q *raft.AppendEntriesRequest, r *
 	case heartbeat(q):
 	case err == nil && r.Success:
 		f.took(whole)
+		f.has = lastOf(q)
 	default: // raft sets NoRetryBackoff if the peer only needs older entries first
 		f.Complete, f.Refuses = false, err == nil && !r.NoRetryBackoff
 	}
