@@ -42,7 +42,9 @@ func Managed(meta, properties map[string]string) bool {
 }
 
 // InMaintenance tells whether the meta attributes of a resource, or the attributes of a node, put it into maintenance.
-func InMaintenance(attributes map[string]string) bool { return TruthOr(attributes["maintenance"], false) }
+func InMaintenance(attributes map[string]string) bool {
+	return TruthOr(attributes["maintenance"], false)
+}
 
 // Inherit is [View.Meta] for a caller who has the meta attributes of the parent already: the resource's own, then its parent's,
 // then the defaults. What the element itself says, such as its id and agent, counts as its own and is not inherited.
