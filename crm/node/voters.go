@@ -120,8 +120,8 @@ func refusedVote(err error) error {
 	return err
 }
 
-// retire prepares the shutdown of a node that will be removed. If the cluster needs the node as long as it has a vote, retire
-// takes the vote away. The node gets none until release is called.
+// retire prepares the shutdown of a node that will be removed. It takes the node's vote away first, which the store refuses
+// unless the others can commit without it. The node gets none until release is called.
 func (e *electorate) retire(ctx context.Context, name string) (release func(), err error) {
 	e.removing.Store(name, nil)
 	release = func() { e.removing.Delete(name) }
@@ -129,7 +129,7 @@ func (e *electorate) retire(ctx context.Context, name string) (release func(), e
 		return release, err
 	}
 	for _, s := range e.store.Servers() {
-		if s.Node == name && s.Voter && !e.store.Voters().MetWithout(name, stays(e.cib())) {
+		if s.Node == name && s.Voter {
 			return release, refusedVote(e.store.Demote(ctx, s.ID))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/command"
+	"systole/integration/sim/fabric"
 )
 
 // growOnline grows a cluster in which r1 runs on the DC, a, and all nodes are online.
@@ -124,4 +125,15 @@ func TestVoteIsHandedOn(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The CIB still has c online, so only the store can tell that b must not be shut down.
+func TestRemovalWithAHalfBrokenVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growOnline(t, 3)
+		c.net.Impair("c:1", fabric.NoStreams)
+		if err := c.remove("b"); api.ExitCode(err) != api.CodeUnsafe || !strings.Contains(err.Error(), `"crm cluster remove c"`) {
+			t.Errorf("got %v, want a refusal that names c", err)
+		}
+	})
 }
