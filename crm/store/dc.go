@@ -20,6 +20,8 @@ type DC struct {
 	// Active says that this node is the DC: it was elected, has applied everything that was committed before, and
 	// had a valid DC lease when this value was made. Check [Store.LeaseEnd] before each order.
 	Active bool
+	// Apart says that this node is only the DC of its own branch (see [Store.Branch]).
+	Apart bool
 	// Former is the previous DC, if its own services may still run because of its DC lease; "" if the log does not
 	// name one (see [Store.MarkDC]). It is set only when Active is true.
 	Former string
@@ -33,6 +35,9 @@ func (s *Store) DC() DC { return s.leader.get() }
 // LeaseEnd is when the DC lease of the term ends, on Config.Clock. If the lease is not valid, the result is not in the
 // future. This node must not send any order after that time, whatever [DC.Active] says.
 func (s *Store) LeaseEnd(term uint64) time.Duration {
+	if b := s.branch.Load(); b != nil && b.dc.Term == term {
+		return s.cfg.Clock() + s.cfg.Timing.DCLease
+	}
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
@@ -186,6 +191,11 @@ func (s *Store) soon() time.Duration { return 2 * s.cfg.Timing.Beat }
 
 // publish makes dc visible to the callers of [Store.DC], if anything has changed.
 func (s *Store) publish(dc DC) {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	if b := s.branch.Load(); b != nil {
+		dc = b.dc
+	}
 	old := s.leader.get()
 	dc.Next = old.Next
 	if dc == old && old.Next != nil {

@@ -20,6 +20,7 @@ var (
 	errBound       = errors.New("this voter is still bound by its promise to another leader")
 	errNewer       = errors.New("this voter follows the leader of a newer term")
 	errMute        = errors.New("this node has given up the leadership of its term, or its store has failed")
+	errDeaf        = errors.New("this node goes on without the other one, and follows no leader")
 	errStalled     = errors.New("a write to this node's disk hangs: check the disk")
 	errNotReleased = errors.New("TimeoutNow refused: the leader has not released this voter before")
 )
@@ -62,6 +63,7 @@ type gate struct {
 	// These fields tell how far the peers follow the log; see replication.go.
 	lastIndex func() uint64 // of this node's log
 	leads     func(id raft.ServerID, term uint64) bool
+	onlyVoter func() bool
 
 	mu         sync.Mutex
 	followers  map[raft.ServerID]*follower
@@ -70,6 +72,7 @@ type gate struct {
 	appended   map[raft.ServerID]appended
 	voter      *lease.Voter
 	leader     *lease.Leader
+	secluded   bool          // no message passes; see Store.Seclude
 	broken     bool          // the store has failed: nothing may be sent any more
 	silent     uint64        // no heartbeats may be sent for this term or older ones: this node has given up its leadership
 	asked      uint64        // the newest term for which this node has asked for pre-votes
@@ -146,6 +149,10 @@ func (g *gate) pump() {
 
 // admit checks an incoming message. If it returns false, raft does not get the message: the gate has answered it.
 func (g *gate) admit(rpc *raft.RPC) bool {
+	if g.deaf() {
+		rpc.Respond(nil, errDeaf)
+		return false
+	}
 	switch c := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		g.hear(rpc, c)
@@ -258,7 +265,7 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 		return errStalled
 	}
 	g.mu.Lock()
-	mute := g.broken || q.Term <= g.silent
+	mute := g.shut() || q.Term <= g.silent
 	g.mu.Unlock()
 	if mute {
 		return errMute
@@ -303,7 +310,7 @@ func (g *gate) renewedLease() {
 // RequestVote asks for a vote, if this node may be a candidate (rule V2).
 func (g *gate) RequestVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
 	g.mu.Lock()
-	ok := !g.broken && g.voter.Vote(g.clock(), string(g.self), q.Term)
+	ok := !g.shut() && g.voter.Vote(g.clock(), string(g.self), q.Term)
 	if ok {
 		g.voter.Settle(q.Term, true) // raft has reached the term already
 		g.leader.Seen(q.Term)
@@ -361,7 +368,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 func (g *gate) mayCampaign() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.voter.MayCampaign(g.clock(), string(g.self))
+	return !g.shut() && g.voter.MayCampaign(g.clock(), string(g.self))
 }
 
 func (g *gate) sleep(d time.Duration) bool {
@@ -377,14 +384,14 @@ func (g *gate) sleep(d time.Duration) bool {
 func (g *gate) mayRenew() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.broken && !g.stalled()
+	return !g.shut() && !g.stalled()
 }
 
 // renew renews this voter's promise to a leader that asks by datagram (rule V1). It refuses if the disk hangs. It also
 // refuses if the leader's term, or a promise of that length, is not on the disk yet, because the
 // voter would not know of it after a restart.
 func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {
-	if g.stalled() {
+	if g.stalled() || g.deaf() {
 		return lease.Renewed{}, false
 	}
 	length := m.Lease
@@ -474,7 +481,7 @@ func (g *gate) leaseEnd(term uint64, voters []string) time.Duration {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.broken || g.voter.Floor() > term {
+	if g.shut() || g.voter.Floor() > term {
 		return 0
 	}
 	end, ok := g.leader.End(g.clock(), term, voters)
@@ -512,6 +519,17 @@ func (g *gate) bound() (leader string, left time.Duration) {
 	defer g.mu.Unlock()
 	leader, _, until := g.voter.Bound()
 	return leader, max(0, until-g.clock())
+}
+
+// shut says that nothing may be sent. The caller holds the lock.
+func (g *gate) shut() bool { return g.broken || g.secluded }
+
+// deaf says that no message of another node may reach raft. Whoever claims to lead the only voter has another log (rule P10 in crm/pair/DESIGN.md).
+func (g *gate) deaf() bool {
+	g.mu.Lock()
+	secluded := g.secluded
+	g.mu.Unlock()
+	return secluded || g.onlyVoter()
 }
 
 // breakDown stops all messages of this node, because its store has failed.

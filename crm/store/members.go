@@ -28,6 +28,15 @@ func (s *Store) Servers() []Server { return slices.Clone(s.members().all) }
 // Voters names the nodes that vote in the latest configuration. The caller must not change the list.
 func (s *Store) Voters() quorum.Voters { return s.members().nodes }
 
+// OnlyVoter says whether nobody but this node votes in the latest configuration.
+func (s *Store) OnlyVoter() bool {
+	voters := s.members().voters
+	return len(voters) == 1 && voters[0] == string(s.id)
+}
+
+// Committed says whether this node knows that its whole log is committed, and so the latest configuration too.
+func (s *Store) Committed() bool { return s.raft.CommitIndex() >= s.raft.LastIndex() }
+
 // voterIDs are the raft ids of the voters.
 func (s *Store) voterIDs() []string { return slices.Clone(s.members().voters) }
 

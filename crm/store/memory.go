@@ -157,6 +157,13 @@ func (s *memorySnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{&meta}, nil
 }
 
+func (s *memorySnapshots) drop() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.meta, s.data = nil, nil
+	return nil
+}
+
 func (s *memorySnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,12 +46,14 @@ type files struct {
 	stable raft.StableStore
 	snaps  raft.SnapshotStore
 	close  func() error
+	// dropSnapshots deletes all snapshots.
+	dropSnapshots func() error
 }
 
 func openFiles(cfg *Config) (files, error) {
 	if cfg.Dir == "" {
 		m := memoryLog{cfg.Memory.store, cfg.Memory}
-		return files{log: m, stable: m, snaps: &cfg.Memory.snaps, close: func() error { return nil }}, nil
+		return files{log: m, stable: m, snaps: &cfg.Memory.snaps, close: func() error { return nil }, dropSnapshots: cfg.Memory.snaps.drop}, nil
 	}
 	if err := checkDir(cfg.Dir); err != nil {
 		return files{}, err
@@ -69,7 +71,11 @@ func openFiles(cfg *Config) (files, error) {
 		bolt.Close()
 		return files{}, err
 	}
-	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close}, nil
+	drop := func() error {
+		dir := filepath.Join(cfg.Dir, snapshotDir)
+		return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700))
+	}
+	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop}, nil
 }
 
 // checkDir makes the directory if needed and checks that the store can work there.
@@ -175,15 +181,19 @@ func raftID(cfg *Config, f files) (raft.ServerID, error) {
 	if last, err := f.log.LastIndex(); err != nil || last > 0 {
 		return "", fmt.Errorf("the log in %s was not written by systoled: %w", cfg.Dir, ErrCorrupt)
 	}
-	incarnation := cfg.Incarnation
-	if incarnation == "" {
-		incarnation = strings.ToLower(rand.Text()[:13]) // 65 bits
-	}
-	id = []byte(cfg.Node + "/" + incarnation)
+	id = newID(cfg.Node, cfg.Incarnation)
 	if err := f.stable.Set(keyID, id); err != nil {
 		return "", explain(filepath.Join(cfg.Dir, logFile), err)
 	}
 	return raft.ServerID(id), nil
+}
+
+// newID makes a raft id; a random one if incarnation is "".
+func newID(node, incarnation string) []byte {
+	if incarnation == "" {
+		incarnation = strings.ToLower(rand.Text()[:13]) // 65 bits
+	}
+	return []byte(node + "/" + incarnation)
 }
 
 // begin writes the first two entries of a new cluster's log: this node as the only voter, and the first

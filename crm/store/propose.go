@@ -20,6 +20,8 @@ type Snapshot struct {
 	CIB   *cib.CIB
 	Index uint64 // of the last entry applied
 	Term  uint64 // of that entry
+	// Logged is Index without the entries of a branch.
+	Logged uint64
 	// Next is closed when there is a newer snapshot. Any number of goroutines may wait for it. The
 	// newer snapshot may have several changes.
 	Next <-chan struct{}
@@ -32,6 +34,13 @@ func (s *Store) Snapshot() Snapshot { return s.machine.out.get() }
 // leader; other nodes do nothing and return a [NotLeaderError]. [ErrMaybe] means that the entry may be
 // committed, now or later. Any other error means that it is not committed.
 func (s *Store) Propose(ctx context.Context, e command.Entry) (command.Reply, error) {
+	if b := s.branch.Load(); b != nil {
+		return b.apply(e)
+	}
+	return s.proposeToLog(ctx, e)
+}
+
+func (s *Store) proposeToLog(ctx context.Context, e command.Entry) (command.Reply, error) {
 	data, err := command.Encode(e)
 	if err != nil {
 		return command.Reply{}, err
@@ -135,6 +144,9 @@ func (s *Store) ReadIndex(ctx context.Context) (uint64, error) {
 			return 0, ErrLeaseLost
 		}
 		return 0, s.notLeader()
+	}
+	if dc.Apart {
+		return s.Snapshot().Index, nil
 	}
 	index := s.raft.CommitIndex()
 	if s.LeaseEnd(dc.Term) <= s.cfg.Clock() { // checked after reading the index, so no other node can have led until now

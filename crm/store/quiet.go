@@ -92,7 +92,7 @@ func (g *gate) upToDate(id raft.ServerID, q *raft.AppendEntriesRequest) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.contacts[id]
-	if c.term != q.Term || c.commit == 0 || g.clock()-c.sent > g.fresh() || g.broken || q.Term <= g.silent {
+	if c.term != q.Term || c.commit == 0 || g.clock()-c.sent > g.fresh() || g.shut() || q.Term <= g.silent {
 		return false
 	}
 	a := g.appended[id]

@@ -29,8 +29,9 @@ type machine struct {
 
 	out level[Snapshot]
 
-	mu   sync.Mutex // protects seen and slow
+	mu   sync.Mutex // protects the fields below
 	seen state
+	mask *Snapshot // of a branch; it is shown in place of seen
 	slow time.Duration
 }
 
@@ -97,7 +98,7 @@ func (m *machine) apply(l *raft.Log) any {
 	before := m.cib
 	after, reply := command.Apply(before, e)
 	m.cib = after
-	m.applied(Applied{l.Index, e, before, after})
+	m.applied(Applied{Index: l.Index, Entry: e, Before: before, After: after})
 	if after.Configuration() != before.Configuration() {
 		m.history = m.history.with(l.Index, after, e)
 	}
@@ -113,11 +114,29 @@ func (m *machine) stop(index uint64, err error) {
 func (m *machine) publish() {
 	m.mu.Lock()
 	m.seen = state{m.cib, m.index, m.term, m.mark, m.history}
-	m.mu.Unlock()
 	m.reached.Store(m.index)
+	m.show()
+	m.mu.Unlock()
 	m.moved()
+}
+
+// cover shows a snapshot in place of the log's state; nil ends that.
+func (m *machine) cover(mask *Snapshot) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mask = mask
+	m.show()
+}
+
+// show needs the lock.
+func (m *machine) show() {
+	s := Snapshot{CIB: m.seen.cib, Index: m.seen.index, Logged: m.seen.index, Term: m.seen.term}
+	if m.mask != nil {
+		s = *m.mask
+	}
 	m.out.set(func(next <-chan struct{}) Snapshot {
-		return Snapshot{CIB: m.cib, Index: m.index, Term: m.term, Next: next}
+		s.Next = next
+		return s
 	})
 }
 

@@ -52,6 +52,8 @@ type Applied struct {
 	Index         uint64
 	Entry         command.Entry
 	Before, After *cib.CIB
+	// Base is the last index of the log if the entry is on a branch, else 0.
+	Base uint64
 }
 
 // Store is one node's copy of the cluster's state. Open it with [Open], then call [Store.Run].
@@ -67,13 +69,15 @@ type Store struct {
 	gate           *gate
 	raft           *raft.Raft
 
-	notify    chan bool     // raft's leadership changes
-	passed    chan uint64   // a term in which everything that was committed before is applied
-	near      chan struct{} // one place: the lease ends soon, or the leader is silent
-	leader    level[DC]
-	ownTerm   ownTerm
-	ownTermMu sync.Mutex
-	known     atomic.Pointer[members]
+	notify     chan bool     // raft's leadership changes
+	passed     chan uint64   // a term in which everything that was committed before is applied
+	near       chan struct{} // one place: the lease ends soon, or the leader is silent
+	leader     level[DC]
+	publishing sync.Mutex // orders the changes of leader
+	ownTerm    ownTerm
+	ownTermMu  sync.Mutex
+	known      atomic.Pointer[members]
+	branch     atomic.Pointer[branch] // nil while this node uses the log
 
 	proposals chan struct{} // has one item for each proposal under way
 	changes   chan struct{} // one place: membership changes are made one by one
@@ -118,6 +122,9 @@ func Open(cfg Config) (s *Store, err error) {
 		proposals: make(chan struct{}, maxProposals), changes: make(chan struct{}, 1),
 		failed: make(chan error, 1), done: make(chan struct{}),
 	}
+	if err := finishDiscard(&cfg, f); err != nil {
+		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+	}
 	if s.id, err = raftID(&cfg, f); err != nil {
 		return nil, err
 	}
@@ -153,6 +160,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.follows = s.follows
 	s.gate.behind = s.moreThan
 	s.gate.wakeRaft = s.wakeRaft
+	s.gate.onlyVoter = s.OnlyVoter
 	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
 	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring
 	if cfg.Bootstrap != nil {
@@ -186,7 +194,9 @@ func (s *Store) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case err = <-s.failed:
-		s.log.Error("the store has failed: this node stops", "err", err)
+		if err != ErrDiscarded {
+			s.log.Error("the store has failed: this node stops", "err", err)
+		}
 		s.gate.breakDown()
 	}
 	close(s.done)
@@ -231,7 +241,7 @@ func (s *Store) fail(err error) {
 
 func isStoreError(err error) bool {
 	_, entry := errors.AsType[*EntryError](err)
-	return entry || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
+	return entry || err == ErrDiscarded || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
 }
 
 // stalled says whether a write to the disk hangs (rule D2).
