@@ -74,15 +74,10 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 		return u
 	}
 	v := effective.Read(cib.New("cib").Append(conf), now)
-	nodes := v.Nodes()
 	for _, r := range v.Resources() {
-		kind := Of(r.Agent())
-		if r.Kind != model.Primitive || r.Agent().Class == resources.ClassStonith || kind != Data && kind != Unknown {
-			continue
-		}
 		switch {
-		case !shared(v, r, nodes):
-		case kind == Data:
+		case r.Kind != model.Primitive || !MayShareData(v, r):
+		case Of(r.Agent()) == Data:
 			u.Data = append(u.Data, r.ID)
 		default:
 			u.Unknown = append(u.Unknown, r.ID)
@@ -98,6 +93,12 @@ func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 func IsDay(text string) bool {
 	_, err := time.Parse(time.DateOnly, text)
 	return err == nil
+}
+
+// MayShareData tells whether a second instance of a primitive may write the data of the first.
+func MayShareData(v *effective.View, r effective.Resource) bool {
+	kind := Of(r.Agent())
+	return r.Agent().Class != resources.ClassStonith && (kind == Data || kind == Unknown) && shared(v, r, v.Nodes())
 }
 
 // shared tells whether two nodes can write the same data through a resource.

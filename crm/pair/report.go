@@ -1,0 +1,112 @@
+package pair
+
+import "fmt"
+
+// This file says in words where a pair stands, and what the next failure would do.
+
+// Report is one machine's view of the pair.
+type Report struct {
+	Node, Peer string
+	// Was is the state before State, in the report of a change.
+	State, Was State
+	Facts      Facts
+	// Failure is why the last attempt to fence the peer failed; "" if none has.
+	Failure string
+}
+
+// The states that people see.
+const (
+	ShownTogether    = "together"
+	ShownWaiting     = "waiting"
+	ShownAlone       = "alone"
+	ShownProvisional = "alone without proof"
+	ShownLeaving     = "leaving"
+)
+
+// Shown is the state that people see.
+func (r Report) Shown() string {
+	switch s := r.State; {
+	case s == Together, s == Newcomer && r.Facts.Contact == InTouch:
+		return ShownTogether
+	case s.Sole():
+		return ShownAlone
+	case s == Provisional:
+		return ShownProvisional
+	case s == Resigning || s == Resigned:
+		return ShownLeaving
+	}
+	return ShownWaiting
+}
+
+// News says whether a change is worth an event and an alert.
+func (r Report) News() bool {
+	switch r.State {
+	case Waiting:
+		return r.Was == Together
+	case Isolated, Yielded, Provisional, Overruled:
+		return true
+	case Alone:
+		return r.Was == Proven
+	case Together:
+		return r.Was == Alone || r.Was == Meeting && r.Node < r.Peer
+	}
+	return false
+}
+
+// Trouble says whether a person must know.
+func (r Report) Trouble() bool {
+	return r.Shown() != ShownTogether && r.Shown() != ShownLeaving && !r.Facts.peerIs(Resigned)
+}
+
+// Sentence says where the pair stands, and what happens next or what a person can do.
+func (r Report) Sentence() string {
+	f := r.Facts
+	confirm := `bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s`
+	switch {
+	case r.Failure != "":
+		confirm = "fencing it has failed (%[3]s) and is tried again; " + confirm
+	case f.Fencing && f.Armed && r.State != Isolated:
+		confirm = "it is about to fence %[2]s"
+	}
+	var text string
+	switch s := r.State; {
+	case r.Shown() == ShownTogether:
+		text = "%[1]s and %[2]s are together. " + r.next()
+	case s.Sole():
+		text = "%[1]s is alone: it runs everything and takes changes. If it fails before %[2]s is back, the site is down."
+	case s == Provisional:
+		text = "%[1]s is alone without proof that %[2]s is off. It has taken over " + takes[f.Takeover] + ", and takes no changes: " + confirm + "."
+	case s == Resigning || s == Resigned:
+		text = "%[1]s is leaving, and %[2]s goes on alone."
+	case s == Meeting:
+		text = "%[1]s hears %[2]s again. They first stop what runs on both."
+	case s == Overruled:
+		text = "%[1]s and %[2]s have both gone on alone. %[1]s stops its resources, saves its configuration and joins %[2]s again."
+	case s == Isolated:
+		text = "%[1]s reaches neither %[2]s nor a tie-breaker, so it fences nobody and takes nothing over: check its network."
+	case !f.Armed:
+		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It waits: " + confirm + "."
+	case f.Contact == InTouch:
+		text = "%[1]s hears %[2]s, but they cannot share a log: check TCP between them, and both disks. It keeps what it runs, and takes no changes."
+	default:
+		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps what it runs, takes nothing over and takes no changes: " + confirm + "."
+	}
+	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
+}
+
+var takes = [...]string{Nothing: "nothing", Addresses: "the addresses and whatever holds no shared data", Everything: "everything"}
+
+// next says what the failure of a machine would do.
+func (r Report) next() string {
+	switch f := r.Facts; {
+	case f.Fencing && f.Takeover == Nothing:
+		return "If one fails, the other fences it and takes over."
+	case f.Fencing:
+		return "If one fails, the other takes over " + takes[f.Takeover] + " at once, and fences it."
+	case f.Takeover == Nothing:
+		return `If one fails, the other keeps what it runs, but takes over only after "stonith_admin --confirm".`
+	case f.Takeover == Addresses:
+		return "If one fails, the other takes over " + takes[Addresses] + "."
+	}
+	return "If one fails, the other takes over everything; if only the links between them fail, both may run everything."
+}
