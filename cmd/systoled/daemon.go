@@ -229,9 +229,9 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
-		Watchdog: d.watchdogTime(),
-		Waiting:  func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
-		Metrics:  metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
+		Watchdog: d.watchdogTime(), Wire: wire{d.log},
+		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
+		Metrics: metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
 	}
 	if d.guard != nil {
 		c.Guard = d.guard

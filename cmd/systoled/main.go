@@ -25,6 +25,7 @@ import (
 	"systole/conf/release"
 	"systole/crm/cluster"
 	"systole/crm/exit"
+	"systole/crm/store"
 )
 
 func main() {
@@ -77,7 +78,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	inheritSignal(signals)
 	d := daemon{conf: cfg, log: log, signals: signals}
 	err = d.run(context.Background())
-	if err == nil && d.again.Load() {
+	if err == nil && d.again.Load() || errors.Is(err, store.ErrDiscarded) {
 		bequeathSignal(signals)
 		err = beginAnew(log)
 	}

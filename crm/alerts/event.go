@@ -40,7 +40,12 @@ const (
 	Server Kind = "server"
 	// Link is a link between two nodes that broke or works again. The node at its near end reports it.
 	Link Kind = "link"
+	// Pair is a change in how the two machines of a pair stand to each other. Each reports its own.
+	Pair Kind = "pair"
 )
+
+// local says whether only the node that reports an event knows of it.
+func (k Kind) local() bool { return k == Server || k == Link || k == Pair }
 
 // Event is one thing that happened.
 type Event struct {
@@ -210,7 +215,7 @@ func (e Event) Failed() bool {
 	switch e.Kind {
 	case Resource:
 		return e.Status != resources.StatusDone || e.RC != e.TargetRC
-	case Fencing, Server, Link:
+	case Fencing, Server, Link, Pair:
 		return e.RC != 0
 	}
 	return e.Kind == Node && e.Desc == "lost" && e.Reason == ""
@@ -249,7 +254,7 @@ func (e Event) Text() string {
 		if e.Desc == "deleted" {
 			text = fmt.Sprintf("Attribute %s of node %s was deleted", e.Attribute, e.Node)
 		}
-	case Server, Link:
+	case Server, Link, Pair:
 		text = e.Desc
 	}
 	if e.Reason != "" {

@@ -81,7 +81,7 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 // selected are the kinds of events an alert wants; without a choice all but attributes.
 func selected(choice *cib.Element) (kinds []Kind, names []string) {
 	if choice == nil || len(choice.Children()) == 0 {
-		return []Kind{Node, Fencing, Resource, Server, Link}, nil
+		return []Kind{Node, Fencing, Resource, Server, Link, Pair}, nil
 	}
 	for tag, kind := range map[string]Kind{"select_nodes": Node, "select_fencing": Fencing, "select_resources": Resource, "select_attributes": Attribute} {
 		if e := choice.Child(tag); e != nil {
@@ -95,7 +95,7 @@ func selected(choice *cib.Element) (kinds []Kind, names []string) {
 		kinds = append(kinds, Server)
 	}
 	if slices.Contains(kinds, Node) { // nor for links
-		kinds = append(kinds, Link)
+		kinds = append(kinds, Link, Pair)
 	}
 	return kinds, names
 }
@@ -147,7 +147,7 @@ func (c Call) fields() []field {
 	case Resource:
 		all = append(all, field{"desc", e.Desc}, field{"rsc", e.Resource}, field{"task", e.Task}, field{"interval", number(int(e.Interval.Milliseconds()))},
 			field{"rc", number(e.RC)}, field{"target_rc", number(e.TargetRC)}, field{"status", number(int(e.Status))}, field{"exec_time", number(int(e.Took.Milliseconds()))})
-	case Link:
+	case Link, Pair:
 		all = append(all, field{"desc", e.Desc}, field{"rc", number(e.RC)})
 	case Server:
 		all = append(all, field{"desc", e.Desc}, field{"rsc", e.Resource}, field{"service", e.Service}, field{"server", e.Server}, field{"rc", number(e.RC)})

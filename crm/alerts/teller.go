@@ -162,14 +162,14 @@ func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
 	for _, e := range events {
 		t.tell(ctx, targets, e, func(to Target) bool {
 			switch {
-			case e.Kind == Server || e.Kind == Link: // no other node knows of it
+			case e.Kind.local(): // no other node knows of it
 				return true
 			case to.once(e):
 				return dc
 			}
 			return e.Kind != Resource || e.Node == t.Node
 		})
-		if !dc && e.Kind != Server && e.Kind != Link {
+		if !dc && !e.Kind.local() {
 			t.held = append(t.held, e)
 		}
 	}

@@ -123,12 +123,25 @@ type Status struct {
 
 	Nodes      []NodeStatus     `json:"nodes"` // sorted by name
 	Transition TransitionStatus `json:"transition"`
+	// Pair is nil unless the cluster is one.
+	Pair *PairStatus `json:"pair,omitempty"`
 	// Warnings are complete sentences with their remedy.
 	Warnings []string `json:"warnings,omitempty"`
 	// Faults are those of the warnings that say that a machine does not work or soon will not, or that it has stopped an unmanaged resource.
 	Faults []string `json:"faults,omitempty"`
 	// ReadOnly says that the user may not change anything.
 	ReadOnly bool `json:"read_only,omitempty"`
+}
+
+// PairStatus is how the answering machine of a pair stands to the other.
+type PairStatus struct {
+	Peer string `json:"peer"`
+	// State is "together", "waiting", "alone", "alone without proof" or "leaving".
+	State string `json:"state"`
+	// Sentence says the same for people, and what the next failure would do or what they can do.
+	Sentence string `json:"sentence"`
+	// Trouble says that a person must know; the sentence is among the warnings then.
+	Trouble bool `json:"trouble,omitempty"`
 }
 
 // NodeStatus is one node as the answering node sees it now.

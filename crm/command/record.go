@@ -208,7 +208,7 @@ type NodeUpdate struct {
 // origin of stamp.
 func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
 	if u.Forget {
-		entries = append(entries, deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", u.NodeID), stamp))
+		entries = append(entries, ForgetAll(u.NodeID, stamp))
 	}
 	if u.Restarted {
 		e := stamp
@@ -274,6 +274,11 @@ func WithAttributesOf(c, other *cib.CIB, keep func(node string) bool) *cib.CIB {
 		status = status.ReplaceChild(i, state)
 	}
 	return c.WithStatus(status)
+}
+
+// ForgetAll returns the entry that deletes the whole operation history of a node.
+func ForgetAll(nodeID string, stamp Entry) Entry {
+	return deletion(fmt.Sprintf("//node_state[@id='%s']/lrm", nodeID), stamp)
 }
 
 func deletion(xpath string, stamp Entry) Entry {

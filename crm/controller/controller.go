@@ -54,6 +54,7 @@ type Controller struct {
 	state State
 	term  uint64
 	uuid  string
+	apart bool
 	cib   *cib.CIB
 	index uint64
 	// nodes is what the DC has found out about each node in this term, by name.
@@ -142,6 +143,8 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 		c.watchdogWaits = append(c.watchdogWaits, &watchdogWait{LeaseWithheld: e, since: c.now})
 	case FenceDone:
 		c.fenced(e)
+	case Reconsider:
+		c.want(e.Cause)
 	case Proposed:
 		c.proposed(e)
 	}
@@ -192,7 +195,7 @@ func (c *Controller) elected(e Elected) {
 	}
 	*c = Controller{
 		node: c.node, plan: c.plan, effects: c.effects,
-		state: Waiting, term: e.Term, uuid: e.UUID, cib: e.CIB, index: e.Index,
+		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),

@@ -37,7 +37,7 @@ type suspect struct {
 
 // startFencing begins the action that fences or unfences a node.
 func (c *Controller) startFencing(a *transition.Action) {
-	if !c.attemptDue(a.Node) {
+	if c.apart || !c.attemptDue(a.Node) {
 		c.run.notDue = append(c.run.notDue, a.ID)
 		return
 	}

@@ -21,6 +21,8 @@ type Elected struct {
 	CIB  *cib.CIB
 	// Index is the raft index CIB belongs to.
 	Index uint64
+	// Apart says that this node is only the DC of its own branch (crm/pair/DESIGN.md): it fences nobody, and its peer gets no orders.
+	Apart bool
 }
 
 // Deposed: this node has lost the DC lease or the leadership. The controller forgets everything that is under way.
@@ -129,6 +131,9 @@ type Proposed struct {
 	Reason string
 }
 
+// Reconsider asks for a new plan although nothing in the CIB has changed.
+type Reconsider struct{ Cause string }
+
 // Tick: the time returned by [Controller.Wake] has come.
 type Tick struct{}
 
@@ -150,3 +155,4 @@ func (Hearing) event()       {}
 func (LeaseWithheld) event() {}
 func (Proposed) event()      {}
 func (Tick) event()          {}
+func (Reconsider) event()    {}

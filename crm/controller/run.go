@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 // This file carries out a transition: it starts the actions that may start and notes their outcomes.
@@ -81,6 +82,8 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 		c.startCluster(a)
 	case a.Task == transition.TaskDelete:
 		c.proposeAction(a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
+	case c.apart && a.Node != c.node && slices.Contains([]resources.Action{resources.ActionMonitor, resources.ActionCancel, resources.ActionNotify}, resources.Action(a.Task)):
+		c.confirm(a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
 	case c.takesOrders(cmp.Or(a.Router, a.Node), a):
 		if o = c.order(a); o.Op.Action.MayActivate() {
 			return o, true

@@ -32,6 +32,9 @@ func Of(a Applied) (out []api.HistoryEvent) {
 		}
 		for i := range s.out {
 			s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
+			if a.Base > 0 { // the log will have other entries at that index
+				s.out[i].ID = fmt.Sprintf("%d.%d%03d", a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i%1000)
+			}
 			s.out[i].Text = alerts.OneLine(s.out[i].Text)
 		}
 		out = s.out

@@ -16,6 +16,8 @@ type Applied struct {
 	Index         uint64
 	Entry         command.Entry
 	Before, After *cib.CIB
+	// Base is the last index of the log if the entry is only on a pair's branch, else 0.
+	Base uint64
 }
 
 // maxWaiting is how many entries may wait to be looked at. Of more, those that come together are looked at as one:

@@ -43,7 +43,8 @@ func Read(v *effective.View, target string, online []string) Setup {
 	}
 	for _, r := range v.Resources() {
 		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
-			s.Devices = append(s.Devices, ways(v, r, Device{ID: r.ID, Agent: r.Type, exact: exact}, v.Bans(r, nodes), runners)...)
+			storage := v.Meta(r)["provides"] == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath"
+			s.Devices = append(s.Devices, ways(v, r, Device{ID: r.ID, Agent: r.Type, exact: exact, storage: storage}, v.Bans(r, nodes), runners)...)
 		}
 	}
 	for _, l := range levelsOf(v, target, exact) {
@@ -94,6 +95,17 @@ func (s Setup) StartedFirst(started func(device, node string) bool) {
 		}
 		rest = rest[len(ways):]
 	}
+}
+
+// ByPower keeps only the ways of fencing that end the target's boot. In a pair nothing else is proof.
+func (s Setup) ByPower() Setup {
+	byPower := func(id string) bool { return !s.ways(id)[0].storage }
+	if s.Topology {
+		s.Levels = slices.DeleteFunc(slices.Clone(s.Levels), func(l Level) bool { return !slices.ContainsFunc(l.Devices, byPower) })
+	} else {
+		s.Devices = slices.DeleteFunc(slices.Clone(s.Devices), func(d Device) bool { return d.storage })
+	}
+	return s
 }
 
 // ways are the entries of one device.

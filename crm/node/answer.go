@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"systole/crm/lease"
+	"systole/crm/pair"
 	"systole/crm/transport"
 )
 
@@ -21,18 +22,35 @@ type reply struct {
 // grant. A DC that has fallen behind would otherwise spend its time on leases that have already ended, and never catch up.
 func (h *heart) receive(all []transport.Datagram) {
 	for _, d := range all {
+		if pair.IsPulse(d.Payload) {
+			h.partner.Hear(d.From, d.Payload)
+			continue
+		}
 		messages, err := lease.Decode(d.Payload)
 		if err != nil {
 			h.log.Debug("a datagram could not be read", "from", d.Addr, "err", err)
 		}
 		for _, m := range messages {
-			h.take(m)
+			b, _ := m.(lease.Beat)
+			h.partner.Overhear(d.From, b.Incarnation)
+			if !h.partner.State().Secluded() && (!fromDC(m) || !h.store.OnlyVoter()) {
+				h.take(m)
+			}
 		}
 	}
 	for _, r := range h.replies {
 		h.send(r.to, lease.Encode(r.Message))
 	}
 	h.replies = h.replies[:0]
+}
+
+// fromDC says whether only a DC sends a message. The only voter has no DC but itself.
+func fromDC(m lease.Message) bool {
+	switch m.(type) {
+	case lease.Grant, lease.Hello:
+		return true
+	}
+	return false
 }
 
 func (h *heart) take(m lease.Message) {

@@ -54,6 +54,8 @@ type testNode struct {
 	note      *memoryNote
 	deputy    func() // ends it; nil without one
 	witness   bool
+	unplugged atomic.Bool  // from the addresses' network; see pair_test.go
+	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
 	*Node
 	stop  context.CancelFunc
@@ -275,7 +277,7 @@ func testCIB(nodes []string, rsc int, options []string) *cib.CIB {
 		fmt.Fprintf(&b, `<node id="%d" uname="%s"/>`, i+1, n)
 	}
 	b.WriteString(`</nodes><resources>`)
-	if !slices.Equal(options, noFencing) && !slices.Contains(options, "stonith-watchdog-timeout") {
+	if !slices.Contains(options, "two-node-takeover") && !slices.Equal(options, noFencing) && !slices.Contains(options, "stonith-watchdog-timeout") {
 		b.WriteString(`<primitive id="power" class="stonith" type="fence_toy"><instance_attributes id="power-i"><nvpair id="power-i-c" name="pcmk_host_check" value="none"/></instance_attributes></primitive>`)
 	}
 	for i := range rsc {
@@ -346,7 +348,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Alerts:  n.c.told(n.name),
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
-		Deputy: n.note,
+		Deputy: n.note, Wire: testWire{n},
 		Stop: func(cause string) {
 			select {
 			case n.cause <- cause:

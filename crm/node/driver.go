@@ -36,9 +36,10 @@ type driver struct {
 
 	// term is the context of the present term as DC. When it is cancelled, every order and fencing
 	// under way ends. wait waits for them.
-	term context.Context
-	end  context.CancelCauseFunc
-	wait sync.WaitGroup
+	term  context.Context
+	end   context.CancelCauseFunc
+	wait  sync.WaitGroup
+	apart bool // it is the DC of a branch
 	// proposals of the present term, in order.
 	proposals *wake.Queue[controller.Propose]
 }
@@ -90,10 +91,11 @@ func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
 	case controller.Elected:
 		d.endTerm("another term began")
 		d.term, d.end = context.WithCancelCause(ctx)
+		d.apart = e.Apart
 		d.courier.begin(d.term)
 		d.proposals = wake.NewQueue[controller.Propose]()
 		term, proposals := d.term, d.proposals
-		d.wait.Go(func() { d.commit(term, proposals) })
+		d.wait.Go(func() { d.commit(term, e, proposals) })
 	case controller.Deposed:
 		d.endTerm(e.Cause)
 	}
@@ -106,8 +108,17 @@ func (d *driver) endTerm(cause string) {
 	}
 }
 
+const branchEnded = "the branch has ended"
+
 // step hands one event to the controller and carries out its effects, in order.
 func (d *driver) step(e controller.Event) {
+	if d.end != nil && d.apart && !d.store.DC().Apart { // the heart says so too, but the log's CIB may come first
+		d.endTerm(branchEnded)
+		d.step(controller.Deposed{Cause: branchEnded})
+		if _, elected := e.(controller.Elected); elected {
+			return
+		}
+	}
 	for _, effect := range d.ctl.Step(e, time.Now()) {
 		switch f := effect.(type) {
 		case controller.Propose:
@@ -156,14 +167,14 @@ func (d *driver) publish() {
 
 // commit commits the proposals of one term, one after the other. What is not committed when the term
 // ends is dropped: the next DC decides again.
-func (d *driver) commit(term context.Context, proposals *wake.Queue[controller.Propose]) {
+func (d *driver) commit(term context.Context, as controller.Elected, proposals *wake.Queue[controller.Propose]) {
 	for batch := range proposals.Batches(term) {
 		for len(batch) > 0 {
 			p, ids := together(batch)
 			batch = batch[len(ids):]
 			done := controller.Proposed{OK: true}
 			for _, e := range controller.Entries(p.Change, d.gateway.entry("")) {
-				reply, err := d.store.Propose(term, e)
+				reply, err := d.store.ProposeAs(term, as.Term, as.Apart, e)
 				if err == nil {
 					err = reply.Err()
 				}

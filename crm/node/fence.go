@@ -54,11 +54,15 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
 	end := f.history.Begin(e)
 	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}
+	succeeded := f.partner.Witness(r.Target)
 	delegate, err := f.byDevices(ctx, f.cib(), r)
 	switch {
 	case done.On:
 	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
 		f.heart.fenced(r.Target, done.Run)
+		succeeded(command.Fencing{At: time.Now(), Cause: cmp.Or(reason, "an administrator asked for it"), By: done.By})
+	case errors.Is(err, fencing.ErrNoDevice) && f.partner.Needs(r.Target):
+		err = fmt.Errorf("%w; in a pair only a device that cuts the power or resets the machine counts", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
 			err = fmt.Errorf("%w, and %w", err, failure)
@@ -126,7 +130,11 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 // byDevices carries out a request with the configured devices.
 func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
 	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), share(f.name, r.Target)
-	return fencing.Fence(ctx, f.setup(c, r.Target), r, f.turns.Around(f.run))
+	setup := f.setup(c, r.Target)
+	if r.Action != "on" && f.partner.Needs(r.Target) {
+		setup = setup.ByPower()
+	}
+	return fencing.Fence(ctx, setup, r, f.turns.Around(f.run))
 }
 
 // run is a fencing.Runner: it uses the first of the device's nodes that can be reached and has the agent.

@@ -12,6 +12,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/fencing"
+	"systole/crm/partner"
 )
 
 // This file answers the API's requests about fencing. The DC answers them; other nodes pass them on.
@@ -39,15 +40,23 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
 // fence device.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
+	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: switch it off first, then confirm again", target)}
+	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
+	if f.partner.Needs(target) { // there is no DC to ask
+		err := f.partner.Confirm(ctx, target, command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
+		if err == partner.ErrAnswers {
+			return answers
+		}
+		f.history.Begin(e)("a human", err, time.Now())
+		return failed(err)
+	}
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		if !slices.Contains(command.NodeNames(f.cib()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}
 		}
 		if !f.heart.misses(target) {
-			return struct{}{}, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: switch it off first, then confirm again", target)}
+			return struct{}{}, answers
 		}
-		e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name,
-			Reason: "confirmed by hand", Requested: time.Now()}
 		f.history.Begin(e)("a human", nil, time.Now())
 		f.heart.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})

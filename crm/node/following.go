@@ -23,6 +23,9 @@ func (h *heart) examine() {
 	if h.health == nil || h.health.Term() != h.dc.Term {
 		h.health = lease.NewHealth(h.timing, h.name, h.dc.Term, h.dc.Elected)
 	}
+	if h.dc.Apart {
+		return
+	}
 	now := h.clock()
 	for _, name := range h.fabric.Peers() {
 		h.health.Observe(name, h.store.Replication(h.dc.Term, name))

@@ -120,6 +120,9 @@ func (g *gateway) commit(ctx context.Context, e command.Entry) (command.Reply, c
 
 // noteIndex notes that this node's users were told that everything up to index is committed.
 func (g *gateway) noteIndex(index uint64) {
+	if g.store.DC().Leader == g.name { // it has applied that, and the index of a branch is not one of the log
+		return
+	}
 	for told := g.knownIndex.Load(); index > told && !g.knownIndex.CompareAndSwap(told, index); told = g.knownIndex.Load() {
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/options"
+	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -195,6 +196,9 @@ func (h *heart) learn() {
 	}
 	h.detector.Fencing(h.options.Fencing())
 	for _, name := range h.nodes {
+		if h.dc.Apart && name != h.name {
+			continue
+		}
 		now := expectation{command.RecordOf(h.snap.CIB, name).Promise, command.RecordOf(h.snap.CIB, name).Gone()}
 		h.detector.Expect(name, now.record, now.gone)
 		if before, known := h.expected[name]; known && before != now && !now.gone {
@@ -218,11 +222,15 @@ func (h *heart) learn() {
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
+	policy := endPolicy(h.options, h.handsOff)
+	if h.partner.Ignores() {
+		policy = lease.PolicyIgnore
+	}
 	h.right.Promise(lease.Record{
-		Policy:  endPolicy(h.options, h.handsOff),
+		Policy:  policy,
 		GiveUp:  h.giveUp,
 		Restart: time.Duration(h.departure.restart.Load()),
-	}, h.snap.Index)
+	}, h.snap.Logged)
 }
 
 // nextBeat makes the next beat.
@@ -294,14 +302,15 @@ func (h *heart) withhold(node string) (release func()) {
 
 // follow checks in the store whether this node is DC, and begins, continues or ends its term.
 func (h *heart) follow() {
+	elected := h.dc.Elected
 	h.dc = h.store.DC()
 	now := h.clock()
 	end := time.Duration(0)
-	if h.dc.Active {
+	if h.dc.Apart || h.dc.Active && h.partner.MayPlan() {
 		end = h.store.LeaseEnd(h.dc.Term)
 	}
 	active := end > now
-	if h.detector != nil && (!active || h.term != h.dc.Term) {
+	if h.detector != nil && (!active || h.term != h.dc.Term || elected != h.dc.Elected) {
 		h.log.Info("DC lease ended", "term", h.term)
 		h.detector = nil
 		h.post(controller.Deposed{Cause: "the DC lease ended"})
@@ -335,8 +344,12 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
 	h.snap, h.expected = h.store.Snapshot(), map[string]expectation{}
 	h.learn()
-	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index})
+	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart})
 	h.beat()
+	if scope, _ := h.partner.Scope(); h.dc.Apart {
+		h.post(controller.NodeLost{Node: scope.Peer})
+		return
+	}
 	hello := lease.Encode(lease.Hello{DC: h.name, Term: h.term})
 	for _, name := range h.fabric.Peers() {
 		h.send(name, hello)
@@ -412,10 +425,10 @@ func (h *heart) event(e lease.Event) controller.Event {
 	return controller.Tick{}
 }
 
-// quorumWithout says whether the cluster keeps its quorum while the node is away.
+// quorumWithout says whether the cluster can do without the node for a moment: it keeps its quorum, or it is a pair.
 func (h *heart) quorumWithout(node string) bool {
 	now := h.clock()
-	return h.store.Voters().MetWithout(node, func(voter string) bool {
+	return h.partner.State() == pair.Together || h.store.Voters().MetWithout(node, func(voter string) bool {
 		_, at, heard := h.detector.Heard(voter)
 		return voter == h.name || heard && now-at < h.timing.DetectWithin
 	})

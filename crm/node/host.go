@@ -30,7 +30,7 @@ type host struct {
 // DC implements cluster.Host.
 func (h *host) DC() (name string, here bool) {
 	d := h.store.DC()
-	return d.Leader, d.Active
+	return d.Leader, d.Active && !d.Apart
 }
 
 // Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
@@ -177,7 +177,7 @@ func (h *host) keepMembers(ctx context.Context) {
 // keepVoters gives nodes a vote or takes it away while this node is DC.
 func (h *host) keepVoters(ctx context.Context) {
 	for wake.Sleep(ctx, voterInterval) {
-		if dc := h.store.DC(); !dc.Active {
+		if dc := h.store.DC(); !dc.Active || dc.Apart {
 			select {
 			case <-ctx.Done():
 			case <-dc.Next:

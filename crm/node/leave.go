@@ -13,6 +13,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/lease"
+	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/wake"
 	"systole/resources/executor"
@@ -56,9 +57,10 @@ type departure struct {
 	stop  func(cause string) // Config.Stop
 	show  func(text string)  // Config.Waiting
 
-	stage   atomic.Int32
-	restart atomic.Int64  // the restart grant that this node asks for, in nanoseconds
-	ordered chan struct{} // the DC has moved everything away and orders this node to leave
+	stage     atomic.Int32
+	restart   atomic.Int64  // the restart grant that this node asks for, in nanoseconds
+	ordered   chan struct{} // the DC has moved everything away and orders this node to leave
+	dismissed chan struct{} // the same, although this node has not asked
 }
 
 func (d *departure) at(s stage) bool { return stage(d.stage.Load()) == s }
@@ -69,6 +71,7 @@ func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 // afterwards.
 func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
+	d.partner.Resign(ctx)
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
 	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
 	defer cancel()
@@ -88,6 +91,7 @@ func (d *departure) Leave(ctx context.Context) error {
 		d.right.Rest()
 	}
 	d.passVote(ctx)
+	d.partner.Resign(ctx) // the peer may have got its vote only now
 	return d.sayLeaving(ctx)
 }
 
@@ -160,7 +164,9 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 			d.log.Warn("this node stays in the cluster, but could not tell the DC: run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
+		d.partner.Stay()
 	}
+	d.partner.Resign(ctx)
 	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
 	heard, end := unless(ctx, noDC)
 	defer end()
@@ -246,7 +252,7 @@ func (d *departure) sayLeaving(ctx context.Context) error {
 
 // handOver gives leadership to another voter, if this node has it and there is one.
 func (d *departure) handOver(ctx context.Context) {
-	if !d.store.DC().Active {
+	if dc := d.store.DC(); !dc.Active || dc.Apart || d.store.OnlyVoter() {
 		return
 	}
 	if err := d.store.HandOver(ctx); err != nil {
@@ -258,8 +264,22 @@ func (d *departure) handOver(ctx context.Context) {
 func (d *departure) shutdownOrdered() {
 	wake.Nudge(d.ordered)
 	if d.at(staying) {
-		d.stop("the DC ordered this node to shut down")
+		wake.Nudge(d.dismissed)
 	}
+}
+
+// run ends the daemon when the DC orders that unasked. A machine of a pair gives its vote back first.
+func (d *departure) run(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-d.dismissed:
+	}
+	if d.partner.State() != pair.Unpaired {
+		d.partner.Resign(ctx)
+		d.sayLeaving(ctx)
+	}
+	d.stop("the DC ordered this node to shut down")
 }
 
 // askToShutDown asks the DC to move all resources away from a node and to end its daemon.

@@ -36,9 +36,12 @@ import (
 	"systole/crm/events"
 	"systole/crm/fencing"
 	"systole/crm/lease"
+	"systole/crm/pair"
+	"systole/crm/partner"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
+	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
 )
@@ -87,6 +90,8 @@ type Config struct {
 	// Guard silences addresses when the lease ends, even if this process hangs or is
 	// dead; nil means that there is none.
 	Guard right.Guard
+	// Wire lets a machine of a pair ask its networks; nil means that it cannot.
+	Wire partner.Wire
 	// Watchdog is the time-out of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
@@ -172,6 +177,7 @@ type Node struct {
 	host       *host
 	api        backend
 	alerts     *alerts.Teller // nil without alerts
+	pairNews   *wake.Queue[pair.Report]
 }
 
 // Mount adds the handlers of crm/cluster. Call it before Run. It is separate from New because crm/cluster needs the
@@ -195,7 +201,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
-		n.keeper.Run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
+		n.keeper.Run, n.partner.Run, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
 		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered,
 	} {

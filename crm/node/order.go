@@ -119,6 +119,9 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Incarnation != 0 && m.Incarnation != in.incarnation {
 		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (%d) on %s; it has been restarted since (%d)", m.Incarnation, in.name, in.incarnation)}
 	}
+	if refused := in.outOfScope(m); refused != nil {
+		return refused
+	}
 	if err := in.right.Order(m.DC, m.Term, m.Beat); err != nil && !(in.rules.endless && errors.Is(err, lease.ErrStale)) {
 		if old, ok := errors.AsType[lease.OldTermError](err); ok {
 			return &refusal{Reason: err.Error(), Term: old.Acknowledged}
@@ -143,6 +146,22 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 		m.Op.Action = resources.ActionReload
 	}
 	return refusalOf(in.exec.Execute(ctx, executor.Order{Op: m.Op, Key: m.Key, Own: in.configured.own(in.cib(), m.Op), StopTimeout: m.StopTimeout, StartDelay: m.StartDelay}))
+}
+
+// outOfScope refuses what a machine of a pair must not do without its peer.
+func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
+	scope, apart := in.partner.Scope()
+	switch secluded := in.partner.State().Secluded(); {
+	case m.DC != in.name && (secluded || in.store.OnlyVoter()), secluded && !apart:
+		return &refusal{Reason: in.name + " does not share a log with the DC now", Later: true}
+	case apart:
+		in.configured.with(in.cib(), func(v *effective.View) {
+			if !scope.Allows(v, m.Op) {
+				refused = &refusal{Reason: "it may be running on " + scope.Peer}
+			}
+		})
+	}
+	return refused
 }
 
 // forWitness says whether a witness carries out an operation: it may still have resources from before it became one, which

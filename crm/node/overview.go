@@ -60,6 +60,10 @@ func (o *overview) status(ctx context.Context) api.Status {
 	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true
 	}
+	if d.Apart {
+		out.DC = o.name
+	}
+	o.describePair(&out)
 	servers := o.store.Servers()
 	heard, gossip, seen := o.heart.heard.all(), o.sight.gossip(), o.sight.asSeen(s.CIB)
 	for e := range s.CIB.Section("nodes").Each("node") {

@@ -11,6 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/lease"
+	"systole/crm/pair"
 	"systole/crm/status"
 )
 
@@ -30,7 +31,8 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		s := h.store.Snapshot()
 		online := command.RecordOf(s.CIB, name).Online
 		switch {
-		case !h.store.DC().Active:
+		case !h.store.DC().Active && asked && h.partner.State() != pair.Unpaired: // the peer's resignation begins a new term
+		case !h.store.DC().Active || h.store.DC().Apart:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is not the DC any more: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
 			release := h.withhold(name)

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/lease"
+	"systole/crm/pair"
 	"systole/crm/wake"
 )
 
@@ -35,21 +36,21 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	defer cancel()
 	for d.right.Remaining() <= pause-pause/8 {
 		switch voters := d.store.Voters(); {
-		case d.nothingToLose():
+		case d.partner.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
 			d.log.Info("restarting without a restart grant: no DC answers this node")
 			return nil
-		case len(voters) == 2 && voters.Has(d.name): // there is no quorum without it
+		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
 				d.Stay()
-				return errors.New("the cluster has two votes, so it would stop while this node is away: add a witness, or let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
+				return errors.New("the cluster has two votes and is not a pair yet, so it would stop while this node is away: let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
-			d.Stay()
+			d.askFor(0)
 			if d.othersStay() {
 				d.handOver(ctx)
 			}
-		case d.restart.Swap(int64(pause)) != int64(pause):
-			wake.Nudge(d.hurry)
+		default:
+			d.askFor(pause)
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
 			d.Stay()
@@ -62,7 +63,13 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 
 // Stay withdraws the request for a restart grant, and gives back one that this node has.
 func (d *departure) Stay() {
-	if d.restart.Swap(0) != 0 {
+	d.askFor(0)
+	d.partner.Stay()
+}
+
+// askFor sets the restart grant that the beats ask for.
+func (d *departure) askFor(pause time.Duration) {
+	if d.restart.Swap(int64(pause)) != int64(pause) {
 		wake.Nudge(d.hurry)
 	}
 }

@@ -1,6 +1,9 @@
 package node
 
-import "systole/crm/right"
+import (
+	"systole/crm/pair"
+	"systole/crm/right"
+)
 
 // rules are safety rules of the node that a simulation may switch off, to check that it notices the missing rule. The zero
 // value keeps all of them. Nothing but tests may set one.
@@ -11,4 +14,5 @@ type rules struct {
 	forgetful   bool // a DC whose lease had ended forgets the leases that it granted before
 	keepsVote   bool // a voter that shuts down does not pass its vote on
 	right       right.Rules
+	pair        pair.Rule
 }

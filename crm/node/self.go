@@ -9,6 +9,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/lease"
 	"systole/crm/options"
+	"systole/crm/partner"
 	"systole/crm/right"
 	"systole/crm/store"
 )
@@ -22,6 +23,7 @@ type self struct {
 	clock       lease.Clock
 	log         *slog.Logger
 	store       *store.Store
+	partner     *partner.Partner
 }
 
 // cib returns this node's copy of the CIB.

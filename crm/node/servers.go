@@ -9,6 +9,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/fencing"
+	"systole/crm/partner"
 	"systole/crm/store"
 	"systole/crm/transport"
 )
@@ -62,6 +63,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathOrders, handle(n.intake.takeOrders))
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
+	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
 	mux.Handle("POST /rpc/propose", handle(func(r *http.Request, e command.Entry) (int, any) {
 		return http.StatusOK, n.gateway.proposeHere(r.Context(), e)
 	}))

@@ -80,7 +80,8 @@ func TestRemovedNodeLosesItsVoteFirst(t *testing.T) {
 				c.lose("d")
 			}
 			b, dc := c.nodes["b"], c.dc()
-			go func() {
+			var ending sync.WaitGroup
+			ending.Go(func() {
 				<-b.cause
 				if dc.Store().Voters().Has("b") {
 					t.Errorf("%d nodes: b shuts down with its vote", nodes)
@@ -88,10 +89,11 @@ func TestRemovedNodeLosesItsVoteFirst(t *testing.T) {
 				if err := b.Leave(t.Context()); err != nil {
 					t.Error(err)
 				}
-			}()
+			})
 			if err := c.remove("b"); err != nil {
 				t.Fatal(err)
 			}
+			ending.Wait()
 			b.powerOff()
 			c.undisturbed()
 		})

@@ -12,6 +12,9 @@ import (
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
+	"systole/crm/lease"
+	"systole/crm/pair"
+	"systole/crm/partner"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -24,7 +27,7 @@ import (
 // New makes a node and opens its store. The node does nothing before Run.
 func New(cfg Config) (*Node, error) {
 	cfg.setDefaults()
-	n := &Node{cfg: cfg}
+	n := &Node{cfg: cfg, pairNews: wake.NewQueue[pair.Report]()}
 	if cfg.Alerts != nil {
 		n.alerts = alerts.NewTeller()
 	}
@@ -52,13 +55,18 @@ func New(cfg Config) (*Node, error) {
 	if n.incarnation, err = n.nextIncarnation(kept, sameBoot); err != nil {
 		return nil, err
 	}
+	marks, err := partner.ReadMarks(st, n.incarnation)
+	if err != nil {
+		return nil, err
+	}
+	kept.Held = marks.Armed && kept.Policy == lease.PolicyStop // an armed machine has promised ignore
 	n.right = right.New(cfg.right(), n.incarnation, endPolicy(optionsOf(n.cib()), false), kept)
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
 		t.DC = func() bool { return st.DC().Active }
 	}
-	n.connect(recorder, forDriver)
+	n.connect(recorder, forDriver, marks)
 	return n, nil
 }
 
@@ -67,6 +75,9 @@ func (c *Config) setDefaults() {
 	c.Voters = cmp.Or(c.Voters, store.DefaultVoters)
 	if c.Alarm == nil {
 		c.Alarm = right.NewTimerAlarm()
+	}
+	if c.Wire == nil {
+		c.Wire = noWire{}
 	}
 	if c.Load == nil {
 		c.Load = func() controller.Load { return controller.Load{} }
@@ -84,7 +95,7 @@ func (c *Config) setDefaults() {
 
 // connect makes the parts. Each is made after those that it calls; what must go the other way goes through the driver's
 // queue, heard, news or hurry.
-func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controller.Event]) {
+func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controller.Event], marks partner.Marks) {
 	cfg, me, post := &n.cfg, n.self, forDriver.Post
 	heard, news, hurry := &hearings{}, &wake.Bell{}, make(chan struct{}, 1)
 	configured, params := &configured{}, newParamCache(cfg.Lookup, cfg.Log)
@@ -100,10 +111,11 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
+	n.partner = n.newPartner(marks, post, hurry)
 
 	electorate := &electorate{self: me, want: cfg.Voters, rules: cfg.rules}
 	n.departure = &departure{self: me, voters: electorate, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
-		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1)}
+		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
 	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
 	n.heart = &heart{self: me, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
@@ -119,7 +131,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		sending: make(chan struct{}, ordersAtOnce)}
 	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
-	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, cfg.Planner), events: forDriver, gateway: n.gateway, courier: courier,
+	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner)), events: forDriver, gateway: n.gateway, courier: courier,
 		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 

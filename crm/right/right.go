@@ -69,6 +69,8 @@ type Kept struct {
 	Policy lease.Policy
 	// Index is the log index of the CIB that had this policy. An older CIB must not change the policy.
 	Index uint64
+	// Held says that End and Policy are those of [Right.Hold]. It is not saved: the caller of [New] knows it.
+	Held bool
 }
 
 // Right is this node's right to run resources, shared by those who must ask for
@@ -87,6 +89,7 @@ type Right struct {
 	heldBack    time.Duration // since when a new policy waits for a lease; 0 if none does
 	stricter    time.Duration // when the policy last changed without a lease
 	ticked      time.Duration // the end at the last tick
+	held        time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
 	resting     bool          // see Rest
 }
 
@@ -99,6 +102,9 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 	r := &Right{cfg: cfg, incarnation: incarnation, moved: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
 	if kept != (Kept{}) {
+		if kept.Held {
+			r.held, kept.Policy = kept.End, lease.PolicyIgnore
+		}
 		r.lease.Adopt(kept.End, kept.Usual, kept.Policy)
 		r.index, r.promised, r.policyIndex = kept.Index, kept.Policy, kept.Index
 		r.renew(r.state())
@@ -116,7 +122,7 @@ func (r *Right) MustSettle() bool {
 	return r.unsettled()
 }
 
-func (r *Right) unsettled() bool { return r.ended() && !r.fulfils(r.done, r.lease.Policy()) }
+func (r *Right) unsettled() bool { return r.ended() && !r.fulfils(r.done, r.state().policy) }
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
 func (r *Right) fulfils(done, policy lease.Policy) bool {
@@ -125,7 +131,7 @@ func (r *Right) fulfils(done, policy lease.Policy) bool {
 
 // ended says that there has been a lease, and that it is over. It needs the lock.
 func (r *Right) ended() bool {
-	end := r.lease.End()
+	end := r.state().end
 	return end > 0 && r.cfg.Clock() >= end
 }
 
@@ -145,7 +151,32 @@ func (r *Right) Remaining() time.Duration {
 	now := r.cfg.Clock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.lease.Remaining(now)
+	return max(0, r.state().end-now)
+}
+
+// Granting says whether this node has a lease from a DC, and which policy the DC has on record for it at most.
+func (r *Right) Granting() (bool, lease.Policy) {
+	now := r.cfg.Clock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lease.Remaining(now) > 0, r.lease.Policy()
+}
+
+// Hold is for a machine of a pair, which has promised ignore although its peer may take over without proof. The right then lasts for the span
+// from now, and everything stops if Hold is not called again in time. 0 ends that.
+func (r *Right) Hold(span time.Duration) {
+	r.change(func() {
+		if r.held = 0; span > 0 {
+			r.held = r.cfg.Clock() + span
+		}
+	})
+}
+
+// Held says whether [Right.Hold] is in effect, perhaps from an earlier run of the daemon.
+func (r *Right) Held() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.held > 0
 }
 
 // End is the instant the right ends or has ended.
@@ -200,7 +231,7 @@ func (r *Right) Promise(p lease.Record, index uint64) {
 	before := r.state()
 	switch {
 	case index < r.index:
-		p.Policy = before.policy
+		p.Policy = r.lease.Policy()
 	case p.Policy == r.promised:
 		r.index, r.heldBack = index, 0
 	case r.holdsBack(p.Policy):
@@ -209,7 +240,7 @@ func (r *Right) Promise(p lease.Record, index uint64) {
 		r.index, r.heldBack, r.promised, r.policyIndex = index, 0, p.Policy, index
 	}
 	r.lease.Promise(p)
-	if r.lease.Policy() != before.policy && r.ended() && !before.policy.Proves() {
+	if r.state().policy != before.policy && r.ended() && !before.policy.Proves() {
 		r.stricter = r.cfg.Clock()
 	}
 	after := r.state()
@@ -223,7 +254,7 @@ func (r *Right) Promise(p lease.Record, index uint64) {
 // holdsBack says whether a new policy must wait. Without a lease, a stricter one stops what runs here. But a node that
 // learns of it has just got its network back, and will most likely have a lease in a moment. Until then it keeps its old promise.
 func (r *Right) holdsBack(policy lease.Policy) bool {
-	if !r.ended() || !policy.Proves() || r.lease.Policy().Proves() {
+	if r.lease.End() == 0 || r.lease.Remaining(r.cfg.Clock()) > 0 || !policy.Proves() || r.lease.Policy().Proves() {
 		return false
 	}
 	now := r.cfg.Clock()
@@ -327,8 +358,11 @@ func (r *Right) look() standing {
 
 // state needs the lock.
 func (r *Right) state() standing {
-	end := r.lease.End()
-	return standing{end, max(end, r.stricter), r.lease.Usual(), r.lease.Policy(), r.policyIndex, r.resting}
+	end, policy := r.lease.End(), r.lease.Policy()
+	if r.held > 0 && policy == lease.PolicyIgnore {
+		end, policy = max(end, r.held), lease.PolicyStop
+	}
+	return standing{end, max(end, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting}
 }
 
 func (r *Right) wake() { wake.Nudge(r.moved) }

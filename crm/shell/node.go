@@ -303,7 +303,7 @@ func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
 		}
 	}
 	online := func(name string) bool { return up[name] }
-	if !voters.Met(online) || voters.MetWithout(node, online) {
+	if st.Pair != nil || !voters.Met(online) || voters.MetWithout(node, online) {
 		return nil
 	}
 	remedy := "add a witness first"

@@ -1,0 +1,42 @@
+package vip
+
+import "context"
+
+// This file lets a machine of a pair ask who has an address, whichever agent runs it.
+
+// whereabouts reads only the parameters that say where an address belongs, because other agents have more than this one.
+func whereabouts(params map[string]string) (config, place, bool, error) {
+	c, err := read(map[string]string{"ip": params["ip"], "nic": params["nic"], "cidr_netmask": params["cidr_netmask"]})
+	if err != nil {
+		return c, place{}, false, err
+	}
+	p, there, err := c.locate()
+	if err == nil && !there {
+		p, err = c.destine()
+	}
+	return c, p, there, err
+}
+
+// Claimed says whether another station on the link answers for the address.
+func Claimed(ctx context.Context, params map[string]string) (bool, error) {
+	c, p, _, err := whereabouts(params)
+	if err != nil {
+		return false, err
+	}
+	who, err := c.holder(ctx, p)
+	return who != "", err
+}
+
+// Announce tells the link once that the address is on this machine, if it is.
+func Announce(params map[string]string) error {
+	c, p, there, err := whereabouts(params)
+	if err != nil || !there || !p.ethernet() {
+		return err
+	}
+	s, err := openSocket(p, 0)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	return c.announce(s, p)
+}

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+
+	"systole/agents/check"
+	"systole/agents/check/probe"
+	"systole/agents/vip"
+)
+
+// wire is how a machine of a pair asks its real networks (partner.Wire).
+type wire struct{ log *slog.Logger }
+
+func (wire) Claimed(ctx context.Context, params map[string]string) (bool, error) {
+	return vip.Claimed(ctx, params)
+}
+
+func (w wire) Announce(params map[string]string) {
+	if err := vip.Announce(params); err != nil {
+		w.log.Warn("announcement not sent", "vip", params["ip"], "err", err)
+	}
+}
+
+func (wire) Ping(ctx context.Context, host string) bool {
+	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
+	ask, err := probe.New(check.Check{Target: netip.AddrPortFrom(addr, 0), Spec: check.Spec{Kind: check.Ping}})
+	return err == nil && ask(ctx).OK
+}

@@ -1,0 +1,109 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"systole/crm/alerts"
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/controller"
+	"systole/crm/exit"
+	"systole/crm/fencing"
+	"systole/crm/pair"
+	"systole/crm/partner"
+	"systole/crm/transport"
+	"systole/crm/wake"
+)
+
+// This file connects crm/partner, the node's half of a pair, with the other parts.
+
+// newPartner makes the partner. It calls the parts that are made later only while the node runs.
+func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurry chan struct{}) *partner.Partner {
+	cfg := &n.cfg
+	return partner.New(partner.Config{
+		Name: n.name, Incarnation: n.incarnation, Timing: n.timing, Clock: n.clock, Log: n.log, Store: n.store, Fabric: cfg.Fabric,
+		Right: n.right, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
+		Call: n.gateway.rpc.call,
+		Commit: func(ctx context.Context, e command.Entry) error {
+			if _, err := n.gateway.proposeUntilDone(ctx, e); exit.Of(err) != exit.NoSuch {
+				return err
+			}
+			return nil
+		},
+		Fence: func(ctx context.Context, target, reason string) error {
+			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power")}
+			if done, _ := n.api.fences.fenceNode(ctx, r, "systoled", reason); !done.OK {
+				return errors.New(done.Reason)
+			}
+			return nil
+		},
+		Post:  post,
+		Hurry: func() { wake.Nudge(hurry) },
+		Tell:  n.pairNews.Post,
+	})
+}
+
+// tellOfPair turns the pair's news into alerts and events.
+func (n *Node) tellOfPair(ctx context.Context) {
+	for reports := range n.pairNews.Batches(ctx) {
+		for _, r := range reports {
+			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: r.Sentence()}
+			if r.Trouble() {
+				e.RC = 1
+			}
+			n.Tell(e)
+			told := n.gateway.entry(command.KindTold)
+			told.Ignorable, told.Told = true, []command.Told{{Kind: string(api.EventNode), Time: e.Time, Warning: r.Trouble(), Text: e.Desc, Nodes: []string{r.Node, r.Peer}}}
+			if _, err := n.gateway.write(ctx, told); err != nil && ctx.Err() == nil {
+				n.log.Warn(e.Desc)
+			}
+		}
+	}
+}
+
+// takeMeeting answers the peer's request to meet.
+func (n *Node) takeMeeting(r *http.Request, theirs partner.Side) (int, any) {
+	mine, err := n.partner.Answer(transport.RequestPeer(r), theirs)
+	if err != nil {
+		return http.StatusPreconditionFailed, &refusal{Reason: err.Error()}
+	}
+	return http.StatusOK, mine
+}
+
+// Pair describes this node's pair; false if it is not in one.
+func (n *Node) Pair() (pair.Report, bool) { return n.partner.Report() }
+
+// describePair adds the pair to a status.
+func (o *overview) describePair(s *api.Status) {
+	if r, paired := o.partner.Report(); paired {
+		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.Trouble()}
+		if r.Trouble() {
+			s.Faults = append(s.Faults, s.Pair.Sentence)
+		}
+	}
+	for _, path := range o.store.Discarded() {
+		s.Faults = append(s.Faults, "Both machines of the pair had gone on alone, and "+o.name+" gave up its configuration. It is saved in "+path+
+			`: compare it with "crm_diff", make the changes again that you need, and delete the file.`)
+	}
+}
+
+// refuseApart returns an error while this machine of a pair can take no changes.
+func refuseApart(p *partner.Partner) error {
+	if r, _ := p.Report(); r.State.Apart() {
+		return &api.Error{Code: api.CodeQuorum, Message: r.Sentence()}
+	}
+	return nil
+}
+
+// noWire is the Wire of a node that cannot ask its networks.
+type noWire struct{}
+
+func (noWire) Claimed(context.Context, map[string]string) (bool, error) {
+	return false, errors.ErrUnsupported
+}
+func (noWire) Announce(map[string]string)        {}
+func (noWire) Ping(context.Context, string) bool { return false }

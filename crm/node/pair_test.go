@@ -1,0 +1,377 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cluster"
+	"systole/crm/pair"
+)
+
+// couple starts a pair with an address, vip, and a database, db, both on a. It returns when the two are together.
+func couple(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
+	t.Helper()
+	c = grow(t, 2, 0, options...)
+	a, b = c.nodes["a"], c.nodes["b"]
+	c.together()
+	c.configure("constraints", `<rsc_location id="vip-a" rsc-pattern="vip|db" node="a" score="1"/>`)
+	c.configure("resources", watchedAs("vip", "IPaddr2"))
+	c.configure("resources", watchedAs("db", "Slow"))
+	c.runsOn("vip", "a")
+	c.runsOn("db", "a")
+	time.Sleep(time.Second)
+	return c, a, b
+}
+
+func watchedAs(id, agent string) string {
+	return `<primitive id="` + id + `" class="ocf" provider="test" type="` + agent + `"><instance_attributes id="` + id + `-i"><nvpair id="` + id + `-ip" name="ip" value="` + id +
+		`"/></instance_attributes><operations><op id="` + id + `-m" name="monitor" interval="1s"/><op id="` + id + `-s" name="stop" interval="0" timeout="2s"/></operations></primitive>`
+}
+
+func (n *testNode) create(section, xml string) error {
+	ctx := api.WithPeer(n.c.t.Context(), api.Peer{User: "root"})
+	r, err := n.Backend().Propose(ctx, api.Proposal{Operations: []api.CIBOperation{{Op: "create", Section: section, XML: xml}}})
+	if err == nil && r.Code != 0 {
+		err = errors.New(r.Message)
+	}
+	return err
+}
+
+func (c *testCluster) configure(section, xml string) {
+	c.t.Helper()
+	if err := c.dc().create(section, xml); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// leaveNote makes a change that knows finds.
+func (n *testNode) leaveNote(name string) error {
+	return n.create("crm_config", `<cluster_property_set id="`+name+`"/>`)
+}
+
+func (n *testNode) knows(name string) bool { return n.CIB().Section("crm_config").Find(name) != nil }
+
+func (n *testNode) reaches(s pair.State) {
+	n.c.t.Helper()
+	n.c.until(n.name+" is "+s.String(), func() bool { return n.partner.State() == s })
+}
+
+func (c *testCluster) together() {
+	c.t.Helper()
+	c.until("the two are together", func() bool {
+		return c.nodes["a"].partner.State() == pair.Together && c.nodes["b"].partner.State() == pair.Together && c.settled() && !c.dc().Store().DC().Apart
+	})
+}
+
+// sever cuts the link between the two; the addresses' network stays.
+func (c *testCluster) sever() { c.net.Isolate("b:1") }
+
+// switches makes the fence device cut the power.
+func (c *testCluster) switches() {
+	c.world.device = func(target string) { c.nodes[target].powerOff() }
+}
+
+func (c *testCluster) stays(rsc string, nodes ...string) {
+	c.t.Helper()
+	for range 3000 {
+		if got := c.world.where(rsc); !slices.Equal(got, nodes) {
+			c.t.Fatalf("%s is on %v, want %v\n%s", rsc, got, nodes, c.dump())
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+func (n *testNode) confirm(peer string) error {
+	return n.Backend().ConfirmFence(api.WithPeer(n.c.t.Context(), api.Peer{User: "root"}), peer)
+}
+
+// testWire answers from the world.
+type testWire struct{ n *testNode }
+
+func (w testWire) Claimed(_ context.Context, params map[string]string) (bool, error) {
+	others := slices.DeleteFunc(w.n.c.world.where(params["ip"]), func(node string) bool { return node == w.n.name || w.n.c.nodes[node].unplugged.Load() })
+	return len(others) > 0 && !w.n.unplugged.Load(), nil
+}
+func (w testWire) Announce(map[string]string)        { w.n.announced.Add(1) }
+func (w testWire) Ping(context.Context, string) bool { return !w.n.unplugged.Load() }
+
+func takeover(reach string, more ...string) []string {
+	return append([]string{"stonith-enabled", "false", "two-node-takeover", reach}, more...)
+}
+
+func TestPairSurvivesEachPowerCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		for _, turn := range [][2]*testNode{{a, b}, {b, a}} {
+			dead, left := turn[0], turn[1]
+			dead.powerOff()
+			c.runsOn("db", left.name)
+			c.runsOn("vip", left.name)
+			if c.world.count("fence "+dead.name) != 1 {
+				t.Errorf("calls: %v", c.world.calls)
+			}
+			if err := left.leaveNote("by-" + left.name); err != nil {
+				t.Fatal(err)
+			}
+			dead.start(nil)
+			c.together()
+			if !dead.knows("by-" + left.name) {
+				t.Error("the survivor's change is lost")
+			}
+		}
+		c.neverTwice()
+	})
+}
+
+func TestPairLeavesInGoodOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		for _, turn := range [][2]*testNode{{b, a}, {a, b}, {b, a}} {
+			gone, left := turn[0], turn[1]
+			if err := gone.Leave(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			gone.powerOff()
+			c.runsOn("db", left.name)
+			c.stays("vip", left.name)
+			if err := left.leaveNote("after-" + time.Now().Format("150405")); err != nil {
+				t.Fatal(err)
+			}
+			gone.start(nil)
+			c.together()
+		}
+		c.neverTwice()
+	})
+}
+
+func TestPairCutIsWonByTheActiveMachine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		c.switches()
+		c.sever()
+		c.stays("db", "a")
+		a.reaches(pair.Alone)
+		b.start(nil)
+		c.sever()
+		c.stays("db", "a")
+		if c.world.count("fence b") != 1 || c.world.count("fence a") != 0 {
+			t.Errorf("calls: %v", c.world.calls)
+		}
+		c.net.HealAll()
+		c.together()
+	})
+}
+
+func TestPairWaitsWithoutProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		c.sever()
+		c.stays("vip", "a")
+		if err := a.leaveNote("x"); err == nil || !strings.Contains(err.Error(), "stonith_admin --confirm b") {
+			t.Errorf("a change while waiting: %v", err)
+		}
+		c.world.change(func() { delete(c.world.active["db"], "a") })
+		c.runsOn("db", "a")
+		c.stays("db", "a")
+		c.net.HealAll()
+		c.together()
+		c.stays("db", "a")
+		if got := c.world.count("start db a"); got != 2 {
+			t.Errorf("db was started %d times", got)
+		}
+
+		if err := b.confirm("a"); err == nil {
+			t.Error("a machine that answers was confirmed to be off")
+		}
+		a.powerOff()
+		c.stays("db")
+		if err := b.confirm("a"); err != nil {
+			t.Fatal(err)
+		}
+		c.runsOn("db", "b")
+		c.neverTwice()
+	})
+}
+
+func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		a.powerOff()
+		c.runsOn("db", "b")
+		if err := b.leaveNote("later"); err != nil {
+			t.Fatal(err)
+		}
+		b.powerOff()
+		a.start(nil)
+		c.stays("db")
+		if c.world.count("fence b") != 0 {
+			t.Error("a machine that has just booted has fenced its peer")
+		}
+		a.powerOff()
+		b.start(nil)
+		c.runsOn("db", "b")
+		a.start(nil)
+		c.together()
+		if !a.knows("later") {
+			t.Error("the later change is lost")
+		}
+	})
+}
+
+func TestPairTakesAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		c.sever()
+		c.stays("vip", "a")
+		c.net.HealAll()
+		c.together()
+
+		a.powerOff()
+		if took := c.until("vip on b", func() bool { return len(c.world.where("vip")) == 1 }); took > halfSecond().DetectWithin+50*time.Millisecond {
+			t.Errorf("the address was away for %v", took)
+		}
+		c.stays("db")
+		if r, _ := b.Pair(); r.Shown() != "alone without proof" {
+			t.Errorf("b is %s", r.Shown())
+		}
+		a.start(nil)
+		c.stays("vip", "b")
+		c.together()
+		c.runsOn("db", "a")
+		c.neverTwice()
+
+		b.kill() // only the daemon
+		c.runsOn("vip", "a")
+		c.neverTwice()
+	})
+}
+
+func TestPairMeetsAgain(t *testing.T) {
+	for _, heals := range []string{"both networks", "only the clients' network"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, b := couple(t, takeover("addresses")...)
+			b.unplugged.Store(true)
+			c.sever()
+			c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
+			time.Sleep(5 * time.Second)
+			b.unplugged.Store(false)
+			if heals == "both networks" {
+				c.net.HealAll()
+			}
+			if took := c.until("vip on one", func() bool { return len(c.world.where("vip")) == 1 }); took > 2*halfSecond().DetectWithin {
+				t.Errorf("%s: two have answered for %v", heals, took)
+			}
+			c.stays("vip", "a")
+			c.net.HealAll()
+			c.together()
+			c.stays("vip", "a")
+			if a.announced.Load() == 0 || c.world.count("start db a") != 1 {
+				t.Errorf("%s: %d announcements, calls %v", heals, a.announced.Load(), c.world.calls)
+			}
+		})
+	}
+}
+
+func TestPairTieBreaker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		a.unplugged.Store(true)
+		c.sever()
+		c.until("all on b", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
+		c.stays("vip", "b")
+		if slices.Contains(c.world.twice, "start db b") {
+			t.Error("the database has run twice")
+		}
+		a.unplugged.Store(false)
+		c.net.HealAll()
+		c.together()
+		c.stays("db", "b")
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t, "two-node-tiebreaker", "192.0.2.1")
+		c.switches()
+		a.unplugged.Store(true)
+		c.sever()
+		if took := c.until("db on b", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) }); took > time.Second {
+			t.Errorf("the takeover took %v", took)
+		}
+		c.neverTwice()
+	})
+}
+
+func TestPairRestartsItsDaemons(t *testing.T) {
+	for _, options := range [][]string{nil, takeover("addresses")} {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, b := couple(t, options...)
+			for _, n := range []*testNode{a, b, a} {
+				if err := n.Restart(t.Context(), 30*time.Second); err != nil {
+					t.Fatal(err)
+				}
+				n.kill()
+				time.Sleep(5 * time.Second)
+				n.daemon(nil)
+				c.stays("vip", "a")
+				c.together()
+			}
+			if c.world.count("start db a") != 1 || c.world.count("fence a")+c.world.count("fence b") != 0 {
+				t.Errorf("calls: %v", c.world.calls)
+			}
+		})
+	}
+}
+
+func TestPairAfterAFalseConfirmation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		c.sever()
+		time.Sleep(time.Second)
+		if err := b.confirm("a"); err != nil {
+			t.Fatal(err)
+		}
+		c.until("db on both", func() bool { return len(c.world.where("db")) == 2 })
+		c.net.HealAll()
+		c.runsOn("db", "b")
+		c.together()
+		c.stays("db", "b")
+
+		c.sever()
+		time.Sleep(time.Second)
+		for _, turn := range [][2]*testNode{{b, a}, {a, b}} {
+			if err := errors.Join(turn[0].confirm(turn[1].name), turn[0].leaveNote("by-"+turn[0].name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.net.HealAll()
+		b.reaches(pair.Overruled)
+		time.Sleep(time.Second)
+		b.kill()
+		b.daemon(nil)
+		if err := a.Host().Admit(t.Context(), cluster.Entrant{Name: "b", Addr: b.addr(), RaftID: b.Store().ID()}); err != nil {
+			t.Fatal(err)
+		}
+		c.together()
+		c.stays("db", "a")
+		if !b.knows("by-a") || b.knows("by-b") {
+			t.Error("b does not have the configuration of a")
+		}
+	})
+}
+
+func TestPairWithABrokenDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		c.switches()
+		a.disk.Fill(true)
+		if b.leaveNote("x") == nil {
+			t.Fatal("a change was acknowledged that only one disk has")
+		}
+		c.runsOn("db", "b")
+		c.neverTwice()
+	})
+}

@@ -1,0 +1,172 @@
+package partner
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/controller"
+	"systole/crm/effective"
+	"systole/crm/pair"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// This file begins and ends the branch, keeps its scope (rule P6), and cleans up after it (rule P9).
+
+// readTail reads the whole log once, because a daemon that starts without its peer has applied none of it.
+func (p *Partner) readTail(ctx context.Context) {
+	p.insist(ctx, "reading the log", func() error {
+		c, index, err := p.cfg.Store.Tail()
+		p.change(func() { p.tail, p.tailAt = c, index }) // zero after an error
+		return err
+	})
+}
+
+// keepBranch begins the branch if there is none, and gives it the scope of the state.
+func (p *Partner) keepBranch(now time.Duration, s pair.State, f pair.Facts, n news, peer string) {
+	was := p.scope // only the loop changes it
+	if was == nil {
+		if was = p.beginBranch(n, peer); was == nil {
+			return
+		}
+	}
+	ripe := now-p.parted >= p.cfg.Timing.DetectWithin+command.RecordOf(p.cfg.Store.Snapshot().CIB, peer).Promise.GiveUp
+	scope := s.Scope(pair.Scope{Self: was.Self, Peer: peer, Own: was.Own}, f, ripe)
+	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp {
+		return
+	}
+	p.change(func() { p.scope = &scope })
+	p.jobs.keep("take", false, nil)
+	p.jobs.keep("take", true, func(ctx context.Context) { p.take(ctx, scope) })
+}
+
+// beginBranch returns the first scope; nil if the log cannot be read.
+func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
+	c, index := n.tail, n.tailAt
+	if p.cfg.Store.Stats().LastIndex != index || p.cfg.Store.Snapshot().Index > 0 {
+		var err error
+		if c, index, err = p.cfg.Store.Tail(); err != nil {
+			p.cfg.Log.Debug("the branch cannot begin yet", "err", err)
+			return nil
+		}
+	}
+	scope, record := &pair.Scope{Self: p.cfg.Name, Peer: peer, Own: map[string]bool{}}, command.RecordOf(c, p.cfg.Name)
+	for _, a := range p.cfg.Executor.Active() {
+		// A failed probe makes a resource active too, although the peer may have it.
+		if last := record.History(a.ID).Last(); a.Role >= executor.RoleStarted || last.Running() || last.Action() == resources.ActionStart {
+			scope.Own[a.ID] = a.Role == executor.RolePromoted
+		}
+	}
+	if p.dirty() {
+		c, _ = command.Apply(c, command.ForgetAll(command.NodeID(c, p.cfg.Name), p.entry("")))
+	}
+	p.change(func() { p.scope = scope })
+	_, term := p.cfg.Right.DC()
+	p.cfg.Store.Branch(c, index, term, p.beforeEntry)
+	return scope
+}
+
+// beforeEntry makes this machine dirty before its branch takes something that the log will lack.
+func (p *Partner) beforeEntry(e command.Entry) error {
+	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold {
+		return nil
+	}
+	p.writing <- struct{}{}
+	defer func() { <-p.writing }()
+	if p.dirty() {
+		return nil
+	}
+	err := p.mark(noteDirty, true)
+	p.change(func() { p.marks.Dirty = err == nil })
+	return err
+}
+
+// take records as stopped what this machine takes from its peer, and has the controller plan for a new scope.
+func (p *Partner) take(ctx context.Context, scope pair.Scope) {
+	p.insist(ctx, "taking over from "+scope.Peer, func() error {
+		c := p.cfg.Store.Snapshot().CIB
+		taken := controller.Silenced{Node: scope.Peer, Resources: scope.Taken(c, effective.Read(c.Root(), time.Now()))}
+		if len(taken.Resources) == 0 {
+			return nil
+		}
+		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, controller.Entries(taken, p.entry(""))[0])
+		return err
+	})
+	p.cfg.Post(controller.Reconsider{Cause: "what this machine may run without " + scope.Peer + " has changed"})
+}
+
+// endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.
+func (p *Partner) endBranch() {
+	p.jobs.keep("take", false, nil)
+	if c := p.cfg.Store.EndBranch(); c != nil {
+		p.carried = changes(command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name), command.RecordOf(c, p.cfg.Name))
+	}
+	p.change(func() { p.scope = nil })
+}
+
+// changes returns what turns the attributes of one record into those of another. Failures are forgotten with the history that has them.
+func changes(from, to command.NodeRecord) (all []command.AttrChange) {
+	before, after := maps.Collect(from.Attributes()), maps.Collect(to.Attributes())
+	for name := range before {
+		if _, kept := after[name]; !kept {
+			all = append(all, command.AttrChange{Name: name, Delete: true})
+		}
+	}
+	for name, value := range after {
+		if before[name] != value && !strings.HasPrefix(name, "fail-count-") && !strings.HasPrefix(name, "last-failure-") {
+			all = append(all, command.AttrChange{Name: name, Value: value})
+		}
+	}
+	return all
+}
+
+// forget has the log forget this machine's history, so that the next DC probes everything here.
+func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
+	p.insist(ctx, "telling the log what has changed here", func() error {
+		attributes := p.entry(command.KindAttrs)
+		attributes.Attrs = &command.Attrs{Node: p.cfg.Name, Changes: carried}
+		if err := p.cfg.Commit(ctx, attributes); err != nil {
+			return err
+		}
+		c, _, err := p.cfg.Store.Tail()
+		if err == nil {
+			err = p.cfg.Commit(ctx, command.ForgetAll(command.NodeID(c, p.cfg.Name), p.entry("")))
+		}
+		if err != nil {
+			return err
+		}
+		p.writing <- struct{}{}
+		defer func() { <-p.writing }()
+		if ctx.Err() != nil { // another branch may have begun
+			return context.Cause(ctx)
+		}
+		if err = p.mark(noteDirty, false); err == nil {
+			p.change(func() { p.marks.Dirty = false })
+		}
+		return err
+	})
+}
+
+// Scope returns what this machine may run while it is on a branch; false if it is not.
+func (p *Partner) Scope() (pair.Scope, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.scope == nil {
+		return pair.Scope{}, false
+	}
+	return *p.scope, true
+}
+
+// Planner returns a planner that keeps to the scope of a branch.
+func (p *Partner) Planner(plan controller.Planner) controller.Planner {
+	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
+		if scope, apart := p.Scope(); apart {
+			c = scope.Input(c, now)
+		}
+		return plan(c, now)
+	}
+}

@@ -1,0 +1,145 @@
+package partner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/effective"
+	"systole/crm/harm"
+	"systole/crm/model"
+	"systole/crm/pair"
+	"systole/crm/wake"
+	"systole/resources/executor"
+)
+
+// This file asks the network while the peer is silent (rule P7): does a tie-breaker answer, and who has the cluster's addresses?
+
+// Wire is this machine's view of its networks. params are those of an IPaddr2 resource.
+type Wire interface {
+	// Claimed says whether another station answers for the address. An error means that nobody could be asked.
+	Claimed(ctx context.Context, params map[string]string) (bool, error)
+	// Announce tells the network that the address is here, if it is.
+	Announce(params map[string]string)
+	// Ping says whether a host answers before ctx ends.
+	Ping(ctx context.Context, host string) bool
+}
+
+// sight is what the network has answered.
+type sight struct {
+	tieBreaker pair.Answer
+	addresses  pair.Answer // for those that are not here
+	vacant     bool        // the peer had addresses, and nobody answers for them
+	claimed    bool        // somebody else answers for one that is here
+}
+
+// address is an address resource of the cluster.
+type address struct {
+	params      map[string]string
+	here, peers bool
+}
+
+// addresses lists those that should run on one machine.
+func (p *Partner) addresses(peer string) (all []address) {
+	p.mu.Lock()
+	c := p.view(p.cfg.Store.Snapshot())
+	p.mu.Unlock()
+	v, there := effective.Read(c.Root(), time.Now()), command.RecordOf(c, peer).MayRun()
+	for _, r := range v.Resources() {
+		_, cloned := v.Cloned(r)
+		if r.Kind == model.Primitive && harm.Of(r.Agent()) == harm.Address && !cloned && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
+			here := slices.ContainsFunc(p.cfg.Executor.Active(), func(a *executor.Active) bool { return a.ID == r.ID })
+			all = append(all, address{v.Params(r, v.Node(p.cfg.Name)), here, slices.Contains(there, r.ID)})
+		}
+	}
+	return all
+}
+
+// look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
+func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
+	t := p.cfg.Timing
+	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
+		var s sight
+		var both sync.WaitGroup
+		both.Go(func() { s.tieBreaker = p.ping(ctx, tieBreakers) })
+		s.addresses, s.vacant, s.claimed = p.ask(ctx, p.addresses(peer))
+		both.Wait()
+		p.change(func() {
+			if ctx.Err() == nil {
+				p.sight, p.announce = s, p.announce || s.claimed && p.cfg.Name < peer
+			}
+		})
+		if !wake.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// pings is how often each tie-breaker is asked before it counts as silent.
+const pings = 3
+
+// ping returns as soon as one of the hosts answers.
+func (p *Partner) ping(ctx context.Context, hosts []string) pair.Answer {
+	if len(hosts) == 0 {
+		return pair.Unasked
+	}
+	span := p.cfg.Timing.DetectWithin
+	ctx, cancel := context.WithTimeout(ctx, span)
+	defer cancel()
+	answered := make(chan struct{}, 1)
+	var all sync.WaitGroup
+	for i := range pings * len(hosts) {
+		all.Go(func() {
+			if wake.Sleep(ctx, span*time.Duration(i/len(hosts))/pings) && p.cfg.Wire.Ping(ctx, hosts[i%len(hosts)]) {
+				wake.Nudge(answered)
+				cancel()
+			}
+		})
+	}
+	if all.Wait(); len(answered) > 0 {
+		return pair.Answered
+	}
+	return pair.Unanswered
+}
+
+// askAtOnce is how many addresses are asked for at the same time.
+const askAtOnce = 64
+
+// ask asks for all addresses. One that cannot be asked for on this machine cannot be started here either, so it does not count.
+func (p *Partner) ask(ctx context.Context, addresses []address) (others pair.Answer, vacant, claimed bool) {
+	others = pair.Unanswered
+	var mu sync.Mutex
+	for some := range slices.Chunk(addresses, askAtOnce) {
+		var all sync.WaitGroup
+		for _, a := range some {
+			all.Go(func() {
+				answered, err := p.cfg.Wire.Claimed(ctx, a.params)
+				mu.Lock()
+				defer mu.Unlock()
+				switch {
+				case err != nil:
+					p.cfg.Log.Debug("the network cannot be asked for an address", "err", err)
+				case a.here:
+					claimed = claimed || answered
+				case answered:
+					others = pair.Answered
+				default:
+					vacant = vacant || a.peers
+				}
+			})
+		}
+		all.Wait()
+	}
+	return others, vacant && others == pair.Unanswered, claimed
+}
+
+// announceAll wins the clients back after somebody else has had this machine's addresses.
+func (p *Partner) announceAll() {
+	for _, a := range p.cfg.Executor.Active() {
+		if harm.Of(a.Op.Agent) == harm.Address {
+			p.cfg.Wire.Announce(a.Op.Params)
+		}
+	}
+}
