@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"systole/crm/wake"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/wake"
 )
 
 // This file lets a machine of a pair work without its peer and without the log (crm/pair/DESIGN.md). Nothing of a branch
