@@ -120,7 +120,7 @@ long: ## the agents' tests with real servers that take minutes (SYSTOLE_MYSQL=di
 	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $$(git grep -l SYSTOLE_LONG -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
-	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -run AllAtOnce ./integration/namespaces/forming
+	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -run 'AllAtOnce|UpgradeMakesAPair' ./integration/namespaces/forming
 
 verify-all: ## all that .ci/run proves, and then the long suites (root)
 	.ci/run all

@@ -12,6 +12,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cluster"
 	"systole/crm/pair"
+	"systole/resources"
 )
 
 // couple starts a pair with an address, vip, and a database, db, both on a. It returns when the two are together.
@@ -373,5 +374,78 @@ func TestPairWithABrokenDisk(t *testing.T) {
 		}
 		c.runsOn("db", "b")
 		c.neverTwice()
+	})
+}
+
+// While the two wait, each repairs its own instance of a clone and its own group, although that depends on a resource of the peer.
+func TestPairRepairsInPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		c.configure("resources", `<group id="g">`+watchedAs("g1", "Slow")+watchedAs("g2", "Slow")+`</group>`)
+		c.configure("resources", `<clone id="everywhere"><meta_attributes id="e-m"><nvpair id="e-n" name="notify" value="true"/></meta_attributes>`+watchedAs("each", "Slow")+`</clone>`)
+		c.configure("constraints", `<rsc_order id="db-g" first="db" then="g"/>`)
+		c.until("all run", func() bool { return len(c.world.where("g2")) == 1 && c.settled() })
+		if got := c.world.where("g1"); got[0] != "b" {
+			t.Fatalf("the group is on %v, with what it depends on", got)
+		}
+		c.sever()
+		a.reaches(pair.Waiting)
+		b.reaches(pair.Waiting)
+		c.stays("g2", "b")
+		c.world.change(func() { clear(c.world.active["each:0"]); clear(c.world.active["each:1"]); clear(c.world.active["g1"]) })
+		c.until("all run again", func() bool {
+			return len(c.world.where("each:0"))+len(c.world.where("each:1")) == 2 && c.world.count("start g2 b") == 2 && len(c.world.where("g2")) == 1
+		})
+		c.net.HealAll()
+		c.together()
+		c.stays("g1", "b")
+		if c.world.count("start g1 b") != 2 || c.world.count("start db a") != 1 {
+			t.Errorf("calls: %v", c.world.calls)
+		}
+	})
+}
+
+// A resource that is between two machines when they part is started by neither.
+func TestPairPartsDuringAMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := couple(t, noFencing...)
+		c.world.change(func() { c.world.slow = time.Second })
+		c.configure("constraints", `<rsc_location id="to-b" rsc="db" node="b" score="1000"/>`)
+		time.Sleep(900 * time.Millisecond)
+		c.sever()
+		time.Sleep(5 * time.Second)
+		if got := c.world.where("db"); slices.Contains(got, "b") {
+			t.Errorf("db is on %v", got)
+		}
+		c.net.HealAll()
+		c.runsOn("db", "b")
+		c.neverTwice()
+	})
+}
+
+func TestPairWhileTheDeviceFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		c.world.change(func() { c.world.failOn["fence a"] = resources.ErrGeneric })
+		a.powerOff()
+		c.stays("db")
+		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "stonith_admin --confirm a") || r.Failure == "" {
+			t.Errorf("b says: %s", r.Sentence())
+		}
+		c.world.change(func() { clear(c.world.failOn) })
+		c.runsOn("db", "b")
+	})
+}
+
+func TestPairInMaintenanceFencesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := couple(t)
+		c.configure("crm_config", `<cluster_property_set id="m"><nvpair id="m-m" name="maintenance-mode" value="true"/></cluster_property_set>`)
+		time.Sleep(time.Second)
+		c.sever()
+		c.stays("db", "a")
+		if c.world.count("fence a")+c.world.count("fence b") > 0 {
+			t.Errorf("calls: %v", c.world.calls)
+		}
 	})
 }

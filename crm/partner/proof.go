@@ -93,7 +93,8 @@ func (p *Partner) goAlone(ctx context.Context, peer string, by *proof) {
 	p.insist(ctx, "going on without "+peer, func() error {
 		var entries []command.Entry
 		if by != nil {
-			entries = command.NodeUpdate{Node: peer, Clear: true, Fenced: by.fencing}.Entries(p.entry(""))
+			lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // or the events would say that it has left
+			entries = append(lost.Entries(p.entry("")), command.NodeUpdate{Node: peer, Clear: true, Fenced: by.fencing}.Entries(p.entry(""))...)
 		}
 		since := uint64(time.Now().UnixNano())
 		if err := p.cfg.Store.SetNote(noteSince, since); err != nil {

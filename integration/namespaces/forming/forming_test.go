@@ -72,6 +72,7 @@ type status struct {
 		Online bool
 		Voter  bool
 	}
+	Pair           struct{ State, Sentence string }
 	Warnings       []string
 	Administration struct {
 		TrustGeneration uint64 `json:"trust_generation"`

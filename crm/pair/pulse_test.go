@@ -1,0 +1,105 @@
+package pair
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"systole/crm/lease"
+)
+
+func FuzzDecode(f *testing.F) {
+	f.Add(Pulse{Stamp: Stamp{7, 1}, State: Waiting, Weight: Weight{1, 2}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
+	f.Add([]byte("P"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		p, err := Decode(b)
+		if err != nil {
+			return
+		}
+		again, err := Decode(p.Encode())
+		if err != nil || again != p || p.State.String() == "" {
+			t.Errorf("%+v became %+v, %v", p, again, err)
+		}
+	})
+}
+
+// Other releases read this.
+func TestPulseOnTheWire(t *testing.T) {
+	p := Pulse{Stamp: Stamp{1, 2}, State: Resigned, Weight: Weight{3, 4}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8}
+	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
+	want := "P" + n(1) + n(2) + "\x0b" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
+	if got := p.Encode(); !bytes.Equal(got, []byte(want)) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got, err := Decode([]byte(want + "later fields")); got != p || err != nil {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if _, err := lease.Decode([]byte(want)); err == nil {
+		t.Error("crm/lease reads a pulse")
+	}
+}
+
+func TestEar(t *testing.T) {
+	timing, ms := lease.Default(), time.Millisecond
+	const start = time.Hour
+	heard := func(e *Ear, at time.Duration, seq uint64, deaf time.Duration) {
+		e.Hear(start+at, Pulse{Stamp: Stamp{5, seq}, State: Together, Echo: Stamp{9, 1}, Deaf: deaf})
+	}
+	beats := func(e *Ear, incarnation uint64) {
+		for at := 100 * ms; at <= 400*ms; at += 50 * ms {
+			e.Overhear(start+at, incarnation)
+		}
+	}
+	for name, c := range map[string]struct {
+		story     func(*Ear)
+		at, grace time.Duration
+		contact   Contact
+		older     bool
+	}{
+		"just started":            {func(*Ear) {}, 349 * ms, 0, InTouch, false},
+		"never heard":             {func(*Ear) {}, 350 * ms, 0, Silent, false},
+		"heard":                   {func(e *Ear) { heard(e, 300*ms, 2, 30*ms) }, 649 * ms, 0, InTouch, false},
+		"dead":                    {func(e *Ear) { heard(e, 300*ms, 2, 30*ms) }, 650 * ms, 0, Silent, false},
+		"restarting with a grant": {func(e *Ear) { heard(e, 300*ms, 2, 0) }, 30 * time.Second, 30 * time.Second, InTouch, false},
+		"deaf":                    {func(e *Ear) { heard(e, 900*ms, 2, 900*ms) }, 901 * ms, 0, OneWay, false},
+		"a late pulse":            {func(e *Ear) { heard(e, 0, 3, 0); heard(e, 300*ms, 2, 0) }, 350 * ms, 0, Silent, false},
+		"beats without pulses":    {func(e *Ear) { heard(e, 0, 2, 0); beats(e, 5) }, 400 * ms, 0, OneWay, false},
+		"an earlier release":      {func(e *Ear) { beats(e, 0) }, 400 * ms, 0, InTouch, true},
+		"gone back to one":        {func(e *Ear) { heard(e, 0, 2, 0); beats(e, 6) }, 400 * ms, 0, InTouch, true},
+	} {
+		e, f := NewEar(timing, 9, start), Facts{}
+		c.story(&e)
+		if e.Tell(start+c.at, c.grace, &f); f.Contact != c.contact || f.Older != c.older {
+			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.Older, c.contact, c.older)
+		}
+	}
+}
+
+func TestEchoMustBeLaterThanAResignation(t *testing.T) {
+	e, f := NewEar(lease.Default(), 9, 0), Facts{}
+	resigned, after := e.Next(0, Pulse{State: Resigned}), e.Next(0, Pulse{State: Newcomer})
+	for seq, echo := range []Stamp{{8, 100}, resigned.Stamp, after.Stamp} {
+		e.Hear(0, Pulse{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
+		if e.Tell(0, 0, &f); f.Current != (echo == after.Stamp) {
+			t.Errorf("the echo %v is current: %v", echo, f.Current)
+		}
+	}
+}
+
+func TestWhoFencesWhen(t *testing.T) {
+	if !First("b", Weight{1, 1}, "a", Weight{0, 9}) || !First("b", Weight{1, 2}, "a", Weight{1, 1}) || !First("a", Weight{}, "b", Weight{}) || First("b", Weight{}, "a", Weight{}) {
+		t.Error("the order is not: promoted resources, resources, the lower name")
+	}
+	s, timing := Settings{Delay: time.Minute}, lease.Default()
+	for r, want := range map[Race]time.Duration{
+		{First: true}:                   0,
+		{}:                              time.Minute,
+		{Dead: true}:                    0,
+		{Dead: true, Contact: OneWay}:   time.Minute,
+		{First: true, Contact: InTouch}: timing.Patience,
+	} {
+		if got := s.Wait(r, timing); got != want {
+			t.Errorf("%+v waits %v, want %v", r, got, want)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package store
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/command"
+	"systole/integration/sim/fabric"
+)
+
+func (n *node) goAlone(entries ...command.Entry) {
+	n.c.t.Helper()
+	n.Seclude(true)
+	if err := n.GoAlone(n.c.t.Context(), entries...); err != nil {
+		n.c.t.Fatal(err)
+	}
+	synctest.Wait() // raft never answers a barrier if it stops at that very moment
+	n.Seclude(false)
+}
+
+func TestGoAloneSurvivesACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 2, rules{})
+		a, b := c.nodes["a"], c.nodes["b"]
+		c.dc().must(set("x", "1"))
+		a.crash()
+		b.goAlone(set("y", "2"))
+		b.crash()
+		b.reboot()
+		c.dc().must(set("z", "3"))
+		if dc := c.dc(); dc.name != "b" || value(b.Snapshot().CIB, "x")+value(b.Snapshot().CIB, "y") != "12" {
+			t.Fatalf("%s leads with\n%s", dc.name, dc.Snapshot().CIB)
+		}
+		term := b.DC().Term
+		a.reboot()
+		time.Sleep(time.Second)
+		c.sameCIB()
+		if a.Voters().Has("a") || b.DC().Term != term {
+			t.Errorf("the voters on a are %v, and the term went from %d to %d", a.Voters(), term, b.DC().Term)
+		}
+	})
+}
+
+func TestTwoThatAreAloneDoNotMixTheirLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 2, rules{})
+		c.settle()
+		c.net.Isolate("a:1")
+		for name, n := range c.nodes {
+			n.goAlone(set("x", name))
+		}
+		time.Sleep(time.Second)
+		c.nodes["a"].crash() // its next term is the higher one
+		c.nodes["a"].reboot()
+		c.net.HealAll()
+		time.Sleep(10 * time.Second)
+		for name, n := range c.nodes {
+			if got := value(n.Snapshot().CIB, "x"); got != name || !n.DC().Active {
+				t.Errorf("%s has x=%s and leads: %v", name, got, n.DC().Active)
+			}
+		}
+	})
+}
+
+func TestBranchTakesNoConfiguration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 2, rules{})
+		c.dc().must(set("x", "1"))
+		c.nodes["b"].crash()
+		a := c.nodes["a"]
+		a.crash()
+		a.reboot()
+		a.Seclude(true)
+		tail, index, err := a.Tail()
+		if err != nil || value(tail, "x") != "1" {
+			t.Fatalf("the tail is %s, %v", tail, err)
+		}
+		a.Branch(tail, index, 0, func(command.Entry) error { return nil })
+		if _, err := a.Propose(t.Context(), set("x", "2")); !errors.Is(err, ErrApart) {
+			t.Errorf("a change: %v", err)
+		}
+		attribute := command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "a", Changes: []command.AttrChange{{Name: "n", Value: "v"}}}}
+		a.must(attribute)
+		if got := command.RecordOf(a.EndBranch(), "a").Attribute("n"); got != "v" || a.DC().Active || a.Stats().LastIndex != index {
+			t.Errorf("the branch had %q; now %+v", got, a.Stats())
+		}
+		if _, err := a.ProposeAs(t.Context(), 0, true, attribute); err == nil {
+			t.Error("an entry was taken for a branch that has ended")
+		}
+	})
+}
+
+func TestDiscardOnDisk(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), Node: "a", Incarnation: "1", Bootstrap: testCIB(), Timing: halfSecond(), Clock: Boottime}
+	open := func() *Store {
+		f := fabric.New(1).Attach("a:1", "a")
+		t.Cleanup(func() { f.Close() })
+		cfg.Fabric = f
+		s, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	s := open()
+	if err := errors.Join(s.SetNote("kept", 7), s.Discard()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Run(t.Context()); err != ErrDiscarded {
+		t.Fatalf("Run: %v", err)
+	}
+	s = open()
+	defer func() { s.fail(ErrDiscarded); _ = s.Run(t.Context()) }() // closes it
+	note, _ := s.Note("kept")
+	if st := s.Stats(); s.ID() == "a/1" || st.LastIndex != 0 || st.Term != 0 || note != 7 || len(s.Discarded()) != 1 {
+		t.Fatalf("id %s, %+v, note %d, files %v", s.ID(), st, note, s.Discarded())
+	}
+	if saved, err := os.ReadFile(s.Discarded()[0]); err != nil || !strings.Contains(string(saved), "<configuration>") {
+		t.Errorf("saved: %s, %v", saved, err)
+	}
+}

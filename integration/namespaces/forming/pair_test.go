@@ -1,0 +1,118 @@
+package forming
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/stage"
+)
+
+// pair waits until a machine sees the pair in a state.
+func (l *life) pair(n *netlab.Node, state string) {
+	l.Helper()
+	l.await(n, n.Name+" is "+state, func(s status) bool {
+		return s.Pair.State == state && (state != "together" || s.online() == "a b" && s.Nodes[0].Voter && s.Nodes[1].Voter)
+	})
+}
+
+func (l *life) servedBy(n *netlab.Node) {
+	l.Helper()
+	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(body string) bool { return strings.TrimSpace(body) == n.Name }) {
+		l.Fatalf("%s does not serve the page\n%s", n.Name, l.logs())
+	}
+}
+
+// servePair starts the page, and returns the machine that has it and the other one.
+func (l *life) servePair(properties string) (active, idle *netlab.Node) {
+	l.must(l.c.Configure(l.Context(), l.c.GroupText()+properties))
+	go l.c.Wire.Run(l.Context())
+	go l.c.Client.Run(l.Context())
+	if !l.c.Client.Await(l.Context(), time.Now(), patience, func(string) bool { return true }) {
+		l.Fatalf("the page is not served\n%s", l.logs())
+	}
+	last, _ := l.c.Client.Last()
+	if a, b := l.c.Nodes[0], l.c.Nodes[1]; strings.TrimSpace(last.Body) == a.Name {
+		return a, b
+	}
+	return l.c.Nodes[1], l.c.Nodes[0]
+}
+
+// end stops a daemon in good order, and returns when it is gone.
+func (l *life) end(n *netlab.Node) {
+	l.Helper()
+	l.must(l.c.SignalDaemon(n, syscall.SIGTERM))
+	l.ended(n)
+}
+
+// Two machines without a fence device, with real stores, a real ping and real ARP.
+func TestPair(t *testing.T) {
+	l := begin(t, stage.Options{Bin: stage.Bin(), Nodes: 2, DetectWithin: unhurried})
+	x, y := l.servePair("property two-node-takeover=addresses two-node-tiebreaker=" + netlab.ClientPrefix.Addr().String() + "\n")
+	l.pair(y, "together")
+
+	t.Log("a power cut")
+	x.PowerCut()
+	l.servedBy(y)
+	l.pair(y, "alone without proof")
+	l.refused(106, "stonith_admin --confirm "+x.Name, y, "node", "attribute", y.Name, "set", "early", "1")
+	l.crm(y, "-F", "node", "clearstate", x.Name)
+	l.crm(y, "node", "attribute", y.Name, "set", "alone", "1")
+	l.must(l.c.Boot(x))
+	l.pair(x, "together")
+	l.crm(x, "node", "attribute", y.Name, "show", "alone")
+	l.servedBy(y)
+
+	t.Log("a pulled cable")
+	l.must(y.Cut(netlab.Both))
+	l.servedBy(x)
+	l.await(y, "the tie-breaker is missed", func(s status) bool { return strings.Contains(s.Pair.Sentence, "tie-breaker") })
+	for end := time.Now().Add(patience); !strings.Contains(l.crm(y, "resource", "status", stage.Address), "NOT running"); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%s does not give the address up\n%s", y.Name, l.logs())
+		}
+	}
+	l.must(y.Mend())
+	l.pair(x, "together")
+	l.servedBy(x)
+
+	t.Log("an orderly stop")
+	l.end(x)
+	l.servedBy(y)
+	l.pair(y, "alone")
+	if v := l.c.Wire.Violations(); len(v) > 0 {
+		t.Errorf("two owners: %s\n%s", strings.Join(v, "; "), l.logs())
+	}
+}
+
+// Two nodes of an earlier release refuse a reload. After a restart in maintenance they are a pair, and the page has never stopped.
+func TestUpgradeMakesAPair(t *testing.T) {
+	if os.Getenv(upgradeEnv) != "1" {
+		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
+	}
+	old, err := stage.Released(releases[len(releases)-1].commit)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := begin(t, stage.Options{Bin: old, Nodes: 2, DetectWithin: unhurried})
+	x, y := l.servePair("")
+	since := time.Now()
+	l.crm(x, "-w", "maintenance", "on")
+	time.Sleep(unhurried) // both nodes must have promised to keep their resources
+	for _, n := range []*netlab.Node{y, x} {
+		l.must(l.c.Install(n, stage.Bin()))
+		l.end(n)
+		l.must(l.c.StartDaemon(n))
+		l.await(n, "both are online", func(s status) bool { return s.Quorum && s.online() == "a b" })
+	}
+	l.crm(x, "-w", "maintenance", "off")
+	l.pair(x, "together")
+	if outage := l.c.Client.Outage(since); outage >= unhurried {
+		t.Errorf("an outage of %v\n%s", outage, l.logs())
+	}
+	l.end(x)
+	l.servedBy(y)
+}
