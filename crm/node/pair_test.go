@@ -253,6 +253,21 @@ func TestPairTakesAddresses(t *testing.T) {
 	})
 }
 
+func TestPairBootsAloneWithAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		a.powerOff()
+		b.powerOff()
+		b.start(nil)
+		c.runsOn("vip", "b")
+		c.stays("db")
+		a.start(nil)
+		c.together()
+		c.runsOn("db", "a")
+		c.neverTwice()
+	})
+}
+
 func TestPairMeetsAgain(t *testing.T) {
 	for _, heals := range []string{"both networks", "only the clients' network"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -53,7 +53,7 @@ func (s *Store) Answered(term uint64) (time.Duration, bool) {
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
-	if r.term != term {
+	if r.term == 0 || r.term != term { // the branch of a daemon that has never had a DC is in term 0
 		return 0, false
 	}
 	return s.gate.former(term, r.voters)
