@@ -35,6 +35,9 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 			return nil
 		},
 		Fence: func(ctx context.Context, target, reason string) error {
+			if cfg.Witness {
+				return errors.New("a witness runs nothing, so it must not outlive the other node")
+			}
 			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power")}
 			if done, _ := n.api.fences.fenceNode(ctx, r, "systoled", reason); !done.OK {
 				return errors.New(done.Reason)

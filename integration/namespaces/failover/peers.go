@@ -41,10 +41,12 @@ type peer struct {
 func compare(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
 	dir := so.Dir
 	for i, d := range []time.Duration{o.DetectWithin, lease.MinDetectWithin} {
-		so.Dir = filepath.Join(dir, fmt.Sprint(i))
-		o.DetectWithin = d
-		if err := systole(ctx, out, so, o, true); err != nil {
-			return err
+		for _, nodes := range []int{3, 2} {
+			each := so
+			each.Dir, each.Nodes, o.DetectWithin = filepath.Join(dir, fmt.Sprint(i, "-", nodes)), nodes, d
+			if err := systole(ctx, out, each, o, true); err != nil {
+				return err
+			}
 		}
 	}
 	for i, p := range []peer{keepalived(), pacemaker("token 300 ms", "token: 300\n\ttoken_coefficient: 0"), pacemaker("default", "")} {

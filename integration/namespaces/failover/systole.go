@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"syscall"
+	"time"
 
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
@@ -41,11 +44,15 @@ func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, wa
 			}
 		}
 	}
+	name := "Systole"
+	if len(c.Nodes) == 2 {
+		name, text, causes = "Systole, a pair", text+"property two-node-takeover=addresses\n", u.ofAPair()
+	}
 	if err := c.Configure(ctx, text); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Systole, detect-within %v\n", o.DetectWithin)
-	if warm {
+	fmt.Fprintf(out, "%s, detect-within %v\n", name, o.DetectWithin)
+	if warm && len(c.Nodes) > 2 {
 		if err := tools(ctx, out, func(ctx context.Context, argv []string) error {
 			_, err := c.Tool(ctx, c.Nodes[0], argv[0], argv[1:]...)
 			return err
@@ -70,6 +77,25 @@ func (u *ours) losses() []cause {
 		{"power loss of a follower", u.place(false), cut, u.boot, true},
 		{"power loss of the DC", u.place(true), cut, u.boot, true},
 		{"planned move", nil, u.crm("standby"), u.crm("online"), true},
+	}
+}
+
+// ofAPair are the faults of two machines without fencing. When the idle one dies, the outage is the time between two requests.
+func (u *ours) ofAPair() []cause {
+	idle := func(active *netlab.Node) *netlab.Node { return u.Nodes[1-slices.Index(u.Nodes, active)] }
+	stop := func(ctx context.Context, n *netlab.Node) error {
+		err := u.SignalDaemon(n, syscall.SIGTERM)
+		for left := 1; err == nil && left > 0 && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+			left, err = n.KillAll("systoled", 0)
+		}
+		n.PowerCut()
+		return err
+	}
+	return []cause{
+		{"power loss", nil, func(_ context.Context, n *netlab.Node) error { n.PowerCut(); return nil }, u.boot, true},
+		{"power loss of the idle one", nil, func(_ context.Context, n *netlab.Node) error { idle(n).PowerCut(); time.Sleep(quiet); return nil },
+			func(ctx context.Context, n *netlab.Node) error { return u.boot(ctx, idle(n)) }, false},
+		{"orderly reboot", nil, stop, u.boot, true},
 	}
 }
 
