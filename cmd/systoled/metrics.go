@@ -32,6 +32,9 @@ func (d *daemon) source() metrics.Source {
 		BeatAge:          d.node.BeatAges(),
 		Directors:        ownDirectors(),
 	}
+	if r, paired := d.node.Pair(); paired {
+		s.Pair = r.Shown()
+	}
 	online := map[string]bool{}
 	for r := range command.Records(s.CIB) {
 		online[r.Name] = r.Online

@@ -230,6 +230,10 @@ func (l limited) Status(ctx context.Context) (Status, error) {
 			out.Nodes[i].Trouble = s.Blot(out.Nodes[i].Trouble)
 		}
 		out.DC, out.Warnings, out.ReadOnly = s.Blot(out.DC), hideNamesIn(s, out.Warnings), s.ReadOnly()
+		out.Faults = hideNamesIn(s, out.Faults)
+		if p := out.Pair; p != nil {
+			out.Pair = &PairStatus{Peer: s.Blot(p.Peer), State: p.State, Sentence: s.Blot(p.Sentence), Trouble: p.Trouble}
+		}
 		t := &out.Transition
 		t.Awaited = slices.Clone(t.Awaited)
 		for i := range t.Awaited {

@@ -144,6 +144,9 @@ type PairStatus struct {
 	Trouble bool `json:"trouble,omitempty"`
 }
 
+// String is the state and the sentence, as a line of a status has them.
+func (p PairStatus) String() string { return p.State + " - " + p.Sentence }
+
 // NodeStatus is one node as the answering node sees it now.
 type NodeStatus struct {
 	Name    string `json:"name"`

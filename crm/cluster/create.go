@@ -93,7 +93,7 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 		fmt.Sprintf("Made cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
 		fmt.Sprintf("Start it: systemctl enable --now systoled. Node %s then answers at %s, TCP and UDP.", o.Node, strings.Join(own, " and ")),
 		"Add a node: run \"crm cluster token\" here and \"crm cluster join HOST\" there.",
-		"Two nodes cannot outvote each other: with two, the loss of either stops the cluster. Make it three, or let a small third machine be a witness (crm cluster join --witness).",
+		"Two nodes are a pair: if one fails, the other takes over after it has fenced it. Without a fence device, set the property two-node-takeover.",
 	}}, nil
 }
 

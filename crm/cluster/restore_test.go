@@ -257,3 +257,16 @@ func TestStatusNamesALostQuorum(t *testing.T) {
 		}
 	}
 }
+
+// The node says what a pair needs, and that is never a recovery.
+func TestPairIsNotWarnedOfItsVotes(t *testing.T) {
+	w := newWorld(t)
+	a := w.begin()
+	b := w.join("n2", a)
+	w.set("n2", func(m *Member) { m.Voter = true })
+	w.dc = ""
+	b.stop()
+	if got := strings.Join(a.server.Warnings(t.Context()), "\n"); got != "There is no DC at the moment." {
+		t.Errorf("warnings: %s", got)
+	}
+}

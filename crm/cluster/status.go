@@ -132,16 +132,22 @@ func (s *Server) Warnings(ctx context.Context) []string {
 func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []string {
 	var w []string
 	add := func(format string, args ...any) { w = append(w, fmt.Sprintf(format, args...)) }
+	joined := 0 // of two, the node says what the pair needs
+	for _, m := range st.Members {
+		if m.RaftID != "" {
+			joined++
+		}
+	}
 	if st.DC == "" {
-		if lost := absentVoters(st); len(lost) > 0 && st.Voters-len(lost) < st.Majority {
+		if lost := absentVoters(st); joined != 2 && len(lost) > 0 && st.Voters-len(lost) < st.Majority {
 			add("Quorum is lost: of %d voters %s do not answer. Bring them back. Only if they are gone for ever, stop systoled here and run \"crm cluster recover --lost %s\".",
 				st.Voters, strings.Join(lost, ", "), strings.Join(lost, " --lost "))
 		} else {
 			add("There is no DC at the moment.")
 		}
 	}
-	if len(st.Members) > 1 && st.Voters == 2 {
-		add("Two nodes vote: the loss of either stops the cluster. Add a third, or a witness (crm cluster join --witness).")
+	if joined > 2 && st.Voters == 2 {
+		add("Two nodes vote, and %d have joined, so they are no pair: the loss of a voter may stop the cluster. Bring the others online, so that they get a vote, or remove them.", joined)
 	}
 	for _, name := range st.Outside {
 		add("Node %s has joined and is not in the cluster: start systoled there, or refuse its certificate: crm cluster remove %s", name, name)

@@ -43,6 +43,8 @@ type Picture struct {
 	Rows     []Row     `json:"rows"`
 	// Maintenance: the cluster keeps its hands off everything.
 	Maintenance bool `json:"maintenance"`
+	// Pair says how the two machines of a pair stand, unless that is among the problems.
+	Pair string `json:"pair,omitempty"`
 }
 
 // Problem is something wrong, and what happens about it.
@@ -106,6 +108,9 @@ func draw(b display.Board, st api.Status) Picture {
 	p := Picture{
 		Cluster: st.Cluster, Node: st.Node, DC: cmp.Or(st.DC, b.DC), Version: b.Version, ReadOnly: st.ReadOnly, Level: Fine,
 		Maintenance: b.Maintenance, Problems: []Problem{}, Nodes: []Node{}, Rows: []Row{}, Work: workOf(st.Transition),
+	}
+	if st.Pair != nil && !st.Pair.Trouble {
+		p.Pair = st.Pair.Sentence
 	}
 	for _, n := range b.Nodes {
 		if n.Kind != "ping" {

@@ -84,6 +84,19 @@ func TestPictures(t *testing.T) {
 	}
 }
 
+func TestPair(t *testing.T) {
+	const sentence = "A sentence."
+	for state, want := range map[string]Level{"together": Fine, "alone": Warn, "waiting": Bad, "alone without proof": Bad} {
+		st := api.Status{Pair: &api.PairStatus{State: state, Sentence: sentence, Trouble: want != Fine}}
+		if st.Pair.Trouble {
+			st.Warnings = []string{sentence}
+		}
+		if p := paint(sight{st, site(t)}, at); p.Level != want || strings.Count(p.Pair+text(p), sentence) != 1 {
+			t.Errorf("%s: want %s and the sentence once, got %q and\n%s", state, want, p.Pair, text(p))
+		}
+	}
+}
+
 func text(p Picture) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", p.Level, p.Headline)

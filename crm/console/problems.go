@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/display"
+	"systole/crm/pair"
 )
 
 // problemsOf says what is wrong, worst first, and what happens about each.
@@ -25,7 +26,15 @@ func problemsOf(b display.Board, st api.Status, p Picture) []Problem {
 		warnings = slices.Delete(warnings, i, i+1)
 		return w
 	}
-	if !b.Quorum {
+	switch {
+	case st.Pair != nil && st.Pair.Trouble:
+		x := Problem{Level: Bad, What: "Node " + st.Node + " of the pair is " + st.Pair.State, Then: st.Pair.Sentence}
+		if st.Pair.State == pair.ShownAlone {
+			x.Level = Warn
+		}
+		said(x.Then)
+		add(x)
+	case !b.Quorum:
 		add(Problem{Level: Bad, What: "There is no majority of nodes", Then: "Nothing is started or moved until enough nodes are back. What other nodes run is shown as it was last known."})
 	}
 	for _, n := range b.Nodes {

@@ -29,6 +29,9 @@ func (v *View) summary() Section {
 	}
 	add(ShowStack, "Stack: "+v.stack())
 	add(ShowDC, "Current DC: "+v.dc())
+	if v.Pair != "" {
+		add(ShowDC, "Pair: "+v.Pair)
+	}
 	add(ShowTimes, "Last updated: "+v.asctime(v.Updated))
 	add(ShowTimes, "Last change:  "+v.lastChange())
 	add(ShowCounts, count(len(v.Status.Nodes), "node")+" configured")

@@ -92,6 +92,8 @@ type View struct {
 	Daemon string
 	// Danger is a sentence about the cluster as a whole that every text shows, "" for none.
 	Danger string
+	// Pair is the state of a cluster of two with its sentence, "" for any other. Only texts for people show it.
+	Pair string
 	// Version is what the DC reports where the CIB says nothing.
 	Version string
 }

@@ -65,12 +65,14 @@ type Unfenced struct {
 	Unknown []string // resources that may
 	// Accepted is the day of the waiver, "" without a valid one.
 	Accepted string
+	// Everything says that two-node-takeover lets a pair take data over before any fencing.
+	Everything bool
 }
 
 // Look finds what is not fenced in a configuration.
 func Look(conf *cib.Element, now time.Time) (u Unfenced) {
 	set := options.Read(conf, now)
-	if set.Fencing() {
+	if u.Everything = strings.EqualFold(set.Text("two-node-takeover"), "everything"); set.Fencing() && !u.Everything {
 		return u
 	}
 	v := effective.Read(cib.New("cib").Append(conf), now)
@@ -138,10 +140,24 @@ func (u Unfenced) Sentence() string {
 	case len(u.Data) == 0:
 		return ""
 	case u.Accepted != "":
-		return "no node is fenced, so two may write the data of " + strings.Join(u.Data, ", ") + " at once; accepted on " + u.Accepted
+		return u.Cause() + ", so two may write the data of " + strings.Join(u.Data, ", ") + " at once; accepted on " + u.Accepted
 	}
-	return "no node is fenced, so two may write the data of " + strings.Join(u.Data, ", ") + " at once: " + Remedy
+	return u.Cause() + ", so two may write the data of " + strings.Join(u.Data, ", ") + " at once: " + u.Remedy()
+}
+
+// Cause says why two nodes may run a resource at once.
+func (u Unfenced) Cause() string {
+	if u.Everything {
+		return "with two-node-takeover=everything the nodes of a pair do not wait for fencing"
+	}
+	return "no node is fenced"
 }
 
 // Remedy is what to do about data that nothing fences.
-const Remedy = "configure a fence device and stonith-enabled=true, or accept it by the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
+func (u Unfenced) Remedy() string {
+	safe := "configure a fence device and stonith-enabled=true"
+	if u.Everything {
+		safe = "use a fence device and two-node-takeover=fenced or addresses"
+	}
+	return safe + ", or accept it by the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/clitext"
 )
 
@@ -43,6 +44,17 @@ func TestLook(t *testing.T) {
 		}
 		if said := u.Sentence(); (said == "") != (c.data == "") || strings.Contains(said, "accepted on") != (c.accepted != "") {
 			t.Errorf("%s\nsays %q", c.text, said)
+		}
+	}
+}
+
+func TestEverythingDoesNotWaitForFencing(t *testing.T) {
+	for reach, want := range map[string]string{"addresses": "", "everything": "with two-node-takeover=everything the nodes of a pair do not wait for fencing, so two may write the data of db"} {
+		conf := cib.New("configuration").Append(
+			cib.New("crm_config").Append(cib.New("cluster_property_set", "id", "s").Append(cib.New("nvpair", "id", "t", "name", "two-node-takeover", "value", reach))),
+			cib.New("resources").Append(cib.New("primitive", "id", "db", "class", "ocf", "provider", "systole", "type", "mysql")))
+		if got, _, _ := strings.Cut(Look(conf, time.Now()).Sentence(), " at once"); got != want {
+			t.Errorf("%s with fencing: %q, want %q", reach, got, want)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func Check(t Timing, m Measured) []Violation {
 	}
 	atLeast("I9", "the disk must write much faster than the time after which it counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
 	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
-	if m.Voters > 0 && m.Voters%2 == 0 {
+	if m.Voters > 2 && m.Voters%2 == 0 { // two are a pair
 		warn("I11", "with %d voters the cluster stops when it loses %d, and with %d only when it loses %d: add one voter, or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
 	}
 	if m.Pausable && !m.Waiver {

@@ -28,6 +28,8 @@ type Source struct {
 	// Quorum says that a majority of the voters follows a DC.
 	Quorum  bool
 	Servers []Server
+	// Pair is this node's state in a pair as people see it, "" if it is in none.
+	Pair string
 
 	// Lease is how long this node may still run resources.
 	Lease time.Duration

@@ -195,3 +195,12 @@ func TestOpenToAnybody(t *testing.T) {
 		}
 	}
 }
+
+func TestPairState(t *testing.T) {
+	s := source(t, "testdata/small.xml")
+	s.Pair = "alone"
+	got := scrape(t, s)
+	if !strings.Contains(got, `systole_pair_state{state="alone"} 1`) || !strings.Contains(got, `systole_pair_state{state="together"} 0`) {
+		t.Errorf("a node that is alone:\n%s", got)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"systole/crm/pair"
 	"systole/crm/quorum"
 )
 
@@ -37,6 +38,7 @@ var (
 	handshakes     = counter("systole_failed_handshakes_total", "Connections refused since the start.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "When the certificate of a node runs out, in seconds since 1970.", "node")
 	linkUp         = gauge("systole_link_up", "Whether the link from the answering node to an address of another node carries TCP and full-sized UDP packets.", "node", "address")
+	pairState      = gauge("systole_pair_state", "1 for the state of the answering node in a pair, 0 for the others: together, waiting, alone, alone without proof, leaving. Absent unless the cluster is a pair.", "state")
 	beatAge        = gauge("systole_beat_age_seconds", "How long ago the DC heard each node; only on the DC.", "node")
 )
 
@@ -44,6 +46,11 @@ var (
 func own(out *series, s Source) {
 	out.add(info, 1, s.Cluster, s.Node, s.Version)
 	out.add(isDC, truth(s.DC != "" && s.DC == s.Node))
+	if s.Pair != "" {
+		for _, state := range []string{pair.ShownTogether, pair.ShownWaiting, pair.ShownAlone, pair.ShownProvisional, pair.ShownLeaving} {
+			out.add(pairState, truth(state == s.Pair), state)
+		}
+	}
 	out.add(leaseRemaining, s.Lease.Seconds())
 	out.add(term, float64(s.Term))
 	out.add(commitIndex, float64(s.Commit))

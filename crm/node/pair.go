@@ -87,6 +87,8 @@ func (o *overview) describePair(s *api.Status) {
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
+	} else if r.Facts.Older {
+		s.Warnings = append(s.Warnings, "Node "+r.Peer+" runs an earlier release, so the two are no pair yet, and the loss of either stops the cluster: upgrade it.")
 	}
 	for _, path := range o.store.Discarded() {
 		s.Faults = append(s.Faults, "Both machines of the pair had gone on alone, and "+o.name+" gave up its configuration. It is saved in "+path+

@@ -75,7 +75,7 @@ func (r Report) Sentence() string {
 	case s.Sole():
 		text = "%[1]s is alone: it runs everything and takes changes. If it fails before %[2]s is back, the site is down."
 	case s == Provisional:
-		text = "%[1]s is alone without proof that %[2]s is off. It has taken over " + takes[f.Takeover] + ", and takes no changes: " + confirm + "."
+		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[r.State.Scope(Scope{}, f, true).Takes] + ", but no changes: " + confirm + "."
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s goes on alone."
 	case s == Meeting:
@@ -84,6 +84,11 @@ func (r Report) Sentence() string {
 		text = "%[1]s and %[2]s have both gone on alone. %[1]s stops its resources, saves its configuration and joins %[2]s again."
 	case s == Isolated:
 		text = "%[1]s reaches neither %[2]s nor a tie-breaker, so it fences nobody and takes nothing over: check its network."
+		if f.Takeover > Nothing {
+			text += " It gives up " + takes[f.Takeover] + "."
+		}
+	case s == Yielded && f.Takeover > Nothing:
+		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them; else " + confirm + "."
 	case !f.Armed:
 		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It waits: " + confirm + "."
 	case f.Contact == InTouch:
@@ -98,15 +103,23 @@ var takes = [...]string{Nothing: "nothing", Addresses: "the addresses and whatev
 
 // next says what the failure of a machine would do.
 func (r Report) next() string {
-	switch f := r.Facts; {
+	f := r.Facts
+	switch {
 	case f.Fencing && f.Takeover == Nothing:
 		return "If one fails, the other fences it and takes over."
-	case f.Fencing:
-		return "If one fails, the other takes over " + takes[f.Takeover] + " at once, and fences it."
 	case f.Takeover == Nothing:
 		return `If one fails, the other keeps what it runs, but takes over only after "stonith_admin --confirm".`
-	case f.Takeover == Addresses:
-		return "If one fails, the other takes over " + takes[Addresses] + "."
+	case f.Fencing:
+		return "If one fails, the other fences it, and meanwhile takes over " + takes[f.Takeover] + "; " + f.Takeover.Price() + "."
 	}
-	return "If one fails, the other takes over everything; if only the links between them fail, both may run everything."
+	return "If one fails, the other takes over " + takes[f.Takeover] + "; " + f.Takeover.Price() + "."
+}
+
+// Price says what it costs to take this much without proof.
+func (r Reach) Price() string {
+	return [...]string{
+		Nothing:    "without a fence device a person must confirm each failure",
+		Addresses:  "while the two cannot reach each other, not even on an address's own network, both may have it",
+		Everything: "if all links between the two fail, both may run everything, which destroys shared data",
+	}[r]
 }

@@ -35,6 +35,8 @@ var testedElsewhere = map[string]string{
 	"stonith-timeout":          "crm/node.TestOptionsTakeEffect",
 	"stonith-watchdog-timeout": "crm/controller.TestWaitForAWatchdog",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",
+	"two-node-takeover":        "crm/harm.TestEverythingDoesNotWaitForFencing",
+	"two-node-tiebreaker":      "crm/node.TestPairTieBreaker",
 }
 
 // Each cluster option and each attribute of resources and operations has an effect that a test shows, or the reference says that it has

@@ -46,7 +46,9 @@ func tellClusterStatus(ctx context.Context, c *call) error {
 	}
 	c.printClusterStatus(a.Status)
 	for _, w := range a.Warnings {
-		c.warn("%s", w)
+		if a.Pair == nil || w != a.Pair.Sentence {
+			c.warn("%s", w)
+		}
 	}
 	if a.Admin != nil {
 		for _, w := range a.Admin.Warnings { // some are the node's own as well
@@ -99,6 +101,9 @@ func (c *call) printClusterStatus(st api.Status) {
 			role = ", does not vote"
 		}
 		c.io.Printf("  * %s (%s) %s%s\n", n.Name, n.Address, state, role)
+	}
+	if st.Pair != nil {
+		c.io.Printf("Pair: %s\n", st.Pair)
 	}
 	line := fmt.Sprintf("Transition: %s", st.Transition.State)
 	if len(st.Transition.Waiting) > 0 {

@@ -90,6 +90,11 @@ func TestCommitToARunningCluster(t *testing.T) {
 
 // crmAgainst runs a command against a daemon's API, and returns the exit status and the standard error.
 func crmAgainst(t *testing.T, h api.Handler, command string) (int, string) {
+	code, _, errs := outputAgainst(t, h, command)
+	return code, errs
+}
+
+func outputAgainst(t *testing.T, h api.Handler, command string) (status int, stdout, stderr string) {
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -103,7 +108,7 @@ func crmAgainst(t *testing.T, h api.Handler, command string) (int, string) {
 		return map[string]string{"SYSTOLE_SOCKET": socket, "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
 	}}
 	code := shell.Run(t.Context(), &io, strings.Fields(command))
-	return int(code), errs.String()
+	return int(code), out.String(), errs.String()
 }
 
 const fenced = `<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
@@ -120,13 +125,25 @@ func TestStatusNamesAMachineThatDoesNotWork(t *testing.T) {
 	}
 }
 
+func TestStatusSaysOnceHowThePairStands(t *testing.T) {
+	const sentence = "a has lost b."
+	r := &running{doc: strings.Replace(fenced, `<node id="3" uname="c"/>`, "", 1),
+		status: api.Status{Pair: &api.PairStatus{Peer: "b", State: "waiting", Sentence: sentence, Trouble: true}, Faults: []string{sentence}, Warnings: []string{sentence}}}
+	for command, want := range map[string]int{"status": 1, "cluster status": 1, "status xml": 0, "status simple": 0} {
+		_, out, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}, command)
+		if strings.Count(out, "Pair: waiting - "+sentence) != want || strings.Count(out+errs, sentence) != want {
+			t.Errorf("crm %s: want the sentence %d times:\n%s%s", command, want, out, errs)
+		}
+	}
+}
+
 func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 	for _, c := range []struct{ command, voters, online, says string }{
 		{"node fence b", "abc", "abc", ""},
 		{"node fence c", "abc", "ab", ""},
 		{"node fence b", "abc", "ab", "bring back c first"},
 		{"-F node fence b", "abc", "ab", ""},
-		{"node fence b", "ab", "ab", "add a witness first"},
+		{"node fence b", "ab", "ab", "give a third node a vote first"},
 		{"node fence c", "ab", "abc", ""},
 	} {
 		r := &running{doc: fenced}

@@ -306,7 +306,7 @@ func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
 	if st.Pair != nil || !voters.Met(online) || voters.MetWithout(node, online) {
 		return nil
 	}
-	remedy := "add a witness first"
+	remedy := "give a third node a vote first"
 	if absent := voters.Absent(online); len(absent) > 0 {
 		remedy = "bring back " + strings.Join(absent, ", ") + " first"
 	}

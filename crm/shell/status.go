@@ -41,7 +41,9 @@ func showStatus(ctx context.Context, c *call) error {
 	}
 	if st, err := c.daemonStatus(ctx); err == nil {
 		for _, fault := range st.Faults {
-			c.warn("%s", fault)
+			if st.Pair == nil || fault != st.Pair.Sentence || len(st.Nodes) > 2 { // else the summary has it
+				c.warn("%s", fault)
+			}
 		}
 	}
 	return nil

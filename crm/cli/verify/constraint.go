@@ -120,7 +120,7 @@ func (c *checker) fencing() {
 		service = service || r.Kind == model.Primitive && r.Class != "stonith"
 	}
 	o := options.Read(c.conf, time.Now())
-	byWatchdog := !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
+	byWatchdog := asksForWatchdog(o)
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog:

@@ -77,6 +77,7 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.apart()
 	c.properties()
 	c.fencing()
+	c.pair()
 	c.sizes()
 	c.unfenced()
 	c.alerts(ctx, agents)

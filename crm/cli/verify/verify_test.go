@@ -36,7 +36,7 @@ func (agentStore) Elsewhere(_ context.Context, id resources.AgentID) bool {
 // TestCheck reads a configuration and lists what is wrong with it: each line of
 // want must begin one finding, in any order, and nothing else may be found.
 func TestCheck(t *testing.T) {
-	const base = "node a\nnode b\nproperty stonith-enabled=false\nprimitive d Dummy\nprimitive e Dummy\nprimitive f Dummy\n"
+	const base = "node a\nnode b\nnode third\nproperty stonith-enabled=false\nprimitive d Dummy\nprimitive e Dummy\nprimitive f Dummy\n"
 	for _, tt := range []struct {
 		name, text string
 		want       []string

@@ -42,7 +42,7 @@ function show() {
   reachable();
   if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait
   update($("about"), el("p", {}, el("span", {}, `Seen by node ${p.node}. ${p.dc ? "Node " + p.dc + " decides." : "No node decides now."} Configuration ${p.version}.` +
-    (p.read_only ? " This account looks on and changes nothing." : ""))));
+    (p.pair ? " " + p.pair : "") + (p.read_only ? " This account looks on and changes nothing." : ""))));
 }
 
 let stream = null;

@@ -179,3 +179,14 @@ func TestFailureBehindAPage(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestPairIsShownWithItsRemedy(t *testing.T) {
+	for _, trouble := range []bool{false, true} {
+		f := facts(t, "well.xml")
+		f.Status.Pair = &api.PairStatus{State: "waiting", Trouble: trouble, Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "Confirm."}
+		m, _ := Model{}.Update(Heard{f, start})
+		if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: waiting") || !strings.Contains(got, "Confirm.") {
+			t.Errorf("trouble %v:\n%s", trouble, got)
+		}
+	}
+}

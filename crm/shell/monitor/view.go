@@ -82,6 +82,13 @@ func (m Model) top(width int) []Line {
 	if !m.away.IsZero() {
 		wrong = append(wrong, m.absence())
 	}
+	if p := st.Pair; p != nil && p.Trouble {
+		wrong = append(wrong, strings.SplitAfter("Pair: "+p.String(), ". ")...) // so that the remedy is not cut off
+	} else if p != nil {
+		for _, l := range wrap("Pair: "+p.String(), width) {
+			out = append(out, line(Plain, l))
+		}
+	}
 	if !b.Quorum {
 		wrong = append(wrong, "NO QUORUM: what other nodes run is shown as it was last known.")
 	}

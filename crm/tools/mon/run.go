@@ -127,7 +127,19 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 }
 
 func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
-	return Look(ctx, m.source, m.options)
+	v, err := Look(ctx, m.source, m.options)
+	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
+	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 {
+		return v, err
+	}
+	client, err := m.source.Client()
+	if err != nil {
+		return nil, err
+	}
+	if st, err := client.Status(ctx); err == nil && st.Pair != nil {
+		v.Pair = st.Pair.String()
+	}
+	return v, nil
 }
 
 // Look reads everything a view needs.

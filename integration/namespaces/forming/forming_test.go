@@ -257,8 +257,8 @@ func (l *life) rekeyWithout(away, other *netlab.Node) {
 func (l *life) leaveAndReturn(a, c *netlab.Node) {
 	l.crm(c, "-F", "cluster", "leave")
 	s := l.await(a, "c is out", func(s status) bool { return s.online() == "a b" && len(s.Nodes) == 2 })
-	if !slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "Two nodes vote") }) {
-		l.Errorf("no warning that two nodes vote: %q", s.Warnings)
+	if slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "Two nodes vote") }) {
+		l.Errorf("a pair is warned of its two votes: %q", s.Warnings)
 	}
 	l.ended(c)
 	l.refused(102, "is it running?", c, "cluster", "status")

@@ -1,0 +1,73 @@
+package verify
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/fencing"
+	"systole/crm/harm"
+	"systole/crm/model"
+	"systole/crm/options"
+	"systole/crm/pair"
+)
+
+// pair says what the failure of one of two nodes will cost with these options.
+func (c *checker) pair() {
+	o := options.Read(c.conf, time.Now())
+	s := pair.Read(o)
+	for _, host := range s.TieBreakers {
+		c.tieBreaker(host)
+	}
+	var nodes []string
+	for n := range c.conf.Child("nodes").Each("node") {
+		if t := n.Get("type"); t != "remote" && t != "ping" {
+			nodes = append(nodes, n.Get("uname"))
+		}
+	}
+	service := func(r effective.Resource) bool { return r.Kind == model.Primitive && r.Class != "stonith" }
+	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), service) {
+		return
+	}
+	const choices = "configure a fence device and stonith-enabled=true, or set two-node-takeover=addresses (as VRRP does) or two-node-takeover=everything (which risks shared data)"
+	switch {
+	case s.Takeover != pair.Nothing:
+		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
+	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
+		c.add(cib.Warning, "property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for that, %s", choices)
+	case !s.Fencing:
+		c.add(cib.Warning, "property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; to do without a person, %s`, choices)
+	}
+	for _, node := range nodes {
+		all := fencing.Read(c.view, node, nodes)
+		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
+		if by := all.ByPower(); s.Fencing && meant && (len(by.Devices) == 0 || by.Topology && len(by.Levels) == 0) {
+			c.add(cib.Warning, "property", "in a pair a watchdog or a device that only blocks storage is no proof, so a failure needs a person: add a fence device that cuts the power, or a witness")
+		}
+	}
+}
+
+// tieBreaker refuses a host that can never answer, because the pair would then never fence, and warns of one whose answer says nothing.
+func (c *checker) tieBreaker(host string) {
+	addr, err := netip.ParseAddr(host)
+	ours := func(r effective.Resource) bool {
+		if r.Kind != model.Primitive || harm.Of(r.Agent()) != harm.Address {
+			return false
+		}
+		ip, _ := netip.ParseAddr(c.view.Params(r, nil)["ip"]) // one that is not valid equals no tie-breaker
+		return ip == addr
+	}
+	switch {
+	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
+		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; give addresses such as the gateway's, separated by blanks", host)
+	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
+		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is on the nodes themselves, so it says nothing about their network; use the gateway", host)
+	}
+}
+
+// asksForWatchdog says whether a node's own watchdog is meant to count as fencing.
+func asksForWatchdog(o options.Options) bool {
+	return !slices.Contains([]string{"", "0", "0s"}, o.Text("stonith-watchdog-timeout"))
+}

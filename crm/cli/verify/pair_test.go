@@ -1,0 +1,49 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"systole/crm/cib"
+	"systole/crm/clitext"
+)
+
+// Each text of want must begin one finding, in this order, and nothing else may be found.
+func TestPair(t *testing.T) {
+	const base, off, power = "node a\nnode b\nprimitive vip IPaddr2 params ip=192.0.2.10\n", "property stonith-enabled=false", "primitive s stonith:fence_pdu params pcmk_host_list=a,b\n"
+	const noProof = "warning: property: in a pair a watchdog or a device that only blocks storage is no proof"
+	for text, want := range map[string][]string{
+		power: nil,
+		power + "property no-quorum-policy=ignore": nil,
+		"node c\n" + off:                     nil,
+		off:                                  {`warning: property: if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"`},
+		off + " no-quorum-policy=ignore":     {"warning: property: no-quorum-policy=ignore does not let one of two nodes take over"},
+		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: while the two cannot reach each other"},
+		power + "primitive db mysql\nproperty two-node-takeover=everything": {
+			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: it writes shared data, and with two-node-takeover=everything"},
+		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
+			"warning: property: two-node-takeover=everything: if all links", "warning: property: with two-node-takeover=everything"},
+		"primitive s stonith:fence_scsi":                                     {noProof},
+		power + "primitive d stonith:fence_scsi\nfencing_topology a: d b: s": {noProof},
+		power + "primitive d stonith:fence_scsi\nfencing_topology d s":       nil,
+		"property have-watchdog=true stonith-watchdog-timeout=10s":           {noProof},
+		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:      nil,
+		power + `property two-node-tiebreaker="gateway 192.0.2.1/24 0.0.0.0 127.0.0.1 192.0.2.10"`: {
+			`error: property: two-node-tiebreaker: "gateway"`, `error: property: two-node-tiebreaker: "192.0.2.1/24"`, `error: property: two-node-tiebreaker: "0.0.0.0"`,
+			"warning: property: two-node-tiebreaker: 127.0.0.1 is on the nodes", "warning: property: two-node-tiebreaker: 192.0.2.10 is on the nodes"},
+	} {
+		d := clitext.NewDraft(nil)
+		if err := d.Load(base+text+"\n", clitext.LoadUpdate); err != nil {
+			t.Fatal(err)
+		}
+		root := cib.Empty().Root()
+		var got []string
+		for _, f := range Check(t.Context(), root.WithChildren(d.Configuration(), root.Child("status")), nil) {
+			got = append(got, map[bool]string{true: "refused "}[f.Refused]+f.String())
+		}
+		if !slices.EqualFunc(got, want, strings.HasPrefix) {
+			t.Errorf("%s:\n got %q\nwant %q", text, got, want)
+		}
+	}
+}
