@@ -76,7 +76,7 @@ func TestStory(t *testing.T) {
 			t.Fatalf("%d: %s", i, reply.Msg)
 		}
 		var got []string
-		for n, h := range Of(Applied{uint64(i), e, c, next}) {
+		for n, h := range Of(Applied{Index: uint64(i), Entry: e, Before: c, After: next}) {
 			if h.ID != fmt.Sprintf("%d.%d", i, n) || !h.Time.Equal(at) {
 				t.Errorf("%d: event %+v", i, h)
 			}
@@ -100,7 +100,7 @@ func TestNoParameterIsTold(t *testing.T) {
 	} {
 		e.User = "alice"
 		next, _ := command.Apply(c, e)
-		events := Of(Applied{1, e, c, next})
+		events := Of(Applied{Index: 1, Entry: e, Before: c, After: next})
 		if text := fmt.Sprintf("%+v", events); strings.Contains(text, "val") || len(events) == 0 {
 			t.Errorf("%+v: told %s", e.Change.Ops, text)
 		}
