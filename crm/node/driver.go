@@ -183,6 +183,9 @@ func (d *driver) commit(term context.Context, as controller.Elected, proposals *
 					break
 				}
 			}
+			if !done.OK && as.Apart { // a branch answers at once, and refuses for as long as the disk does
+				wake.Sleep(term, d.timing.DetectWithin)
+			}
 			if term.Err() != nil {
 				return
 			}
