@@ -69,11 +69,17 @@ var ErrAnswers = errors.New("the peer still answers")
 // longestFencePause is the pause after many failed attempts. They never end, because nothing can be changed without the peer.
 const longestFencePause = 16 * time.Second
 
-// fence tries the devices until one succeeds.
+// fence tries the devices until one succeeds. A machine whose disk takes no writes could not go on alone, so it does not fence.
 func (p *Partner) fence(ctx context.Context, peer string) {
 	reason := "it has not answered since " + time.Now().Add(-p.silence()).UTC().Format(time.TimeOnly) + " UTC"
 	for pause := retryAfter; ; pause = min(2*pause, longestFencePause) {
-		if err := p.cfg.Fence(ctx, peer, reason); err != nil && ctx.Err() == nil {
+		err := p.mark(noteProbe, true)
+		if err != nil {
+			err = fmt.Errorf("it was not tried, because this machine cannot write to its disk: %w", err)
+		} else if ctx.Err() == nil {
+			err = p.cfg.Fence(ctx, peer, reason)
+		}
+		if err != nil && ctx.Err() == nil {
 			p.change(func() { p.failure = err.Error() })
 		}
 		if !wake.Sleep(ctx, pause) {
