@@ -171,6 +171,9 @@ func (p *Partner) Hear(from string, payload []byte) {
 	p.hear(from, pulse)
 }
 
+// unanswered is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
+const unanswered = 3
+
 func (p *Partner) hear(from string, pulse pair.Pulse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,7 +187,8 @@ func (p *Partner) hear(from string, pulse pair.Pulse) {
 	p.ear.Hear(p.cfg.Clock(), pulse)
 	is := p.ear.Last.State
 	p.announce = p.announce || was != is && (was == pair.Meeting || was == pair.Overruled)
-	if was != is || p.facts.Contact != pair.InTouch || p.facts.Seat == pair.NoPair && is != pair.Unpaired {
+	hurried := p.ear.Last.Seq >= p.sent.Echo.Seq+unanswered
+	if was != is || hurried || p.facts.Contact != pair.InTouch || p.facts.Seat == pair.NoPair && is != pair.Unpaired {
 		wake.Nudge(p.again)
 	}
 }
