@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -41,6 +42,7 @@ type testCluster struct {
 // testNode is one machine. Its disk survives a crash of the daemon and a power
 // cut; what it keeps in /run survives only the daemon.
 type testNode struct {
+	timing lease.Timing // of its next daemon; zero is halfSecond
 	c      *testCluster
 	name   string
 	disk   *store.Memory
@@ -340,7 +342,7 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("node", n.name)
 	}
 	nd, err := New(Config{
-		Name: n.name, Fabric: n.fabric, Timing: halfSecond(), Planner: n.c.plan, Log: log,
+		Name: n.name, Fabric: n.fabric, Timing: cmp.Or(n.timing, halfSecond()), Planner: n.c.plan, Log: log,
 		Clock:    func() time.Duration { return time.Hour + time.Since(n.c.born) },
 		Store:    store.Config{Memory: n.disk, Incarnation: "1", Bootstrap: bootstrap},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return n.c.world, nil },

@@ -11,6 +11,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cluster"
+	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/resources"
 )
@@ -375,6 +376,77 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 		c.stays("db", "a")
 		if !b.knows("by-a") || b.knows("by-b") {
 			t.Error("b does not have the configuration of a")
+		}
+	})
+}
+
+// A machine whose disk hangs could not go on alone, so it must not shoot the one that can.
+func TestPairWithAHungDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t)
+		c.world.device = func(target string) { a.disk.Hang(false); c.nodes[target].powerOff() }
+		a.disk.Fill(true) // the writes that hang fail in the end
+		a.disk.Hang(true)
+		defer a.disk.Hang(false)
+		c.sever()
+		c.runsOn("db", "b")
+		if c.world.count("fence b") != 0 {
+			t.Errorf("calls: %v", c.world.calls)
+		}
+	})
+}
+
+// The branch refuses all entries then. Virtual time stands still if the DC tries again without a pause.
+func TestPairWaitsWithAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		a.powerOff()
+		b.powerOff()
+		b.start(nil)
+		time.Sleep(2900 * time.Millisecond) // it is about to serve alone
+		b.disk.Fill(true)
+		time.Sleep(5 * time.Second)
+		b.disk.Fill(false)
+		c.runsOn("vip", "b")
+	})
+}
+
+// A machine that is alone does not ask the network. So the other one must give way, although its name is the lower one.
+func TestPairYieldsToAMachineThatIsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		a.powerOff()
+		time.Sleep(time.Second)
+		if err := b.confirm("a"); err != nil {
+			t.Fatal(err)
+		}
+		a.unplugged.Store(true)
+		c.sever()
+		a.start(nil)
+		c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
+		a.unplugged.Store(false)
+		if took := c.until("vip on one", func() bool { return len(c.world.where("vip")) == 1 }); took > 7*halfSecond().DetectWithin {
+			t.Errorf("two have answered for %v", took)
+		}
+		c.stays("vip", "b")
+	})
+}
+
+func TestPairChangesDetectWithin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		for _, n := range []*testNode{b, a} {
+			n.timing, _ = lease.Derive(20 * time.Second)
+			if err := n.Restart(t.Context(), 30*time.Second); err != nil {
+				t.Fatal(err)
+			}
+			n.kill()
+			n.daemon(nil)
+			c.stays("db", "a")
+			c.together()
+		}
+		if c.world.count("fence a")+c.world.count("fence b") != 0 {
+			t.Errorf("calls: %v", c.world.calls)
 		}
 	})
 }

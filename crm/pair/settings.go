@@ -71,3 +71,6 @@ func (s Settings) Wait(r Race, t lease.Timing) (wait time.Duration) {
 
 // BootWait is how long a daemon that has just started listens for its peer before it serves addresses alone.
 func BootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
+
+// ClaimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
+func ClaimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }

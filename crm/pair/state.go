@@ -113,7 +113,7 @@ type Facts struct {
 	Due bool
 	// TieBreaker is Answered if none is configured. Addresses is about those that this machine does not have.
 	TieBreaker, Addresses Answer
-	// Outclaimed says that somebody else answers for an address of this machine, which has the higher name.
+	// Outclaimed says that somebody else answers for an address of this machine, which has the higher name or has waited for [ClaimWait].
 	Outclaimed bool
 
 	Without Rule // for tests

@@ -143,7 +143,7 @@ func (p *Partner) gather(now time.Duration, f *pair.Facts, ear pair.Ear, marks M
 	if !s.maintenance {
 		f.Fencing, f.Takeover = s.Fencing, s.Takeover
 	}
-	f.TieBreaker, f.Addresses, f.Outclaimed = n.sight.tieBreaker, n.sight.addresses, n.sight.claimed && p.cfg.Name > peer
+	f.TieBreaker, f.Addresses, f.Outclaimed = n.sight.tieBreaker, n.sight.addresses, n.sight.claimed && p.cfg.Name > peer || n.sight.stubborn
 	if len(s.TieBreakers) == 0 {
 		f.TieBreaker = pair.Answered
 	}

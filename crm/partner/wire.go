@@ -33,6 +33,7 @@ type sight struct {
 	addresses  pair.Answer // for those that are not here
 	vacant     bool        // the peer had addresses, and nobody answers for them
 	claimed    bool        // somebody else answers for one that is here
+	stubborn   bool        // and has done so for longer than a peer needs to give way
 }
 
 // address is an address resource of the cluster.
@@ -60,12 +61,16 @@ func (p *Partner) addresses(peer string) (all []address) {
 // look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
 func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 	t := p.cfg.Timing
+	quiet := p.cfg.Clock() // when nobody else claimed an address
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
 		var s sight
 		var both sync.WaitGroup
 		both.Go(func() { s.tieBreaker = p.ping(ctx, tieBreakers) })
 		s.addresses, s.vacant, s.claimed = p.ask(ctx, p.addresses(peer))
-		both.Wait()
+		if both.Wait(); !s.claimed {
+			quiet = p.cfg.Clock()
+		}
+		s.stubborn = p.cfg.Clock()-quiet > pair.ClaimWait(t)
 		p.change(func() {
 			if ctx.Err() == nil {
 				p.sight, p.announce = s, p.announce || s.claimed && p.cfg.Name < peer
