@@ -432,6 +432,48 @@ func TestPairYieldsToAMachineThatIsAlone(t *testing.T) {
 	})
 }
 
+// A machine that resigns before its peer is armed may be elected afterwards.
+func TestPairHasOneDCWhileOneResigns(t *testing.T) {
+	for _, gone := range []string{"a", "b"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, b := couple(t)
+			a.powerOff()
+			b.powerOff()
+			a.start(nil)
+			b.start(nil)
+			go c.nodes[gone].partner.Resign(t.Context())
+			leads := func(n *testNode) bool { return n.store.LeaseEnd(n.store.DC().Term) > n.clock() }
+			c.until("one is alone", func() bool { return a.store.OnlyVoter() && leads(a) || b.store.OnlyVoter() && leads(b) })
+			if leads(a) && leads(b) {
+				t.Errorf("%s has resigned, and both have a DC lease", gone)
+			}
+		})
+	}
+}
+
+func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		b.unplugged.Store(true)
+		c.sever()
+		c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
+		for _, n := range []*testNode{a, b} {
+			if err := n.Restart(t.Context(), 30*time.Second); err != nil {
+				t.Fatal(err)
+			}
+			n.kill()
+		}
+		c.net.HealAll()
+		a.daemon(nil)
+		b.daemon(nil)
+		c.stays("db", "a")
+		c.together()
+		if got := c.world.where("vip"); !slices.Equal(got, []string{"a"}) || c.world.count("stop vip a") != 0 {
+			t.Errorf("vip is on %v, calls %v", got, c.world.calls)
+		}
+	})
+}
+
 func TestPairChangesDetectWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t)

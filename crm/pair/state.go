@@ -85,6 +85,8 @@ type Facts struct {
 	Seat Seat
 	// Armed is the mark of rule P2 as it is on the disk.
 	Armed bool
+	// Dirty is the mark of rule P9.
+	Dirty bool
 	// Covered says that this machine has a lease from the DC, that its seat is committed, and that the policy ignore is in force.
 	Covered bool
 	// Stuck says that the shared log has not worked for too long.
@@ -158,6 +160,8 @@ func (s State) After(f Facts) State {
 		return s.apart(f)
 	case s == Meeting:
 		return meeting(f)
+	case s == Unpaired && f.Dirty: // the last run of the daemon ended on a branch
+		return Meeting
 	case f.Leaving && f.Armed && f.Without != DisarmFirst:
 		return Resigning
 	case f.Leaving:

@@ -96,6 +96,9 @@ func (p *Partner) silence() time.Duration {
 
 // goAlone takes the peer's vote away. Without a proof the peer has resigned, and its resources run on until the DC moves them.
 func (p *Partner) goAlone(ctx context.Context, peer string, by *proof) {
+	if by == nil && !p.cfg.Store.Unbound(ctx) { // it may have been elected since
+		return
+	}
 	p.insist(ctx, "going on without "+peer, func() error {
 		var entries []command.Entry
 		if by != nil {

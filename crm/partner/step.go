@@ -48,7 +48,7 @@ func (p *Partner) step() time.Duration {
 		return t.Beat
 	}
 
-	f, grace := pair.Facts{Seat: seat, Armed: marks.Armed, Leaving: news.leaving, Without: p.cfg.Without}, time.Duration(0)
+	f, grace := pair.Facts{Seat: seat, Armed: marks.Armed, Dirty: marks.Dirty, Leaving: news.leaving, Without: p.cfg.Without}, time.Duration(0)
 	if seat != pair.NoPair {
 		grace = p.gather(now, &f, ear, marks, news, was, peer)
 	}

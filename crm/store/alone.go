@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"systole/crm/command"
+	"systole/crm/wake"
 )
 
 // This file has the steps of a pair that must be on the disk (crm/pair/DESIGN.md): going alone, giving up a log, and the pair's notes.
@@ -52,6 +53,16 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 		return fmt.Errorf("go alone: %w", err)
 	}
 	return s.gate.hand(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
+}
+
+// Unbound returns when this secluded node's promise to a leader has run out, so that no other node has a DC lease; false if ctx ends first.
+func (s *Store) Unbound(ctx context.Context) bool {
+	for _, left := s.gate.bound(); left > 0; _, left = s.gate.bound() {
+		if !wake.Sleep(ctx, left) {
+			return false
+		}
+	}
+	return true
 }
 
 // hand gives raft a message and waits until it has taken it.
