@@ -21,6 +21,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/model"
 	"systole/crm/options"
+	"systole/crm/pair"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -52,6 +53,7 @@ type Study struct {
 	parts   *parts         // nil where everything is one
 	waits   []Wait
 	leftOut []string
+	pair    *pair.Settings // nil unless there are two members
 }
 
 // Wait is what a cluster without fencing does not start elsewhere before a lost node must have stopped it.
@@ -109,6 +111,12 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	for _, id := range plan.Status.Listing {
 		if r := &plan.Status.Resources[id]; r.Bundle != nil && r.Bundle.Member != status.NoRes {
 			s.leftOut = append(s.leftOut, "failures of what runs in the containers of "+r.ID+" (those of the containers are studied)")
+		}
+	}
+	if s.members == 2 && !o.KeepQuorum {
+		s.pair = new(pair.Read(options.Read(root.Child("configuration"), now)))
+		if s.pair.Takeover != pair.Everything { // time proves nothing
+			s.waits = nil
 		}
 	}
 	s.divide(plan)
@@ -237,7 +245,7 @@ func (p *Planner) find(fates []fate, seats []seat, name string) places {
 // after is what a scenario does: the fates of the parts that it changes, or the seats of everything where all
 // are one. The first fate is that of the part with the resource that failed.
 func (p *Planner) after(sc Scenario) ([]fate, []seat, error) {
-	if p.parts != nil {
+	if p.parts != nil && !p.lacksProof(sc) {
 		if fates, err := p.partly(sc); !errors.Is(err, errTied) {
 			return fates, nil, err
 		}
@@ -252,6 +260,9 @@ func (s *Study) wholly(sc Scenario) ([]seat, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.lacksProof(sc) {
+		root = s.withinReach(root, sc.Lost[0])
+	}
 	after := placed(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
 	out := make([]seat, len(s.present.names))
 	for i, name := range s.present.names {
@@ -261,7 +272,8 @@ func (s *Study) wholly(sc Scenario) ([]seat, error) {
 }
 
 func (s *Study) quorum(sc Scenario) bool {
-	return s.options.KeepQuorum || 2*(len(s.nodes)-len(sc.Lost)) > s.members
+	left := len(s.nodes) - len(sc.Lost)
+	return s.options.KeepQuorum || 2*left > s.members || s.pair != nil && left == 1
 }
 
 // happen is a document after a scenario has begun.

@@ -18,6 +18,8 @@ type Report struct {
 	Stopping int `json:"stopping"`
 	// Waits are what starts elsewhere late, because nothing but time proves the loss of a node.
 	Waits []Wait `json:"waits,omitempty"`
+	// Pair says what the loss of a node does in a cluster of two.
+	Pair string `json:"pair,omitempty"`
 	// LeftOut are things that may go wrong too, and were not studied.
 	LeftOut []string `json:"left_out,omitempty"`
 }
@@ -26,6 +28,9 @@ type Report struct {
 // not count.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth}
+	if s.pair != nil {
+		r.Pair = s.pair.Outlook()
+	}
 	for _, o := range outcomes {
 		if len(o.Lost) == 1 && o.Failed == "" {
 			o.Unprotected = s.unprotected(o, outcomes)
@@ -110,6 +115,9 @@ func (r Report) String() string {
 	}
 	if harmless > 0 {
 		fmt.Fprintf(&b, "\nOther failures of resources, which stop nothing and leave nothing unprotected: %d.\n", harmless)
+	}
+	if r.Pair != "" {
+		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
 	}
 	for _, w := range r.Waits {
 		fmt.Fprintf(&b, "\nWithout fencing, these start elsewhere only %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))

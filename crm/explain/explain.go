@@ -37,6 +37,8 @@ type Question struct {
 // Answer is what there is to say. Its JSON form is stable.
 type Answer struct {
 	Resource string `json:"resource"`
+	// Pair is the sentence of a machine of a pair that lacks its peer. The caller adds it, because the CIB does not have it.
+	Pair string `json:"pair,omitempty"`
 	// Findings are what to know first: what is the matter, or changes now, and why. None if all is as it should be.
 	Findings []Finding `json:"findings,omitempty"`
 	// Accounts are one for each primitive the resource consists of, instances included.

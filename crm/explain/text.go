@@ -12,6 +12,9 @@ const width = 80
 // String is the answer for people. What is the matter comes first, with its remedy; then how each node was judged.
 func (a Answer) String() string {
 	var b strings.Builder
+	if a.Pair != "" {
+		b.WriteString(a.Pair + "\n") // in one line, since it has a command
+	}
 	if len(a.Findings) == 0 {
 		a.accounts(&b)
 		for _, s := range a.Blocking {

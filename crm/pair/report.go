@@ -71,11 +71,11 @@ func (r Report) Sentence() string {
 	var text string
 	switch s := r.State; {
 	case r.Shown() == ShownTogether:
-		text = "%[1]s and %[2]s are together. " + r.next()
+		text = "%[1]s and %[2]s are together. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook()
 	case s.Sole():
 		text = "%[1]s is alone: it runs everything and takes changes. If it fails before %[2]s is back, the site is down."
 	case s == Provisional:
-		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[r.State.Scope(Scope{}, f, true).Takes] + ", but no changes: " + confirm + "."
+		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses changes: " + confirm + "."
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s goes on alone."
 	case s == Meeting:
@@ -101,18 +101,17 @@ func (r Report) Sentence() string {
 
 var takes = [...]string{Nothing: "nothing", Addresses: "the addresses and whatever holds no shared data", Everything: "everything"}
 
-// next says what the failure of a machine would do.
-func (r Report) next() string {
-	f := r.Facts
+// Outlook says what the failure of a machine would do.
+func (s Settings) Outlook() string {
 	switch {
-	case f.Fencing && f.Takeover == Nothing:
+	case s.Fencing && s.Takeover == Nothing:
 		return "If one fails, the other fences it and takes over."
-	case f.Takeover == Nothing:
+	case s.Takeover == Nothing:
 		return `If one fails, the other keeps what it runs, but takes over only after "stonith_admin --confirm".`
-	case f.Fencing:
-		return "If one fails, the other fences it, and meanwhile takes over " + takes[f.Takeover] + "; " + f.Takeover.Price() + "."
+	case s.Fencing:
+		return "If one fails, the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 	}
-	return "If one fails, the other takes over " + takes[f.Takeover] + "; " + f.Takeover.Price() + "."
+	return "If one fails, the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 }
 
 // Price says what it costs to take this much without proof.

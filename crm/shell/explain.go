@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +44,14 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 		}
 		q.Node = c.args[1]
 	}
+	apart := c.apart(ctx, root)
+	if apart != "" {
+		q.Tries = -1 // no change would be taken
+	}
 	answer, err := explain.Ask(q)
+	if answer.Pair = apart; err != nil && apart != "" {
+		c.warn("%s", apart) // one that has booted alone knows no resources yet
+	}
 	if err != nil {
 		hint := didYouMean(q.Resource, resourceIDs(root))
 		if q.Node != "" && hint == "" {
@@ -52,6 +60,17 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
 	return answer, nil
+}
+
+// apart is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
+func (c *call) apart(ctx context.Context, root *cib.Element) string {
+	if !c.src.Live() || slices.ContainsFunc([]string{"file", "input", "transition"}, c.flags.Changed) || len(nodeNames(root)) > 2 {
+		return ""
+	}
+	if st, err := c.daemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {
+		return st.Pair.Sentence
+	}
+	return ""
 }
 
 // decision is the CIB that a question is about, and the moment: the present ones, or those of a saved scheduler input.

@@ -38,7 +38,7 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 
 // kept gives an edited configuration the options of the CIB before. notes name what the edited
 // one would have set, with the command that does. A cluster without resources takes
-// what it has no value for; but fencing stays on where there are fence devices.
+// what it has no value for; but where there are fence devices, fencing stays on and is waited for.
 func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 	runs, fences := false, false
 	for _, p := range verify.Primitives(root) {
@@ -67,7 +67,7 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 				case len(has) == 0 && place.statement == "property" && p.Default == value: // says what is so anyway
 					taken = append(taken, nv)
 				case slices.ContainsFunc(has, func(f change.Found) bool { return f.Value == value }):
-				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"):
+				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), fences && name == "two-node-takeover":
 					stays := "unset"
 					if len(has) > 0 {
 						stays = has[0].Value

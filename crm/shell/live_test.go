@@ -137,6 +137,15 @@ func TestStatusSaysOnceHowThePairStands(t *testing.T) {
 	}
 }
 
+func TestExplainNamesAPairThatWaits(t *testing.T) {
+	for state, want := range map[string]bool{"waiting": true, "alone": false} {
+		r := &running{doc: strings.Replace(fenced, `<node id="3" uname="c"/>`, "", 1), status: api.Status{Pair: &api.PairStatus{State: state, Sentence: "A sentence.", Trouble: true}}}
+		if code, out, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "explain f"); code != 0 || strings.HasPrefix(out, "A sentence.\n") != want {
+			t.Errorf("%s: status %d\n%s%s", state, code, out, errs)
+		}
+	}
+}
+
 func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 	for _, c := range []struct{ command, voters, online, says string }{
 		{"node fence b", "abc", "abc", ""},

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/exit"
+	"systole/crm/pair"
 	"systole/crm/quorum"
 	"systole/crm/tools/call"
 )
@@ -16,18 +18,35 @@ import (
 // CorosyncQuorumtool is corosync-quorumtool, told from raft's membership: one
 // vote for each voter, quorum is the majority.
 func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
-	return corosync(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) {
-		if strings.Contains(strings.Join(args, " "), "-l") {
+	return corosync(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) error {
+		switch {
+		case slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-e") || strings.HasPrefix(a, "-v") }):
+			return refuseVotes(st)
+		case strings.Contains(strings.Join(args, " "), "-l"):
 			quorumMembers(stdio, st)
-			return
+		default:
+			quorumStatus(stdio, st)
 		}
-		quorumStatus(stdio, st)
+		return nil
 	})
+}
+
+// refuseVotes answers -e and -v, which people type to let the last machine go on.
+func refuseVotes(st api.Status) error {
+	remedy := `if a majority is gone for ever, "crm cluster status" shows how to go on; "crm cluster remove" takes a node's vote away`
+	switch p := st.Pair; {
+	case p == nil:
+	case p.State == pair.ShownAlone:
+		remedy = "there is no need, since this node goes on alone already"
+	default:
+		remedy = fmt.Sprintf(`to go on without %s, make sure that it is off and run "stonith_admin --confirm %[1]s"`, p.Peer)
+	}
+	return exit.Errorf(exit.Error, "votes cannot be set: %s", remedy)
 }
 
 // CorosyncCfgtool is corosync-cfgtool -s: the links of this node.
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
-	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) {
+	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
 		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {
@@ -36,6 +55,7 @@ func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 				}
 			}
 		}
+		return nil
 	})
 }
 
@@ -70,7 +90,7 @@ var corosyncHelp = map[string]string{
 }
 
 // corosync runs one of the two on the live cluster.
-func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status)) int {
+func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status) error) int {
 	if slices.Contains(args, "-h") || slices.Contains(args, "--help") {
 		stdio.Printf("%s", corosyncHelp[name])
 		return 0
@@ -81,8 +101,7 @@ func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, pr
 		if err != nil {
 			return exit.Errorf(exit.Error, "Cannot initialize QUORUM service: %w", err)
 		}
-		print(st)
-		return nil
+		return print(st)
 	})(c, nil))
 }
 
@@ -116,11 +135,14 @@ func quorumStatus(stdio *cli.IO, st api.Status) {
 		quorate = "Yes"
 	}
 	stdio.Printf("Quorum information\n------------------\nQuorum provider:  systole\nNodes:            %d\nNode ID:          %d\nRing ID:          %d.%x\nQuorate:          %s\n\n", len(st.Nodes), number(st, st.Node), number(st, st.DC), st.Term, quorate)
-	flags := ""
+	flags, needed := "", quorum.Of(all)
 	if st.Quorum {
 		flags = "Quorate"
 	}
-	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, quorum.Of(all), flags)
+	if st.Pair != nil { // as with two_node, also while only one votes
+		flags, all, needed = strings.Join(strings.Fields("2Node "+flags+" WaitForAll"), " "), 2, 1
+	}
+	stdio.Printf("Votequorum information\n----------------------\nExpected votes:   %d\nHighest expected: %d\nTotal votes:      %d\nQuorum:           %d\nFlags:            %s\n\n", all, all, present, needed, flags)
 	quorumMembers(stdio, st)
 }
 

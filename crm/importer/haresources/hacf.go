@@ -2,6 +2,7 @@ package haresources
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"systole/crm/clitext"
@@ -66,18 +67,16 @@ func (t *translator) directive(at importer.Place, words []string) {
 		}
 		t.report.Changed(at, "the CRM is what runs here")
 	case "ping":
-		t.ping = append(t.ping, args...)
-		t.report.Changed(at, "a clone of ocf:pacemaker:ping asks them and keeps the node attribute pingd")
+		t.pingNodes(at, args)
 	case "ping_group":
-		if len(args) > 1 {
-			t.ping = append(t.ping, args[1:]...)
-		}
-		t.report.Changed(at, "a clone of ocf:pacemaker:ping asks them and keeps the node attribute pingd")
+		t.pingNodes(at, args[min(1, len(args)):])
 	case "respawn":
 		t.respawn(at, args)
 	case "stonith_host":
+		t.hadStonith = true
 		t.stonith(at, args)
 	case "stonith":
+		t.hadStonith = true
 		t.report.Unsupported(at, "its parameters are in a file of the plug-in: write a stonith primitive with them (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
 	case "hbaping":
 		t.report.Unsupported(at, "fibre channel adapters are not pinged: monitor the path with an agent")
@@ -96,6 +95,23 @@ func (t *translator) directive(at importer.Place, words []string) {
 			return
 		}
 		t.report.Changed(at, "%s", note)
+	}
+}
+
+// pingNodes notes hosts for the ping resource. They are the tie-breaker too, which takes only addresses.
+func (t *translator) pingNodes(at importer.Place, hosts []string) {
+	t.ping = append(t.ping, hosts...)
+	t.report.Changed(at, "a clone of ocf:pacemaker:ping asks them and keeps the node attribute pingd")
+	for _, host := range hosts {
+		addr, err := netip.ParseAddr(host)
+		if err != nil && t.src.Names != nil {
+			addr, err = t.src.Names(host)
+		}
+		if err != nil {
+			t.report.Changed(at, "add the address of %s to the property two-node-tiebreaker", host)
+			continue
+		}
+		t.tieBreakers = append(t.tieBreakers, addr.String())
 	}
 }
 

@@ -65,6 +65,9 @@ type translator struct {
 	fences    int
 	ping      []string
 	ipfail    bool
+
+	hadStonith  bool     // ha.cf has a line about it, translated or not
+	tieBreakers []string // the addresses of the ping nodes
 }
 
 // logical is a line of haresources with its continuations.
@@ -251,13 +254,26 @@ func (t *translator) properties() {
 	if t.failback.at.Line > 0 {
 		t.report.Changed(t.failback.at, "resource-stickiness=%s", stickiness)
 	}
-	t.config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{
+	t.config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: append([]string{
 		importer.Break, "symmetric-cluster=true", "no-quorum-policy=stop",
 		importer.Break, importer.Set("stonith-enabled", fmt.Sprint(t.fencing)), "stonith-action=reboot", "startup-fencing=true",
-		importer.Break, "stop-orphan-resources=true", "stop-orphan-actions=true", "cluster-delay=60s",
-	}})
+		importer.Break, "stop-orphan-resources=true", "stop-orphan-actions=true", "cluster-delay=60s", importer.Break,
+	}, t.pair()...)})
 	t.config.Define(importer.Object{Kind: "rsc_defaults", ID: "rsc-options", Words: []string{importer.Set("resource-stickiness", stickiness)}})
 	t.config.Define(importer.Object{Kind: "op_defaults", ID: "op-options", Words: []string{"timeout=20s"}})
+}
+
+// pair says what one of two nodes does without the other. Without STONITH, Heartbeat took everything. A site that had
+// STONITH keeps waiting for proof, even if its plugin has no counterpart.
+func (t *translator) pair() []string {
+	words := []string{"two-node-takeover=everything"}
+	if t.hadStonith {
+		words[0] = "two-node-takeover=fenced"
+	}
+	if len(t.tieBreakers) > 0 {
+		words = append(words, importer.Set("two-node-tiebreaker", strings.Join(t.tieBreakers, " ")))
+	}
+	return words
 }
 
 func contains(list []string, s string) bool {

@@ -23,7 +23,7 @@ func (p *plan) assemble(c *importer.Config) {
 	for _, pair := range p.alike {
 		p.report.Like(pair[0], pair[1])
 	}
-	c.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false"}})
+	c.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false", "two-node-takeover=addresses"}})
 }
 
 func (p *plan) unit(c *importer.Config, u *unit, factor int) {
