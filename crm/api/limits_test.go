@@ -52,7 +52,8 @@ func (g *gossip) Propose(_ context.Context, p Proposal) (ProposeReply, error) {
 }
 func (g *gossip) Status(context.Context) (Status, error) {
 	text, err := g.say("status")
-	out := Status{DC: text, Warnings: []string{text}, Transition: TransitionStatus{Trigger: text, Pending: []string{text}, Awaited: []Awaited{{Node: text, Resource: text}}, Waiting: []string{text}}}
+	out := Status{DC: text, Warnings: []string{text}, Faults: []string{text}, Pair: &PairStatus{Peer: text, Sentence: text},
+		Transition: TransitionStatus{Trigger: text, Pending: []string{text}, Awaited: []Awaited{{Node: text, Resource: text}}, Waiting: []string{text}}}
 	for e := range g.cib.Section("nodes").Each("node") {
 		out.Nodes = append(out.Nodes, NodeStatus{Name: e.Get("uname"), ID: e.ID()})
 	}

@@ -93,6 +93,9 @@ func (r Report) Sentence() string {
 		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It waits: " + confirm + "."
 	case f.Contact == InTouch:
 		text = "%[1]s hears %[2]s, but they cannot share a log: check TCP between them, and both disks. It keeps what it runs, and takes no changes."
+	case f.Takeover > Nothing:
+		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps what it runs, and takes over " + takes[f.Takeover] +
+			" unless %[2]s is heard or answers for an address. It takes no changes: " + confirm + "."
 	default:
 		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps what it runs, takes nothing over and takes no changes: " + confirm + "."
 	}

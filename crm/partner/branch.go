@@ -93,7 +93,11 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 		if len(taken.Resources) == 0 {
 			return nil
 		}
-		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, controller.Entries(taken, p.entry(""))[0])
+		stops := controller.Entries(taken, p.entry(""))[0]
+		for i := range stops.Results {
+			stops.Results[i].Reason = "assumed without proof, as two-node-takeover allows"
+		}
+		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, stops)
 		return err
 	})
 	p.cfg.Post(controller.Reconsider{Cause: "what this machine may run without " + scope.Peer + " has changed"})

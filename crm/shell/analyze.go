@@ -27,6 +27,9 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 	if err != nil {
 		return report, err
 	}
+	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
+		c.warn("%s", apart)
+	}
 	var o analyze.Options
 	o.Depth, _ = c.flags.GetInt("depth")
 	o.KeepQuorum, _ = c.flags.GetBool("keep-quorum")
