@@ -2,7 +2,11 @@
 
 package node
 
-import "fmt"
+import (
+	"fmt"
+
+	"systole/crm/pair"
+)
 
 // Break switches off one safety rule of the node. "make sim-mutants" uses it to check that the simulation notices the
 // missing rule. It exists only in builds with the tag mutants, never in the product.
@@ -22,6 +26,16 @@ func Break(cfg *Config, rule string) {
 		cfg.rules.right.Once = true
 	case "a voter leaves with its vote":
 		cfg.rules.keepsVote = true
+	case "a machine that has just booted fences":
+		cfg.rules.pair = pair.ArmedFences
+	case "nobody asks the wire":
+		cfg.rules.pair = pair.AskTheWire
+	case "the two meet with what runs twice":
+		cfg.rules.pair = pair.SettleFirst
+	case "a branch leaves no trace":
+		cfg.rules.pair = pair.ProbeAgain
+	case "both stay alone":
+		cfg.rules.pair = pair.NewerProof
 	default:
 		panic(fmt.Sprintf("no such rule: %q", rule))
 	}

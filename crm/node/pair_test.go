@@ -11,8 +11,10 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cluster"
+	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/pair"
+	"systole/integration/sim/fabric"
 	"systole/resources"
 )
 
@@ -471,6 +473,34 @@ func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
 		if got := c.world.where("vip"); !slices.Equal(got, []string{"a"}) || c.world.count("stop vip a") != 0 {
 			t.Errorf("vip is on %v, calls %v", got, c.world.calls)
 		}
+	})
+}
+
+// They can still meet by TCP. If that counted as contact, they would part and meet for ever, and nobody would fence.
+func TestPairWithoutUDPFromOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		c.switches()
+		c.net.Impair(a.addr(), fabric.NoDatagramsOut)
+		c.until("one is alone", func() bool { return a.store.OnlyVoter() || b.store.OnlyVoter() })
+	})
+}
+
+func TestPairGoesOnAlthoughTheLogCallsItLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		c.net.SetFaults(fabric.Faults{Delay: time.Millisecond}) // the DC's correction does not arrive any more
+		lost := command.NodeUpdate{Node: "b", NodeID: "2", Standing: command.Standing{Expected: true, Unproven: true}}
+		if _, err := a.store.Propose(t.Context(), lost.Entries(a.gateway.entry(""))[0]); err != nil {
+			t.Fatal(err)
+		}
+		c.sever()
+		a.powerOff()
+		c.runsOn("vip", "b")
+		if err := b.confirm("a"); err != nil {
+			t.Fatal(err)
+		}
+		c.runsOn("db", "b")
 	})
 }
 

@@ -103,6 +103,13 @@ func (e *Ear) Hear(now time.Duration, p Pulse) {
 	}
 }
 
+// Learn takes a pulse that has come in a meeting. It is no contact: that needs datagrams, as the leases do.
+func (e *Ear) Learn(now time.Duration, p Pulse) {
+	if e.other = now; e.Last.before(p.Stamp) {
+		e.Last = p
+	}
+}
+
 // Overhear notes any other datagram of the peer. incarnation is that of a beat, else 0.
 func (e *Ear) Overhear(now time.Duration, incarnation uint64) {
 	if e.other = now; e.plain == 0 && (e.Last.Seq == 0 || incarnation > e.Last.Incarnation) {

@@ -144,7 +144,7 @@ func (s State) After(f Facts) State {
 		return s
 	case f.Seat == NoPair:
 		return Unpaired
-	case f.Seat == OnlyVoter && f.peerIs(Alone) && f.Superseded:
+	case f.Seat == OnlyVoter && f.peerIs(Alone) && f.Superseded && f.Without != NewerProof:
 		return Overruled
 	case f.Seat == OnlyVoter:
 		return Alone
@@ -196,7 +196,7 @@ func meeting(f Facts) State {
 	switch {
 	case f.Contact != InTouch || f.Talk == Unreached:
 		return Waiting
-	case f.Talk != Settled && f.Without != SettleFirst, f.Armed && f.Peer == Alone:
+	case f.Talk != Settled, f.Armed && f.Peer == Alone:
 		return Meeting
 	}
 	return f.home()
@@ -254,4 +254,5 @@ const (
 	AskTheWire        // P7
 	SettleFirst       // P8
 	ProbeAgain        // P9
+	NewerProof        // P10
 )

@@ -62,7 +62,9 @@ func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 		}
 	}
 	if p.dirty() {
-		c, _ = command.Apply(c, command.ForgetAll(command.NodeID(c, p.cfg.Name), p.entry("")))
+		for _, e := range p.forgetting(c) {
+			c, _ = command.Apply(c, e)
+		}
 	}
 	p.change(func() { p.scope = scope })
 	_, term := p.cfg.Right.DC()
@@ -72,7 +74,7 @@ func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 
 // beforeEntry makes this machine dirty before its branch takes something that the log will lack.
 func (p *Partner) beforeEntry(e command.Entry) error {
-	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold {
+	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold || p.cfg.Without == pair.ProbeAgain {
 		return nil
 	}
 	p.writing <- struct{}{}
@@ -128,6 +130,16 @@ func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 	return all
 }
 
+// forgetting returns the entries that delete this machine's history. That of a lost node cannot be deleted, and no DC would
+// record that this one is back while it is dirty. So it says that itself.
+func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
+	id := command.NodeID(c, p.cfg.Name)
+	if r := command.RecordOf(c, p.cfg.Name); !r.Online && !r.Silent() {
+		entries = command.NodeUpdate{Node: p.cfg.Name, NodeID: id, Standing: command.Standing{Online: true, Expected: true}}.Entries(p.entry(""))
+	}
+	return append(entries, command.ForgetAll(id, p.entry("")))
+}
+
 // forget has the log forget this machine's history, so that the next DC probes everything here.
 func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 	p.insist(ctx, "telling the log what has changed here", func() error {
@@ -137,11 +149,13 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 			return err
 		}
 		c, _, err := p.cfg.Store.Tail()
-		if err == nil {
-			err = p.cfg.Commit(ctx, command.ForgetAll(command.NodeID(c, p.cfg.Name), p.entry("")))
-		}
 		if err != nil {
 			return err
+		}
+		for _, e := range p.forgetting(c) {
+			if err := p.cfg.Commit(ctx, e); err != nil {
+				return err
+			}
 		}
 		p.writing <- struct{}{}
 		defer func() { <-p.writing }()

@@ -52,7 +52,7 @@ func (p *Partner) exclusive() []*executor.Active {
 
 // Answer answers the peer's request to meet.
 func (p *Partner) Answer(from string, theirs Side) (Side, error) {
-	p.hear(from, theirs.Pulse)
+	p.hear(from, theirs.Pulse, (*pair.Ear).Learn)
 	return p.side()
 }
 
@@ -86,7 +86,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 		p.cfg.Log.Debug("the peer could not be met", "err", err)
 		return pair.Unreached
 	}
-	p.hear(peer, theirs.Pulse)
+	p.hear(peer, theirs.Pulse, (*pair.Ear).Learn)
 	twice := slices.DeleteFunc(p.exclusive(), func(a *executor.Active) bool { return !slices.Contains(theirs.Runs, a.ID) })
 	switch its := theirs.Pulse; {
 	case mine.Pulse.State != pair.Meeting || its.State.Apart() || its.State == pair.Proven:
@@ -94,7 +94,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 		if p.cfg.Executor.StopAll(ctx, peer+" has gone on alone") == nil {
 			return pair.Settled
 		}
-	case len(twice) == 0:
+	case len(twice) == 0, p.cfg.Without == pair.SettleFirst:
 		return pair.Settled
 	case its.State != pair.Meeting || !pair.First(p.cfg.Name, mine.Pulse.Weight, peer, its.Weight):
 		p.stop(ctx, twice, peer)

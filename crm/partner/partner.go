@@ -168,13 +168,13 @@ func (p *Partner) Hear(from string, payload []byte) {
 		p.cfg.Log.Debug("a pulse could not be read", "from", from, "err", err)
 		return
 	}
-	p.hear(from, pulse)
+	p.hear(from, pulse, (*pair.Ear).Hear)
 }
 
 // unanswered is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
 const unanswered = 3
 
-func (p *Partner) hear(from string, pulse pair.Pulse) {
+func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.Duration, pair.Pulse)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.facts.Seat == pair.NoPair && from != "" {
@@ -184,7 +184,7 @@ func (p *Partner) hear(from string, pulse pair.Pulse) {
 		return
 	}
 	was := p.ear.Last.State
-	p.ear.Hear(p.cfg.Clock(), pulse)
+	take(&p.ear, p.cfg.Clock(), pulse)
 	is := p.ear.Last.State
 	p.announce = p.announce || was != is && (was == pair.Meeting || was == pair.Overruled)
 	hurried := p.ear.Last.Seq >= p.sent.Echo.Seq+unanswered
@@ -221,7 +221,7 @@ func (p *Partner) MayPlan() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	dirty := p.marks.Dirty || p.ear.Last.Dirty && p.facts.Seat == pair.Voter && p.ear.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
-	return !p.state.Secluded() && (!dirty || p.cfg.Without == pair.ProbeAgain)
+	return !p.state.Secluded() && !dirty
 }
 
 // Resigned says whether a node is the peer, and has given its vote back.
