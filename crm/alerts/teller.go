@@ -54,8 +54,10 @@ type Teller struct {
 	// Began says whether a CIB knows this run of the daemon: what is older is history, not news.
 	Began func(*cib.CIB) bool
 	// DC says whether this node is the DC.
-	DC  func() bool
-	Log *slog.Logger
+	DC func() bool
+	// Known returns the CIB whose alerts get the news of a pair before the cluster knows this run; may be nil.
+	Known func() *cib.CIB
+	Log   *slog.Logger
 
 	mu    sync.Mutex
 	inbox []news
@@ -145,6 +147,9 @@ func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
 		events = Between(before, n.cib, now)
 	}
 	if t.last == nil {
+		if n.event.Kind == Pair && t.Known != nil {
+			t.tell(ctx, Targets(t.Known().Configuration(), now), n.event, func(Target) bool { return true })
+		}
 		return
 	}
 	dc := t.DC()

@@ -206,6 +206,7 @@ func TestPairWaitsWithoutProof(t *testing.T) {
 func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t)
+		c.configure("configuration", `<alerts><alert id="mail" path="/bin/mail"/></alerts>`)
 		a.powerOff()
 		c.runsOn("db", "b")
 		if err := b.leaveNote("later"); err != nil {
@@ -216,6 +217,13 @@ func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
 		c.stays("db")
 		if c.world.count("fence b") != 0 {
 			t.Error("a machine that has just booted has fenced its peer")
+		}
+		if s, err := a.Backend().Status(t.Context()); err != nil || len(s.Nodes) != 2 || s.Pair.State != "waiting" {
+			t.Errorf("its status is %+v, %v", s, err)
+		}
+		var told string
+		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not been together with b since it booted") {
+			t.Errorf("it has told nobody that it waits:\n%s", told)
 		}
 		a.powerOff()
 		b.start(nil)
@@ -606,5 +614,21 @@ func TestPairInMaintenanceFencesNobody(t *testing.T) {
 		if c.world.count("fence a")+c.world.count("fence b") > 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
+	})
+}
+
+// Both machines could cut each other off from a disk, and both would live on.
+func TestPairTakesNoStorageFencingForProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t)
+		ctx := api.WithPeer(t.Context(), api.Peer{User: "root"})
+		provides := `<primitive id="power"><meta_attributes id="p-m"><nvpair id="p-p" name="provides" value="unfencing"/></meta_attributes></primitive>`
+		if r, err := a.Backend().Propose(ctx, api.Proposal{Operations: []api.CIBOperation{{Op: "modify", Section: "resources", XML: provides}}}); err != nil || r.Code != 0 {
+			t.Fatal(r, err)
+		}
+		time.Sleep(5 * time.Second)
+		c.runsOn("db", "a")
+		a.powerOff()
+		c.stays("db")
 	})
 }

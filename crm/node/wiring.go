@@ -64,6 +64,7 @@ func New(cfg Config) (*Node, error) {
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
+		t.Known = func() *cib.CIB { return n.partner.Known(st.Snapshot()).CIB }
 		t.DC = func() bool { return st.DC().Active }
 	}
 	n.connect(recorder, forDriver, marks)

@@ -33,6 +33,7 @@ var metaAttributes = []resources.Parameter{
 	simulated(span("remote-connect-timeout", "60s", "How long the connection to a guest node may take")),
 	simulated(text("remote-node", "", "Name of the guest node that the resource is")),
 	simulated(number("remote-port", "3121", "Port of the guest node")),
+	text("provides", "", "unfencing for a fence device that only cuts nodes off from shared disks, and must let them in again before they run anything"),
 	text("requires", "", "What must be before the resource may start: nothing, quorum, fencing (the default where fencing is on) or unfencing"),
 	text("resource-stickiness", "0", "How much the resource likes to stay where it is; the default is 1 for clones"),
 	choice("target-role", "Started", "What the resource should be", "Started", "Stopped", "Promoted", "Unpromoted"),

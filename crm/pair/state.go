@@ -124,6 +124,9 @@ type Facts struct {
 // peerIs says whether the peer is heard to be in a state.
 func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s }
 
+// Forsaken says that the peer has had its time to boot, and is not heard.
+func (f Facts) Forsaken() bool { return f.Idle && f.Contact == Silent }
+
 // mayTake is rule P7.
 func (f Facts) mayTake() bool {
 	return f.Takeover > Nothing && f.Contact == Silent && f.TieBreaker == Answered && (f.Addresses == Unanswered || f.Without == AskTheWire)
@@ -219,7 +222,7 @@ func (s State) Duties(f Facts) Duties {
 	d := Duties{Arm: s.arms(f), Meet: (s.Apart() || s == Meeting) && f.Contact == InTouch}
 	d.Ignore = f.Armed || s.Secluded() || s == Alone || s == Newcomer && f.Seat == Voter
 	d.Hold = f.Takeover > Nothing && (s == Together || s.Secluded())
-	d.Look = s.Apart() || s == Newcomer && f.Idle && f.Takeover > Nothing && f.Contact == Silent
+	d.Look = s.Apart() || s == Newcomer && f.Forsaken() && f.Takeover > Nothing
 	d.Fence = s.Apart() && s != Isolated && f.Fencing && f.Due && f.TieBreaker != Unasked && (f.Armed || f.Without == ArmedFences)
 	return d
 }

@@ -202,6 +202,14 @@ func (p *Partner) Overhear(from string, incarnation uint64) {
 	}
 }
 
+// Known returns a snapshot of this node with the newest CIB that it knows of, for people: a machine that has booted alone has applied nothing.
+func (p *Partner) Known(snap store.Snapshot) store.Snapshot {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	snap.CIB = p.view(snap)
+	return snap
+}
+
 // State returns the present state.
 func (p *Partner) State() pair.State {
 	p.mu.Lock()

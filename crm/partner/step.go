@@ -63,7 +63,7 @@ func (p *Partner) step() time.Duration {
 	duties := state.Duties(f)
 
 	p.mu.Lock()
-	before := p.duties
+	before, waited := p.duties, p.facts.Forsaken()
 	p.state, p.facts, p.duties, p.wanted = state, f, duties, duties.Arm
 	p.marks.Armed = p.marks.Armed || duties.Arm
 	if state != was {
@@ -82,6 +82,9 @@ func (p *Partner) step() time.Duration {
 
 	if seat != pair.NoPair || ear.Last.State != pair.Unpaired && ear.Silence(now) < t.Beat { // a peer that has not heard of a third node yet must not miss this one
 		p.pulse(peer, pair.Pulse{State: state, Weight: p.weight, Dirty: p.dirty(), Since: marks.Since, Echo: ear.Last.Stamp})
+	}
+	if state == pair.Newcomer && f.Forsaken() && !waited {
+		p.cfg.Tell(report)
 	}
 	switch {
 	case state != was:
@@ -151,7 +154,7 @@ func (p *Partner) gather(now time.Duration, f *pair.Facts, ear pair.Ear, marks M
 		p.weight = weigh(p.cfg.Executor.Active())
 		return grace
 	}
-	dead := p.cfg.Fabric.Peer(peer).AllSilent(time.Now().Add(-t.DetectWithin)) || n.sight.tieBreaker == pair.Answered && n.sight.vacant
+	dead := p.cfg.Fabric.Peer(peer).AllSilent(time.Now().Add(-t.DetectWithin)) && n.sight.addresses == pair.Unanswered || n.sight.tieBreaker == pair.Answered && n.sight.vacant
 	f.Due = now-p.parted >= s.Wait(pair.Race{First: pair.First(p.cfg.Name, p.weight, peer, ear.Last.Weight), Dead: dead, Contact: f.Contact}, t)
 	return grace
 }
