@@ -16,6 +16,7 @@ type act struct {
 	name     string
 	weight   int
 	do       func(*admin, context.Context) (string, error)
+	pairs    bool          // it applies only to them
 	patience time.Duration // actPatience if 0
 }
 
@@ -41,6 +42,7 @@ var acts = []act{
 	{name: "put an old CIB back", weight: 3, do: putBack},
 	{name: "reload all daemons", weight: 1, do: reloadAll},
 	{name: "change detect-within", weight: 3, do: retime},
+	{name: "confirm", weight: 6, do: confirm, pairs: true},
 }
 
 // lookAround reads all status information. It must change nothing.
@@ -86,7 +88,7 @@ func (a *admin) history(ctx context.Context, verb api.ResourceVerb) (string, err
 		r.Resource = s.id
 	}
 	if a.rng.IntN(2) > 0 {
-		r.Node = some(a, a.c.names)
+		r.Node = some(a, a.c.names())
 	}
 	ctx, cancel := d.while(root(ctx))
 	defer cancel()
@@ -106,7 +108,7 @@ func reloadAll(a *admin, ctx context.Context) (string, error) {
 // retime changes detect-within on one node and restarts its daemon, which then uses it.
 // It does nothing until all nodes are upgraded (docs/safety.md).
 func retime(a *admin, ctx context.Context) (string, error) {
-	m := a.c.machines[some(a, a.c.names)]
+	m := a.c.machines[some(a, a.c.names())]
 	d := some(a, []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second})
 	t, err := lease.Derive(d)
 	if err != nil || a.c.mixed() {

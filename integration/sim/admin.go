@@ -34,6 +34,9 @@ func (a *admin) work(ctx context.Context) {
 	weights := make([]int, len(acts))
 	for i, act := range acts {
 		weights[i] = act.weight * a.rng.IntN(3) // the seed decides which acts are frequent
+		if act.pairs && !a.c.paired() {
+			weights[i] = 0
+		}
 		total += weights[i]
 	}
 	for total > 0 && sleep(ctx, time.Duration(100+a.rng.IntN(3000))*time.Millisecond) && !a.c.failed() {
@@ -162,15 +165,11 @@ func (a *admin) fresh(k kind) string {
 	return fmt.Sprintf("%s-%d", param[k], a.number)
 }
 
-// putInOrder puts the configuration in order after the last fault: removed nodes join again, all resources
+// putInOrder puts the configuration in order after the last fault: all resources
 // of the beginning exist, with the addresses and disks they have now, and old failures are
 // cleaned up. It tries until the cluster has accepted it.
 func (a *admin) putInOrder(ctx context.Context) bool {
 	for end := time.Now().Add(convergeWithin / 2); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if out, err := takeBack(a, ctx); out != "" {
-			a.c.trace.add("", "administrator: %s joins again: %v", out, err)
-			continue
-		}
 		err := a.edit(ctx, func(root *cib.Element) *cib.Element {
 			c, err := cib.FromRoot(root)
 			if err != nil {

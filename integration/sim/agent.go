@@ -40,7 +40,7 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	began := time.Now()
 	if takes && !wait(ctx, took) {
-		if a.dead.Load() && kind(op.Agent.Type) != address && took < time.Hour {
+		if a.dead.Load() && kindOf(op.Agent.Type) != address && took < time.Hour {
 			a.outlive(ctx, op, boot, took-time.Since(began))
 		}
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric, Reason: "too slow"}
@@ -83,7 +83,7 @@ func (a agent) device(op resources.Op) resources.Result {
 
 // do performs an operation: it changes the world. The caller holds the world's lock.
 func (a agent) do(op resources.Op, failed bool) resources.Code {
-	w, m, k := a.w, a.m, kind(op.Agent.Type)
+	w, m, k := a.w, a.m, kindOf(op.Agent.Type)
 	t := thing{k, op.Params[param[k]]}
 	u := use{rsc: op.Instance, params: op.Params}
 	if t.name == "" || t.name == typo { // nothing of that kind can be in use

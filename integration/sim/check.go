@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/lease"
 	"systole/crm/options"
+	"systole/crm/store"
 )
 
 // watch checks the rules that concern whole machines, every millisecond: there is at most one DC lease, a
@@ -20,28 +21,33 @@ func (c *cluster) watch(ctx context.Context) {
 	reached := make(map[*daemon]uint64) // the index checked last
 	var newest uint64                   // the newest term with a DC
 	alone := make(map[*daemon]duty)
+	claimed := make(map[thing]time.Time)
 	var text []byte // of the CIB looked at last
 	for ctx.Err() == nil && !c.failed() {
+		c.watchPair(claimed)
 		var leased *machine
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			m := c.machines[n]
 			d := m.up()
 			if d == nil {
 				continue
 			}
 			st := d.Store()
-			if dc := st.DC(); dc.Active && dc.Term > newest {
+			if dc := st.DC(); dc.Active && !dc.Apart && dc.Term > newest {
 				newest = dc.Term
-				c.register.read(ctx, 50, st) // a new DC must know all acknowledged writes
+				c.register.read(ctx, 50, d) // a new DC must know all acknowledged writes
 			}
 			if m.leads() {
 				// Ask the first again: in a hand-over its lease may have ended just now.
-				if leased != nil && leased.leads() {
+				if leased != nil && leased.leads() && !c.world.isMisled() {
 					c.fail("%s and %s hold a DC lease at the same time", leased.name, n)
 				}
 				leased = m
 			}
-			snap := st.Snapshot()
+			var snap store.Snapshot
+			if !d.shared(func() { snap = st.Snapshot() }) {
+				continue
+			}
 			if d.Remaining() > 0 {
 				delete(alone, d)
 			} else if a, ok := alone[d]; !ok || a.index != snap.Index {
@@ -52,7 +58,9 @@ func (c *cluster) watch(ctx context.Context) {
 			if reached[d] == snap.Index {
 				continue
 			}
-			reached[d] = snap.Index
+			if reached[d] = snap.Index; c.world.isMisled() {
+				continue
+			}
 			text = snap.CIB.Root().AppendXML(text[:0])
 			h := maphash.Bytes(seed, text)
 			if old, ok := bytes[snap.Index]; ok && old != h {
@@ -65,9 +73,9 @@ func (c *cluster) watch(ctx context.Context) {
 }
 
 // leads says whether the machine's daemon has a DC lease now.
-func (m *machine) leads() bool {
+func (m *machine) leads() (leads bool) {
 	d := m.up()
-	return d != nil && d.Store().LeaseEnd(d.Store().DC().Term) > m.clock()
+	return d != nil && d.shared(func() { leads = d.Store().LeaseEnd(d.Store().DC().Term) > m.clock() }) && leads
 }
 
 // policyWithin is how long a node without a lease may take to stop its resources: the sum of
@@ -109,11 +117,11 @@ func (c *cluster) converge(ctx context.Context) {
 	began := time.Now()
 	rest := func() bool {
 		dc := c.dc()
-		if dc == nil || !c.served() {
+		if dc == nil || !c.served() || c.paired() && !c.together() {
 			return false
 		}
 		d := dc.up()
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			up := c.machines[n].up()
 			if up == nil || up.Remaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
 				return false
@@ -146,7 +154,7 @@ func (c *cluster) finish(ctx context.Context) {
 		return
 	}
 	if dc := c.dcWithin(10 * time.Second); dc != nil {
-		c.register.read(ctx, 99, dc.up().Store())
+		c.register.read(ctx, 99, dc.up())
 	}
 }
 

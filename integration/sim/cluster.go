@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -21,11 +22,12 @@ import (
 // Options of one run.
 type Options struct {
 	Seed  uint64
-	Nodes int           // 0 draws 3 … 5
+	Nodes int           // 0 draws 3 … 5; 2 is a pair
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
-	Time  time.Duration // of the first phase; 0 is one minute
+	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
 	story  story // happens in place of the faults, the clients and the administrator
+	mode   *mode // of a pair; nil takes one by the seed
 	voters int   // how many nodes vote; 0 is all
 
 	breakM func(*transport.MeshOptions) // breaks a rule of the links
@@ -39,7 +41,7 @@ type Options struct {
 // Report is what happened in one run.
 type Report struct {
 	Nodes    int
-	Fencing  bool
+	Mode     string
 	Faults   int
 	Counts   map[string]int
 	Problems []string // the rules that were broken; the first one matters, later ones may follow from it
@@ -57,10 +59,10 @@ type cluster struct {
 	trace    *trace
 	timing   lease.Timing
 	breaks   func(*store.Config)
-	names    []string
+	roll     atomic.Pointer[[]string] // see names
 	machines map[string]*machine
 	links    int
-	fencing  bool
+	mode
 	services []service
 	register register
 	quiet    atomic.Bool // the clients wait
@@ -71,16 +73,13 @@ type cluster struct {
 
 // Run simulates one seed. It must be called in a testing/synctest bubble.
 func Run(o Options) Report {
-	if o.Time == 0 {
-		o.Time = time.Minute
-	}
 	c := newCluster(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	c.form(ctx)
 	wg.Go(func() { c.watch(ctx) })
 	wg.Go(func() { c.revive(ctx) })
-	faults := 0
+	nodes, faults := len(c.names()), 0
 	if o.story != nil {
 		c.tell(ctx, o.story)
 	} else if faults = c.underFaults(ctx, &wg); o.only == nil {
@@ -89,7 +88,7 @@ func Run(o Options) Report {
 	cancel()
 	wg.Wait()
 	c.close()
-	return Report{Nodes: len(c.names), Fencing: c.fencing, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+	return Report{Nodes: nodes, Mode: c.mode.String(), Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
 }
 
 // underFaults is the first part of a usual run: faults, clients and the administrator, and then peace. It returns the number of faults.
@@ -105,6 +104,7 @@ func (c *cluster) underFaults(ctx context.Context, wg *sync.WaitGroup) int {
 	faults := c.injectFaults(ctx)
 	rest()
 	c.heal(ctx)
+	c.reunite()
 	if !c.failed() && a.putInOrder(ctx) {
 		c.converge(ctx)
 	}
@@ -130,7 +130,7 @@ func newCluster(o Options) *cluster {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x5157))
 	c := &cluster{
 		opts: o, rng: rng, born: time.Now(), net: fabric.New(o.Seed), timing: lease.Default(), breaks: o.breaks,
-		machines: make(map[string]*machine), fencing: rng.IntN(2) == 0,
+		machines: make(map[string]*machine), mode: mode{fencing: rng.IntN(2) == 0},
 	}
 	if o.timing != nil {
 		o.timing(&c.timing)
@@ -147,26 +147,39 @@ func newCluster(o Options) *cluster {
 	if n == 0 {
 		n = 3 + rng.IntN(3)
 	}
+	var names []string
 	for i := range n {
-		c.names = append(c.names, string(rune('a'+i)))
+		names = append(names, string(rune('a'+i)))
 	}
-	for _, name := range append(slices.Clone(c.names), spare) {
+	c.roll.Store(&names)
+	all := append(slices.Clone(names), spare)
+	if c.paired() {
+		c.mode, all = *cmp.Or(o.mode, &modes[o.Seed/3%uint64(len(modes))]), append(all, third)
+		c.opts.Time = cmp.Or(o.Time, 30*time.Second)
+		c.world.takeover = c.takeover
+		c.world.note("seeds with a pair")
+	}
+	c.opts.Time = cmp.Or(c.opts.Time, time.Minute)
+	for _, name := range all {
 		m := &machine{c: c, name: name, member: name, rate: 0.91 + 0.18*rng.Float64(), disk: store.NewMemory(), disks: 1, timing: c.timing, copies: make(map[thing]bool), orphans: make(map[string]*orphan)}
 		m.guard = &kernelGuard{w: c.world, m: m}
 		m.guard.timer = time.AfterFunc(time.Hour, m.guard.fall)
 		c.machines[name] = m
 	}
-	c.services = firstServices(c.fencing, rng.IntN)
+	c.services = firstServices(c.fencing, c.paired(), rng.IntN)
 	if c.links = o.Links; c.links == 0 {
 		c.links = 1 + rng.IntN(3)/2
 	}
 	if c.links > 1 {
 		c.world.note("seeds with two links")
-	} else if o.story == nil { // the previous release has one link
+	} else if o.story == nil && !c.paired() { // the previous release has one link, and no pairs
 		c.released()
 	}
 	return c
 }
+
+// names returns the members of the cluster. The caller must not change the list.
+func (c *cluster) names() []string { return *c.roll.Load() }
 
 // fail records that a rule was broken.
 func (c *cluster) fail(format string, args ...any) {
@@ -187,7 +200,7 @@ func (c *cluster) failed() bool {
 
 // form boots the machines and makes them members.
 func (c *cluster) form(ctx context.Context) {
-	for i, n := range c.names {
+	for i, n := range c.names() {
 		m := c.machines[n]
 		if i == 0 {
 			m.powerOn(c.firstCIB())
@@ -216,10 +229,10 @@ func (c *cluster) form(ctx context.Context) {
 	}
 }
 
-// dc returns the machine whose daemon is the DC, or nil.
+// dc returns the machine whose daemon is the DC of the shared log, or nil.
 func (c *cluster) dc() *machine {
-	for _, n := range c.names {
-		if d := c.machines[n].up(); d != nil && d.Store().DC().Active {
+	for _, n := range c.names() {
+		if d := c.machines[n].up(); d != nil && d.isDC() {
 			return c.machines[n]
 		}
 	}
@@ -251,7 +264,7 @@ func (c *cluster) served() bool {
 
 func (c *cluster) describe() string {
 	var b strings.Builder
-	for _, n := range c.names {
+	for _, n := range c.names() {
 		m := c.machines[n]
 		d := m.up()
 		if d == nil {
@@ -259,6 +272,9 @@ func (c *cluster) describe() string {
 			continue
 		}
 		dc, st, ctl := d.Store().DC(), d.Store().Stats(), d.Controller()
+		if r, paired := d.Pair(); paired {
+			fmt.Fprintf(&b, "\n  %s: %v, %+v", n, r.State, r.Facts)
+		}
 		fmt.Fprintf(&b, "\n  %s: %s term %d, DC %v, index %d, lease %v, controller %v, in flight %v, waits for %v", n, st.State, st.Term, dc.Active, st.Applied, d.Remaining(), ctl.State, ctl.Pending(), ctl.Waiting)
 	}
 	for _, s := range c.services {

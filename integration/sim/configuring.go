@@ -41,7 +41,7 @@ func move(a *admin, ctx context.Context) (string, error) {
 	if s.id == "" {
 		return "", err
 	}
-	to := some(a, a.c.names)
+	to := some(a, a.c.names())
 	return s.id + " to " + to, a.edit(ctx, func(root *cib.Element) *cib.Element {
 		root, _ = change.Clear(root, change.Cleared{Resource: s.id, AnyPrefer: true})
 		return change.Prefer(root, change.Location{Resource: s.id, Node: to})
@@ -65,7 +65,7 @@ func online(a *admin, ctx context.Context) (string, error) { return a.nodeAttr(c
 
 // nodeAttr sets a permanent attribute of some node.
 func (a *admin) nodeAttr(ctx context.Context, name, value string) (string, error) {
-	node := some(a, a.c.names)
+	node := some(a, a.c.names())
 	return fmt.Sprintf("%s of %s is %s", name, node, value), a.edit(ctx, func(root *cib.Element) *cib.Element {
 		n := change.Node(root, node)
 		if n == nil {

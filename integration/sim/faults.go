@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/pair"
 	"systole/integration/sim/fabric"
 )
 
@@ -44,6 +45,10 @@ const (
 	allDisks      fault = "all disks broken"
 	cloned        fault = "a copy of a member"
 	stricter      fault = "a stricter policy after the end of a lease"
+	offside       fault = "cut off from the clients"
+	deadCard      fault = "cut off from the peer and the clients"
+	clientsBack   fault = "the clients' network healed"
+	orderly       fault = "orderly reboot"
 )
 
 var faultWeights = []struct {
@@ -53,6 +58,7 @@ var faultWeights = []struct {
 	{powerCut, 4}, {blackout, 1}, {daemonKill, 2}, {longKill, 1}, {quickKill, 4}, {planned, 2}, {isolation, 4}, {oneWay, 4}, {partition, 3}, {healing, 10},
 	{weather, 4}, {hungDisk, 3}, {slowDisk, 2}, {agents, 2}, {devices, 2}, {handOver, 2}, {restartVoters, 4}, {lateAnswer, 2}, {slowVote, 2}, {lostSilence, 3}, {lateOrder, 2}, {lostMove, 2}, {lostSource, 2},
 	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
+	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -60,7 +66,7 @@ func (c *cluster) injectFaults(ctx context.Context) (faults int) {
 	weights := make([]int, len(faultWeights))
 	total := 0
 	for i, d := range faultWeights {
-		if c.opts.only != nil && !c.opts.only(d.fault) || c.links == 1 && (d.fault == oneLink || d.fault == cloned) {
+		if c.opts.only != nil && !c.opts.only(d.fault) || !c.knows(d.fault) {
 			continue
 		}
 		weights[i] = d.weight * c.rng.IntN(3) // the seed decides which faults are frequent
@@ -85,6 +91,21 @@ func (c *cluster) injectFaults(ctx context.Context) (faults int) {
 	return faults
 }
 
+// knows says whether a fault can happen to this cluster.
+func (c *cluster) knows(f fault) bool {
+	switch f {
+	case oneLink:
+		return c.links > 1
+	case cloned: // a copy hears no peer, so it would take what it may without proof
+		return c.links > 1 && c.takeover == pair.Nothing
+	case offside, deadCard, clientsBack, orderly:
+		return c.paired()
+	case restartVoters, lateAnswer, slowVote, lateOrder, stricter:
+		return !c.paired()
+	}
+	return true
+}
+
 // inject makes one fault happen. It returns false if the fault does not apply now.
 func (c *cluster) inject(ctx context.Context, f fault) bool {
 	up := c.upNames()
@@ -95,7 +116,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 	if dc := c.dc(); dc != nil && c.rng.IntN(3) == 0 {
 		victim = dc
 	}
-	other := c.machines[c.names[c.rng.IntN(len(c.names))]]
+	other := c.machines[draw(c, c.names())]
 	later := func(most time.Duration) time.Time { return time.Now().Add(time.Duration(c.rng.Int64N(int64(most)))) }
 	c.trace.add(victim.name, "fault: %s (%s)", f, other.name)
 	switch f {
@@ -103,7 +124,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim.comeBack(later(8 * time.Second))
 		victim.powerOff()
 	case blackout:
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			m := c.machines[n]
 			m.comeBack(later(4 * time.Second))
 			m.powerOff()
@@ -112,7 +133,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim.comeBack(later(4 * time.Second))
 		victim.kill()
 	case longKill:
-		if len(up) < len(c.names) { // the others must have a quorum to take over
+		if len(up) < len(c.names()) { // the others must have a quorum to take over
 			return false
 		}
 		victim.comeBack(time.Now().Add(12 * time.Second))
@@ -124,6 +145,16 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		go c.restart(ctx, victim)
 	case isolation:
 		c.net.Isolate(victim.addr())
+	case offside:
+		victim.plug(false)
+	case deadCard:
+		victim.plug(false)
+		c.net.Isolate(victim.addr())
+	case clientsBack:
+		c.plugAll()
+	case orderly:
+		back := later(8 * time.Second)
+		go victim.shutDown(ctx, back)
 	case oneWay:
 		if victim == other {
 			return false
@@ -131,7 +162,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		c.net.Cut(victim.addr(), other.addr())
 	case partition:
 		var left, right []string
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			if c.rng.IntN(2) == 0 {
 				left = append(left, n+":1")
 			} else {
@@ -153,7 +184,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		victim.impair(draw(c, networkDefects), c.anyLink())
 	case allDisks:
 		d := draw(c, diskDefects)
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			c.machines[n].impair(d, fabric.AllLinks)
 		}
 		time.Sleep(time.Duration(c.rng.IntN(4000)) * time.Millisecond)
@@ -293,17 +324,17 @@ func (c *cluster) part(m *machine, from []*machine) {
 // dc is nil unless all machines are up.
 func (c *cluster) split() (dc *machine, kept, away []*machine) {
 	dc = c.dc()
-	if dc == nil || len(c.upNames()) < len(c.names) {
+	if dc == nil || len(c.upNames()) < len(c.names()) {
 		return nil, nil, nil
 	}
 	c.net.HealAll()
 	c.repair()
-	order := c.rng.Perm(len(c.names))
+	order := c.rng.Perm(len(c.names()))
 	for _, i := range order {
-		m := c.machines[c.names[i]]
+		m := c.machines[c.names()[i]]
 		switch {
 		case m == dc:
-		case len(kept) < len(c.names)/2:
+		case len(kept) < len(c.names())/2:
 			kept = append(kept, m)
 		default:
 			away = append(away, m)
@@ -353,10 +384,10 @@ func (m *machine) comeBack(at time.Time) {
 // revive switches on machines, and starts daemons, when their time to come back has come.
 func (c *cluster) revive(ctx context.Context) {
 	for ctx.Err() == nil {
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			m := c.machines[n]
 			m.mu.Lock()
-			due := m.daemon == nil && m.ending == 0 && !m.out && !m.due.IsZero() && !time.Now().Before(m.due)
+			due := m.daemon == nil && m.ending == 0 && !m.held && !m.due.IsZero() && !time.Now().Before(m.due)
 			m.mu.Unlock()
 			if due {
 				c.wake(m)
@@ -388,7 +419,7 @@ func (c *cluster) heal(ctx context.Context) {
 	c.world.mu.Lock()
 	c.world.agentFaults, c.world.fence = agentFaults{}, deviceFaults{}
 	c.world.mu.Unlock()
-	for _, n := range c.names {
+	for _, n := range c.names() {
 		m := c.machines[n]
 		if m.nextTiming() != c.timing { // in the end all nodes must have the same
 			m.setTiming(c.timing)
@@ -402,5 +433,5 @@ func (c *cluster) heal(ctx context.Context) {
 
 // upNames returns the machines whose daemon runs.
 func (c *cluster) upNames() []string {
-	return slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return c.machines[n].up() == nil })
+	return slices.DeleteFunc(slices.Clone(c.names()), func(n string) bool { return c.machines[n].up() == nil })
 }

@@ -60,7 +60,8 @@ func (m *machine) spoilDisk() {
 
 // repair ends the defects of all machines.
 func (c *cluster) repair() {
-	for _, n := range c.names {
+	c.plugAll()
+	for _, n := range c.names() {
 		c.machines[n].impair("", fabric.AllLinks)
 	}
 }
@@ -76,18 +77,18 @@ func (c *cluster) reboot(names ...string) {
 // draw returns one of several values at random.
 func draw[T any](c *cluster, of []T) T { return of[c.rng.IntN(len(of))] }
 
-// minority returns as many machines as the cluster can do without. With withDC the first one is the DC; otherwise none is.
+// minority returns as many machines as the cluster can do without; one of a pair. With withDC the first one is the DC; otherwise none is.
 func (c *cluster) minority(withDC bool) (out []*machine) {
 	dc := c.dc()
 	if withDC && dc != nil {
 		out = append(out, dc)
 	}
-	for _, i := range c.rng.Perm(len(c.names)) {
-		if m := c.machines[c.names[i]]; m != dc {
+	for _, i := range c.rng.Perm(len(c.names())) {
+		if m := c.machines[c.names()[i]]; m != dc {
 			out = append(out, m)
 		}
 	}
-	return out[:(len(c.names)-1)/2]
+	return out[:max(1, (len(c.names())-1)/2)]
 }
 
 // onset says when a defect begins.
@@ -107,7 +108,7 @@ func lastingDefects(defect fabric.Defect, withDC bool, when onset) story {
 	return func(c *cluster, ctx context.Context) {
 		victims := c.minority(withDC)
 		if when == atAllBoot || c.mixed() { // that ends the upgrade: a node of the previous release does not say that it hears nobody
-			c.reboot(c.names...)
+			c.reboot(c.names()...)
 		}
 		for i, m := range victims {
 			if when == atBoot {
@@ -172,7 +173,7 @@ func (c *cluster) undisturbed(despite string, do func()) {
 			return
 		case <-time.After(5 * time.Millisecond):
 		}
-		for _, n := range c.names {
+		for _, n := range c.names() {
 			if d := c.machines[n].up(); !c.failed() && (d == nil || d.Remaining() == 0) {
 				c.fail("%s, and %s has lost its lease", despite, n)
 			}

@@ -14,7 +14,7 @@ func TestHalfBroken(t *testing.T) {
 		o.Seed = seed
 		t.Run(name, func(t *testing.T) {
 			if r := bubble(t, o); len(r.Problems) > 0 {
-				t.Errorf("%d nodes, fencing %v:\n%s\n\n%s", r.Nodes, r.Fencing, strings.Join(r.Problems, "\n"), r.Trace)
+				t.Errorf("%d nodes, %s:\n%s\n\n%s", r.Nodes, r.Mode, strings.Join(r.Problems, "\n"), r.Trace)
 			}
 		})
 	}

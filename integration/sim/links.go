@@ -23,7 +23,7 @@ func (m *machine) connect(f *fabric.Node) transport.Fabric {
 		return f
 	}
 	o := transport.MeshOptions{Name: m.member, Own: []string{m.name + ":1", m.name + ":2"}, Peers: map[string][]string{}}
-	for _, n := range c.names {
+	for _, n := range c.names() {
 		o.Peers[n] = []string{n + ":1", n + ":2"}
 	}
 	if b := c.opts.breakM; b != nil {
@@ -60,7 +60,7 @@ func (c *cluster) switchOnCopy(of *machine) *machine {
 // briefCopy runs a copy of a member for some seconds. A copy takes the place of a member that is silent, which is against the
 // assumptions of docs/safety.md. So it runs only while all daemons do, and in a network without cuts.
 func (c *cluster) briefCopy(of *machine) bool {
-	down := func() bool { return len(c.upNames()) < len(c.names) }
+	down := func() bool { return len(c.upNames()) < len(c.names()) }
 	if down() {
 		return false
 	}
@@ -83,7 +83,7 @@ func lastingCopy(withDC bool) story {
 		despite := "a copy of " + of.name + " runs"
 		c.undisturbed(despite, func() {
 			c.mustWork(ctx, despite)
-			if !c.until(10*time.Second, func() bool { return !slices.ContainsFunc(c.names, unaware) }) {
+			if !c.until(10*time.Second, func() bool { return !slices.ContainsFunc(c.names(), unaware) }) {
 				c.fail("%s, and not all nodes have noticed it", despite)
 			}
 		})

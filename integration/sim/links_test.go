@@ -19,7 +19,7 @@ func linked(t *testing.T, seed uint64) *cluster {
 	c := newCluster(Options{Seed: seed, Nodes: 3, Links: 2, breakM: func(o *transport.MeshOptions) {
 		o.Peers["b"], o.Peers["c"] = []string{"b:1"}, []string{"c:1"} // the rest must be announced
 	}})
-	c.services = []service{{"ip", address, "10.0.0.1"}}
+	c.services = []service{{id: "ip", kind: address, of: "10.0.0.1"}}
 	c.fencing = false
 	c.net.SetFaults(fabric.Faults{Delay: 100 * time.Microsecond, Jitter: 100 * time.Microsecond})
 	c.form(t.Context())
@@ -36,7 +36,7 @@ func TestOneLinkOfTwoCostsNoLease(t *testing.T) {
 			term := dc.Store().DC().Term
 			wantStates := func(want string) {
 				t.Helper()
-				for _, from := range c.names {
+				for _, from := range c.names() {
 					m := c.machines[from].up().config.Fabric
 					for _, to := range m.Peers() {
 						var got []string
@@ -52,13 +52,13 @@ func TestOneLinkOfTwoCostsNoLease(t *testing.T) {
 			hold := func(d time.Duration) {
 				t.Helper()
 				if c.until(d, func() bool {
-					return slices.ContainsFunc(c.names, func(n string) bool { return c.machines[n].up().Remaining() <= 0 })
+					return slices.ContainsFunc(c.names(), func(n string) bool { return c.machines[n].up().Remaining() <= 0 })
 				}) {
 					t.Fatalf("seed %d: a lease has ended: %s\n%s", seed, c.describe(), c.trace)
 				}
 			}
 			for round := range 6 {
-				for _, n := range c.names {
+				for _, n := range c.names() {
 					c.machines[n].impair(fabric.Unplugged, fabric.Link(1+round%2))
 				}
 				hold(time.Second)

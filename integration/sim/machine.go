@@ -15,6 +15,7 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/node"
+	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -35,6 +36,10 @@ type machine struct {
 	on      bool
 	boot    int
 	guard   *kernelGuard
+	offside bool // it is cut off from the clients' network
+	starts  int  // how many it has seen
+	stops   int
+	falls   int                // how often it has lost its power, or its guard has silenced an address
 	pdu     bool               // it may use the fencing device
 	copies  map[thing]bool     // databases that run here, promoted or not
 	orphans map[string]*orphan // by the mark of the operation
@@ -45,30 +50,32 @@ type machine struct {
 		note  runNote
 	}
 
-	mu     sync.Mutex // guards what follows; never held while waiting
-	disk   *store.Memory
-	defect fabric.Defect
-	disks  int          // how many it has had
-	out    bool         // it was taken out of the cluster
-	timing lease.Timing // of its next daemon
-	old    bool         // its daemon is of the previous release: see released.go
-	begun  bool         // it has had a daemon
-	daemon *daemon
-	deputy func()    // ends the deputy of the last daemon; nil without one
-	ending int       // how many daemons are about to end
-	over   bool      // the simulation has ended: nobody would end another deputy
-	due    time.Time // when the machine or its daemon comes back; zero means not planned
+	mu       sync.Mutex // guards what follows; never held while waiting
+	disk     *store.Memory
+	defect   fabric.Defect
+	disks    int          // how many it has had
+	held     bool         // the administrator keeps it switched off
+	stranger bool         // its disk is not one of those with which the cluster was formed
+	timing   lease.Timing // of its next daemon
+	old      bool         // its daemon is of the previous release: see released.go
+	begun    bool         // it has had a daemon
+	daemon   *daemon
+	deputy   func()    // ends the deputy of the last daemon; nil without one
+	ending   int       // how many daemons are about to end
+	over     bool      // the simulation has ended: nobody would end another deputy
+	due      time.Time // when the machine or its daemon comes back; zero means not planned
 }
 
 // daemon is one run of systoled.
 type daemon struct {
 	*node.Node
-	fabric *fabric.Node
-	life   context.Context
-	stop   context.CancelFunc
-	ended  chan error
-	config node.Config
-	dead   *atomic.Bool // it was killed; scripts that it started may go on
+	fabric    *fabric.Node
+	life      context.Context
+	stop      context.CancelFunc
+	ended     chan error
+	config    node.Config
+	dismissed *atomic.Bool // it has asked to be ended
+	dead      *atomic.Bool // it was killed; scripts that it started may go on
 }
 
 // while makes the context of a request, which ends when the daemon ends that answers it.
@@ -76,6 +83,26 @@ func (d *daemon) while(ctx context.Context) (context.Context, context.CancelFunc
 	ctx, cancel := context.WithCancel(ctx)
 	ended := context.AfterFunc(d.life, cancel)
 	return ctx, func() { ended(); cancel() }
+}
+
+// isDC says whether the daemon is the DC of the shared log.
+func (d *daemon) isDC() bool {
+	dc := d.Store().DC()
+	return dc.Active && !dc.Apart
+}
+
+// shared calls look, and says whether that has seen the shared log and not the branch of a pair.
+func (d *daemon) shared(look func()) bool {
+	if d.state().Apart() {
+		return false
+	}
+	look()
+	return !d.state().Apart()
+}
+
+func (d *daemon) state() pair.State {
+	r, _ := d.Pair()
+	return r.State
 }
 
 func (m *machine) addr() string { return m.name + ":1" }
@@ -128,6 +155,7 @@ func (m *machine) powerOff() {
 	w := m.c.world
 	w.mu.Lock()
 	m.on, m.guard.open = false, false
+	m.falls++
 	m.guard.timer.Stop()
 	m.pdu, m.copies = false, make(map[thing]bool)
 	for _, on := range w.uses {
@@ -206,17 +234,17 @@ func (m *machine) start(first *cib.CIB) {
 	if c.breaks != nil {
 		c.breaks(&sc)
 	}
-	dead := new(atomic.Bool)
+	dead, dismissed := new(atomic.Bool), new(atomic.Bool)
 	nc := node.Config{
 		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: planner(),
 		Log:      slog.New(&listener{m: m}),
 		Store:    sc,
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
-		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },
-		Fencer:   fencer{c.world}, Guard: m.guard,
+		Harmless: func(a resources.AgentID) bool { return kindOf(a.Type) == address },
+		Fencer:   fencer{c.world}, Guard: m.guard, Wire: wire{m},
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
 		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
-		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause) },
+		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause); dismissed.Store(true) },
 	}
 	if b := c.opts.breakN; b != nil {
 		b(&nc)
@@ -228,7 +256,7 @@ func (m *machine) start(first *cib.CIB) {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, config: nc}
+	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, dismissed: dismissed, config: nc}
 	go func() {
 		err := n.Run(ctx)
 		if d.ended <- err; m.up() == d {
@@ -237,7 +265,7 @@ func (m *machine) start(first *cib.CIB) {
 	}()
 	m.mu.Lock()
 	m.daemon, m.due = d, time.Time{}
-	newcomer := m.disks > 1
+	newcomer := m.stranger
 	m.mu.Unlock()
 	m.spoilDisk()
 	if newcomer { // the first disks were taken in by form
@@ -245,10 +273,14 @@ func (m *machine) start(first *cib.CIB) {
 	}
 }
 
-// died handles a daemon that has ended by itself. Only a failed write is a reason for that.
+// died handles a daemon that has ended by itself. Only a failed write is a reason for that, or a false confirmation.
 func (m *machine) died(err error) {
 	m.c.trace.add(m.name, "the daemon ends: %v", err)
-	if !errors.Is(err, store.ErrCorrupt) && !errors.Is(err, store.ErrFull) {
+	if errors.Is(err, store.ErrDiscarded) && m.c.world.isMisled() {
+		m.mu.Lock()
+		m.stranger = true
+		m.mu.Unlock()
+	} else if !errors.Is(err, store.ErrCorrupt) && !errors.Is(err, store.ErrFull) {
 		m.c.fail("the daemon of %s has ended: %v", m.name, err)
 	}
 	m.comeBack(time.Now().Add(2 * time.Second))

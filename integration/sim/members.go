@@ -2,7 +2,7 @@ package sim
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,31 +11,83 @@ import (
 )
 
 // How the administrator removes machines and joins them again, in the steps of crm/cluster. There
-// are no keys and certificates here: the simulated network refuses a removed node's connections.
+// are no keys and certificates here.
 
-// takeBack looks for a machine that was removed or has left, ends its daemon, deletes its
-// cluster directory and joins it again.
-func takeBack(a *admin, ctx context.Context) (string, error) {
-	for _, n := range a.c.names {
-		if m := a.c.machines[n]; m.isOut() {
-			return n, a.joinAgain(ctx, m)
+// third is the name of the machine that may join a pair.
+const third = "c"
+
+// changeMembers is the story of a cluster that goes from two machines to three and back, or from three to two and back. What runs on
+// the machines that stay must not be touched, and at each size the cluster must survive a power cut. A machine goes by "crm cluster leave",
+// or with forced by "crm cluster remove --force".
+func changeMembers(withDC, forced bool) story {
+	return func(c *cluster, ctx context.Context) {
+		outside := c.machines[third]
+		for range 2 {
+			if c.paired() {
+				c.join(ctx, outside)
+			} else {
+				outside = c.minority(withDC && !forced)[0]
+				c.takeOut(ctx, outside, forced)
+			}
+			if c.calm(ctx); !c.failed() {
+				powerCutOf(withDC)(c, ctx)
+			}
+			c.heal(ctx)
+			if c.calm(ctx); c.failed() {
+				return
+			}
 		}
+		c.world.note("changed between two and three machines")
 	}
-	return "", nil
 }
 
-func (a *admin) joinAgain(ctx context.Context, m *machine) error {
-	if d := m.up(); d != nil {
-		if err := d.Leave(ctx); err != nil {
-			return err
-		}
-		m.end(true)
-	}
+// join starts a machine with an empty disk, and waits until it votes.
+func (c *cluster) join(ctx context.Context, m *machine) {
+	c.trace.add(m.name, "joins the cluster")
+	c.stick(ctx)
+	defer c.untouched(m.name+" joins", c.names()...)()
+	names := append(slices.Clone(c.names()), m.name)
 	m.forgetCluster()
-	a.c.net.Refuse(m.addr(), false)
-	m.setOut(false)
-	m.comeBack(time.Now())
-	return nil
+	c.roll.Store(&names)
+	m.powerOn(nil)
+	if !c.until(worksWithin, func() bool { d := m.up(); return d != nil && d.Store().Voters().Has(m.name) }) {
+		c.fail("%s gets no vote: %s", m.name, c.describe())
+	}
+	c.calm(ctx)
+}
+
+// takeOut removes a machine from the cluster, and switches it off.
+func (c *cluster) takeOut(ctx context.Context, m *machine, forced bool) {
+	c.trace.add(m.name, "is taken out of the cluster, by force: %v", forced)
+	ctx, cancel := context.WithTimeout(ctx, worksWithin)
+	defer cancel()
+	c.stick(ctx)
+	names := slices.DeleteFunc(slices.Clone(c.names()), func(n string) bool { return n == m.name })
+	defer c.unstopped(m.name+" goes", names...)()
+	var err error
+	if d := m.up(); forced {
+		go func() {
+			c.until(worksWithin, func() bool { return d.dismissed.Load() || ctx.Err() != nil })
+			if m.up() == d {
+				m.kill()
+			}
+		}()
+		var release func()
+		if release, err = c.dc().up().Host().Silence(ctx, m.name); err == nil {
+			defer release()
+		}
+	} else if _, err = d.Host().Drain(ctx); err == nil && d.isDC() {
+		err = d.Host().HandOver(ctx)
+	}
+	if err == nil && !c.until(worksWithin, func() bool { dc := c.dc(); return dc != nil && dc != m && dc.up().Host().Remove(ctx, m.name) == nil }) {
+		err = errors.New("no DC removes it")
+	}
+	if err != nil {
+		c.fail("%s cannot be taken out: %v: %s", m.name, err, c.describe())
+	}
+	c.roll.Store(&names)
+	m.powerOff()
+	c.calm(ctx)
 }
 
 // loseDisk cuts the power of a machine that then comes back with an empty disk. It does so with one
@@ -62,50 +114,31 @@ func (a *admin) spareMachine() *machine {
 	if d == nil {
 		return nil
 	}
-	m := a.c.machines[some(a, a.c.names)]
+	m := a.c.machines[some(a, a.c.names())]
 	servers := d.Store().Servers()
 	voters := 0
-	for _, n := range a.c.names {
+	for _, n := range a.c.names() {
 		other := a.c.machines[n]
-		if other == m || other.isOut() {
+		if other == m {
 			continue
 		}
 		up := other.up()
-		if up == nil || up.Store().Snapshot().Index != d.Store().Snapshot().Index || !slices.ContainsFunc(servers, func(s store.Server) bool { return s.ID == other.raftID() && s.Voter }) {
+		if up == nil || up.Store().Snapshot().Index != d.Store().Snapshot().Index || !slices.ContainsFunc(servers, func(s store.Server) bool { return s.ID == up.Store().ID() && s.Voter }) {
 			return nil
 		}
 		voters++
 	}
-	if m.isOut() || voters < 2 {
+	if voters < 2 {
 		return nil
 	}
 	return m
-}
-
-// raftID returns the machine's ID in raft. It changes with the disk.
-func (m *machine) raftID() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return fmt.Sprintf("%s/%d", m.name, m.disks)
 }
 
 // forgetCluster gives a machine an empty disk. Its daemon must not run.
 func (m *machine) forgetCluster() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.disk, m.disks = store.NewMemory(), m.disks+1
-}
-
-func (m *machine) setOut(out bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.out = out
-}
-
-func (m *machine) isOut() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.out
+	m.disk, m.disks, m.stranger = store.NewMemory(), m.disks+1, true
 }
 
 // enter asks the DC to admit the machine until it is a member, as a daemon does that is not in
@@ -116,7 +149,7 @@ func (m *machine) enter(d *daemon) {
 		if slices.ContainsFunc(d.Store().Servers(), func(s store.Server) bool { return s.ID == id }) {
 			return
 		}
-		if dc := m.c.dc(); dc != nil && dc != m && !m.isOut() && m.c.net.Reachable(m.addr(), dc.addr()) && m.c.net.Reachable(dc.addr(), m.addr()) {
+		if dc := m.c.dc(); dc != nil && dc != m && m.c.net.Reachable(m.addr(), dc.addr()) && m.c.net.Reachable(dc.addr(), m.addr()) {
 			if host := dc.up(); host != nil {
 				ctx, cancel := host.while(d.life)
 				err := host.Host().Admit(ctx, administration.Entrant{Name: m.name, Addr: m.addr(), RaftID: id, Protocol: administration.Protocol})

@@ -45,6 +45,11 @@ func TestMutants(t *testing.T) {
 		{name: "a copy's beats count", in: "transport", with: Options{Links: 2, story: lastingCopy(false)}},
 		{name: "a stricter policy is only promised", in: "node", with: Options{story: strictStory}},
 		{name: "a voter leaves with its vote", in: "node", with: Options{Nodes: 5, voters: 3, story: votersLeave}},
+		{name: "a machine that has just booted fences", in: "node", with: pairStories["boots without contact"]},
+		{name: "nobody asks the wire", in: "node", with: pairStories["cut cable"]},
+		{name: "the two meet with what runs twice", in: "node", with: pairStories["two claimants meet"]},
+		{name: "a branch leaves no trace", in: "node", with: pairStories["the active machine returns"]},
+		{name: "both stay alone", in: "node", with: pairStories["false confirmations"]},
 	} {
 		t.Run(m.name, func(t *testing.T) {
 			began := time.Now()

@@ -59,7 +59,7 @@ func (p outageCase) outage(t *testing.T, seed uint64) (time.Duration, string) {
 		}
 	}})
 	defer c.close()
-	c.fencing, c.services = p.fencing, []service{{"ip", address, "10.0.0.1"}}
+	c.fencing, c.services = p.fencing, []service{{id: "ip", kind: address, of: "10.0.0.1"}}
 	for _, m := range c.machines {
 		m.rate, m.old = 1, false
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,6 +53,12 @@ func (r *register) note(client int, call time.Time, a access) {
 
 // linearizable says whether the reads fit the writes. A history that takes more than 20 s to check passes.
 func (r *register) linearizable() (ops int, ok bool) {
+	seen := map[string]bool{}
+	for _, op := range r.ops {
+		seen[op.Output.(access).found] = true
+	}
+	// An uncertain write that nobody has read explains nothing, and each one doubles the search.
+	r.ops = slices.DeleteFunc(r.ops, func(op porcupine.Operation) bool { a := op.Output.(access); return a.maybe && !seen[a.write] })
 	return len(r.ops), porcupine.CheckOperationsTimeout(model, r.ops, 20*time.Second) != porcupine.Illegal
 }
 
@@ -63,10 +70,10 @@ func (c *cluster) client(ctx context.Context, id int) {
 		if c.quiet.Load() {
 			continue
 		}
-		var at *store.Store
-		for _, name := range c.names {
+		var at *daemon
+		for _, name := range c.names() {
 			if d := c.machines[name].up(); d != nil && d.Store().DC().Elected != 0 && (at == nil || rng.IntN(2) == 0) {
-				at = d.Store()
+				at = d
 			}
 		}
 		if at == nil {
@@ -75,19 +82,20 @@ func (c *cluster) client(ctx context.Context, id int) {
 		if rng.IntN(2) == 0 {
 			c.register.read(ctx, id, at)
 		} else {
-			c.register.write(ctx, id, at, fmt.Sprintf("%d-%d", id, n))
+			c.register.write(ctx, id, at.Store(), fmt.Sprintf("%d-%d", id, n))
 		}
 	}
 }
 
 const patience = 500 * time.Millisecond
 
-func (r *register) read(ctx context.Context, id int, at *store.Store) {
+func (r *register) read(ctx context.Context, id int, at *daemon) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	call := time.Now()
-	snap, err := at.Read(ctx)
-	if err != nil {
+	var snap store.Snapshot
+	var err error
+	if !at.shared(func() { snap, err = at.Store().Read(ctx) }) || err != nil {
 		return
 	}
 	a := access{}

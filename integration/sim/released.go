@@ -20,8 +20,8 @@ func (c *cluster) released() {
 		return
 	}
 	c.world.note("seeds with mixed versions")
-	for _, i := range rng.Perm(len(c.names))[:len(c.names)/2] {
-		c.machines[c.names[i]].old = true
+	for _, i := range rng.Perm(len(c.names()))[:len(c.names())/2] {
+		c.machines[c.names()[i]].old = true
 	}
 }
 
@@ -36,7 +36,7 @@ func (m *machine) outdated() (old bool) {
 
 // mixed says whether some machine is not upgraded yet.
 func (c *cluster) mixed() bool {
-	return slices.ContainsFunc(c.names, func(n string) bool {
+	return slices.ContainsFunc(c.names(), func(n string) bool {
 		m := c.machines[n]
 		m.mu.Lock()
 		defer m.mu.Unlock()

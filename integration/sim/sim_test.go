@@ -61,14 +61,14 @@ func TestSim(t *testing.T) {
 				totals["faults"] += r.Faults
 				totals["seeds"]++
 				if len(r.Problems) > 0 {
-					failed[seed] = fmt.Sprintf("%d nodes, fencing %v: %s", r.Nodes, r.Fencing, r.Problems[0])
+					failed[seed] = fmt.Sprintf("%d nodes, %s: %s", r.Nodes, r.Mode, r.Problems[0])
 				}
 				mu.Unlock()
-				if r.Faults < 5 {
+				if r.Faults < 3 {
 					t.Errorf("seed %d: only %d faults", seed, r.Faults)
 				}
 				if len(r.Problems) > 0 {
-					t.Errorf("seed %d, %d nodes, fencing %v:\n%s\n\n%s\n\nrepeat: make sim SEED=%d COUNT=1%s", seed, r.Nodes, r.Fencing,
+					t.Errorf("seed %d, %d nodes, %s:\n%s\n\n%s\n\nrepeat: make sim SEED=%d COUNT=1%s", seed, r.Nodes, r.Mode,
 						strings.Join(r.Problems, "\n"), r.Trace, seed, map[bool]string{true: fmt.Sprintf(" NODES=%d", nodes)}[nodes > 0])
 				}
 			}

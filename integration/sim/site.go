@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,14 +21,26 @@ const (
 	device   kind = "fence_sim"
 )
 
+// realAddress is the agent of a pair's addresses. The product knows by this name that they hold no data.
+const realAddress = "IPaddr2"
+
+// kindOf returns the kind of an agent's resources.
+func kindOf(agent string) kind {
+	if agent == realAddress {
+		return address
+	}
+	return kind(agent)
+}
+
 // param is the name of the parameter that says which address, disk … a resource uses.
 var param = map[kind]string{address: "ip", disk: "dev", database: "data", guest: "image"}
 
 // service is a configured resource.
 type service struct {
-	id   string
-	kind kind
-	of   string // the value of its param
+	id    string
+	kind  kind
+	of    string // the value of its param
+	agent string // the name of the kind if empty
 }
 
 // thing is what only one resource on one machine may use at a time: an address, a disk, the
@@ -39,17 +53,21 @@ type thing struct {
 func (t thing) String() string { return strings.ToLower(string(t.kind)) + " " + t.name }
 
 // firstServices returns the resources with which a cluster begins.
-func firstServices(fencing bool, draw func(int) int) []service {
-	out := []service{{"ip1", address, "10.0.0.1"}, {"ip2", address, "10.0.0.2"}, {"ip3", address, "10.0.0.3"}}
-	out = append(out, service{"fs1", disk, "sda"})
+func firstServices(fencing, paired bool, draw func(int) int) []service {
+	agent := ""
+	if paired {
+		agent = realAddress
+	}
+	out := []service{{"ip1", address, "10.0.0.1", agent}, {"ip2", address, "10.0.0.2", agent}, {"ip3", address, "10.0.0.3", agent}}
+	out = append(out, service{"fs1", disk, "sda", ""})
 	if fencing {
 		switch draw(3) {
 		case 0:
-			out = append(out, service{"fs2", disk, "sdb"})
+			out = append(out, service{"fs2", disk, "sdb", ""})
 		case 1:
-			out = append(out, service{"db1", database, "site"})
+			out = append(out, service{"db1", database, "site", ""})
 		case 2:
-			out = append(out, service{"vm1", guest, "vm1"})
+			out = append(out, service{"vm1", guest, "vm1", ""})
 		}
 	}
 	return out
@@ -68,7 +86,7 @@ func (s service) xml() string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `<primitive id="%[1]s" class="ocf" provider="sim" type="%[2]s">%[3]s<instance_attributes id="%[1]s-instance_attributes"><nvpair id="%[1]s-instance_attributes-%[4]s" name="%[4]s" value="%[5]s"/></instance_attributes><operations>`,
-		s.id, s.kind, meta, param[s.kind], s.of)
+		s.id, cmp.Or(s.agent, string(s.kind)), meta, param[s.kind], s.of)
 	for i, op := range ops {
 		role := ""
 		if op[1] == "4s" {
@@ -102,7 +120,7 @@ func (c *cluster) resources() string {
 	var b strings.Builder
 	b.WriteString(`<resources>`)
 	if c.fencing {
-		b.WriteString(`<primitive id="pdu" class="stonith" type="fence_sim"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(c.names, " ") + `"/></instance_attributes></primitive>`)
+		b.WriteString(`<primitive id="pdu" class="stonith" type="fence_sim"><instance_attributes id="pdu-ia"><nvpair id="pdu-hl" name="pcmk_host_list" value="` + strings.Join(slices.Sorted(maps.Keys(c.machines)), " ") + `"/></instance_attributes></primitive>`)
 	}
 	for _, s := range c.services {
 		b.WriteString(s.xml())
@@ -115,7 +133,7 @@ func (c *cluster) resources() string {
 func (c *cluster) options() string {
 	var b strings.Builder
 	b.WriteString(`<crm_config><cluster_property_set id="o">`)
-	for i, nv := range [][2]string{{"stonith-enabled", fmt.Sprint(c.fencing)}, {"no-quorum-policy", "stop"}, {"start-failure-is-fatal", "false"}, {"dc-deadtime", "2s"}, {"stonith-timeout", "5s"}} {
+	for i, nv := range append([][2]string{{"stonith-enabled", fmt.Sprint(c.fencing)}, {"no-quorum-policy", "stop"}, {"start-failure-is-fatal", "false"}, {"dc-deadtime", "2s"}, {"stonith-timeout", "5s"}}, c.mode.options()...) {
 		fmt.Fprintf(&b, `<nvpair id="o-%d" name="%s" value="%s"/>`, i, nv[0], nv[1])
 	}
 	b.WriteString(`</cluster_property_set></crm_config>`)
@@ -126,7 +144,7 @@ func (c *cluster) options() string {
 func (c *cluster) firstCIB() *cib.CIB {
 	var b strings.Builder
 	b.WriteString(`<cib validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0"><configuration>` + c.options() + `<nodes>`)
-	for i, n := range c.names {
+	for i, n := range c.names() {
 		fmt.Fprintf(&b, `<node id="%d" uname="%s"/>`, i+1, n)
 	}
 	b.WriteString(`</nodes>` + c.resources() + constraints(c.services) + `</configuration><status/></cib>`)
@@ -141,7 +159,7 @@ func (c *cluster) firstCIB() *cib.CIB {
 func configured(c *cib.CIB) []service {
 	var out []service
 	for e := range cib.All(c.Section("resources")) {
-		k := kind(e.Get("type"))
+		k := kindOf(e.Get("type"))
 		if e.Name() != "primitive" || param[k] == "" {
 			continue
 		}

@@ -31,12 +31,17 @@ func (c *cluster) tell(ctx context.Context, s story) {
 func (c *cluster) calm(ctx context.Context) {
 	time.Sleep(4*time.Second + time.Duration(c.rng.IntN(1000))*time.Millisecond)
 	c.converge(ctx)
+	for _, m := range c.machines { // a slow fence device may have planned the boot of one that is on again
+		m.comeBack(time.Time{})
+	}
 }
 
 // anyStory draws the story with which a seed ends.
 func (c *cluster) anyStory() story {
 	withDC := c.rng.IntN(2) == 0
 	switch kind := c.rng.IntN(4); {
+	case c.paired() && (c.links == 1 || kind > 0):
+		return c.anyPairStory(withDC)
 	case c.links > 1 && kind == 0:
 		return brokenLink(draw(c, networkDefects), withDC, c.anyLink())
 	case c.links > 1 && kind == 1:
@@ -49,7 +54,7 @@ func (c *cluster) anyLink() fabric.Link { return fabric.Link(1 + c.rng.IntN(c.li
 
 // votersLeave is the story of a majority of the voters that shut down one after the other. It needs nodes without a vote.
 func votersLeave(c *cluster, ctx context.Context) {
-	for _, n := range c.names[:c.opts.voters/2+1] {
+	for _, n := range c.names()[:c.opts.voters/2+1] {
 		if err := c.machines[n].up().Leave(ctx); err != nil {
 			c.fail("%s cannot shut down: %v", n, err)
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"systole/crm/pair"
 )
 
 // world knows what really runs on which machine, whatever the daemons believe. Only agents,
@@ -15,6 +17,8 @@ type world struct {
 	born  time.Time
 	fail  func(format string, args ...any)
 	trace *trace
+	// takeover is what a pair may run twice while it is not together.
+	takeover pair.Reach
 
 	mu          sync.Mutex
 	rng         *rand.Rand
@@ -24,6 +28,7 @@ type world struct {
 	agentFaults agentFaults
 	fence       deviceFaults
 	count       map[string]int
+	misled      bool // the administrator has confirmed something false, so anything may run twice
 }
 
 // use says which resource uses a thing on one machine.
@@ -78,6 +83,13 @@ func (w *world) arriving(rsc, machine string) bool {
 // exclusive fails the run if a thing, or the resource that uses it, is active on two
 // machines. It is called after every change of the world. The caller holds the lock.
 func (w *world) exclusive(t thing, cause string) {
+	if !w.mayShare(t) {
+		w.single(t, cause)
+	}
+}
+
+// single is exclusive without the exceptions of a pair.
+func (w *world) single(t thing, cause string) {
 	var on []string
 	for name, u := range w.uses[t] {
 		if !w.heard(t, w.machines[name]) {
@@ -102,12 +114,13 @@ func (w *world) start(t thing, m *machine, u use) {
 		return
 	}
 	for other := range w.uses[t] {
-		if o := w.machines[other]; w.heard(t, o) {
+		if o := w.machines[other]; w.heard(t, o) && !w.mayShare(t) {
 			w.fail("%s starts on %s too early: %s is on and still uses %v", u.rsc, m.name, other, t)
 		}
 	}
 	w.trace.add(m.name, "start %s (%v)", u.rsc, t)
 	w.count["starts"]++
+	m.starts++
 	if old := w.last[u.rsc]; old != "" && old != m.name {
 		w.count["moves"]++
 		if w.uses[t][old].rsc != "" {
@@ -133,6 +146,7 @@ func (w *world) stop(t thing, m *machine, rsc string) {
 	if _, used := w.uses[t][m.name]; used {
 		w.trace.add(m.name, "stop %s (%v)", rsc, t)
 		delete(w.uses[t], m.name)
+		m.stops++
 	}
 	for other, on := range w.uses {
 		if u, left := on[m.name]; left && u.rsc == rsc && other.kind == t.kind {
@@ -173,6 +187,11 @@ func (g *kernelGuard) fall() {
 	defer g.w.mu.Unlock()
 	if g.open {
 		g.w.trace.add(g.m.name, "guard falls")
+		for t := range g.w.uses {
+			if t.kind == address && g.w.heard(t, g.m) {
+				g.m.falls++
+			}
+		}
 	}
 	g.open = false
 }
