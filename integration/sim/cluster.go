@@ -22,7 +22,7 @@ import (
 // Options of one run.
 type Options struct {
 	Seed  uint64
-	Nodes int           // 0 draws 3 … 5; 2 is a pair
+	Nodes int           // 0 is 2 for every third seed, and draws 3 … 5 for the others
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
@@ -145,7 +145,9 @@ func newCluster(o Options) *cluster {
 	}
 	n := o.Nodes
 	if n == 0 {
-		n = 3 + rng.IntN(3)
+		if n = 3 + rng.IntN(3); o.Seed%3 == 0 {
+			n = 2
+		}
 	}
 	var names []string
 	for i := range n {

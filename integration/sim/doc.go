@@ -33,7 +33,7 @@
 // fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
 // crash, all within 45 s (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
-// With NODES=2 a seed is a pair (pair.go), with or without fencing, a tie-breaker and each value of two-node-takeover. It also has a network of
+// Every third seed is a pair (pair.go), with or without fencing, a tie-breaker and each value of two-node-takeover. It also has a network of
 // clients from which a machine can be cut off, orderly reboots, and an administrator who confirms what is true. The rules differ in this:
 //
 //   - what two-node-takeover covers may run twice, but not while the two are together, and two machines
@@ -41,7 +41,7 @@
 //   - the DC of a branch is no DC, and its CIB is its own;
 //   - after the last fault the two must be together again before the administrator does anything.
 //
-// Pairs have their own stories (pairstories.go). In one of them a third machine joins and goes again (members.go).
+// Pairs have their own stories (pairstories.go). A cluster of two or three may also change its size (members.go).
 //
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //

@@ -42,6 +42,8 @@ func (c *cluster) anyStory() story {
 	switch kind := c.rng.IntN(4); {
 	case c.paired() && (c.links == 1 || kind > 0):
 		return c.anyPairStory(withDC)
+	case len(c.names()) == 3 && kind == 2 && !c.mixed():
+		return changeMembers(withDC, c.rng.IntN(2) == 0)
 	case c.links > 1 && kind == 0:
 		return brokenLink(draw(c, networkDefects), withDC, c.anyLink())
 	case c.links > 1 && kind == 1:
