@@ -58,10 +58,10 @@ func (c *cluster) switchOnCopy(of *machine) *machine {
 }
 
 // briefCopy runs a copy of a member for some seconds. A copy takes the place of a member that is silent, which is against the
-// assumptions of docs/safety.md. So it runs only while all daemons do, and in a network without cuts.
+// assumptions of docs/safety.md. So it runs only while all daemons do, and in a network without cuts, and never of a machine that is alone.
 func (c *cluster) briefCopy(of *machine) bool {
 	down := func() bool { return len(c.upNames()) < len(c.names()) }
-	if down() {
+	if d := of.up(); down() || d == nil || d.Store().OnlyVoter() {
 		return false
 	}
 	c.net.HealAll()
