@@ -13,6 +13,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/exit"
 	"systole/crm/fencing"
+	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/crm/partner"
 	"systole/crm/transport"
@@ -27,7 +28,12 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 	return partner.New(partner.Config{
 		Name: n.name, Incarnation: n.incarnation, Timing: n.timing, Clock: n.clock, Log: n.log, Store: n.store, Fabric: cfg.Fabric,
 		Right: n.right, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
-		Call: n.gateway.rpc.call,
+		Call: func(ctx context.Context, node, path string, in, out any) error {
+			if _, found := n.heart.checker.check(ctx, node, n.timing.CheckWithin()); found != lease.NoTrouble {
+				return errors.New("full-sized packets do not pass by TCP in both directions")
+			}
+			return n.gateway.rpc.call(ctx, node, path, in, out)
+		},
 		Commit: func(ctx context.Context, e command.Entry) error {
 			if _, err := n.gateway.proposeUntilDone(ctx, e); exit.Of(err) != exit.NoSuch {
 				return err

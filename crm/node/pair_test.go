@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
@@ -630,5 +631,23 @@ func TestPairTakesNoStorageFencingForProof(t *testing.T) {
 		c.runsOn("db", "a")
 		a.powerOff()
 		c.stays("db")
+	})
+}
+
+// The small requests of a meeting pass, but the log does not.
+func TestPairWithAWrongMTU(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t)
+		c.switches()
+		c.net.Impair("b:1", fabric.SmallPackets)
+		large := "x"
+		for range 200 { // entries are compressed
+			large += rand.Text()
+		}
+		if a.leaveNote(large) == nil {
+			t.Fatal("a large change was committed")
+		}
+		a.reaches(pair.Alone)
+		c.stays("db", "a")
 	})
 }

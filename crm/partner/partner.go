@@ -37,7 +37,7 @@ type Config struct {
 	Wire        Wire
 	Marks       Marks
 
-	// Call sends a request to another node. Commit proposes an entry until the log has it.
+	// Call sends a request to another node, and fails unless a log could pass too. Commit proposes an entry until the log has it.
 	Call   func(ctx context.Context, node, path string, in, out any) error
 	Commit func(context.Context, command.Entry) error
 	// Fence runs the fence devices; after a success it calls what [Partner.Witness] has returned.
