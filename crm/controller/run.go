@@ -24,6 +24,8 @@ type run struct {
 	fenceFailed bool
 	// notDue are fencings whose next attempt may not begin yet; see failNotDue.
 	notDue []transition.ActionID
+	// shutdowns wait for the probes of their nodes; see dismiss.
+	shutdowns []*transition.Action
 	// suspects are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
 	suspects []*suspect
 	surveyAt time.Time
@@ -52,6 +54,7 @@ func (c *Controller) walk() {
 			c.sendRecorded(record)
 		}
 	}
+	c.run.shutdowns = slices.DeleteFunc(c.run.shutdowns, c.dismiss)
 	c.failNotDue()
 	c.survey()
 }
@@ -121,14 +124,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 	case transition.TaskFence:
 		c.startFencing(a)
 	case transition.TaskShutdown:
-		if !c.takesOrders(a.Node, a) {
-			return
-		}
-		c.member(a.Node).turn(isToldToLeave)
-		o := c.order(a)
-		o.Shutdown = true
-		c.writeNodes() // expected=down before it goes
-		c.send(o)
+		c.run.shutdowns = append(c.run.shutdowns, a)
 	case transition.TaskClearFailCount:
 		ch := ForgetFailures{Node: a.Node}
 		if a.Resource != nil {
@@ -139,6 +135,28 @@ func (c *Controller) startCluster(a *transition.Action) {
 		c.log(Warn, "the transition has an unknown action: it is skipped", "action", describe(a), "task", a.Task)
 		c.confirm(a.ID, transition.ActionFailed)
 	}
+}
+
+// dismiss tells a node to leave, and returns false while that must wait. A plan does not know what its own probes will find, and
+// a resource that they find on a node that has left could neither be stopped nor started elsewhere.
+func (c *Controller) dismiss(a *transition.Action) (done bool) {
+	probes := func(p transition.Pending) bool {
+		return p.Action.Node == a.Node && p.Action.Task == string(resources.ActionMonitor) && p.Action.Interval() == 0
+	}
+	switch _, aborting := c.run.Aborting(); {
+	case !c.run.Awaits(a.ID) || !c.takesOrders(a.Node, a):
+	case slices.ContainsFunc(c.run.InFlight(), probes):
+		return false
+	case aborting || c.cause != "":
+		c.confirm(a.ID, transition.ActionFailed) // the next plan decides
+	default:
+		c.member(a.Node).turn(isToldToLeave)
+		o := c.order(a)
+		o.Shutdown = true
+		c.writeNodes() // expected=down before it goes
+		c.send(o)
+	}
+	return true
 }
 
 // proposeAction carries out an action that only changes the CIB.

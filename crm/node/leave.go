@@ -167,28 +167,10 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		d.partner.Stay()
 	}
 	d.partner.Resign(ctx)
-	d.awaitProbes(ctx, noDC)
 	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
 	heard, end := unless(ctx, noDC)
 	defer end()
 	return stay, d.awaitOrder(heard)
-}
-
-// awaitProbes waits until the log of a pair knows again what runs here, after a meeting. The DC would not wait for that
-// before it lets this node go.
-func (d *departure) awaitProbes(ctx context.Context, noDC func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, d.timing.Patience)
-	defer cancel()
-	wake.Until(ctx, glance, func() bool {
-		if s := d.partner.State(); s == pair.Unpaired || s.Apart() || noDC() {
-			return true
-		}
-		if !d.partner.MayPlan() {
-			return false
-		}
-		d.gateway.caughtUp(ctx)
-		return len(d.strays.list()) == 0
-	})
 }
 
 // awaitOrder keeps this node's request to leave in the CIB until the DC orders it to. Asking once is not enough: the DC deletes

@@ -150,3 +150,29 @@ func TestLeaveRightAfterARestart(t *testing.T) {
 		c.neverTwice()
 	})
 }
+
+// The first plan after a refresh has both the probes and the shutdown, and takes the resource for stopped.
+func TestLeaveWhileProbesRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growOnline(t, 3)
+		n := c.holder("r1")
+		c.world.change(func() {
+			c.world.during = func(op resources.Op) {
+				if op.IsProbe() {
+					time.Sleep(100 * time.Millisecond)
+				}
+			}
+		})
+		c.planning.Store(int64(100 * time.Millisecond))
+		setOption(t, c.dc(), "cluster-delay", "61s") // the DC plans for this while the next two arrive
+		if _, err := n.Backend().Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceRefresh, Resource: "r1", Force: true}); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		n.powerOff()
+		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 })
+		c.neverTwice()
+	})
+}
