@@ -59,6 +59,11 @@ type Told struct {
 	Resources []string  `json:"resources,omitempty"`
 }
 
+// OwnEntry makes an entry in the name of a node's daemon.
+func OwnEntry(kind Kind, node string, now time.Time) Entry {
+	return Entry{Kind: kind, Time: now, User: "hacluster", Client: "systoled", Origin: node}
+}
+
 // Change is a list of CIB operations, done all or none.
 type Change struct {
 	Ops []Op `json:"ops"`

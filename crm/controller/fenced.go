@@ -48,7 +48,7 @@ func (c *Controller) fenced(e FenceDone) {
 		facts = append(facts, "cause", why)
 	}
 	c.logEvent(Info, "fenced", facts...)
-	if !e.On && (e.Run == 0 || boot(m.incarnation) <= boot(e.Run)) {
+	if !e.On && (e.Run == 0 || Boot(m.incarnation) <= Boot(e.Run)) {
 		m.turn(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)

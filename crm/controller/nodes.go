@@ -154,7 +154,7 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 		s.Promise.Restart = c.restartGrant(cur, m)
 		// After a reboot nothing of what ran before is running. A node that was counted as
 		// lost may have stopped things by itself. Both are probed again.
-		s.Clear = cur.Incarnation != 0 && boot(cur.Incarnation) != boot(m.incarnation)
+		s.Clear = cur.Incarnation != 0 && Boot(cur.Incarnation) != Boot(m.incarnation)
 		s.Restarted = cur.Incarnation != 0 && cur.Incarnation != m.incarnation
 		s.Forget = !s.Clear && (!cur.Online || cur.Unproven) && cur.HasHistory()
 	case m.life == fenced:
@@ -201,9 +201,9 @@ func (c *Controller) othersAway(node string) bool {
 	return false
 }
 
-// boot is the boot of the machine that an incarnation belongs to. Within one boot, a later run of the daemon takes over the
+// Boot is the boot of the machine that an incarnation belongs to. Within one boot, a later run of the daemon takes over the
 // running resources of the earlier one (crm/node: incarnation).
-func boot(incarnation uint64) uint64 { return incarnation >> RestartBits }
+func Boot(incarnation uint64) uint64 { return incarnation >> RestartBits }
 
 // RestartBits is how many of the lowest bits of an incarnation count the daemon's restarts within one boot.
 // The higher bits name the boot.

@@ -309,7 +309,7 @@ const lostQuorum = "; bring back a majority of the voters (crm cluster status li
 
 // entry makes a log entry in the name of the daemon.
 func (g *gateway) entry(kind command.Kind) command.Entry {
-	return command.Entry{Kind: kind, Time: time.Now(), User: "hacluster", Client: "systoled", Origin: g.name}
+	return command.OwnEntry(kind, g.name, time.Now())
 }
 
 // userEntry makes a log entry with the name of the user who asks.

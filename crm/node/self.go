@@ -44,6 +44,6 @@ func (s *self) nextIncarnation(kept right.Kept, sameBoot bool) (uint64, error) {
 	if sameBoot && kept.Incarnation >= recorded {
 		return kept.Incarnation + 1, nil
 	}
-	boot, err := s.store.NumberBoot(max(uint64(max(s.started.UnixMilli(), 0)), recorded>>controller.RestartBits+1))
+	boot, err := s.store.NumberBoot(max(uint64(max(s.started.UnixMilli(), 0)), controller.Boot(recorded)+1))
 	return boot << controller.RestartBits, err
 }

@@ -89,7 +89,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 			constraints = constraints.Append(cib.New("rsc_location", "id", "apart-"+r.ID+"-ban", "rsc", r.Outermost().ID, "role", "Promoted", "node", s.Self, "score", "-INFINITY"))
 		}
 	}
-	stamp := command.Entry{Time: now, User: "hacluster"}
+	stamp := command.OwnEntry("", s.Self, now)
 	change := stamp
 	change.Kind, change.Change = command.KindCIB, &command.Change{Ops: []command.Op{
 		{Kind: cib.OpReplace, Section: "resources", Data: withMeta(c.Section("resources"), meta).String()},

@@ -28,20 +28,18 @@ type Marks struct {
 	Since uint64 // when this machine last went alone
 }
 
-func boot(incarnation uint64) uint64 { return incarnation >> controller.RestartBits }
-
 // ReadMarks reads the marks for a run of the daemon.
 func ReadMarks(s *store.Store, incarnation uint64) (Marks, error) {
 	armed, err1 := s.Note(noteArmed)
 	dirty, err2 := s.Note(noteDirty)
 	since, err3 := s.Note(noteSince)
-	return Marks{armed == boot(incarnation), dirty == boot(incarnation), since}, errors.Join(err1, err2, err3)
+	return Marks{armed == controller.Boot(incarnation), dirty == controller.Boot(incarnation), since}, errors.Join(err1, err2, err3)
 }
 
 // mark writes a note that holds for this boot.
 func (p *Partner) mark(name string, on bool) error {
 	if on {
-		return p.cfg.Store.SetNote(name, boot(p.cfg.Incarnation))
+		return p.cfg.Store.SetNote(name, controller.Boot(p.cfg.Incarnation))
 	}
 	return p.cfg.Store.SetNote(name, 0)
 }

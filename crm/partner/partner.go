@@ -305,5 +305,5 @@ func (p *Partner) report() pair.Report {
 
 // entry makes a log entry in the name of the daemon.
 func (p *Partner) entry(kind command.Kind) command.Entry {
-	return command.Entry{Kind: kind, Time: time.Now(), User: "hacluster", Client: "systoled", Origin: p.cfg.Name}
+	return command.OwnEntry(kind, p.cfg.Name, time.Now())
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/command"
+	"systole/crm/controller"
 	"systole/crm/pair"
 	"systole/crm/wake"
 )
@@ -22,7 +23,7 @@ type proof struct {
 
 // holds says whether the proof is about the newest run of the peer that a pulse or the log has told of.
 func (p *proof) holds(incarnation uint64, without pair.Rule) bool {
-	return p != nil && (boot(incarnation) <= p.boot || without == pair.VoidProof)
+	return p != nil && (controller.Boot(incarnation) <= p.boot || without == pair.VoidProof)
 }
 
 // Needs says whether a node is the peer, and this machine cannot use the log without it.
@@ -42,7 +43,7 @@ func (p *Partner) witness(node string, byHand bool) func(command.Fencing) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	known := boot(max(p.ear.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), node).Incarnation))
+	known := controller.Boot(max(p.ear.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), node).Incarnation))
 	return func(f command.Fencing) { p.change(func() { p.proof = &proof{known, f, byHand} }) }
 }
 
