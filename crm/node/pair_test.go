@@ -651,3 +651,75 @@ func TestPairWithAWrongMTU(t *testing.T) {
 		c.stays("db", "a")
 	})
 }
+
+// Whatever a DC plans, the machine itself refuses what it must not do without its peer.
+func TestPairRefusesOrdersOutOfScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		c.sever()
+		time.Sleep(time.Second)
+		start := resources.Op{Action: resources.ActionStart, Instance: "db", Resource: "db"}
+		for _, order := range []struct {
+			from, to *testNode
+			refused  bool
+		}{{a, a, false}, {b, b, true}, {b, a, true}} {
+			if got := order.to.intake.outOfScope(orderMessage{DC: order.from.name, Op: start}); (got != nil) != order.refused {
+				t.Errorf("an order from %s to %s: %v", order.from.name, order.to.name, got)
+			}
+		}
+	})
+}
+
+// The device answers so late that its target has booted and is in the pair again.
+func TestPairIgnoresWordOfAnEarlierBoot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		succeeded := b.partner.Witness("a")
+		a.powerOff()
+		time.Sleep(time.Second)
+		a.start(nil)
+		c.together()
+		c.runsOn("db", "a")
+		c.sever()
+		succeeded(command.Fencing{At: time.Now()})
+		c.stays("db", "a")
+	})
+}
+
+func TestPairTakesNoWatchdogForProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		for _, n := range []*testNode{a, b} {
+			n.kill()
+			n.watchdog = time.Second
+			n.daemon(nil)
+			time.Sleep(5 * time.Second)
+		}
+		setOption(t, a, "stonith-watchdog-timeout", "5s")
+		noDevice := api.CIBOperation{Op: api.OpDelete, Section: "resources", XML: `<primitive id="power"/>`}
+		if r, err := a.Backend().Propose(t.Context(), api.Proposal{Operations: []api.CIBOperation{noDevice}}); err != nil || r.Code != 0 {
+			t.Fatal(r, err)
+		}
+		c.together()
+		c.runsOn("db", "a")
+		a.powerOff()
+		c.stays("db")
+		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "only a device that cuts the power") {
+			t.Errorf("b says: %s", r.Sentence())
+		}
+	})
+}
+
+func TestPairWitnessFencesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, b := couple(t)
+		b.kill()
+		b.witness = true
+		b.daemon(nil)
+		time.Sleep(5 * time.Second)
+		c.together()
+		c.world.change(func() { c.world.failOn["fence b"] = resources.ErrGeneric })
+		c.sever()
+		c.stays("db", "a")
+	})
+}
