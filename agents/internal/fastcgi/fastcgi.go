@@ -1,6 +1,6 @@
 // Package fastcgi sends a request to a FastCGI server such as php-fpm, and reads the answer. It is a small client for
 // FastCGI 1.0 in the responder role. The agents phpfpm and wordpress use it in their monitors. It must never wait
-// longer than askWithin, and does not repeat a failed request: the caller decides.
+// longer than its operation may, and does not repeat a failed request: the caller decides.
 package fastcgi
 
 import (
@@ -20,9 +20,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"systole/agents/internal/retry"
 )
 
-// askWithin is how long one request may take.
+// askWithin is the least time that a server gets for an answer.
 const askWithin = 10 * time.Second
 
 // maxAnswer is the longest answer, in bytes. A longer one is an error.
@@ -65,7 +67,7 @@ func Address(listen string) (network, addr string) {
 
 // Ask sends a request over a new connection and returns the answer.
 func Ask(ctx context.Context, listen string, q Request) (Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
 	network, addr := Address(listen)
 	var d net.Dialer

@@ -17,10 +17,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"systole/agents/internal/retry"
 )
 
 const (
-	// askWithin bounds one question; the caller asks again.
+	// askWithin is the least time that a server gets for an answer.
 	askWithin = 5 * time.Second
 	// maxBody is how much of an answer is looked at.
 	maxBody = 256 << 10
@@ -28,8 +30,9 @@ const (
 
 // Connect opens and closes a TCP connection.
 func Connect(ctx context.Context, addr string) error {
-	d := net.Dialer{Timeout: askWithin}
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	ctx, cancel := retry.Patient(ctx, askWithin)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
@@ -40,7 +43,7 @@ func Connect(ctx context.Context, addr string) error {
 // status below 400 is an answer; the body must match want. A user and a password
 // in the URL are for the server; no error shows the password.
 func Get(ctx context.Context, page string, want *regexp.Regexp) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
@@ -124,7 +127,7 @@ func assigned(ip netip.Addr) bool {
 // Alive asks a web server for no page at all (RFC 9110, 9.3.7), so no application has to work. Any answer in HTTP will do. A port
 // that speaks TLS hangs up on that question; it answers HEAD with a complaint, which needs no certificate of either side.
 func Alive(ctx context.Context, addr string) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
 	t := &http.Transport{DisableKeepAlives: true}
 	defer t.CloseIdleConnections()
