@@ -32,6 +32,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/fencing"
+	"systole/crm/inspect"
 	"systole/crm/lease"
 	"systole/crm/lvs/directors"
 	"systole/crm/lvs/doctor"
@@ -262,12 +263,19 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		return d.agents.Runs(id).Provider == agents.NativeProvider
 	}}, Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Version(), Backend: d.node.Backend(), Log: report.DaemonLog}, Peers: d.peerClient()})
+	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: tell}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
 	d.node.Mount(node.Administration{
-		Admin:   either(alerts.AdminPrefix, either(alerts.ServersPath, servers.Handler(), trial.Handler()), either(validate.AdminPrefix, asking.AdminHandler(), either(report.AdminPrefix, packing.AdminHandler(), either(doctor.AdminPrefix, lvs.AdminHandler(), either(secret.AdminPrefix, d.secrets.AdminHandler(), d.admin.AdminHandler()))))),
-		Peers:   either(validate.PeerPrefix, members(asking.PeerHandler()), either(report.PeerPrefix, members(packing.PeerHandler()), either(directors.PeerPath, members(balancing.PeerHandler()), either(doctor.PeerPrefix, members(lvs.PeerHandler()), either(secret.PeerPrefix, members(d.secrets.PeerHandler()), d.admin.PeerHandler()))))),
+		Admin: routes{
+			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
+			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
+		}.handler(),
+		Peers: routes{
+			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
+			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
+		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
 	return nil
@@ -297,11 +305,14 @@ func (d *daemon) members() []cluster.Member {
 	return d.dir.Members()
 }
 
-// either hands paths below the prefix to one handler, and all others to another.
-func either(prefix string, below, other http.Handler) http.Handler {
+// routes are handlers by the patterns of [http.ServeMux].
+type routes map[string]http.Handler
+
+func (r routes) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle(prefix, below)
-	mux.Handle("/", other)
+	for pattern, h := range r {
+		mux.Handle(pattern, h)
+	}
 	return mux
 }
 

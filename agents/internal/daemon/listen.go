@@ -46,6 +46,19 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 	return retry.Final(TakenError{others[0], addr})
 }
 
+// Listeners names the programs that listen on a TCP port, at any address.
+func Listeners(port uint16) (names []string) {
+	sockets := slices.DeleteFunc(tcpListeners(), func(l listener) bool { return l.addr.Port() != port })
+	holds := func(pid int) bool {
+		return slices.ContainsFunc(sockets, func(l listener) bool { return slices.Contains(proc.Files(pid), l.name) })
+	}
+	for _, p := range proc.Select(holds) {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // TakenError names the process that listens at an address in a server's place.
 type TakenError struct {
 	By   proc.Process

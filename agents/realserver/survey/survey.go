@@ -18,6 +18,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/daemon"
 )
 
 // Questions are what can only be answered once the site is known.
@@ -106,7 +108,7 @@ func Look(ctx context.Context, q Questions) (Facts, error) {
 	}
 	f.settings()
 	for _, m := range modules {
-		f.Modules[m] = module(m)
+		f.Modules[m] = Module(m)
 	}
 	f.Replies = replies()
 	for _, to := range q.Toward {
@@ -141,9 +143,9 @@ func deviceNames(links []Link) (names []string) {
 // modules are those a director or a real server behind a tunnel needs.
 var modules = []string{"ip_vs", "ipip", "ip6_tunnel", "ip_gre", "fou"}
 
-// module says whether a module is loaded, could be, or is missing. A kernel
+// Module says whether a module is loaded, could be, or is missing. A kernel
 // that has it built in counts as loaded.
-func module(name string) string {
+func Module(name string) string {
 	if _, err := os.Stat("/sys/module/" + name); err == nil {
 		return "loaded"
 	}
@@ -176,6 +178,9 @@ func module(name string) string {
 	}
 	return "missing"
 }
+
+// Listeners names the programs that listen on a TCP port.
+func Listeners(port uint16) []string { return daemon.Listeners(port) }
 
 // replies are the rules for replies from ports, with the gateway of their table.
 func replies() (rs []Reply) {

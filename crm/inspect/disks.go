@@ -1,0 +1,94 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/process"
+)
+
+// Disk is a block device: a whole disk, a partition or a logical volume.
+type Disk struct {
+	Path string `json:"path"` // the kernel's name, which may change with a boot
+	Name string `json:"name"` // one that does not change, if it has one; else Path
+	Size int64  `json:"size"` // bytes
+	// Use says why it is not blank, such as "is in use". Only a disk for which it is empty may be written to.
+	Use string `json:"use"`
+}
+
+// disks lists the block devices that have a size.
+func disks(ctx context.Context, sys, dev string) (all []Disk, err error) {
+	entries, err := os.ReadDir(sys)
+	if errors.Is(err, fs.ErrNotExist) { // a container
+		return nil, nil
+	}
+	stable := stableNames(dev)
+	for _, e := range entries {
+		text, _ := os.ReadFile(filepath.Join(sys, e.Name(), "size"))
+		sectors, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+		if sectors == 0 || slices.ContainsFunc(notDisks, func(prefix string) bool { return strings.HasPrefix(e.Name(), prefix) }) {
+			continue
+		}
+		d := Disk{Path: filepath.Join(dev, e.Name()), Size: sectors * 512}
+		if d.Name = stable[d.Path]; d.Name == "" {
+			d.Name = d.Path
+		}
+		d.Use = use(ctx, d.Path)
+		all = append(all, d)
+	}
+	return all, err
+}
+
+// notDisks are block devices that do not keep data, or must not be opened: DRBD 9 promotes a device when it is.
+var notDisks = []string{"ram", "zram", "sr", "fd", "drbd"}
+
+// stableNames returns, by the kernel's name of a disk, a link to it that needs no quoting.
+func stableNames(dev string) map[string]string {
+	plain := regexp.MustCompile(`^[A-Za-z0-9._+/-]+$`)
+	names := map[string]string{}
+	for _, dir := range []string{"disk/by-partuuid", "disk/by-id", "mapper"} { // the later the better
+		links, _ := filepath.Glob(filepath.Join(dev, dir, "*"))
+		for _, link := range links {
+			if path, err := filepath.EvalSymlinks(link); err == nil && plain.MatchString(link) {
+				names[path] = link
+			}
+		}
+	}
+	return names
+}
+
+// use is [Disk.Use]. A disk of which anything is unknown is not blank.
+func use(ctx context.Context, path string) string {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0) // fails if it or one of its partitions is mounted or held by a driver
+	if errors.Is(err, unix.EBUSY) {
+		return "is in use"
+	}
+	if err == nil {
+		_, err = f.Read(make([]byte, 4096)) // blkid answers the same for a blank disk and an unreadable one
+		f.Close()
+	}
+	if err != nil {
+		return "cannot be read: " + err.Error()
+	}
+	const nothingFound = 2 // blkid(8)
+	exit, err := process.Run(ctx, process.Command{Path: "/sbin/blkid", Args: []string{"--probe", "--no-part-details", "--output=value", "--match-tag=TYPE", "--match-tag=PTTYPE", path}})
+	found := strings.Fields(string(exit.Stdout))
+	switch {
+	case err != nil:
+		return "cannot be examined: " + err.Error()
+	case exit.Code == nothingFound:
+		return ""
+	case len(found) == 0:
+		return "has data"
+	}
+	return "has data (" + strings.Join(found, ", ") + ")"
+}

@@ -1,0 +1,250 @@
+// Package inspect finds out what crm template must know about the machines of a cluster: their networks, disks, programs, units and
+// ports. Each daemon inspects its own machine, and [Cluster] asks them all.
+//
+// It never changes a machine. Of a file it returns only the checksum, except for the answers that crm template has saved.
+package inspect
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/process"
+	"systole/agents/realserver/survey"
+	"systole/crm/api"
+)
+
+// AnswersDir has a file for each template that was applied on this machine.
+const AnswersDir = "/etc/systole/templates"
+
+// Questions say what to look for.
+type Questions struct {
+	Template  string       `json:"template"`
+	Files     []string     `json:"files"` // paths or shell patterns
+	Units     []string     `json:"units"`
+	Users     []string     `json:"users"`
+	Modules   []string     `json:"modules"`
+	Ports     []uint16     `json:"ports"`
+	Addresses []netip.Addr `json:"addresses"` // that should be free
+	Hosts     []string     `json:"hosts"`     // that should answer: ADDRESS to a ping, HOST:PORT to a connection
+}
+
+// Machine is what one machine answers. What it does not have is missing from the maps.
+type Machine struct {
+	Node  string `json:"node"`
+	Error string `json:"error,omitempty"` // why nothing else is known
+
+	Hostname string       `json:"hostname"`
+	Nets     []Net        `json:"nets"`
+	Gateways []netip.Addr `json:"gateways"` // those of its default routes that answer a ping
+	Disks    []Disk       `json:"disks"`
+	DRBD     string       `json:"drbd"`     // the version of the kernel module
+	Watchdog bool         `json:"watchdog"` // the daemon feeds one
+
+	Answers  string    `json:"answers"` // the template's file in AnswersDir
+	Answered time.Time `json:"answered"`
+
+	Files   map[string]File     `json:"files"`
+	Units   map[string]Unit     `json:"units"`
+	Users   map[string]string   `json:"users"` // their numbers
+	Modules map[string]bool     `json:"modules"`
+	Ports   map[uint16][]string `json:"ports"`  // the programs that listen there
+	Taken   []netip.Addr        `json:"taken"`  // those of the addresses for which another station answers
+	Silent  []string            `json:"silent"` // those of the hosts that do not answer
+}
+
+// Net is an address of the machine, with the length of its network.
+type Net struct {
+	Device  string       `json:"device"`
+	Address netip.Prefix `json:"address"`
+}
+
+// File is the first match of a pattern.
+type File struct {
+	Path     string `json:"path"`     // without symbolic links
+	Checksum string `json:"checksum"` // of a small regular file
+}
+
+// Unit is a unit of systemd.
+type Unit struct {
+	Name    string `json:"name"` // its own, where it was asked for by an alias
+	Enabled bool   `json:"enabled"`
+	Active  bool   `json:"active"`
+}
+
+// Checksum is what [File] has for a text.
+func Checksum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+// Wire asks the networks of this machine.
+type Wire interface {
+	// Claimed says whether another station answers for the address in the parameter ip.
+	Claimed(ctx context.Context, params map[string]string) (bool, error)
+	Ping(ctx context.Context, host string) bool
+}
+
+// Local is the machine of this daemon.
+type Local struct {
+	Node     string
+	Watchdog bool
+	Wire     Wire
+}
+
+// Look inspects this machine.
+func (l Local) Look(ctx context.Context, q Questions) (Machine, error) {
+	m := Machine{Node: l.Node, Watchdog: l.Watchdog, Files: map[string]File{}, Users: map[string]string{}, Modules: map[string]bool{}, Ports: map[uint16][]string{}}
+	var errs [4]error
+	m.Hostname, errs[0] = os.Hostname()
+	m.Nets, errs[1] = nets()
+	m.Disks, errs[2] = disks(ctx, "/sys/class/block", "/dev")
+	m.Units, errs[3] = units(ctx, q.Units)
+	m.DRBD, _ = output(ctx, "/sbin/modinfo", "--field", "version", "drbd") // most machines have none
+
+	saved := filepath.Join(AnswersDir, filepath.Base(q.Template))
+	if text, info := small(saved); info != nil {
+		m.Answers, m.Answered = text, info.ModTime()
+	}
+	for _, pattern := range q.Files {
+		if f, ok := file(pattern); ok {
+			m.Files[pattern] = f
+		}
+	}
+	for _, name := range q.Users {
+		if u, err := user.Lookup(name); err == nil {
+			m.Users[name] = u.Uid
+		}
+	}
+	for _, name := range q.Modules {
+		m.Modules[name] = survey.Module(name) != "missing"
+	}
+	for _, port := range q.Ports {
+		m.Ports[port] = survey.Listeners(port)
+	}
+	for _, a := range q.Addresses {
+		if taken, _ := l.Wire.Claimed(ctx, map[string]string{"ip": a.String()}); taken { // on no link of this machine, nobody can be asked
+			m.Taken = append(m.Taken, a)
+		}
+	}
+	routers := gateways()
+	silent := l.silent(ctx, slices.Concat(q.Hosts, routers))
+	m.Silent = slices.DeleteFunc(slices.Clone(q.Hosts), func(h string) bool { return !slices.Contains(silent, h) })
+	for _, r := range routers {
+		if !slices.Contains(silent, r) {
+			m.Gateways = append(m.Gateways, netip.MustParseAddr(r))
+		}
+	}
+	return m, errors.Join(errs[:]...)
+}
+
+// answerWithin is how long a host may take to answer.
+const answerWithin = 2 * time.Second
+
+// silent asks all hosts at once, and returns those that do not answer.
+func (l Local) silent(ctx context.Context, hosts []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	return api.FromAll(hosts, func(host string) string {
+		if _, err := netip.ParseAddr(host); err == nil {
+			if l.Wire.Ping(ctx, host) {
+				return ""
+			}
+		} else if conn, err := new(net.Dialer).DialContext(ctx, "tcp", host); err == nil {
+			conn.Close()
+			return ""
+		}
+		return host
+	})
+}
+
+func nets() (all []Net, err error) {
+	devices, err := net.Interfaces()
+	for _, d := range devices {
+		addrs, _ := d.Addrs() // the device has just gone
+		for _, a := range addrs {
+			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+				all = append(all, Net{d.Name, p})
+			}
+		}
+	}
+	return all, err
+}
+
+// gateways are the routers of the default routes.
+func gateways() (all []string) {
+	routes, _ := netlink.RouteList(nil, netlink.FAMILY_ALL) // they are only a suggestion
+	for _, r := range routes {
+		if gw, _ := netip.AddrFromSlice(r.Gw); gw.Unmap().IsGlobalUnicast() && (r.Dst == nil || r.Dst.IP.IsUnspecified()) {
+			all = append(all, gw.Unmap().String())
+		}
+	}
+	return all
+}
+
+func file(pattern string) (f File, found bool) {
+	matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
+	for _, match := range matches {
+		if f.Path, _ = filepath.EvalSymlinks(match); f.Path != "" {
+			if text, info := small(f.Path); info != nil {
+				f.Checksum = Checksum(text)
+			}
+			return f, true
+		}
+	}
+	return f, false
+}
+
+// maxFile is far more than any configuration file of a template has, and less than most programs.
+const maxFile = 64 << 10
+
+// small reads a small regular file. For anything else, info is nil.
+func small(path string) (text string, info os.FileInfo) {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxFile {
+		return "", nil
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return "", nil
+	}
+	return string(content), info
+}
+
+// units asks systemd, if it runs.
+func units(ctx context.Context, names []string) (map[string]Unit, error) {
+	all := map[string]Unit{}
+	if _, err := os.Stat("/run/systemd/system"); err != nil || len(names) == 0 {
+		return all, nil
+	}
+	out, err := output(ctx, "/bin/systemctl", append([]string{"show", "--property=Id,LoadState,ActiveState,UnitFileState", "--"}, names...)...)
+	for i, block := range strings.SplitN(out, "\n\n", len(names)) {
+		if lines := strings.Fields(block); slices.Contains(lines, "LoadState=loaded") {
+			_, id, _ := strings.Cut("\n"+block, "\nId=")
+			id, _, _ = strings.Cut(id, "\n")
+			all[names[i]] = Unit{
+				Name:    strings.TrimSuffix(id, ".service"),
+				Enabled: slices.Contains(lines, "UnitFileState=enabled"),
+				Active:  !slices.Contains(lines, "ActiveState=inactive") && !slices.Contains(lines, "ActiveState=failed"),
+			}
+		}
+	}
+	return all, err
+}
+
+// output runs a program that must succeed.
+func output(ctx context.Context, path string, args ...string) (string, error) {
+	exit, err := process.Run(ctx, process.Command{Path: path, Args: args})
+	if err == nil && exit.Code != 0 {
+		err = fmt.Errorf("%s: %s", filepath.Base(path), exit.Complaint())
+	}
+	return strings.TrimSpace(string(exit.Stdout)), err
+}
