@@ -1,20 +1,26 @@
 package shell
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 	"systole/conf"
 	"systole/conf/release"
+	"systole/crm/api"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/exit"
@@ -106,6 +112,7 @@ func notHere(ip string) bool {
 
 func initFlags(fs *pflag.FlagSet) {
 	fs.String("name", "", "name of the cluster, for people")
+	fs.Bool("start", false, "also enable and start systoled, and print a token for the next machine")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
 }
@@ -127,7 +134,44 @@ func clusterInit(ctx context.Context, c *call) error {
 	if name == "" {
 		name = "systole"
 	}
-	return c.said(cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()}))
+	made, err := cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()})
+	if start, _ := c.flags.GetBool("start"); !start || err != nil {
+		return c.said(made, err)
+	}
+	if err := c.start(ctx, made); err != nil {
+		return err
+	}
+	return c.printToken(ctx, cluster.DefaultTokenLife, false)
+}
+
+// startWithin is how long a new node may take to come online.
+const startWithin = time.Minute
+
+// start enables and starts the daemon of a node that was just made, and waits until the node is online. Of the report it
+// prints only what was done; the rest is advice on how to start.
+func (c *call) start(ctx context.Context, made cluster.Report) error {
+	c.io.Println(made.Done[0])
+	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl enable --now systoled: %w: %s\nthe node is set up: start systoled yourself", err, bytes.TrimSpace(said))
+	}
+	client, err := c.src.Client()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	defer cancel()
+	for {
+		s, _ := client.Status(ctx) // it does not answer yet
+		if s.DC != "" && slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == s.Node && n.Online }) {
+			c.io.Printf("systoled is enabled, and %s is online.\n", s.Node)
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return exit.Errorf(exit.Timeout, "systoled was started, but the node is not online; is port %d open for TCP and UDP? journalctl -u systoled says more", cluster.DefaultPort)
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
 }
 
 func tokenFlags(fs *pflag.FlagSet) {
@@ -142,18 +186,24 @@ func (sh *Shell) admin() (cluster.Admin, error) {
 }
 
 func clusterToken(ctx context.Context, c *call) error {
+	valid, _ := c.flags.GetDuration("valid")
+	quiet, _ := c.flags.GetBool("quiet")
+	return c.printToken(ctx, valid, quiet)
+}
+
+func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) error {
 	a, err := c.admin()
 	if err != nil {
 		return err
 	}
-	valid, _ := c.flags.GetDuration("valid")
 	t, err := a.Token(ctx, cluster.TokenRequest{ValidSeconds: int(valid.Seconds())})
 	if err != nil {
 		return source.Coded(err)
 	}
 	c.io.Println(t.Token)
-	if quiet, _ := c.flags.GetBool("quiet"); !quiet {
-		c.info("the token works once, until %s; on the other machine: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), "THIS-HOST")
+	if !quiet {
+		name, _ := os.Hostname()
+		c.info("the token works once, until %s; on the other machine: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
 	}
 	return nil
 }
@@ -163,6 +213,7 @@ func joinFlags(fs *pflag.FlagSet) {
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
 	fs.Bool("witness", false, "vote, and run nothing")
+	fs.Bool("start", false, "also enable and start systoled")
 }
 
 func clusterJoin(ctx context.Context, c *call) error {
@@ -186,7 +237,11 @@ func clusterJoin(ctx context.Context, c *call) error {
 	if w, _ := c.flags.GetBool("witness"); w {
 		o.Witness = true
 	}
-	return c.said(cluster.Join(ctx, o))
+	joined, err := cluster.Join(ctx, o)
+	if start, _ := c.flags.GetBool("start"); !start || err != nil {
+		return c.said(joined, err)
+	}
+	return c.start(ctx, joined)
 }
 
 // token comes from a file, from standard input, or from a person who types it unseen.
