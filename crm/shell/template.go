@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"systole/crm/cib"
@@ -49,13 +50,25 @@ func templateCommand(t *template.Template) *command {
 	for _, v := range t.Variables {
 		variables = append(variables, v.Name)
 	}
-	return &command{
+	c := &command{
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
 		flags: templateFlags, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
 		long: "Asks for the variables that are not given, on a terminal; else they have their defaults (crm template show " + t.Name + "). " +
 			"Nothing is written that does not verify in a cluster of those nodes. Load it by crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,
 	}
+	if t.Applies() {
+		c.args, c.changes = "[NAME=VALUE]… [--apply | --output FILE|DIR/|-] [--yes]", true
+		c.flags = func(fs *pflag.FlagSet) {
+			templateFlags(fs)
+			fs.Bool("apply", false, "prepare this machine, and load the site when both are prepared")
+		}
+		c.long = "Checks both machines of the cluster, and asks only for what it cannot find out (crm template show " + t.Name + " lists the variables). " +
+			"Run it with --apply on one machine and then on the other, which needs no answers. Running it again changes nothing. " +
+			"Without --apply it prints the configuration and says what it would do."
+		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
+	}
+	return c
 }
 
 func templateFlags(fs *pflag.FlagSet) {
@@ -78,12 +91,13 @@ type siteVariable struct {
 	Default string `json:"default"` // {name} in it is another variable's value
 	Meaning string `json:"meaning"`
 	Kind    string `json:"kind"`
+	When    string `json:"when,omitempty"` // in which sites it has a use, if not in all
 }
 
 func templateForm(t *template.Template) siteTemplate {
 	x := siteTemplate{Name: t.Name, Short: t.Short}
 	for _, v := range t.Variables {
-		x.Variables = append(x.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind()})
+		x.Variables = append(x.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When()})
 	}
 	return x
 }
@@ -114,6 +128,9 @@ func tellTemplate(c *call, t siteTemplate) error {
 	c.io.Printf("%s.\n", t.Short)
 	for _, v := range t.Variables {
 		c.io.Printf("\n%s=%s\n    %s (%s)\n", v.Name, v.Default, v.Meaning, v.Kind)
+		if v.When != "" {
+			c.io.Printf("    only with %s\n", v.When)
+		}
 	}
 	return nil
 }
@@ -125,18 +142,40 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		if yes, _ := c.flags.GetBool("yes"); !yes {
-			if err := c.askFor(t, answers); err != nil {
-				return err
+		apply, _ := c.flags.GetBool("apply")
+		if apply && c.flags.Changed("output") {
+			return exit.Errorf(exit.Usage, "--apply and --output exclude each other")
+		}
+		s, err := c.setup(ctx, t, apply)
+		if err != nil {
+			return err
+		}
+		if err := t.Complete(answers, s.Cluster, c.asker()); err != nil {
+			return err
+		}
+		site, err := t.Render(answers, c.now().Format(time.DateOnly))
+		if err != nil {
+			return err
+		}
+		secrets, found, err := c.verifySite(ctx, site)
+		if !apply {
+			c.warnings(found) // else the commit has them
+		}
+		if err != nil {
+			return err
+		}
+		if s.client != nil {
+			plan, err := s.plan(ctx, site)
+			if err != nil {
+				return fmt.Errorf("%w\nnothing was changed", err)
 			}
+			if apply {
+				return s.apply(ctx, t.Name, site, plan, secrets)
+			}
+			s.tell(site, plan)
 		}
-		site, err := t.Render(answers)
-		if err != nil {
-			return err
-		}
-		secrets, err := c.verifySite(ctx, site)
-		if err != nil {
-			return err
+		if c.set.dryRun {
+			return nil
 		}
 		output, _ := c.flags.GetString("output")
 		force, _ := c.flags.GetBool("force")
@@ -150,32 +189,39 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 	}
 }
 
-// askFor asks a person, where there is one; questions go where errors do, because
-// standard output may be the site.
-func (c *call) askFor(t *template.Template, answers map[string]string) error {
-	prompt := c.prompter
-	if prompt == nil && isTerminal(c.io.In) {
-		lines := bufio.NewReader(c.io.In)
-		prompt = func(question string) (string, error) {
-			fmt.Fprint(c.io.Err, question)
-			return lines.ReadString('\n')
-		}
+// prompt puts questions to a person; it is nil where there is none. Questions go where
+// errors do, because standard output may be the site.
+func (c *call) prompt() func(question string) (string, error) {
+	if c.prompter != nil || !isTerminal(c.io.In) {
+		return c.prompter
 	}
-	if prompt == nil {
+	return func(question string) (string, error) {
+		fmt.Fprint(c.io.Err, question)
+		return bufio.NewReader(c.io.In).ReadString('\n') // a terminal gives one line at a time
+	}
+}
+
+// asker asks for variables; it is nil if nobody is to be asked.
+func (c *call) asker() template.Question {
+	prompt := c.prompt()
+	if yes, _ := c.flags.GetBool("yes"); yes || prompt == nil {
 		return nil
 	}
-	return t.Ask(answers, func(v template.Variable, def string, wrong error) (string, error) {
+	return func(v template.Variable, def string, wrong error) (string, error) {
 		if wrong != nil {
 			c.complain(wrong)
 		} else {
 			fmt.Fprintf(c.io.Err, "%s: %s (%s)\n", v.Name, v.Meaning, v.Kind())
 		}
-		answer, err := prompt(fmt.Sprintf("%s [%s]: ", v.Name, def))
+		if def != "" {
+			def = " [" + def + "]"
+		}
+		answer, err := prompt(v.Name + def + ": ")
 		if err != nil {
 			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no answer, nothing was written; --yes takes the defaults: %w", v.Name, err))
 		}
 		return strings.TrimSpace(answer), nil
-	})
+	}
 }
 
 // elsewhere is what this machine knows of agents. Those of others need not be
@@ -188,15 +234,15 @@ func (elsewhere) Elsewhere(_ context.Context, id resources.AgentID) bool {
 
 // verifySite loads a site into a cluster of its nodes, on paper, and verifies it
 // as configure verify does. It returns the secrets the configuration refers to.
-func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []string, err error) {
+func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []string, found []verify.Finding, err error) {
 	dir, err := os.MkdirTemp("", "crm-template-")
 	if err != nil {
-		return nil, exit.With(exit.CantCreate, err)
+		return nil, nil, exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(dir)
 	paper := filepath.Join(dir, "cib.xml")
 	if err := source.WriteFile(paper, []byte(cib.Empty().String())); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	quiet := *c.io
 	quiet.In, quiet.Out, quiet.Err = strings.NewReader(""), io.Discard, io.Discard
@@ -206,15 +252,14 @@ func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []st
 	sh.use(source.Place{Kind: source.File, Path: paper})
 	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n"
 	if err := errors.Join(sh.batch(ctx, "nodes", strings.NewReader(nodes)), sh.batch(ctx, "script", strings.NewReader("up\n"+site.Script()))); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	base, err := sh.src.Read(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	found := verify.Check(ctx, base.Root(), elsewhere{sh.agents})
-	c.warnings(found)
-	return secretsOf(effective.Read(base.Root(), sh.now())), verify.Error(found)
+	found = verify.Check(ctx, base.Root(), elsewhere{sh.agents})
+	return secretsOf(effective.Read(base.Root(), sh.now())), found, verify.Error(found)
 }
 
 // secretsOf are resource and parameter of every reference to a secret.

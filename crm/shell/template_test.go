@@ -64,11 +64,11 @@ func TestTemplateVerifies(t *testing.T) {
 		"configure\nprimitive vip ocf:systole:IPaddr2\ncommit\n": "ip",
 		"configure\nprimitive x ocf:systole:Nowhere\ncommit\n":   "Nowhere",
 	} {
-		if _, err := c.verifySite(t.Context(), siteOf(script)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := c.verifySite(t.Context(), siteOf(script)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", script, err)
 		}
 	}
-	secrets, err := c.verifySite(t.Context(), siteOf("node\nattribute a set part web\nup\nconfigure\nproperty stonith-enabled=false\nprimitive d ocf:systole:Dummy params fake=\"lrm://\"\nprimitive x ocf:heartbeat:Nowhere\ncommit\n"))
+	secrets, _, err := c.verifySite(t.Context(), siteOf("node\nattribute a set part web\nup\nconfigure\nproperty stonith-enabled=false\nprimitive d ocf:systole:Dummy params fake=\"lrm://\"\nprimitive x ocf:heartbeat:Nowhere\ncommit\n"))
 	if err != nil || len(secrets) != 1 || secrets[0] != "d fake" {
 		t.Errorf("secrets %q, %v", secrets, err)
 	}

@@ -44,7 +44,7 @@ func tree() *command {
 			{name: "cluster", short: "Form and keep a cluster", sub: clusterCommands()},
 			{name: "cib", short: "Work on copies of the CIB", sub: cibCommands()},
 			{name: "import", short: "Bring the configuration of keepalived, ldirectord, ipvsadm or Heartbeat", sub: importCommands()},
-			{name: "template", short: "Make a site of your own from an example: ask, verify, write", sub: templateCommands()},
+			{name: "template", short: "Set up a site of two machines, or write one from an example", sub: templateCommands()},
 			{name: "site", short: "Manage tickets of sites", sub: []*command{
 				{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},
 			}},
@@ -198,9 +198,9 @@ func clusterCommands() []*command {
 		fs.String("node", "", "name of this node")
 	}
 	return []*command{
-		{name: "init", args: "[--name NAME] [--bind ADDR]…", short: "Begin a cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
+		{name: "init", args: "[--name NAME] [--bind ADDR]… [--start]", short: "Begin a cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
 		{name: "token", short: "Make a token with which one machine can join", flags: tokenFlags, run: clusterToken},
-		{name: "join", args: "HOST [--token-file FILE]", short: "Join the cluster HOST is in", min: 1, max: 1, flags: joinFlags, run: clusterJoin,
+		{name: "join", args: "HOST [--token-file FILE] [--start]", short: "Join the cluster HOST is in", min: 1, max: 1, flags: joinFlags, run: clusterJoin,
 			long: "The token is asked for, or read from standard input or a file; it never stands in a command line.", example: "crm cluster join a"},
 		{name: "leave", short: "Take this node out of the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Take another node out of the cluster", min: 1, max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},

@@ -2,8 +2,10 @@ package template
 
 import "slices"
 
-// All are the templates, by name.
-var All = []*Template{
+// All are the templates.
+var All = slices.Concat(fromExamples, pairs)
+
+var fromExamples = []*Template{
 	{
 		Name: "ha-lamp", Short: "WordPress on six machines: two directors, web servers, a storage pair; with the machines' files and the steps",
 		dir: "ha-lamp", files: []string{"fencing.crm", "site.crm", "README.md", "files"},

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,9 +36,10 @@ type value struct {
 const maxNodes = 64
 
 var (
-	// An address has the part next, the one after it.
-	ipv4 = kind{"an IPv4 address", func(s string) (value, error) { return parseAddress(s, netip.Addr.Is4) }}
-	ipv6 = kind{"an IPv6 address", func(s string) (value, error) { return parseAddress(s, netip.Addr.Is6) }}
+	// An address has the parts next, the one after it, and host, as it is written in a URL.
+	anyAddress = kind{"an IP address", func(s string) (value, error) { return parseAddress(s, netip.Addr.IsValid) }}
+	ipv4       = kind{"an IPv4 address", func(s string) (value, error) { return parseAddress(s, netip.Addr.Is4) }}
+	ipv6       = kind{"an IPv6 address", func(s string) (value, error) { return parseAddress(s, netip.Addr.Is6) }}
 
 	// network4 has the parts base, bits (24) and mask (255.255.255.0).
 	network4 = kind{"an IPv4 network, ADDRESS/BITS", parseNetwork}
@@ -74,8 +76,80 @@ var (
 	title   = matching("a title", `^[\p{L}\p{N}][\p{L}\p{N} .,:!?-]{0,79}$`, "Our site")
 	mail    = matching("a mail address", `^[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+$`, "admin@example.org")
 	webPath = matching("a path of a URL", `^/[A-Za-z0-9._~/+-]*$`, "/health")
+	webHost = matching("a host name or an address", `^([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-f:]+\])$`, "www.example.org")
 	webSite = matching("a URL without a slash at the end", `^https?://[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~+-]+)*$`, "https://www.example.org")
+
+	unit         = matching("a systemd unit", `^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`, "haproxy")
+	healthCheck  = matching("a path of a URL, or tcp", `^(tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
+	mountOptions = matching("a list of mount options", `^[a-z][a-z0-9_=.,]*$`, "vers=4.2,hard")
+	parameters   = matching("a list of NAME=VALUE", `^[a-z_]+=[A-Za-z0-9._-]+( [a-z_]+=[A-Za-z0-9._-]+)*$`, `"lanplus=1 cipher=17"`)
+	hostnames    = listOf(2, "host names", matching("a host name", `^[A-Za-z0-9][A-Za-z0-9._-]*$`, "a.example.org"))
+
+	// addressOrNone names somebody else's machine, which may also have another part in the site.
+	addressOrNone = kind{"an IP address, or none", func(s string) (value, error) {
+		if s == "none" {
+			return value{text: s}, nil
+		}
+		a, err := anyAddress.parse(s)
+		return value{text: a.text}, err
+	}}
+
+	// storage has the part kind. With "nfs" it has the part server, and with "disk" the parts 1 and 2.
+	storage = kind{"DISK, DISK,DISK or SERVER:/EXPORT", parseStorage}
 )
+
+func parseStorage(s string) (v value, err error) {
+	if server, export, nfs := strings.Cut(s, ":/"); nfs && !strings.HasPrefix(s, "/") {
+		if _, err = webHost.parse(server); err == nil && export != "" {
+			_, err = file.parse("/" + export)
+		}
+		return value{text: s, parts: map[string]string{"kind": "nfs", "server": server}}, err
+	}
+	if !strings.Contains(s, ",") {
+		s += "," + s
+	}
+	if v, err = listOf(2, "disks", file).parse(s); err == nil {
+		v.parts["kind"] = "disk"
+	}
+	return v, err
+}
+
+func oneOf(words ...string) kind {
+	what := strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
+	return kind{what, func(s string) (value, error) {
+		if !slices.Contains(words, s) {
+			return value{}, fmt.Errorf("%q is not known: write %s", s, what)
+		}
+		return value{text: s}, nil
+	}}
+}
+
+func addresses(many int) kind { return listOf(many, "addresses", anyAddress) }
+
+// listOf is exactly so many items with commas between them, or any number for 0. Its parts are 1, 2 and so on.
+func listOf(many int, items string, item kind) kind {
+	what := items + ", with commas between"
+	if many > 0 {
+		what = strconv.Itoa(many) + " " + what
+	}
+	return kind{what, func(s string) (value, error) {
+		list := strings.Split(s, ",")
+		if many != 0 && len(list) != many || len(list) > maxNodes {
+			return value{}, fmt.Errorf("%q has %d: write %s", s, len(list), what)
+		}
+		v := value{parts: map[string]string{}}
+		for i := range list {
+			one, err := item.parse(strings.TrimSpace(list[i]))
+			if err != nil {
+				return value{}, err
+			}
+			list[i], v.parts[strconv.Itoa(i+1)] = one.text, one.text
+			v.addresses, v.nodes = append(v.addresses, one.addresses...), append(v.nodes, one.nodes...)
+		}
+		v.text = strings.Join(list, ",")
+		return v, nil
+	}}
+}
 
 // matching is a kind that a pattern says everything about. It is compiled when it is
 // asked: every tool starts with this package in it.
@@ -99,7 +173,7 @@ func parseAddress(s string, family func(netip.Addr) bool) (value, error) {
 	case !a.IsGlobalUnicast():
 		return value{}, fmt.Errorf("%s cannot be a machine's address in a network", a)
 	}
-	return value{text: a.String(), addresses: []netip.Addr{a}, parts: map[string]string{"next": a.Next().String()}}, nil
+	return value{text: a.String(), addresses: []netip.Addr{a}, parts: map[string]string{"next": a.Next().String(), "host": host(a.String())}}, nil
 }
 
 func parseNetwork(s string) (value, error) {
@@ -119,40 +193,25 @@ func parseNetwork(s string) (value, error) {
 	}}, nil
 }
 
-// nodes is a list of machines by commas, each NODE, NODE/ADDRESS or
-// NODE/ADDRESS/BOARD; exactly so many, or any number for 0.
+// nodes is a list of machines, each NODE, NODE/ADDRESS or NODE/ADDRESS/BOARD.
 func nodes(many int, shape string, address kind) kind {
-	what := "nodes, each " + shape + ", with commas between"
-	if many > 0 {
-		what = strconv.Itoa(many) + " " + what
-	}
-	fields := strings.Split(shape, "/")
-	return kind{what, func(s string) (value, error) {
-		list := strings.Split(s, ",")
-		if many != 0 && len(list) != many || len(list) > maxNodes {
-			return value{}, fmt.Errorf("%q has %d: write %s", s, len(list), what)
+	return listOf(many, "nodes, each "+shape, kind{shape, func(s string) (value, error) {
+		node := strings.Split(s, "/")
+		if len(node) != strings.Count(shape, "/")+1 {
+			return value{}, fmt.Errorf("%q is not %s", s, shape)
 		}
-		var v value
-		for i, item := range list {
-			list[i] = strings.TrimSpace(item)
-			node := strings.Split(list[i], "/")
-			if len(node) != len(fields) {
-				return value{}, fmt.Errorf("%q is not %s", list[i], shape)
-			}
-			if err := cluster.CheckName(node[0]); err != nil {
-				return value{}, err
-			}
-			for j := range node[1:] {
-				a, err := address.parse(node[1+j])
-				if err != nil {
-					return value{}, fmt.Errorf("%s: %w", node[0], err)
-				}
-				node[1+j] = a.text
-				v.addresses = append(v.addresses, a.addresses...)
-			}
-			v.nodes = append(v.nodes, node)
+		if err := cluster.CheckName(node[0]); err != nil {
+			return value{}, err
 		}
-		v.text = strings.Join(list, ",")
+		v := value{text: s, nodes: [][]string{node}}
+		for j := range node[1:] {
+			a, err := address.parse(node[1+j])
+			if err != nil {
+				return value{}, fmt.Errorf("%s: %w", node[0], err)
+			}
+			node[1+j] = a.text
+			v.addresses = append(v.addresses, a.addresses...)
+		}
 		return v, nil
-	}}
+	}})
 }

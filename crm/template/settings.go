@@ -1,6 +1,7 @@
 package template
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,6 +27,40 @@ func (s *settings) expand(def string) string {
 		}
 	}
 	return def
+}
+
+// flat returns the values set so far.
+func (s *settings) flat() values {
+	all := values{}
+	for name, v := range s.values {
+		name = strings.ReplaceAll(name, "-", "_")
+		all[name] = v.text
+		for part, text := range v.parts {
+			all[name+"_"+part] = text
+		}
+	}
+	return all
+}
+
+// uses says whether a variable has a use with the values set so far.
+func (s *settings) uses(v Variable) bool {
+	name, want, _ := strings.Cut(v.when, "=")
+	return s.flat()[name] == want
+}
+
+// ask sets a variable to the first answer that will do.
+func (s *settings) ask(v Variable, def string, question Question) (string, error) {
+	for wrong := error(nil); ; {
+		text, err := question(v, def, wrong)
+		if err != nil {
+			return "", err
+		}
+		if text = cmp.Or(text, def); text == "" {
+			wrong = fmt.Errorf("%s has no default", v.Name)
+		} else if wrong = s.set(v, text); wrong == nil {
+			return text, nil
+		}
+	}
 }
 
 // set reads a value and holds it against those before it. An error changes nothing.

@@ -1,7 +1,11 @@
-// Package template makes sites from the examples. An example is complete and
-// proven as it stands; a [Template] is a table that says which of its literals
-// belong to that one site, and what may stand in their place. With every
+// Package template makes the configuration and the files of a site, for the command crm template.
+//
+// Most sites come from the examples. An example is complete and proven as it is; a [Template] is a table
+// that says which of its literals belong to that one site, and what may take their place. With every
 // variable at its default the files are the example, byte for byte.
+//
+// The sites for two machines (pairs.go) can also be applied. They find most values in what crm/inspect reports
+// of the machines, and [Site.Plan] says what is left to do on each.
 //
 // Everything here is a function of texts: nothing is asked, opened or written.
 // Values are held to characters that mean nothing to crm, nginx, PHP, MariaDB or
@@ -28,6 +32,7 @@ type Template struct {
 	// dir and files are the example's; scripts are in the order they are loaded in.
 	dir       string
 	files     []string
+	pair      *pairSite  // in their place, for a site of two machines
 	Variables []Variable // later ones may build on earlier ones
 }
 
@@ -44,10 +49,32 @@ type Variable struct {
 	forms []string
 	// in names the network that must contain the address, or the nodes' addresses.
 	in string
+	// when is NAME=VALUE, with a name as in [values], if the variable has a use only then.
+	when string
+	// find looks for the value in a cluster. Only if it returns "" may a person be asked.
+	find  func(Cluster, values) string
+	asked asking
 }
+
+// asking says what happens to a variable that is neither given nor found.
+type asking int
+
+const (
+	offered asking = iota // a person is asked, and may take the default
+	never                 // it has its default
+	always                // the default is only an example: a real cluster needs an answer
+)
+
+// Applies says whether the site can be set up in a running cluster.
+func (t *Template) Applies() bool { return t.pair != nil }
 
 // Kind says what a value is, as a noun with its article.
 func (v Variable) Kind() string { return v.kind.what }
+
+// When says in which sites the variable has a use, or "" if in all.
+func (v Variable) When() string {
+	return strings.NewReplacer("storage_kind=disk", "storage on disks", "storage_kind=nfs", "storage on NFS").Replace(v.when)
+}
 
 // File is one file of a site, by its path below the site's directory.
 type File struct {
@@ -61,6 +88,12 @@ func (f File) IsScript() bool { return path.Ext(f.Path) == ".crm" }
 type Site struct {
 	Files []File   // scripts first, in the order they are loaded in
 	Nodes []string // whom the cluster consists of
+
+	// Only a site for two machines has the rest.
+	template *Template
+	values   values
+	needs    needs
+	answers  File // from which the second machine learns them
 }
 
 // Script is all scripts as one.
@@ -123,56 +156,64 @@ func (t *Template) names() []string {
 	return names
 }
 
-// Ask asks for every variable that has no answer yet, and again while an answer
-// will not do. The question gets the variable, its default, and what was wrong
-// with the last answer; an empty answer is the default, an error ends it.
-func (t *Template) Ask(answers map[string]string, question func(v Variable, def string, wrong error) (string, error)) error {
-	s := newSettings()
+// Question asks a person for a variable. It gets the default, and what was wrong with the last answer.
+// An empty answer is the default.
+type Question func(v Variable, def string, wrong error) (string, error)
+
+// Complete adds the missing answers: those with which a machine was prepared, those that can be found in the cluster, and
+// those of a person, who is asked again while an answer will not do. Without a person, question is nil.
+func (t *Template) Complete(answers map[string]string, c Cluster, question Question) error {
+	s, real := newSettings(), c.Machines != nil
 	for _, v := range t.Variables {
-		text, given := answers[v.Name]
-		if given {
-			if err := s.set(v, text); err != nil {
-				return exit.With(exit.DataErr, err)
+		if !s.uses(v) {
+			continue
+		}
+		text, known := answers[v.Name]
+		if !known {
+			text, known = c.saved()[v.Name]
+		}
+		if !known && real && v.find != nil {
+			text = v.find(c, s.flat().with("bmc", answers["bmc"])) // which is given before it is known to have a use
+			known = text != ""
+		}
+		def := s.expand(v.Default)
+		if real && v.asked == always {
+			def = ""
+		}
+		if !known && question != nil && v.asked != never {
+			var err error
+			if answers[v.Name], err = s.ask(v, def, question); err != nil {
+				return err
 			}
 			continue
 		}
-		def := s.expand(v.Default)
-		for wrong := error(nil); ; {
-			text, err := question(v, def, wrong)
-			if err != nil {
-				return err
-			}
-			if text == "" {
-				text = def
-			}
-			if wrong = s.set(v, text); wrong == nil {
-				answers[v.Name] = text
-				break
-			}
+		if !known && def == "" {
+			return exit.Errorf(exit.Usage, "%s is missing: %s; give %[1]s=VALUE (%[3]s)", v.Name, v.Meaning, v.Kind())
+		}
+		if !known {
+			text = def
+		}
+		if answers[v.Name] = text; s.set(v, text) != nil {
+			_, err := t.Render(answers, "") // which reports all wrong values
+			return err
 		}
 	}
 	return nil
 }
 
-// Render makes the site of some answers; what is not answered is as in the
-// example. All wrong values are reported together.
-func (t *Template) Render(answers map[string]string) (Site, error) {
-	example, mine := newSettings(), newSettings()
-	var wrong []error
-	for _, v := range t.Variables {
-		if err := example.set(v, example.expand(v.Default)); err != nil {
-			return Site{}, exit.With(exit.Software, err) // a slip in the table
-		}
-		text, given := answers[v.Name]
-		if !given {
-			text = mine.expand(v.Default)
-		}
-		if err := mine.set(v, text); err != nil && (given || !strings.Contains(text, "{")) { // else what it builds on is wrong
-			wrong = append(wrong, err)
-		}
+// Render makes the site of some answers; what is not answered has its default. All wrong values are
+// reported together. today is the date on which a risk is accepted, if the site has one.
+func (t *Template) Render(answers map[string]string, today string) (Site, error) {
+	mine, err := t.settle(answers)
+	if err != nil {
+		return Site{}, exit.With(exit.DataErr, err)
 	}
-	if wrong != nil {
-		return Site{}, exit.With(exit.DataErr, errors.Join(wrong...))
+	if t.Applies() {
+		return t.pairSite(mine, today), nil
+	}
+	example, err := t.settle(nil)
+	if err != nil {
+		return Site{}, exit.With(exit.Software, err) // a slip in the table
 	}
 	files, err := t.read()
 	if err != nil {
@@ -185,6 +226,26 @@ func (t *Template) Render(answers map[string]string) (Site, error) {
 		}
 	}
 	return Site{Files: files, Nodes: mine.nodes}, nil
+}
+
+// settle gives each variable its answer or its default.
+func (t *Template) settle(answers map[string]string) (*settings, error) {
+	s := newSettings()
+	var wrong []error
+	for _, v := range t.Variables {
+		text, given := answers[v.Name]
+		if !given {
+			text = s.expand(v.Default)
+		}
+		if !s.uses(v) {
+			if given && wrong == nil {
+				wrong = append(wrong, fmt.Errorf("%s has no use in this site: it needs %s", v.Name, v.When()))
+			}
+		} else if err := s.set(v, text); err != nil && (given || !strings.Contains(text, "{")) { // else what it builds on is wrong
+			wrong = append(wrong, err)
+		}
+	}
+	return s, errors.Join(wrong...)
 }
 
 // read gives the example's files.

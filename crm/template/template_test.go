@@ -51,8 +51,8 @@ func answersElsewhere(t *testing.T, tmpl *Template) map[string]string {
 
 // The examples are what the templates make of their defaults.
 func TestDefaultsAreTheExamples(t *testing.T) {
-	for _, tmpl := range All {
-		site, err := tmpl.Render(nil)
+	for _, tmpl := range fromExamples {
+		site, err := tmpl.Render(nil, "")
 		if err != nil {
 			t.Errorf("%s: %v", tmpl.Name, err)
 		}
@@ -68,7 +68,7 @@ func TestDefaultsAreTheExamples(t *testing.T) {
 // Every form of a variable stands in the example: one that does not would change
 // nothing. And no literal belongs to two variables.
 func TestEveryLiteralOccurs(t *testing.T) {
-	for _, tmpl := range All {
+	for _, tmpl := range fromExamples {
 		example := newSettings()
 		for _, v := range tmpl.Variables {
 			if err := example.set(v, example.expand(v.Default)); err != nil {
@@ -118,15 +118,15 @@ var ipv4Pattern = regexp.MustCompile(`\b\d+\.\d+\.\d+\.\d+\b`)
 // Nothing of the example's place is left in a site elsewhere: no address, and
 // none of the literals. Its text is one that crm reads.
 func TestNothingOfTheExampleIsLeft(t *testing.T) {
-	for _, tmpl := range All {
+	for _, tmpl := range fromExamples {
 		answers := answersElsewhere(t, tmpl)
 		given := strings.Join(slices.Collect(maps.Values(answers)), ",")
-		site, err := tmpl.Render(answers)
+		site, err := tmpl.Render(answers, "")
 		if err != nil {
 			t.Errorf("%s: %v", tmpl.Name, err)
 			continue
 		}
-		plain, _ := tmpl.Render(nil)
+		plain, _ := tmpl.Render(nil, "")
 		for _, f := range site.Files {
 			for _, a := range ipv4Pattern.FindAllString(f.Text, -1) {
 				if addr, err := netip.ParseAddr(a); err == nil && !strings.Contains(given, a) && !addr.IsUnspecified() && !addr.IsLoopback() && !strings.HasPrefix(a, "255.") {
@@ -148,10 +148,10 @@ func TestNothingOfTheExampleIsLeft(t *testing.T) {
 
 // One web server is a site too.
 func TestOneWebServer(t *testing.T) {
-	for _, tmpl := range All {
+	for _, tmpl := range fromExamples {
 		answers := answersElsewhere(t, tmpl)
 		answers["webs"], _, _ = strings.Cut(answers["webs"], ",")
-		site, err := tmpl.Render(answers)
+		site, err := tmpl.Render(answers, "")
 		if err != nil || !strings.Contains(site.Script(), "www1") || strings.Contains(site.Script(), "www2") || strings.Contains(site.Script(), "web-") {
 			t.Errorf("%s: %v\n%s", tmpl.Name, err, site.Script())
 		}
@@ -161,7 +161,7 @@ func TestOneWebServer(t *testing.T) {
 // The cluster's nodes are all of the lists.
 func TestNodes(t *testing.T) {
 	tmpl, _ := Find("ha-lamp")
-	site, err := tmpl.Render(answersElsewhere(t, tmpl))
+	site, err := tmpl.Render(answersElsewhere(t, tmpl), "")
 	if want := []string{"lb1", "lb2", "www1", "www2", "www3", "nas1", "nas2"}; err != nil || !slices.Equal(site.Nodes, want) {
 		t.Errorf("nodes are %q, want %q (%v)", site.Nodes, want, err)
 	}
@@ -210,14 +210,14 @@ func TestWrongValues(t *testing.T) {
 		{"admin-email", "olga", "admin-email: "},
 	} {
 		tmpl, _ := Find("ha-lamp")
-		_, err := tmpl.Render(map[string]string{c.name: c.value})
+		_, err := tmpl.Render(map[string]string{c.name: c.value}, "")
 		if err == nil || !strings.Contains(err.Error(), c.want) || exit.Of(err) != exit.DataErr {
 			t.Errorf("%s=%s: %v (status %d), want %q", c.name, c.value, err, exit.Of(err), c.want)
 		}
 	}
 	tmpl, _ := Find("lvs-dr")
 	for name, value := range map[string]string{"port": "65536", "check": "/ interval=0s", "scheduler": "random"} {
-		if _, err := tmpl.Render(map[string]string{name: value}); err == nil || !strings.Contains(err.Error(), name+": ") {
+		if _, err := tmpl.Render(map[string]string{name: value}, ""); err == nil || !strings.Contains(err.Error(), name+": ") {
 			t.Errorf("%s=%s: %v", name, value, err)
 		}
 	}
@@ -226,7 +226,7 @@ func TestWrongValues(t *testing.T) {
 // What a wrong value is the reason of is not told as well, all else is.
 func TestAllWrongValuesAreTold(t *testing.T) {
 	tmpl, _ := Find("ha-lamp")
-	_, err := tmpl.Render(map[string]string{"address": "x", "disk": "y", "network": "z"})
+	_, err := tmpl.Render(map[string]string{"address": "x", "disk": "y", "network": "z"}, "")
 	if err == nil || strings.Count(err.Error(), "\n") != 2 {
 		t.Errorf("want three reasons, got: %v", err)
 	}
@@ -260,7 +260,7 @@ func TestAsk(t *testing.T) {
 	answers := map[string]string{"address": "10.77.0.200"}
 	var asked []string
 	wrongs := 0
-	err := tmpl.Ask(answers, func(v Variable, def string, wrong error) (string, error) {
+	err := tmpl.Complete(answers, Cluster{}, func(v Variable, def string, wrong error) (string, error) {
 		asked = append(asked, v.Name)
 		if wrong != nil {
 			wrongs++
@@ -278,15 +278,15 @@ func TestAsk(t *testing.T) {
 	if err != nil || wrongs != 1 || slices.Contains(asked, "address") || len(asked) != len(tmpl.Variables) {
 		t.Errorf("asked %q, %d again: %v", asked, wrongs, err)
 	}
-	site, err := tmpl.Render(answers)
+	site, err := tmpl.Render(answers, "")
 	if err != nil || !strings.Contains(site.Script(), "10.77.0.200") || answers["disk"] != "/dev/sdb" {
 		t.Errorf("answers %v: %v", answers, err)
 	}
-	if err := tmpl.Ask(map[string]string{"address": "nowhere"}, func(Variable, string, error) (string, error) { return "", nil }); exit.Of(err) != exit.DataErr {
+	if err := tmpl.Complete(map[string]string{"address": "nowhere"}, Cluster{}, func(Variable, string, error) (string, error) { return "", nil }); exit.Of(err) != exit.DataErr {
 		t.Errorf("a given value that is wrong: %v", err)
 	}
 	gone := fmt.Errorf("gone")
-	if err := tmpl.Ask(map[string]string{}, func(Variable, string, error) (string, error) { return "", gone }); err != gone {
+	if err := tmpl.Complete(map[string]string{}, Cluster{}, func(Variable, string, error) (string, error) { return "", gone }); err != gone {
 		t.Errorf("no answer: %v", err)
 	}
 }
@@ -304,7 +304,7 @@ func FuzzAnswers(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	plain, err := tmpl.Render(nil)
+	plain, err := tmpl.Render(nil, "")
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func FuzzAnswers(f *testing.F) {
 		if err != nil {
 			return
 		}
-		site, err := tmpl.Render(answers)
+		site, err := tmpl.Render(answers, "")
 		if err != nil {
 			if exit.Of(err) != exit.DataErr {
 				t.Errorf("%q %q: status %d: %v", one, two, exit.Of(err), err)

@@ -1,0 +1,152 @@
+package template
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// This file is the catalog of the sites for two machines. Their texts are in sites/.
+
+// pairSite is what a template for two machines has besides its variables.
+type pairSite struct {
+	// main is a resource that only this site has. The site is loaded if the cluster has it.
+	main  string
+	needs func(values) needs
+}
+
+// needs are what a site asks of both machines.
+type needs struct {
+	packages  []debian
+	modules   []string
+	users     []string            // they own files of the site, so they need the same number on both machines
+	ports     map[uint16][]string // the programs that may listen there before the site is loaded
+	addresses []string            // that the cluster will have
+	hosts     []string            // that must answer, as in inspect.Questions
+	unit      string              // that the cluster runs
+	stopped   []string            // units whose servers the cluster runs in their place
+	disabled  []string            // units that must not start at boot
+	files     [][2]string         // name in sites/, and path on the machines
+	secrets   []string            // passwords that nobody has to choose, each "RESOURCE PARAMETER"
+}
+
+// debian is a package. It is installed if one of the patterns matches a file, whatever the distribution.
+type debian struct {
+	name  string
+	files []string
+}
+
+var pairs = []*Template{
+	{
+		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit",
+		pair: &pairSite{main: "service", needs: func(v values) needs {
+			return needs{unit: v["service"], disabled: []string{v["service"]}}
+		}},
+		Variables: pairVariables(
+			Variable{Name: "service", Meaning: "the systemd unit that answers at the address", Default: "nginx", kind: unit, asked: always, find: findService},
+			Variable{Name: "runs", Meaning: "where the unit runs: on both machines, so that only the address moves, or once, on the machine with the address", Default: "both",
+				kind: oneOf("both", "once"), asked: never}),
+	},
+	{
+		Name: "lvs-pair", Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
+		pair: &pairSite{main: "directors", needs: func(v values) needs {
+			n := needs{modules: []string{"ip_vs"}}
+			if v["forward"] == "masq" {
+				n.addresses = []string{v["gateway"]}
+			}
+			return n
+		}},
+		Variables: pairVariables(
+			Variable{Name: "servers", Meaning: "the real servers", Default: "10.77.0.13,10.77.0.14", kind: addresses(0), asked: always},
+			Variable{Name: "port", Meaning: "the port to which clients connect, and on which the real servers listen", Default: "80", kind: port},
+			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward},
+			Variable{Name: "gateway", Meaning: "a free address in the real servers' network, to be their default gateway; it moves with the virtual IP", Default: "10.78.0.254",
+				kind: anyAddress, asked: always, when: "forward=masq"},
+			Variable{Name: "check", Meaning: "the page that a healthy server answers with status 200, or tcp to try only a connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck},
+			Variable{Name: "scheduler", Meaning: "how a real server is chosen", Default: "wlc", kind: scheduler, asked: never}),
+	},
+	{
+		Name: "lamp-pair", Short: "Two machines: WordPress with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server",
+		pair: &pairSite{main: "wordpress", needs: lampNeeds},
+		Variables: pairVariables(
+			Variable{Name: "storage", Meaning: "where the database and the uploads are stored: a blank disk in each machine, which DRBD mirrors, or an NFS export", Default: "/dev/sdb",
+				kind: storage, asked: always, find: findDisks},
+			Variable{Name: "mirror", Meaning: "the machines' addresses for DRBD's traffic", Default: "10.77.0.11,10.77.0.12", kind: addresses(2), asked: always, find: findMirror, when: "storage_kind=disk"},
+			Variable{Name: "hostnames", Meaning: "what uname -n prints on the machines", Default: "{nodes}", kind: hostnames, asked: never, find: findHostnames, when: "storage_kind=disk"},
+			Variable{Name: "drbd", Meaning: "the version of DRBD in the kernel", Default: "8", kind: oneOf("8", "9"), asked: never, find: findDRBD, when: "storage_kind=disk"},
+			Variable{Name: "nfs-options", Meaning: "the mount options; with NFS 4 a failover waits until the dead machine's locks have expired", Default: "vers=3,hard,nolock",
+				kind: mountOptions, asked: never, when: "storage_kind=nfs"},
+			Variable{Name: "host", Meaning: "the name in the site's URL", Default: "{address.host}", kind: webHost},
+			Variable{Name: "title", Meaning: "the title of the new site", Default: "WordPress", kind: title, asked: never},
+			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never},
+			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail},
+			Variable{Name: "web", Meaning: "the web server: Apache with mod_php, or nginx with php-fpm", Default: "apache", kind: oneOf("apache", "nginx"), asked: always, find: findWeb},
+			Variable{Name: "web-user", Meaning: "the user of PHP", Default: "www-data", kind: user, asked: never, find: findWebUser},
+			Variable{Name: "database", Meaning: "the database server's program: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
+			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never}),
+	},
+}
+
+// pairVariables adds the variables that all sites for two machines have.
+func pairVariables(own ...Variable) []Variable {
+	return slices.Concat([]Variable{
+		{Name: "address", Meaning: "the virtual IP, a free address to which clients connect", Default: "10.77.0.100", kind: anyAddress, asked: always},
+		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
+		{Name: "interface", Meaning: "the NIC for the virtual IP; auto is the one in its network", Default: "eth0", kind: device, asked: always, find: findInterface},
+	}, own, []Variable{
+		{Name: "fencing", Meaning: "what makes sure that a silent machine is off: the machines' BMCs, the devices that the cluster has, a watchdog (needs a third voter), or nothing",
+			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},
+		{Name: "bmc", Meaning: "the BMCs of the two machines", Default: "10.77.9.11,10.77.9.12", kind: addresses(2), asked: always, when: "fencing=ipmi"},
+		{Name: "bmc-user", Meaning: "the user of the BMCs who may switch the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
+		{Name: "bmc-options", Meaning: "more parameters of fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
+		{Name: "watchdog", Meaning: "the watchdog device; where it is missing, the kernel's softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
+		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that hears neither it nor its peer takes nothing over", Default: "none",
+			kind: addressOrNone, asked: never, find: findTiebreaker},
+	})
+}
+
+const debianWordPress = "/usr/share/wordpress"
+
+// Where distributions install the programs.
+var (
+	databases = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
+	webs      = map[string][]debian{
+		"apache": {{"apache2", []string{"/usr/sbin/apache2"}}, {"libapache2-mod-php", []string{"/etc/apache2/mods-enabled/php*.load"}}},
+		"nginx":  {{"nginx", []string{"/usr/sbin/nginx"}}, {"php-fpm", []string{"/usr/sbin/php-fpm*"}}},
+	}
+)
+
+func lampNeeds(v values) needs {
+	n := needs{
+		packages: slices.Concat(webs[v["web"]], []debian{
+			{"mariadb-server", []string{v["database"]}},
+			{"php-cli", []string{"/usr/bin/php"}},
+			{"php-mysql", []string{"/usr/lib/php/*/mysqli.so", "/usr/lib64/php/modules/mysqli.so"}},
+			{"wordpress", []string{v["wordpress"] + "/wp-includes/version.php"}},
+			{"wordpress-theme-twentytwentythree", []string{v["wordpress"] + "/wp-content/themes/*/style.css"}},
+		}),
+		users:   []string{"mysql", v["web_user"]},
+		ports:   map[uint16][]string{80: {"apache2", "httpd", "nginx"}},
+		stopped: []string{"apache2", "httpd", "nginx", "mariadb.socket", "mariadb", "mysql", "mysqld"},
+		files:   [][2]string{{"my.cnf", "/etc/systole/site/my.cnf"}, {"apache.conf", "/etc/apache2/sites-enabled/systole-site.conf"}},
+		secrets: []string{"wordpress db_password", "wordpress admin_password"},
+	}
+	if v["web"] == "nginx" {
+		n.files = append(n.files[:1], [2]string{"nginx.conf", "/etc/nginx/conf.d/systole-site.conf"}, [2]string{"php-fpm.conf", "/etc/systole/site/php-fpm.conf"})
+	}
+	if isMySQL(v["database"]) {
+		n.secrets = append(n.secrets, "db test_passwd")
+	}
+	if v["storage_kind"] == "nfs" {
+		n.packages = append(n.packages, debian{"nfs-common", []string{"/sbin/mount.nfs"}})
+		n.hosts = []string{v["storage_server"] + ":2049"}
+		return n
+	}
+	n.packages = append(n.packages, debian{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, debian{"e2fsprogs", []string{"/sbin/mkfs.ext4"}})
+	n.modules, n.disabled, n.ports[7788] = []string{"drbd"}, []string{"drbd"}, nil
+	n.files = append(n.files, [2]string{"site.res", "/etc/drbd.d/systole-site.res"})
+	return n
+}
+
+// isMySQL tells MySQL's server from MariaDB's.
+func isMySQL(program string) bool { return strings.HasPrefix(path.Base(program), "mysql") }
