@@ -38,6 +38,8 @@ LABTIME    ?= 20m
 DEBIAN     ?= bookworm
 CASES      ?= ../shared/scheduler-cases
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+# These suites of the lab install the package in a Debian of their own.
+WITH_SYSTEMD = $(filter systemd pair,$(RUN))
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 ##@ Using it
@@ -134,16 +136,15 @@ sim-mutants: ## break the product on purpose; each break must turn the simulatio
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
 
-lab: build ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
+lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
+	$(if $(WITH_SYSTEMD),go test -c -o bin/ ./agents/process; root=$$($(DEBIAN_ROOT));) \
+	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
-systemd: package ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
-	go test -c -o bin/ ./agents/process
-	root=$$($(DEBIAN_ROOT)); \
-	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
-		$(MAKE) --no-print-directory lab RUN=systemd
+systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
+	$(MAKE) --no-print-directory lab RUN=systemd
 
 debian-root:
 	@$(DEBIAN_ROOT)

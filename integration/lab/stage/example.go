@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -87,6 +88,25 @@ func Steps(readme, heading string) ([]string, error) {
 	}
 	return blocks, nil
 }
+
+// Typed is a command of a page, and the machine on which it is typed.
+type Typed struct{ On, Command string }
+
+// Commands reads a block whose lines end in a comment such as "# on a" or "# on a, then on b: …".
+func Commands(block string) (all []Typed) {
+	for line := range strings.Lines(strings.ReplaceAll(block, "\\\n", "")) {
+		command, comment, _ := strings.Cut(line, "#")
+		for _, on := range onMachine.FindAllStringSubmatch(comment, -1) {
+			all = append(all, Typed{on[1], strings.TrimSpace(command)})
+		}
+	}
+	return all
+}
+
+var onMachine = regexp.MustCompile(`\bon ([a-z])\b`)
+
+// Token finds a token for joining in what a command has printed.
+var Token = regexp.MustCompile(`systole1-\S+`).FindString
 
 // Task is one part of a long preparation, with a name to print.
 type Task struct {

@@ -115,8 +115,11 @@ func (c *Cluster) links() (string, error) {
 	return script.String(), nil
 }
 
-// StartDaemon starts systoled on a node, as its init system would.
+// StartDaemon starts systoled on a node, as its init system would. Where it has one, that does.
 func (c *Cluster) StartDaemon(ctx context.Context, n *lab.Node) error {
+	if n.Root != "" {
+		return nil
+	}
 	_, err := n.Spawn(ctx, logName, "systoled")
 	return err
 }

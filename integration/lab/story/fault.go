@@ -94,6 +94,16 @@ func (s *Story) CableCut(role string, n *lab.Node, t Targets) Fault {
 	return s.off("network cut, "+role, n, n.PullCable, t)
 }
 
+// Freeze stops a machine's kernel. The cluster then fences it.
+func (s *Story) Freeze(role string, n *lab.Node, t Targets) Fault {
+	return s.off("frozen, "+role, n, func() { s.Must("freeze", n.Freeze()) }, t)
+}
+
+// LinkCut separates two machines, both of which the clients still reach. The cluster then fences the loser.
+func (s *Story) LinkCut(winner, loser *lab.Node, t Targets) Fault {
+	return s.off("cut link between the machines", loser, func() { winner.CutTo(loser); loser.CutTo(winner) }, t)
+}
+
 // Kill kills a program. The cluster must start it again, on the same machine or another one.
 func (s *Story) Kill(role string, n *lab.Node, program string, t Targets, or ...*lab.Node) Fault {
 	return s.Shell(program+" killed, "+role, n, "pkill -KILL -x "+program, "pgrep -x "+program+" >/run/null", t, or...)

@@ -1,8 +1,8 @@
 // Package story tests a web site in a cluster. A simulated editor writes to the site through its
 // address. Meanwhile machines and programs fail. After each fault, everything that the site has
 // acknowledged must still be there. The package measures how long readers and writers had to wait. It
-// also checks, in the network and on the machines, that no service ever runs twice. The suites lamp and
-// three use it; they choose the site and the faults.
+// also checks, in the network and on the machines, that no service ever runs twice. The suites lamp,
+// three and pair use it; they choose the site and the faults.
 //
 //	s := story.Begin(t, site)
 //	s.Play(s.PowerCut("web-1", web, story.Targets{Reads: time.Second}))

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -79,7 +78,7 @@ func until(t *testing.T, on shell, script string) {
 	await(t, script, func() error { _, err := try(t, on, script); return err })
 }
 
-// site is the cluster of docs/start.md, with a client that asks for its page all the time.
+// site is the cluster of docs/start.md or the README, with a client that asks for its page all the time.
 type site struct {
 	machines []*machine
 	bmcs     []*bmc
@@ -95,8 +94,11 @@ var (
 	ourNetwork = strings.NewReplacer("192.0.2.20", "10.77.0.10", "192.0.2.", "10.77.0.", "lanplus=1", "lanplus=1 cipher=3")
 )
 
-// newSite boots three machines that have nothing of Systole yet.
-func newSite(t *testing.T) *site {
+// slowMachines is on no page: these machines share their processors, and boot while the others work.
+const slowMachines = "echo 'detect-within = 2s' >> /etc/systole/systole.conf"
+
+// newSite boots machines that have nothing of Systole yet.
+func newSite(t *testing.T, names ...string) *site {
 	debian, deb := material(t)
 	must := func(err error) {
 		t.Helper()
@@ -122,7 +124,7 @@ func newSite(t *testing.T) *site {
 		network.Close()
 		must(removeCgroups(cgroups))
 	})
-	for i, name := range []string{"a", "b", "c"} {
+	for i, name := range names {
 		node, err := network.Add(name, i+1)
 		must(err)
 		m, err := newMachine(node, debian, cgroups)
@@ -172,14 +174,12 @@ func (s *site) follow(t *testing.T) {
 
 	_, install, _ := strings.Cut(blocks("1. Install")[0], "\n") // after "make package"
 	s.everywhere(t, "cd /root\n"+install)
-	// Not on the page: these machines share their processors, and boot while the others work.
-	s.everywhere(t, "echo 'detect-within = 2s' >> /etc/systole/systole.conf")
+	s.everywhere(t, slowMachines)
 
 	form := blocks("2. Form the cluster")
-	token := regexp.MustCompile(`systole1-\S+`)
 	said := run(t, a, form[0])
 	for _, m := range s.machines[1:] {
-		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", token.FindString(said), form[1]))
+		run(t, m, fmt.Sprintf("exec <<< '%s'\n%s", stage.Token(said), form[1]))
 		said = run(t, a, "crm cluster token")
 	}
 	until(t, a, fmt.Sprintf("[ $(%s | grep -c 'online$') = 3 ]", strings.TrimSpace(form[2])))
@@ -194,7 +194,11 @@ func (s *site) follow(t *testing.T) {
 	if said := run(t, a, blocks("4. Configure a service")[0]); strings.Contains(said, "WARNING") {
 		t.Errorf("the page's configuration gets a warning:\n%s", said)
 	}
+	s.watch(t)
+}
 
+// watch starts the client, and checks the address on the wire until the test ends.
+func (s *site) watch(t *testing.T) {
 	var watching sync.WaitGroup
 	t.Cleanup(watching.Wait)
 	watching.Go(func() { s.client.Run(t.Context()) })
@@ -241,8 +245,12 @@ func (s *site) serving(t *testing.T, except ...*machine) *machine {
 // whole waits until all nodes are online and the cluster has nothing left to do, and returns the active machine.
 func (s *site) whole(t *testing.T) *machine {
 	t.Helper()
+	all := "a b c"[:2*len(s.machines)-1]
 	for _, m := range s.machines {
-		until(t, m, "systemctl is-active systoled; crm_mon -1 | tee /dev/stderr | grep -c 'Online: . a b c .'")
+		until(t, m, "systemctl is-active systoled; crm_mon -1 | tee /dev/stderr | grep -c 'Online: . "+all+" .'")
+		if len(s.machines) == 2 {
+			until(t, m, "crm status | tee /dev/stderr | grep -c together")
+		}
 	}
 	run(t, s.machines[0], "crm_resource --wait --timeout 100")
 	return s.serving(t)

@@ -21,7 +21,7 @@ commit
 END`
 
 func TestThreeMachines(t *testing.T) {
-	s := newSite(t)
+	s := newSite(t, "a", "b", "c")
 	s.follow(t)
 
 	t.Run("native", s.routine)

@@ -1,0 +1,188 @@
+package pair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/editor"
+	"systole/integration/lab/stage"
+	"systole/integration/lab/story"
+)
+
+// aim is how soon writes are to be back.
+var aim = story.Targets{Writes: 5 * time.Second}
+
+// TestLamp is the README's WordPress with a fence device.
+func TestLamp(t *testing.T) {
+	m, template := mirrored(t)
+	m.run(m.a, `crm configure primitive power stonith:fence_lab params pcmk_host_list="a b" op start timeout=60s
+		crm configure property stonith-action=off`)
+	m.refused(m.a, template[0].Command+" --yes storage=/dev/ubda address=10.77.0.1",
+		"/dev/ubda of a is in use; its blank disks are /dev/ubdb", "/dev/ubda of b is in use", "another machine answer for 10.77.0.1", "nothing was changed")
+	m.apply(template, "address="+address.String())
+	s := m.begin("lamp-pair with a fence device")
+
+	s.Play(s.PowerCut("active machine", s.active(), aim))
+	s.Play(s.PowerCut("the other machine, now active", s.active(), aim))
+	s.Play(s.PowerCut("idle machine", s.idle(), aim))
+	s.Play(s.LinkCut(s.active(), s.idle(), aim))
+	s.Play(s.CableCut("active machine", s.active(), aim))
+	s.Play(s.Freeze("active machine", s.active(), aim))
+	s.Play(s.ColdStart(story.Targets{}))
+	s.Play(s.wrongOrder())
+	s.Play(s.confirmed("idle machine and its fence device", s.idle()))
+	s.Play(s.reboot("active machine", s.active()))
+	s.End()
+}
+
+// TestLampWithoutDevice is the same as most people will have it. Only the active machine's death needs a person.
+func TestLampWithoutDevice(t *testing.T) {
+	m, template := mirrored(t)
+	m.apply(template, "address="+address.String())
+	s := m.begin("lamp-pair without a fence device")
+
+	idle := s.idle()
+	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Mend: idle.Boot, Targets: aim})
+	s.Play(s.confirmed("active machine", s.active()))
+	s.Play(s.reboot("idle machine", s.idle()))
+	s.End()
+}
+
+// TestLampOnNFS has the other choice of everything: nginx, MySQL, an NFS server, and a watchdog with that server as the witness.
+func TestLampOnNFS(t *testing.T) {
+	mysql := os.Getenv("SYSTOLE_MYSQL")
+	if mysql == "" {
+		t.Skip("set SYSTOLE_MYSQL to the directory that has MySQL's bin/mysqld")
+	}
+	m := newMachines(t, "nginx")
+	server := m.add("nfs", "nfs-server")
+	for _, n := range m.Nodes {
+		n.Memory = 1280
+	}
+	m.boot("rm /usr/sbin/apache2")
+	m.run(server, "mkdir /srv/export; echo '/srv/export *(rw,sync,no_root_squash,no_subtree_check)' >> /etc/exports; systemctl restart nfs-server")
+	template := m.form()
+	m.run(server, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
+	m.must(m.AwaitMembers(t.Context(), m.a, 3))
+	m.apply(template, fmt.Sprintf("address=%s storage=%s:/srv/export database=/outside%s/bin/mysqld watchdog=/dev/watchdog1", address, server.Addr, mysql))
+	s := m.begin("lamp-pair on NFS, with a watchdog")
+
+	active := s.active()
+	s.Play(story.Fault{Name: "power cut, active machine", Harm: func(context.Context) error { active.PowerCut(); return nil }, Mend: active.Boot})
+	s.End()
+}
+
+// mirrored forms a pair whose machines have Apache, MariaDB and a blank disk each. The disks differ in size.
+func mirrored(t *testing.T) (*machines, []stage.Typed) {
+	m := newMachines(t, "apache2", "mariadb")
+	for i, n := range m.Nodes {
+		disk, err := m.Lab.SharedDisk(n.Name+"-site", 416-8*i)
+		m.must(err)
+		n.Disks = []string{disk}
+	}
+	m.boot("rm /usr/sbin/nginx")
+	return m, m.form()
+}
+
+// site is WordPress on a pair, while an editor writes.
+type site struct {
+	*story.Story
+	m *machines
+}
+
+func (m *machines) begin(name string) site {
+	password, err := m.try(m.a, "crm resource secret get wordpress admin_password")
+	m.must(err)
+	def := story.Site{
+		Cluster: m.Cluster, Name: name, Address: address, Keepers: []*lab.Node{m.a, m.b},
+		Account: editor.Account{User: "admin", Password: strings.TrimSpace(password)}, Installed: true,
+		// One slow processor renders every page, and no cache is in front of it.
+		Pace:     editor.Pace{Post: 3 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 6, Visit: time.Second},
+		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},
+	}
+	if m.a.Disks != nil {
+		def.Repaired, def.Clean = m.redundant, m.sound
+	}
+	s := site{story.Begin(m.T, def), m}
+	s.Must("the new site", s.Whole(m.Context()))
+	return s
+}
+
+// redundant returns an error unless either machine could take over.
+func (m *machines) redundant(context.Context) error {
+	_, err := m.try(m.a, "grep ds:UpToDate/UpToDate /proc/drbd; crm status | grep together; if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi")
+	return err
+}
+
+// sound checks the database and the file system with their own tools.
+func (m *machines) sound(context.Context) error {
+	for _, n := range m.Nodes {
+		if _, err := m.try(n, "mountpoint /srv/site"); err == nil {
+			_, err := m.try(n, `said=$(mariadb-check --silent wordpress); echo "$said"; [ -z "$said" ]; crm -w resource stop site; e2fsck -fn /dev/drbd0`)
+			return err
+		}
+	}
+	return errors.New("no machine has the site")
+}
+
+func (s site) active() *lab.Node { return s.Active("vip") }
+func (s site) idle() *lab.Node   { return story.Other(s.Keepers, s.active()) }
+
+// staysBack checks for some time that a machine that waits for proof takes nothing.
+func (s site) staysBack(n *lab.Node) error {
+	s.m.until(n, "crm status | grep 'stonith_admin --confirm'")
+	if out, err := s.m.try(n, "sleep 8; ! grep -s -e ro:Primary -e /srv/site -e '-- "+address.String()+"' /proc/drbd /proc/mounts /proc/net/fib_trie | grep ."); err != nil {
+		return fmt.Errorf("SAFETY: %s has taken over without proof: %s: %w", n.Name, out, err)
+	}
+	return nil
+}
+
+// wrongOrder lets both machines die, one after the other, and boots the one with the old data first.
+func (s site) wrongOrder() story.Fault {
+	old, last := s.active(), s.idle()
+	return story.Fault{Name: "both die, and boot in the wrong order", Harm: func(ctx context.Context) error {
+		s.Take(old)
+		old.PowerCut()
+		cut := time.Now().Add(time.Second)
+		s.Eventually("posts that only one machine has", func(context.Context) bool { return s.Diary.Posts.Since(cut) > 1 })
+		last.PowerCut()
+		if err := old.Boot(ctx); err != nil {
+			return err
+		}
+		s.Give(old)
+		return errors.Join(s.staysBack(old), last.Boot(ctx))
+	}}
+}
+
+// confirmed cuts the power of a machine that cannot be fenced. A person confirms that it is off.
+func (s site) confirmed(role string, n *lab.Node) story.Fault {
+	wasActive, other := n == s.active(), story.Other(s.Keepers, n)
+	return story.Fault{Name: "power cut, " + role + ", confirmed by a person", Harm: func(context.Context) error {
+		s.Lab.Switch.Set(lab.SwitchFails)
+		n.PowerCut()
+		s.m.until(other, "crm status | grep 'stonith_admin --confirm'")
+		if wasActive {
+			if err := s.staysBack(other); err != nil {
+				return err
+			}
+		}
+		_, err := s.m.try(other, "sleep 5; stonith_admin --confirm "+n.Name)
+		s.Lab.Switch.Set(lab.SwitchOK)
+		return err
+	}, Mend: n.Boot}
+}
+
+func (s site) reboot(role string, n *lab.Node) story.Fault {
+	return story.Fault{Name: "reboot, " + role, Targets: aim, Mend: n.Boot, Harm: func(ctx context.Context) error {
+		if _, err := n.Spawn(ctx, "", "systemctl", "reboot"); err != nil {
+			return err
+		}
+		return n.AwaitOff(ctx)
+	}}
+}

@@ -1,0 +1,176 @@
+package pair
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/stage"
+)
+
+func TestMain(m *testing.M) { lab.Main(m) }
+
+var address = netip.MustParseAddr("10.77.0.100")
+
+// commandTime is how long one command may take. The last one installs WordPress.
+const commandTime = 4 * time.Minute
+
+// machines are a and b, and what else a test needs.
+type machines struct {
+	*testing.T
+	*stage.Cluster
+	a, b *lab.Node
+	deb  string // the package, as the nodes see it
+}
+
+// newMachines defines a and b. Of the servers that this Debian has installed and enabled, they start only those named.
+func newMachines(t *testing.T, servers ...string) *machines {
+	root := os.Getenv("SYSTOLE_ROOT")
+	if root == "" {
+		t.Skip("the pair needs a Debian of its own: make lab RUN=pair")
+	}
+	l := lab.New(t)
+	m := &machines{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(time.Second)}}
+	var err error
+	m.deb, err = l.Put(os.Getenv("SYSTOLE_PACKAGE"))
+	m.must(err)
+	m.a, m.b = m.add("a", servers...), m.add("b", servers...)
+	return m
+}
+
+// add defines a machine with systemd.
+func (m *machines) add(name string, servers ...string) *lab.Node {
+	n := m.Lab.Node(name)
+	n.Root, n.Memory = os.Getenv("SYSTOLE_ROOT"), 768
+	php, _ := filepath.Glob(n.Root + "/lib/systemd/system/php*-fpm.service")
+	for _, unit := range append(php, "apache2.service", "mariadb.service", "nginx.service", "nfs-server.service") {
+		if !slices.Contains(servers, strings.TrimSuffix(unit, ".service")) {
+			n.Kernel = append(n.Kernel, "systemd.mask="+filepath.Base(unit))
+		}
+	}
+	m.must(n.WithDisk(768))
+	m.Nodes = append(m.Nodes, n)
+	return n
+}
+
+func (m *machines) must(err error) {
+	m.Helper()
+	if err != nil {
+		m.Fatal(err)
+	}
+}
+
+func (m *machines) try(n *lab.Node, script string) (string, error) {
+	ctx, cancel := m.Lab.Within(m.Context(), commandTime)
+	defer cancel()
+	return n.Shell(ctx, "set -e; exec 2>&1; cd /root\n"+script)
+}
+
+// run ends the test if a script fails. It logs what the script prints, as a person would see it.
+func (m *machines) run(n *lab.Node, script string) string {
+	m.Helper()
+	began := time.Now()
+	out, err := m.try(n, script)
+	m.Logf("%s# %s\n%s(%.1f s)", n.Name, script, out, time.Since(began).Seconds())
+	if err != nil {
+		status, _ := m.try(n, "crm status")
+		m.Fatalf("%v\n%s", err, status)
+	}
+	return out
+}
+
+// refused ends the test unless a script fails and prints all the words.
+func (m *machines) refused(n *lab.Node, script string, words ...string) {
+	m.Helper()
+	out, err := m.try(n, script)
+	for _, w := range words {
+		if err == nil || !strings.Contains(out+err.Error(), w) {
+			m.Fatalf("%s: want a refusal with %q, got %v:\n%s", script, w, err, out)
+		}
+	}
+}
+
+// boot gives the machines what a site's network would: a gateway, names, and the package. It also sets what these slow machines
+// need, and has the daemons log where the story reads.
+func (m *machines) boot(more string) {
+	m.must(m.Lab.Boot(m.Context()))
+	m.must(m.Each(m.Nodes, func(n *lab.Node) error {
+		_, err := m.try(n, fmt.Sprintf(`systemctl is-system-running --wait || true
+			ip route add default via 10.77.0.1
+			[ %[1]s = a ] || echo %[2]s a >> /etc/hosts
+			cp %[3]s .
+			mkdir -p /etc/systemd/system/systoled.service.d
+			printf '[Service]\nStandardError=append:/lab/%[1]s/systoled.log\n' > /etc/systemd/system/systoled.service.d/log.conf
+			dpkg -i ./systole_*.deb
+			echo 'detect-within = %[4]v' >> /etc/systole/systole.conf
+			%[5]s
+			sync`, n.Name, m.a.Addr, m.deb, m.DetectWithin, more))
+		return err
+	}))
+}
+
+// form types the README's commands for WordPress up to the template, and returns the rest. Its packages must be installed.
+func (m *machines) form() []stage.Typed {
+	readme, err := os.ReadFile("../../../README.md")
+	m.must(err)
+	blocks, err := stage.Steps(string(readme), "Two machines")
+	m.must(err)
+	commands, token := stage.Commands(blocks[1]), ""
+	for i, c := range commands {
+		if strings.HasPrefix(c.Command, "crm template") {
+			return commands[i:]
+		}
+		if packages, ok := strings.CutPrefix(c.Command, "apt install ./systole_*.deb"); ok {
+			c.Command = "dpkg --status systole" + packages + " >/dev/null"
+		}
+		token = stage.Token(m.run(m.node(c.On), "echo '"+token+"' | "+c.Command))
+	}
+	m.Fatal("the README has no template")
+	return nil
+}
+
+func (m *machines) node(name string) *lab.Node {
+	return m.Nodes[slices.IndexFunc(m.Nodes, func(n *lab.Node) bool { return n.Name == name })]
+}
+
+// apply types the commands of a template, with the answers on the first machine only. Typing them again must change nothing.
+func (m *machines) apply(commands []stage.Typed, answers string) {
+	for _, c := range commands {
+		m.run(m.node(c.On), c.Command+" --yes "+answers)
+		answers = ""
+	}
+	const state = "cibadmin --query --scope resources; find /etc -newer /etc/systole/systole.conf -type f -printf '%p %T@\n' | sort"
+	for _, c := range commands {
+		n := m.node(c.On)
+		before, _ := m.try(n, state)
+		said := m.run(n, c.Command)
+		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(said, "nothing is left to do") {
+			m.Fatalf("a second run on %s has changed something (%v):\n%s\nbecame\n%s", n.Name, err, before, after)
+		}
+	}
+}
+
+// until runs a script until it succeeds.
+func (m *machines) until(n *lab.Node, script string) {
+	m.Helper()
+	ctx, cancel := m.Lab.Within(m.Context(), commandTime)
+	defer cancel()
+	for {
+		out, err := m.try(n, script)
+		if err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			m.Fatalf("%s on %s: %v: %v\n%s", script, n.Name, context.Cause(ctx), err, out)
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}

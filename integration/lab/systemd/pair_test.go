@@ -1,0 +1,84 @@
+package systemd
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"systole/integration/lab/stage"
+)
+
+// TestTwoMachines types the README's commands for an address in front of nginx, and then does to the pair what happens to any.
+func TestTwoMachines(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.followReadme(t, "")
+	idle := func(active *machine) *machine { return s.machines[1-strings.Index("ab", active.name)] }
+
+	t.Run("routine", s.routine)
+	if t.Failed() {
+		return
+	}
+	s.play(t, "reboot of the idle machine", s.unnoticed(func(t *testing.T, active *machine) { shutDown("reboot")(t, idle(active)) }))
+	s.play(t, "power cut of the idle machine", s.unnoticed(func(t *testing.T, active *machine) {
+		idle(active).switchOff()
+		until(t, active, "crm status | grep 'without proof'")
+		switchOn(t, idle(active))
+	}))
+	s.play(t, "power cut of the active machine", func(t *testing.T, active *machine) {
+		active.switchOff()
+		s.serving(t, active)
+		switchOn(t, active)
+	})
+}
+
+// unnoticed is a story through which the active machine keeps its web server and its address.
+func (s *site) unnoticed(story func(*testing.T, *machine)) func(*testing.T, *machine) {
+	return undisturbed(func(t *testing.T, active *machine) {
+		run(t, active, "systemd-run --quiet --unit=addresses --property=StandardOutput=truncate:/run/addresses ip monitor address")
+		story(t, active)
+		s.whole(t)
+		if changes := run(t, active, "systemctl stop addresses; cat /run/addresses"); strings.Contains(changes, "Deleted") {
+			t.Errorf("%s has lost its address:\n%s", active.name, changes)
+		}
+	})
+}
+
+// TestTwoMachinesWithBMCs lets the template configure fencing. The active machine hangs, and its peer resets it.
+func TestTwoMachinesWithBMCs(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.followReadme(t, "bmc=10.77.0.101,10.77.0.102 'bmc-options=lanplus=1 cipher=3'")
+	s.hung(t)
+}
+
+// followReadme types the commands of the README. The template gets its answers on the first machine only.
+func (s *site) followReadme(t *testing.T, answers string) {
+	page, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks, err := stage.Steps(string(page), "Two machines")
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := stage.Commands(blocks[0])
+	if len(commands) > 8 {
+		t.Errorf("the README needs %d commands", len(commands))
+	}
+	answers, token := " address="+vip.String()+" "+answers, ""
+	for _, c := range commands {
+		m := s.machines[strings.Index("ab", c.On)]
+		switch word := strings.Fields(c.Command)[1]; {
+		case word == "install":
+			c.Command += "\n" + slowMachines
+		case word == "template" && strings.Contains(answers, "bmc="):
+			c.Command = "for node in a b; do crm resource secret set fence-$node password -C <<< " + bmcPassword + "; done\n" + c.Command
+			fallthrough
+		case word == "template":
+			c.Command, answers = c.Command+" --yes"+answers, ""
+		}
+		said := run(t, m, "cd /root/build; exec 2>&1 <<< '"+token+"'\n"+c.Command)
+		t.Logf("%s# %s\n%s", m.name, c.Command, said)
+		token = stage.Token(said)
+	}
+	s.watch(t)
+}
