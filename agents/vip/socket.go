@@ -67,9 +67,17 @@ const (
 	askMost = 3
 )
 
+// rivals says which stations count when the link is asked for an address.
+type rivals int
+
+const (
+	holders    rivals = iota // those that have it
+	candidates               // also those that ask for it at the same time, and may be about to take it
+)
+
 // holder asks the link who else has the address: the station's link address,
 // or "" when nobody answers within askWait.
-func (c config) holder(ctx context.Context, p place) (string, error) {
+func (c config) holder(ctx context.Context, p place, count rivals) (string, error) {
 	if !p.ethernet() {
 		return "", nil
 	}
@@ -96,21 +104,21 @@ func (c config) holder(ctx context.Context, p place) (string, error) {
 			if b == nil {
 				return "", nil
 			}
-			who = c.claimant(b, p)
+			who = c.claimant(b, p, count)
 		}
 	}
 	return who, nil
 }
 
 // claimant is the station that claims the address by this frame, "" for none.
-func (c config) claimant(b []byte, p place) string {
+func (c config) claimant(b []byte, p place, count rivals) string {
 	if c.ip.Is4() {
-		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) {
+		if a, err := frame.ParseARP(b); err == nil && a.Claims(c.ip, p.hw()) && (count == candidates || !a.Asks()) {
 			return a.SenderHW.String()
 		}
 		return ""
 	}
-	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) {
+	if n, err := frame.ParseNeighbour(b); err == nil && n.Claims(c.ip, p.hw()) && (count == candidates || !n.Asks()) {
 		return n.Source.String()
 	}
 	return ""

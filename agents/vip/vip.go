@@ -124,7 +124,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 
 // askFor refuses an address another station answers for.
 func (a *Agent) askFor(ctx context.Context, c config, p place) error {
-	who, err := c.holder(ctx, p)
+	who, err := c.holder(ctx, p, candidates)
 	if err != nil {
 		a.cfg.Log.Warn("cannot ask the network whether another station has the address", "vip", c.ip, "dev", p.device(), "err", err)
 		return nil

@@ -301,6 +301,28 @@ func TestDuplicateIsRefused(t *testing.T) {
 	}
 }
 
+// Both machines of a pair ask at the same moment. The other one's question must not pass for an answer.
+func TestAQuestionIsNoClaim(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	far, free4, free6 := r.w.FarSocket(t), netip.MustParseAddr("192.0.2.77"), netip.MustParseAddr("2001:db8::77")
+	var asking sync.WaitGroup
+	t.Cleanup(asking.Wait)
+	asking.Go(func() {
+		for ; t.Context().Err() == nil; time.Sleep(time.Millisecond) {
+			far.Send(frame.Probe(r.w.FarHW, free4).Marshal())
+			far.Send(frame.Detect(r.w.FarHW, free6).Marshal())
+		}
+	})
+	for ip, want := range map[string]bool{free4.String(): false, free6.String(): false, "192.0.2.2": true, "2001:db8::2": true} {
+		if got, err := Claimed(t.Context(), map[string]string{"ip": ip}); got != want || err != nil {
+			t.Errorf("%s is claimed: %v, %v", ip, got, err)
+		}
+	}
+}
+
 func TestWatchNoticesRemoval(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return

@@ -23,7 +23,7 @@ func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	who, err := c.holder(ctx, p)
+	who, err := c.holder(ctx, p, holders)
 	return who != "", err
 }
 
