@@ -99,9 +99,10 @@ func (s *Story) Freeze(role string, n *lab.Node, t Targets) Fault {
 	return s.off("frozen, "+role, n, func() { s.Must("freeze", n.Freeze()) }, t)
 }
 
-// LinkCut separates two machines, both of which the clients still reach. The cluster then fences the loser.
-func (s *Story) LinkCut(winner, loser *lab.Node, t Targets) Fault {
-	return s.off("cut link between the machines", loser, func() { winner.CutTo(loser); loser.CutTo(winner) }, t)
+// LinkCut separates two machines, both of which the clients still reach. One of them then fences the other.
+func (s *Story) LinkCut(a, b *lab.Node, t Targets) Fault {
+	return Fault{"cut link between the machines", func(context.Context) error { s.Take(a); s.Take(b); a.CutTo(b); b.CutTo(a); return nil },
+		func(context.Context) error { s.Give(a); s.Give(b); return nil }, t}
 }
 
 // Kill kills a program. The cluster must start it again, on the same machine or another one.

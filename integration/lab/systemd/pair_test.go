@@ -77,7 +77,9 @@ func (s *site) followReadme(t *testing.T, answers string) {
 			c.Command, answers = c.Command+" --yes"+answers, ""
 		}
 		said := run(t, m, "cd /root/build; exec 2>&1 <<< '"+token+"'\n"+c.Command)
-		t.Logf("%s# %s\n%s", m.name, c.Command, said)
+		if !strings.HasPrefix(c.Command, "apt") {
+			t.Logf("%s# %s\n%s", m.name, c.Command, said)
+		}
 		token = stage.Token(said)
 	}
 	s.watch(t)
