@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,6 +21,8 @@ type Pace struct {
 	Comment time.Duration // between comments, of all writers together; default 150 ms
 	Writers int           // how many write a comment at the same time; default 20
 	Visit   time.Duration // between visits of the front page; default 200 ms
+	// Visitors is how many visit at the same time; default any number. A site without a cache never catches up once they pile up.
+	Visitors int
 }
 
 // Slower returns the pace for a machine that is slower by this factor.
@@ -117,7 +120,13 @@ func (d *Diary) Write(ctx context.Context, p Pace) {
 		})
 	}
 	all.Go(func() { // visits run at the same time: one that hangs does not delay the next
-		every(ctx, p.Visit, func(int) { all.Go(func() { d.visit(under) }) })
+		var visitors atomic.Int32
+		every(ctx, p.Visit, func(int) {
+			if p.Visitors == 0 || int(visitors.Load()) < p.Visitors {
+				visitors.Add(1)
+				all.Go(func() { d.visit(under); visitors.Add(-1) })
+			}
+		})
 	})
 	all.Wait()
 }

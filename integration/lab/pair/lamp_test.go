@@ -103,7 +103,7 @@ func (m *machines) begin(name string) site {
 		Cluster: m.Cluster, Name: name, Address: address, Keepers: []*lab.Node{m.a, m.b},
 		Account: editor.Account{User: "admin", Password: strings.TrimSpace(password)}, Installed: true,
 		// One slow processor renders every page, and no cache is in front of it.
-		Pace:     editor.Pace{Post: 3 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 6, Visit: time.Second},
+		Pace:     editor.Pace{Post: 2 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 4, Visit: 700 * time.Millisecond, Visitors: 2},
 		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},
 	}
 	if m.a.Disks != nil {
