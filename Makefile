@@ -94,7 +94,7 @@ packed:
 	rm -rf build/root
 	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/build/root
 
-demo: build demo-tool ## three nodes, a virtual IP and a web server through four failures, in namespaces (KEEP=1 leaves it up)
+demo: build demo-tool ## a virtual IP and a web server through failures, on three nodes and on a pair, in namespaces (KEEP=1 leaves three nodes up)
 	@bin/systole-demo run $(if $(KEEP),--keep)
 
 demo-down: demo-tool ## end a demo left up by KEEP=1

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -53,8 +54,15 @@ func TestDemo(t *testing.T) {
 		if !ok || !strings.HasSuffix(out, "\ndemo: ok\n") {
 			t.Fatalf("demo failed:\n%s", out)
 		}
-		if n := strings.Count(out, "   outage "); n != 4 {
-			t.Errorf("%d outages shown, want 4:\n%s", n, out)
+		if n := strings.Count(out, "   outage "); n != 8 {
+			t.Errorf("%d outages shown, want 8:\n%s", n, out)
+		}
+		var states []string
+		for _, m := range regexp.MustCompile(`Pair: (.*?) - `).FindAllStringSubmatch(out, -1) {
+			states = append(states, m[1])
+		}
+		if got, want := strings.Join(states, ", "), "alone, together, alone, together, alone without proof, together"; got != want {
+			t.Errorf("the pair was %s, want %s:\n%s", got, want, out)
 		}
 	})
 

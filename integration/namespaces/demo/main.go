@@ -1,6 +1,6 @@
-// Command systole-demo runs Systole on three machines that are made of namespaces:
+// Command systole-demo runs Systole on machines that are made of namespaces:
 //
-//	systole-demo run [--keep]        the demo
+//	systole-demo run [--keep]        the demo: three nodes, then a pair
 //	systole-demo exec NODE CMD…      run a command on a node of a kept demo
 //	systole-demo cut NODE            cut the power of one; boot NODE switches it on again
 //	systole-demo down                end it

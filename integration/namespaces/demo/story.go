@@ -7,11 +7,13 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
 
@@ -24,15 +26,19 @@ const (
 	comingUp = time.Minute
 )
 
-// story is the demo: four things happen to a cluster. After each it shows how long the page was away, and why the
-// cluster acted as it did.
+// story is the demo: four things happen to a cluster of three nodes, and four to a pair. After each it shows how long
+// the page was away, and what the cluster says.
 type story struct {
 	keep   bool
 	broken string
 
+	out   io.Writer
+	bold  func(string) string
+	scene int // the number of the present one
+
+	// These belong to the present cluster.
 	c       *stage.Cluster
-	out     io.Writer
-	bold    func(string) string
+	comment func(context.Context, *netlab.Node) (string, error) // asks the serving node after each event
 	outages []string
 }
 
@@ -45,11 +51,27 @@ func (s *story) run(ctx context.Context, o stage.Options) error {
 	default:
 		return fmt.Errorf("--break %s: it can be announce or owners", s.broken)
 	}
-	o.Console = s.keep
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("the demo took longer than two minutes"))
 	defer cancel()
 
 	s.say("Three nodes, one virtual address (%s), %s.", stage.VIP.Addr(), o.Web.Note())
+	if err := s.play(ctx, o, 3, s.acts); err != nil {
+		return err
+	}
+	s.say("\nNow two machines without a fence device, with two-node-takeover=addresses.")
+	if err := s.play(ctx, o, 2, s.pairActs); err != nil {
+		return err
+	}
+	s.say("\ndemo: ok")
+	if s.keep {
+		return s.stayUp(ctx, o)
+	}
+	return nil
+}
+
+// play forms a cluster, watches its address during the acts, and ends the cluster.
+func (s *story) play(ctx context.Context, o stage.Options, nodes int, acts func(context.Context) error) error {
+	o.Dir, o.Nodes = filepath.Join(o.Dir, fmt.Sprint(nodes)), nodes
 	start := time.Now()
 	c, err := stage.Start(ctx, o)
 	if c != nil {
@@ -58,7 +80,7 @@ func (s *story) run(ctx context.Context, o stage.Options) error {
 	if err != nil {
 		return err
 	}
-	s.c = c
+	s.c, s.outages = c, nil
 	s.say("The cluster formed in %v.", round(time.Since(start)))
 
 	watch, stopWatch := context.WithCancel(ctx)
@@ -66,28 +88,48 @@ func (s *story) run(ctx context.Context, o stage.Options) error {
 	go func() { watched <- c.Wire.Run(watch) }()
 	asked := make(chan struct{})
 	go func() { c.Client.Run(watch); close(asked) }()
-	err = s.acts(ctx)
+	err = acts(ctx)
 	stopWatch()
 	<-asked
 	err = errors.Join(err, <-watched, s.verdict())
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.out, "\noutages: %s\ndemo: ok\n", strings.Join(s.outages, ", "))
-	if s.keep {
-		if err := s.openConsole(ctx); err != nil {
-			return err
-		}
-		s.howToTalk()
-		return serveUntilDown(context.WithoutCancel(ctx), o.Dir, s.power)
-	}
+	s.say("outages: %s", strings.Join(s.outages, ", "))
 	return nil
 }
 
-func (s *story) acts(ctx context.Context) error {
-	if err := s.firstStart(ctx); err != nil {
+// stayUp forms the three nodes again, because the pair has used their network, and leaves them to the user.
+func (s *story) stayUp(ctx context.Context, o stage.Options) error {
+	o.Console = true
+	c, err := stage.Start(ctx, o)
+	if c != nil {
+		defer c.Lab.Close()
+	}
+	if err != nil {
 		return err
 	}
+	s.c = c
+	if err := c.Configure(ctx, c.GroupText()); err != nil {
+		return err
+	}
+	if err := s.openConsole(ctx); err != nil {
+		return err
+	}
+	s.howToTalk()
+	return serveUntilDown(context.WithoutCancel(ctx), o.Dir, s.power)
+}
+
+func (s *story) acts(ctx context.Context) error {
+	s.comment = s.explain
+	if err := s.serve(ctx, ""); err != nil {
+		return err
+	}
+	status, err := s.c.Crm(ctx, s.c.Nodes[0], "status")
+	if err != nil {
+		return err
+	}
+	s.say("\n%s", indent(status))
 	for _, act := range []func(context.Context) error{s.standby, s.killWeb, s.powerCut, s.bootAgain} {
 		if err := act(ctx); err != nil {
 			return err
@@ -99,18 +141,17 @@ func (s *story) acts(ctx context.Context) error {
 	return nil
 }
 
-func (s *story) firstStart(ctx context.Context) error {
+// serve configures the group with more properties, and waits for its page.
+func (s *story) serve(ctx context.Context, properties string) error {
 	start := time.Now()
-	if err := s.c.Configure(ctx, s.c.GroupText()); err != nil {
+	if err := s.c.Configure(ctx, s.c.GroupText()+properties); err != nil {
 		return err
 	}
 	if !s.c.Client.Await(ctx, start, comingUp, anyBody) {
 		return errors.New("the page was not served after the group was configured")
 	}
-	s.say("The group was configured and served %v later.\n", round(time.Since(start)))
-	status, err := s.c.Crm(ctx, s.c.Nodes[0], "status")
-	fmt.Fprintln(s.out, indent(status))
-	return err
+	s.say("The group was configured and served %v later.", round(time.Since(start)))
+	return nil
 }
 
 func (s *story) standby(ctx context.Context) error {
@@ -144,22 +185,25 @@ func (s *story) bootAgain(ctx context.Context) error {
 			continue
 		}
 		s.act("%s is switched on again.", n.Name)
-		if err := s.event(ctx, "boot", func() error {
-			if err := s.c.Boot(n); err != nil {
-				return err
-			}
-			wait, cancel := context.WithTimeoutCause(ctx, comingUp, fmt.Errorf("%s did not come back within %v", n.Name, comingUp))
-			defer cancel()
-			return s.c.AwaitOnline(wait)
-		}, anyBody); err != nil {
+		if err := s.event(ctx, "boot", func() error { return s.boot(ctx, n) }, anyBody); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// boot switches a node on and waits until it is a member again.
+func (s *story) boot(ctx context.Context, n *netlab.Node) error {
+	if err := s.c.Boot(n); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, comingUp, fmt.Errorf("%s did not come back within %v", n.Name, comingUp))
+	defer cancel()
+	return s.c.AwaitOnline(ctx)
+}
+
 // event makes something happen and waits until the page is served again. It prints how long the page was away, which
-// node serves it now, and why.
+// node serves it now, and what that node says.
 func (s *story) event(ctx context.Context, what string, happen func() error, served func(body string) bool) error {
 	since := time.Now()
 	if err := happen(); err != nil {
@@ -173,9 +217,15 @@ func (s *story) event(ctx context.Context, what string, happen func() error, ser
 	last, _ := s.c.Client.Last()
 	s.outages = append(s.outages, fmt.Sprintf("%s %d ms", what, outage.Milliseconds()))
 	fmt.Fprintf(s.out, "   outage %s, served by %s\n", s.bold(fmt.Sprintf("%d ms", outage.Milliseconds())), last.Body)
-	why, err := s.c.Crm(ctx, s.c.Node(last.Body), "explain", stage.Group)
-	fmt.Fprintln(s.out, indent(firstLines(why, 4)))
+	comment, err := s.comment(ctx, s.c.Node(last.Body))
+	fmt.Fprintln(s.out, indent(comment))
 	return err
+}
+
+// explain returns why the group runs where it does.
+func (s *story) explain(ctx context.Context, n *netlab.Node) (string, error) {
+	why, err := s.c.Crm(ctx, n, "explain", stage.Group)
+	return firstLines(why, 4), err
 }
 
 // settle is a pause before the next event, in case the outage begins late.
@@ -215,7 +265,7 @@ func (s *story) forceSecondOwner(ctx context.Context) error {
 
 func (s *story) howToTalk() {
 	s.say(`
-The cluster stays up. Talk to it:
+A cluster of three nodes stays up. Talk to it:
    bin/systole-demo exec a crm status
    bin/systole-demo exec a crm
    bin/systole-demo exec b bash
@@ -232,7 +282,8 @@ End it: make demo-down`, doorAddr(), account, password)
 func (s *story) say(format string, args ...any) { fmt.Fprintf(s.out, format+"\n", args...) }
 
 func (s *story) act(format string, args ...any) {
-	fmt.Fprintf(s.out, "\n%s\n", s.bold(fmt.Sprintf("%d. ", len(s.outages)+1)+fmt.Sprintf(format, args...)))
+	s.scene++
+	fmt.Fprintf(s.out, "\n%s\n", s.bold(fmt.Sprintf("%d. ", s.scene)+fmt.Sprintf(format, args...)))
 }
 
 func anyBody(string) bool { return true }

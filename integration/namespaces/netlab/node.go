@@ -170,6 +170,20 @@ func (n *Node) KillAll(name string, sig syscall.Signal) (int, error) {
 	return killed, err
 }
 
+// AwaitExit waits until the node has no process with this program name.
+func (n *Node) AwaitExit(ctx context.Context, name string) error {
+	for {
+		if left, err := n.KillAll(name, 0); err != nil || left == 0 {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %s still runs on %s", context.Cause(ctx), name, n.Name)
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+}
+
 // processes returns the process ids of the node's processes in the lab. The first process is left out, so that the
 // console always works.
 func (n *Node) processes() ([]int, error) {

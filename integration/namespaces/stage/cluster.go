@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"systole/crm/exit"
+	"systole/crm/pair"
 	"systole/crm/store"
 	"systole/integration/namespaces/netlab"
 )
@@ -330,12 +331,17 @@ func (c *Cluster) awaitMembers(ctx context.Context, count int) error {
 	}
 }
 
-// AwaitOnline waits until all nodes with power are online.
+// AwaitOnline waits until all nodes with power are online. If these are both machines of a pair, they must be together.
 func (c *Cluster) AwaitOnline(ctx context.Context) error {
 	up := 0
 	for _, n := range c.Nodes {
 		if n.Running() {
 			up++
+		}
+	}
+	if up == 2 && len(c.Nodes) == 2 {
+		if err := errors.Join(c.AwaitPair(ctx, c.Nodes[0], pair.ShownTogether), c.AwaitPair(ctx, c.Nodes[1], pair.ShownTogether)); err != nil {
+			return err
 		}
 	}
 	return c.awaitMembers(ctx, up)
