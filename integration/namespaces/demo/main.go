@@ -74,6 +74,7 @@ func command() *cobra.Command {
 	failoverCmd.Flags().IntVar(&failoverOpts.Trials, "trials", 20, "trials of each cause")
 	failoverCmd.Flags().DurationVar(&failoverOpts.DetectWithin, "detect-within", lease.DefaultDetectWithin, "the cluster's detect-within")
 	failoverCmd.Flags().BoolVar(&failoverOpts.Peers, "peers", false, "the address alone, beside keepalived and Pacemaker")
+	failoverCmd.Flags().BoolVar(&failoverOpts.Pairs, "pairs", false, "like --peers, but only the pairs")
 	failoverCmd.Flags().StringSliceVar(&failoverOpts.Only, "only", nil, "only these causes")
 	failoverCmd.RunE = staged(nil, func(ctx context.Context, o stage.Options) error {
 		return failover.Run(ctx, os.Stdout, o, failoverOpts)

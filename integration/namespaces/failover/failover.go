@@ -22,6 +22,7 @@ type Options struct {
 	DetectWithin time.Duration
 	Only         []string // names of causes; all if empty
 	Peers        bool     // compare with other cluster managers, with only an address
+	Pairs        bool     // compare only pairs
 }
 
 // patience is how long to wait for the page or for a node.
@@ -52,24 +53,31 @@ func (s *site) owner() *netlab.Node {
 	return nil
 }
 
+// step does something to a node.
+type step func(context.Context, *netlab.Node) error
+
+func cut(_ context.Context, n *netlab.Node) error { n.PowerCut(); return nil }
+
+func nothing(context.Context, *netlab.Node) error { return nil }
+
 // cause is one kind of fault.
 type cause struct {
 	name string
 	// place moves the service to the node where the fault needs it; nil if any node will do.
 	place func(context.Context) error
 	// happen causes the fault on the node that has the service; heal ends it.
-	happen, heal func(context.Context, *netlab.Node) error
+	happen, heal step
 	moves        bool // the page must come from another node
 }
 
 // Run measures every cause and prints the table.
 func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
-	fmt.Fprintf(out, "A new connection every 5 ms; milliseconds from the last good answer to the first. The phases are those of the median trial.\n")
-	row(out, "", slices.Concat([]any{"trials", "median", "min", "max"}, names(phaseNames)))
-	if o.Peers {
+	fmt.Fprintf(out, "A new connection every 5 ms; milliseconds from the last good answer to the first. Failed is the most requests that one trial lost.\nThe phases are those of the median trial.\n")
+	row(out, "", slices.Concat([]any{"trials", "median", "min", "max", "failed"}, names(phaseNames)))
+	if o.Peers || o.Pairs {
 		return compare(ctx, out, so, o)
 	}
-	return systole(ctx, out, so, o, false)
+	return ours{nodes: 3, detectWithin: o.DetectWithin}.run(ctx, out, so, o)
 }
 
 // measure tries all causes and prints a line for each.
@@ -114,7 +122,7 @@ func (s *site) try(ctx context.Context, cause cause) (trial, error) {
 	if active == nil {
 		return trial{}, errors.New("no node has the address")
 	}
-	since := time.Now()
+	since, failed := time.Now(), s.client.Failed()
 	if err := cause.happen(ctx, active); err != nil {
 		return trial{}, err
 	}
@@ -134,7 +142,7 @@ func (s *site) try(ctx context.Context, cause cause) (trial, error) {
 			break
 		}
 	}
-	t := trial{to.Sub(from), divide(from, to, ends)}
+	t := trial{to.Sub(from), s.client.Failed() - failed, divide(from, to, ends)}
 	if err := cause.heal(ctx, active); err != nil {
 		return t, err
 	}
@@ -144,7 +152,8 @@ func (s *site) try(ctx context.Context, cause cause) (trial, error) {
 // print prints one line of the table.
 func print(w io.Writer, name string, trials []trial) {
 	mid := middle(trials)
-	cells := []any{len(trials), mid.outage.Milliseconds(), trials[0].outage.Milliseconds(), trials[len(trials)-1].outage.Milliseconds()}
+	worst := slices.MaxFunc(trials, func(a, b trial) int { return a.failed - b.failed })
+	cells := []any{len(trials), mid.outage.Milliseconds(), trials[0].outage.Milliseconds(), trials[len(trials)-1].outage.Milliseconds(), worst.failed}
 	for _, phase := range phaseNames {
 		if took, ok := mid.phases[phase]; ok {
 			cells = append(cells, took.Round(time.Millisecond).Milliseconds())

@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -15,14 +16,22 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-// pacemaker on corosync, with more settings for its totem section.
-func pacemaker(name, totem string) peer {
+// pacemaker on corosync. A pair has two_node and the stand-in device. It has no delay against a fence race, so it is as
+// fast as it can be.
+func pacemaker(nodes int, s setting) peer {
+	name, timers, totem, isPair := "Pacemaker on corosync", "default", "", nodes == 2
+	if s == fast {
+		timers, totem = "token 300 ms", "token: 300\n\ttoken_coefficient: 0"
+	}
+	if isPair {
+		name += fmt.Sprintf(", two_node, fencing in %v", deviceTakes)
+	}
 	tool := func(ctx context.Context, n *netlab.Node, argv ...string) error {
 		_, err := n.Run(ctx, nil, argv...)
 		return err
 	}
 	return peer{
-		name: "Pacemaker on corosync, " + name, slow: true, tools: true,
+		name: name + ", " + timers, nodes: nodes, slow: true, tools: !isPair,
 		programs: []string{"corosync", "pacemakerd", "crm_mon", "cibadmin", "crm", "nginx"}, packages: "corosync pacemaker crmsh resource-agents nginx",
 		install: func(n *netlab.Node, all []*netlab.Node) error { return installPacemaker(n, all, totem) },
 		start: func(_ context.Context, n *netlab.Node) error {
@@ -44,7 +53,16 @@ func pacemaker(name, totem string) peer {
 			return err
 		},
 		configure: func(ctx context.Context, n *netlab.Node) error {
-			for _, option := range []string{"stonith-enabled=false", "no-quorum-policy=stop"} {
+			if err := tool(ctx, n, "crm_attribute", "--type", "crm_config", "--name", "dc-deadtime", "--delete"); err != nil {
+				return err
+			}
+			if isPair {
+				if err := tool(ctx, n, "cibadmin", "--create", "--scope", "resources", "--xml-text", fmt.Sprintf(`<primitive id="fence" class="stonith" type="%s">
+<instance_attributes id="fence-params"><nvpair id="fence-hosts" name="pcmk_host_list" value="a b"/></instance_attributes></primitive>`, deviceAgent)); err != nil {
+					return err
+				}
+			}
+			for _, option := range []string{fmt.Sprint("stonith-enabled=", isPair), "no-quorum-policy=stop"} {
 				name, value, _ := strings.Cut(option, "=")
 				if err := tool(ctx, n, "crm_attribute", "--type", "crm_config", "--name", name, "--update", value); err != nil {
 					return err
@@ -69,17 +87,22 @@ func pacemaker(name, totem string) peer {
 				Nodes []struct {
 					Online  bool `xml:"online,attr"`
 					Pending bool `xml:"pending,attr"`
+					Unclean bool `xml:"unclean,attr"`
 				} `xml:"nodes>node"`
 			}
 			err = xml.Unmarshal([]byte(text), &status)
 			count := 0
 			for _, n := range status.Nodes {
+				if n.Unclean {
+					return 0, errors.New("a node is unclean")
+				}
 				if n.Online && !n.Pending && status.DC.Present {
 					count++
 				}
 			}
 			return count, err
 		},
+		stop: inTurn(terminate("pacemakerd"), terminate("corosync")),
 		leave: func(ctx context.Context, n *netlab.Node) error {
 			return tool(ctx, n, "crm_attribute", "--node", n.Name, "--name", "standby", "--update", "on")
 		},
@@ -89,11 +112,20 @@ func pacemaker(name, totem string) peer {
 	}
 }
 
+// firstCIB spares a new cluster the 20 s in which it would look for a DC. The option is deleted before the trials.
+const firstCIB = `<cib validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
+<cluster_property_set id="cib-bootstrap-options"><nvpair id="first-election" name="dc-deadtime" value="2s"/></cluster_property_set>
+</crm_config><nodes/><resources/><constraints/></configuration><status/></cib>`
+
 // installPacemaker gives a node a configuration, state and shared memory of its own.
 func installPacemaker(n *netlab.Node, all []*netlab.Node, totem string) error {
 	var nodes strings.Builder
 	for i, other := range all {
 		fmt.Fprintf(&nodes, "\tnode {\n\t\tname: %s\n\t\tnodeid: %d\n\t\tring0_addr: %s\n\t}\n", other.Name, i+1, other.Addr)
+	}
+	twoNode := 0
+	if len(all) == 2 {
+		twoNode = 1
 	}
 	conf := fmt.Sprintf(`totem {
 	version: 2
@@ -108,10 +140,11 @@ logging {
 }
 quorum {
 	provider: corosync_votequorum
+	two_node: %d
 }
 nodelist {
 %s}
-`, totem, &nodes)
+`, totem, twoNode, &nodes)
 	owner, err := user.Lookup("hacluster")
 	if err != nil {
 		return err
@@ -137,6 +170,12 @@ nodelist {
 			if err := os.Chown(part, uid, gid); err != nil {
 				return err
 			}
+		}
+	}
+	cib := filepath.Join(n.Binds["/var/lib/pacemaker"], "cib", "cib.xml")
+	if _, err := os.Stat(cib); err != nil {
+		if err := errors.Join(os.WriteFile(cib, []byte(firstCIB), 0o600), os.Chown(cib, uid, gid)); err != nil {
+			return err
 		}
 	}
 	if err := os.Chmod(n.Binds["/dev/shm"], 0o777|os.ModeSticky); err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"systole/crm/lease"
@@ -19,6 +20,7 @@ import (
 // them.
 type peer struct {
 	name     string
+	nodes    int
 	programs []string // what it needs
 	packages string   // the packages with these programs
 	slow     bool     // an outage takes seconds, so a quarter of the trials is enough
@@ -27,29 +29,48 @@ type peer struct {
 	// install writes a node's configuration; it is called before each boot.
 	install func(n *netlab.Node, all []*netlab.Node) error
 	// start starts the daemons on a node with power.
-	start func(context.Context, *netlab.Node) error
+	start step
 	// configure is called once, when all nodes have started.
-	configure func(context.Context, *netlab.Node) error
-	// members counts the nodes that are members, as one of them sees it.
+	configure step
+	// members counts the nodes that are members, as one of them sees it; nil if the program does not say.
 	members func(context.Context, *netlab.Node) (int, error)
 	// leave makes the address move away from a node; back lets it return.
-	leave, back func(context.Context, *netlab.Node) error
+	leave, back step
+	// stop ends the daemons in good order.
+	stop step
 }
 
-// compare measures an address without a web server: first with Systole, by default and with its fastest setting, then
-// with the others.
+// setting says how the timers of a peer are set.
+type setting int
+
+const (
+	byDefault setting = iota
+	fast
+)
+
+// compare measures an address without a web server, on three nodes and on pairs: first with Systole, by default and with
+// its fastest setting, then with the others.
 func compare(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+	var clusters []ours
+	var peers []peer
+	usual, fastest := o.DetectWithin, lease.MinDetectWithin
+	if !o.Pairs {
+		clusters = []ours{{nodes: 3, detectWithin: usual}, {nodes: 3, detectWithin: fastest}}
+		peers = []peer{keepalived(3, fast), pacemaker(3, fast), pacemaker(3, byDefault)}
+	}
+	clusters = append(clusters, ours{nodes: 2, detectWithin: usual}, ours{nodes: 2, detectWithin: fastest}, ours{nodes: 2, detectWithin: usual, fenced: true})
+	peers = append(peers, keepalived(2, fast), keepalived(2, byDefault), pacemaker(2, fast), pacemaker(2, byDefault))
+	if err := installDevice(filepath.Join(so.Dir, "sbin")); err != nil {
+		return err
+	}
 	dir := so.Dir
-	for i, d := range []time.Duration{o.DetectWithin, lease.MinDetectWithin} {
-		for _, nodes := range []int{3, 2} {
-			each := so
-			each.Dir, each.Nodes, o.DetectWithin = filepath.Join(dir, fmt.Sprint(i, "-", nodes)), nodes, d
-			if err := systole(ctx, out, each, o, true); err != nil {
-				return err
-			}
+	for i, u := range clusters {
+		so.Dir, u.warm = filepath.Join(dir, fmt.Sprint(i)), true
+		if err := u.run(ctx, out, so, o); err != nil {
+			return err
 		}
 	}
-	for i, p := range []peer{keepalived(), pacemaker("token 300 ms", "token: 300\n\ttoken_coefficient: 0"), pacemaker("default", "")} {
+	for i, p := range peers {
 		if missing := p.missing(); missing != "" {
 			fmt.Fprintf(out, "%s\nnot measured: %s is not installed; remedy: apt-get install %s\n", p.name, missing, p.packages)
 			continue
@@ -78,7 +99,7 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 	}
 	defer lab.Close()
 	s := &site{client: stage.NewClient()}
-	for i := range 3 {
+	for i := range p.nodes {
 		n, err := lab.Add(string(rune('a'+i)), i+1)
 		if err != nil {
 			return err
@@ -98,7 +119,7 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 			return err
 		}
 	}
-	s.settled = func(ctx context.Context) error { return p.settled(ctx, s.nodes) }
+	s.settled = func(ctx context.Context) error { return p.await(ctx, s.nodes...) }
 	if err := s.settled(ctx); err != nil {
 		return err
 	}
@@ -117,17 +138,22 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 		}
 	}
 	if p.slow {
-		o.Trials = max(3, o.Trials/4)
+		o.Trials = max(1, o.Trials/4)
 	}
-	return s.measure(ctx, out, o, []cause{
-		{"power loss", nil, func(_ context.Context, n *netlab.Node) error { n.PowerCut(); return nil }, boot, true},
-		{"planned move", nil, p.leave, p.back, true},
-	})
+	causes := []cause{{"power loss", nil, cut, boot, true}, {"planned move", nil, p.leave, p.back, true}}
+	if p.nodes == 2 {
+		causes = s.ofAPair(machines{boot, inTurn(p.stop, cut), func(ctx context.Context, n *netlab.Node) error { return p.await(ctx, n) }})
+	}
+	return s.measure(ctx, out, o, causes)
 }
 
-// settled waits until every node sees all of them.
-func (p peer) settled(ctx context.Context, nodes []*netlab.Node) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 6*patience, fmt.Errorf("the nodes did not find each other within %v", 6*patience))
+// await waits until each of these nodes sees as many members as they are.
+func (p peer) await(ctx context.Context, nodes ...*netlab.Node) error {
+	if p.members == nil {
+		time.Sleep(time.Duration(len(nodes)) * time.Second / 3)
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, 6*patience, fmt.Errorf("there were not %d members within %v", len(nodes), 6*patience))
 	defer cancel()
 	for _, n := range nodes {
 		for {
@@ -143,6 +169,16 @@ func (p peer) settled(ctx context.Context, nodes []*netlab.Node) error {
 		}
 	}
 	return nil
+}
+
+// terminate returns the step that ends a program in good order.
+func terminate(program string) step {
+	return func(ctx context.Context, n *netlab.Node) error {
+		if _, err := n.KillAll(program, syscall.SIGTERM); err != nil {
+			return err
+		}
+		return n.AwaitExit(ctx, program)
+	}
 }
 
 // private replaces a directory of this machine with an own one on a node. The directory must exist.

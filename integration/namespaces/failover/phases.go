@@ -35,6 +35,7 @@ func divide(from, to time.Time, ends map[string]time.Time) map[string]time.Durat
 // trial is one measured outage.
 type trial struct {
 	outage time.Duration
+	failed int // requests
 	phases map[string]time.Duration
 }
 

@@ -5,27 +5,32 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"systole/crm/pair"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
 
-// ours is the Systole cluster that is measured.
+// ours is a Systole cluster with an address and a web server.
 type ours struct {
+	nodes        int
+	detectWithin time.Duration
+	warm         bool // the web server runs on every node, and only the address moves
+	fenced       bool // a pair with the stand-in device; one without takes addresses without proof
+
 	*stage.Cluster
 	web      stage.Web
 	resource string // the resource with the address
-	warm     bool   // the web server runs on every node, and only the address moves
 }
 
-// systole measures a cluster with an address and a web server. If warm is true, the web server runs on all nodes and
-// only the address moves.
-func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, warm bool) error {
-	so.DetectWithin = o.DetectWithin
+// withDevice makes a pair fence. The client's address is the tie-breaker, as a gateway would be.
+var withDevice = fmt.Sprintf("primitive fence stonith:%s params pcmk_host_list=\"a b\"\nproperty stonith-enabled=true two-node-tiebreaker=%s\n",
+	deviceAgent, netlab.ClientPrefix.Addr())
+
+func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+	so.Nodes, so.DetectWithin = u.nodes, u.detectWithin
 	c, err := stage.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
@@ -33,9 +38,10 @@ func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, wa
 	if err != nil {
 		return err
 	}
-	u := ours{c, so.Web, stage.Group, warm}
-	text, causes := c.GroupText(), u.causes()
-	if warm {
+	u.Cluster, u.web, u.resource = c, so.Web, stage.Group
+	s := &site{wire: c.Wire, client: c.Client, nodes: c.Nodes, marks: c.MarksSince, settled: c.AwaitOnline}
+	name, text, causes := "Systole", c.GroupText(), u.causes()
+	if u.warm {
 		u.resource = stage.Address
 		text, causes = c.AddressText(), u.losses()
 		for _, n := range c.Nodes {
@@ -44,15 +50,18 @@ func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, wa
 			}
 		}
 	}
-	name := "Systole"
-	if len(c.Nodes) == 2 {
-		name, text, causes = "Systole, a pair", text+"property two-node-takeover=addresses\n", u.ofAPair()
+	more := ""
+	if u.nodes == 2 {
+		name, more, causes = "Systole, a pair, two-node-takeover=addresses", stage.TakeAddresses, s.ofAPair(machines{u.boot, c.ShutDown, u.alone})
 	}
-	if err := c.Configure(ctx, text); err != nil {
+	if u.fenced {
+		name, more = fmt.Sprintf("Systole, a pair with a tie-breaker, fencing in %v", deviceTakes), withDevice
+	}
+	if err := c.Configure(ctx, text+more); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s, detect-within %v\n", name, o.DetectWithin)
-	if warm && len(c.Nodes) > 2 {
+	fmt.Fprintf(out, "%s, detect-within %v\n", name, u.detectWithin)
+	if u.warm && u.nodes > 2 {
 		if err := tools(ctx, out, func(ctx context.Context, argv []string) error {
 			_, err := c.Tool(ctx, c.Nodes[0], argv[0], argv[1:]...)
 			return err
@@ -60,7 +69,6 @@ func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, wa
 			return err
 		}
 	}
-	s := &site{wire: c.Wire, client: c.Client, nodes: c.Nodes, marks: c.MarksSince, settled: c.AwaitOnline}
 	if err := s.measure(ctx, out, o, causes); err != nil {
 		return err
 	}
@@ -72,7 +80,6 @@ func systole(ctx context.Context, out io.Writer, so stage.Options, o Options, wa
 
 // losses are the faults that are also used for the other cluster managers.
 func (u *ours) losses() []cause {
-	cut := func(_ context.Context, n *netlab.Node) error { n.PowerCut(); return nil }
 	return []cause{
 		{"power loss of a follower", u.place(false), cut, u.boot, true},
 		{"power loss of the DC", u.place(true), cut, u.boot, true},
@@ -80,27 +87,12 @@ func (u *ours) losses() []cause {
 	}
 }
 
-// ofAPair are the faults of two machines without fencing. When the idle one dies, the outage is the time between two requests.
-func (u *ours) ofAPair() []cause {
-	idle := func(active *netlab.Node) *netlab.Node { return u.Nodes[1-slices.Index(u.Nodes, active)] }
-	stop := func(ctx context.Context, n *netlab.Node) error {
-		err := u.SignalDaemon(n, syscall.SIGTERM)
-		for left := 1; err == nil && left > 0 && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-			left, err = n.KillAll("systoled", 0)
-		}
-		n.PowerCut()
-		return err
-	}
-	return []cause{
-		{"power loss", nil, func(_ context.Context, n *netlab.Node) error { n.PowerCut(); return nil }, u.boot, true},
-		{"power loss of the idle one", nil, func(_ context.Context, n *netlab.Node) error { idle(n).PowerCut(); time.Sleep(quiet); return nil },
-			func(ctx context.Context, n *netlab.Node) error { return u.boot(ctx, idle(n)) }, false},
-		{"orderly reboot", nil, stop, u.boot, true},
-	}
+// alone waits until a machine of a pair goes on without its peer.
+func (u *ours) alone(ctx context.Context, n *netlab.Node) error {
+	return u.AwaitPair(ctx, n, pair.ShownAlone, pair.ShownProvisional)
 }
 
 func (u *ours) causes() []cause {
-	nothing := func(context.Context, *netlab.Node) error { return nil }
 	return append(u.losses(),
 		cause{"link cut of a follower", u.place(false),
 			func(_ context.Context, n *netlab.Node) error { return n.Cut(netlab.Both) },
@@ -115,7 +107,7 @@ func (u *ours) boot(_ context.Context, n *netlab.Node) error {
 	return u.web.Serve(n)
 }
 
-func (u *ours) crm(verb string) func(context.Context, *netlab.Node) error {
+func (u *ours) crm(verb string) step {
 	return func(ctx context.Context, n *netlab.Node) error {
 		_, err := u.Crm(ctx, n, "node", verb, n.Name)
 		return err

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ type logged struct {
 	Time time.Time     `json:"time"`
 	Msg  string        `json:"msg"`
 	Took time.Duration `json:"took"`
+	To   any           `json:"to"` // the new state of a pair, among other things
 }
 
 // MarksSince reads from the daemons' logs how a fault at the time since was handled: when the loss was noticed
@@ -26,6 +28,9 @@ func (c *Cluster) MarksSince(since time.Time) map[string]time.Time {
 	c.eachLogged(since, func(l logged) {
 		if l.Msg == "transition started" {
 			transitions = append(transitions, l.Time)
+		}
+		if l.Msg == pairChanged {
+			l.Msg = fmt.Sprint(pairChanged, " to ", l.To)
 		}
 		name, ok := markOf[l.Msg]
 		if first, seen := marks[name]; ok && (!seen || l.Time.Before(first)) {
@@ -40,13 +45,17 @@ func (c *Cluster) MarksSince(since time.Time) map[string]time.Time {
 	return marks
 }
 
+const pairChanged = "the pair's state has changed"
+
 // markOf has the log messages that end each phase.
 var markOf = map[string]string{
 	"node lost":  "detect",
 	"elected DC": "detect",
 	"the end of the lost node's lease has silenced its addresses": "prove",
 	"loss proven: what the node ran is silent":                    "prove",
-	"resource started": "start",
+	"resource started":              "start",
+	pairChanged + " to provisional": "prove",
+	pairChanged + " to proven":      "prove",
 }
 
 // CountSince returns for each message how often the daemons have logged it after since.
