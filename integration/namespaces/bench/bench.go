@@ -25,6 +25,7 @@ type Options struct {
 	Calls     int           // of each tool
 	Idle      time.Duration // how long the idle daemons are watched
 	Native    bool          // only how fast such resources start, with the agent that is part of the daemon
+	Pair      bool          // only the cold start and the idle daemons, of two machines that take addresses without proof
 }
 
 // slack is how many times worse than its target a figure may be on a busy machine.
@@ -67,6 +68,9 @@ type trial struct {
 
 // Run measures everything and prints the table.
 func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
+	if o.Pair {
+		so.Nodes = 2
+	}
 	c, err := stage.Start(ctx, so)
 	if c != nil {
 		defer c.Lab.Close()
@@ -81,6 +85,9 @@ func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error 
 	parts := []func(context.Context) error{t.coldStart, t.tools, t.load, t.idle, t.bareBeats, t.deadNode}
 	if o.Native {
 		parts = []func(context.Context) error{t.coldStart, t.load, t.deadNode}
+	}
+	if o.Pair {
+		parts = []func(context.Context) error{t.takeAddresses, t.coldStart, t.idle}
 	}
 	for _, part := range parts {
 		if err := part(ctx); err != nil {
@@ -104,6 +111,10 @@ func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error 
 
 func (t *trial) note(f figure) { t.figures = append(t.figures, f) }
 
+func (t *trial) takeAddresses(ctx context.Context) error {
+	return t.c.Configure(ctx, stage.TakeAddresses)
+}
+
 // coldStart cuts the power of all nodes of a serving cluster and switches them on together.
 func (t *trial) coldStart(ctx context.Context) error {
 	start := time.Now()
@@ -125,7 +136,7 @@ func (t *trial) coldStart(ctx context.Context) error {
 	if !t.served(ctx, start) {
 		return fmt.Errorf("the page was not served within %v after all nodes were switched on", patience)
 	}
-	t.note(figure{what: "cold start of three nodes to the page", unit: "ms", value: millis(time.Since(start)), target: 3000})
+	t.note(figure{what: fmt.Sprintf("cold start of %d nodes to the page", len(t.c.Nodes)), unit: "ms", value: millis(time.Since(start)), target: 3000})
 	return t.c.AwaitOnline(ctx)
 }
 

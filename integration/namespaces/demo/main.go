@@ -95,6 +95,7 @@ func command() *cobra.Command {
 	loadCmd.Flags().IntVar(&loadOpts.Calls, "calls", 50, "calls of each tool")
 	loadCmd.Flags().DurationVar(&loadOpts.Idle, "idle", 20*time.Second, "how long the idle daemons are watched")
 	loadCmd.Flags().BoolVar(&loadOpts.Native, "native", false, "measure only how fast resources with native agents start")
+	loadCmd.Flags().BoolVar(&loadOpts.Pair, "pair", false, "measure only the cold start and the idle daemons of a pair")
 	loadCmd.RunE = staged(nil, func(ctx context.Context, o stage.Options) error {
 		return bench.Run(ctx, os.Stdout, o, loadOpts)
 	})
