@@ -254,6 +254,8 @@ func (h *testHost) Admit(_ context.Context, e Entrant) error {
 	h.world.set(e.Name, func(m *Member) { m.Addr, m.RaftID, m.Witness, m.Online = e.Addr, e.RaftID, e.Witness, true })
 	return nil
 }
+func (h *testHost) Waiting() error { return nil }
+
 func (h *testHost) Silence(_ context.Context, name string) (func(), error) {
 	h.note("silence %s", name)
 	return func() {}, nil

@@ -33,6 +33,8 @@ type Entrant struct {
 type Host interface {
 	// DC is the name of the current DC as known here; self says it is this node with a valid lease.
 	DC() (name string, self bool)
+	// Waiting returns an error that names the remedy while this machine of a pair has neither its peer nor proof that it is off.
+	Waiting() error
 	// Members lists all configured nodes by name, as this node knows them.
 	Members(ctx context.Context) ([]Member, error)
 	// CIB is the configuration as XML, for a backup.

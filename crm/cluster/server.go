@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -180,8 +181,8 @@ func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here 
 	switch {
 	case self:
 		return here(ctx, in)
-	case dc == "" || asker(ctx) != "": // passed on already: the DC has changed meanwhile
-		return out, refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if it stays so, see \"crm cluster status\"")
+	case dc == "" || dc == s.o.Dir.Identity().Node || asker(ctx) != "": // if it was passed on already, the DC has changed meanwhile
+		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if it stays so, see \"crm cluster status\""))
 	}
 	return out, s.peer(ctx, dc, verb, in, &out)
 }

@@ -33,6 +33,9 @@ func (h *host) DC() (name string, here bool) {
 	return d.Leader, d.Active && !d.Apart
 }
 
+// Waiting implements cluster.Host.
+func (h *host) Waiting() error { return refuseWaiting(h.partner) }
+
 // Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
 // Members waits for that.
 func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {

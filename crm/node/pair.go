@@ -102,6 +102,14 @@ func (o *overview) describePair(s *api.Status) {
 	}
 }
 
+// refuseWaiting returns an error while this machine of a pair waits for its peer or for proof, also after a boot alone.
+func refuseWaiting(p *partner.Partner) error {
+	if r, paired := p.Report(); paired && pair.Waits(r.Shown()) {
+		return &api.Error{Code: api.CodeQuorum, Message: r.Sentence()}
+	}
+	return nil
+}
+
 // refuseApart returns an error while this machine of a pair can take no changes.
 func refuseApart(p *partner.Partner) error {
 	if r, _ := p.Report(); r.State.Apart() {

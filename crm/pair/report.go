@@ -38,6 +38,9 @@ func (r Report) Shown() string {
 	return ShownWaiting
 }
 
+// Waits says whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
+func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownProvisional }
+
 // News says whether a change is worth an event and an alert.
 func (r Report) News() bool {
 	switch r.State {
