@@ -15,7 +15,7 @@ BUILD   := go build -trimpath $(VCS) -ldflags='-s -X systole/conf/release.versio
 # Names that people, crmsh, pcs and agents call; each is a link to the small binary systole-tools.
 TOOLS := cibadmin crm_mon crm_resource crm_node crm_attribute crm_verify crm_diff crm_simulate crm_shadow \
 	crm_standby crm_failcount crm_ticket crm_rule stonith_admin attrd_updater crmadmin iso8601 crm_error \
-	crm_master pacemakerd cibsecret corosync-quorumtool corosync-cfgtool drbd-fence-peer drbd-unfence-peer
+	crm_master pacemakerd cibsecret corosync-quorumtool corosync-cfgtool corosync-cmapctl drbd-fence-peer drbd-unfence-peer
 
 # Those that need what the shell has; links to crm, which answers to all other names too.
 SHELL_TOOLS := crm_report ipvsadm

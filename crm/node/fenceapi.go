@@ -50,6 +50,9 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		f.history.Begin(e)("a human", err, time.Now())
 		return failed(err)
 	}
+	if waiting := refuseWaiting(f.partner); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
+		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other machine of this pair. %v", target, waiting)}
+	}
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		if !slices.Contains(command.NodeNames(f.cib()), target) {
 			return struct{}{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not in this cluster", target)}

@@ -83,13 +83,14 @@ func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 	}
 }
 
-// corosyncHelp is what the two say of themselves.
+// corosyncHelp is what these tools say of themselves.
 var corosyncHelp = map[string]string{
 	"corosync-quorumtool": "corosync-quorumtool - who votes, and whether there is quorum\n\nOptions:\n  -s   print quorum and members (the default)\n  -l   print the members alone\n",
+	"corosync-cmapctl":    "corosync-cmapctl - the members as keys of Corosync, for pcs quorum unblock\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
 	"corosync-cfgtool":    "corosync-cfgtool - the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
 }
 
-// corosync runs one of the two on the live cluster.
+// corosync runs one of them on the live cluster.
 func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, print func(api.Status) error) int {
 	if slices.Contains(args, "-h") || slices.Contains(args, "--help") {
 		stdio.Printf("%s", corosyncHelp[name])

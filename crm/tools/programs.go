@@ -13,6 +13,7 @@ var Programs = map[string]cli.Program{
 	"cibadmin":             cibtools.Cibadmin,
 	"cibsecret":            Cibsecret,
 	"corosync-cfgtool":     CorosyncCfgtool,
+	"corosync-cmapctl":     CorosyncCmapctl,
 	"corosync-quorumtool":  CorosyncQuorumtool,
 	"crm_attribute":        CrmAttribute,
 	"crm_diff":             cibtools.CrmDiff,

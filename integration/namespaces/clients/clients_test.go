@@ -53,6 +53,17 @@ const (
 )
 
 func TestClients(t *testing.T) {
+	p := begin(t, 3)
+	p.know()
+	p.crmsh()
+	p.crmshTold()
+	p.pcs()
+	p.pcsTold()
+	p.crmshReport() // last, because from then on crm is our program
+}
+
+// begin starts a cluster on which the clients find our tools. It skips the test if a client is missing.
+func begin(t *testing.T, nodes int) *play {
 	if testing.Short() {
 		t.Skip("crmsh and pcs take a second for each command")
 	}
@@ -70,7 +81,7 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cluster, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), DetectWithin: calm})
+	cluster, err := stage.Start(t.Context(), stage.Options{Dir: dir, Bin: stage.Bin(), Nodes: nodes, DetectWithin: calm})
 	if cluster != nil {
 		t.Cleanup(cluster.Lab.Close)
 	}
@@ -78,17 +89,12 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &play{t, cluster, cluster.Nodes[0]}
-	p.cover()
-	p.know()
-	p.crmsh()
-	p.crmshTold()
-	p.pcs()
-	p.pcsTold()
-	p.crmshReport() // last, because from then on crm is our program
+	p.cover(cluster.Nodes...)
+	return p
 }
 
 // cover replaces Pacemaker's programs with ours in the mount namespaces of the nodes. The name crm stays that of crmsh.
-func (p *play) cover() {
+func (p *play) cover(nodes ...*netlab.Node) {
 	p.Helper()
 	ours := filepath.Join(stage.Bin(), "crm")
 	covered := 0
@@ -102,7 +108,7 @@ func (p *play) cover() {
 				continue
 			}
 			covered++
-			for _, n := range p.c.Nodes {
+			for _, n := range nodes {
 				p.bind(n, ours, filepath.Join(dir, f.Name()))
 			}
 		}
@@ -136,7 +142,7 @@ func (p *play) bind(n *netlab.Node, file, place string) {
 }
 
 // tool matches the names of Pacemaker's and Corosync's programs that are links to crm.
-var tool = regexp.MustCompile(`^(cibadmin|crm_(attribute|diff|error|failcount|master|mon|node|report|resource|rule|shadow|simulate|standby|ticket|verify)|crmadmin|attrd_updater|stonith_admin|iso8601|pacemakerd|cibsecret|corosync-(quorum|cfg)tool|pacemaker-(based|controld|fenced|schedulerd))$`)
+var tool = regexp.MustCompile(`^(cibadmin|crm_(attribute|diff|error|failcount|master|mon|node|report|resource|rule|shadow|simulate|standby|ticket|verify)|crmadmin|attrd_updater|stonith_admin|iso8601|pacemakerd|cibsecret|corosync-(quorumtool|cfgtool|cmapctl)|pacemaker-(based|controld|fenced|schedulerd))$`)
 
 // run runs the steps of a client on the first node and checks the cluster after each.
 func (p *play) run(client []string, steps []step) {
