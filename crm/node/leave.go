@@ -71,7 +71,7 @@ func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 // afterwards.
 func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
-	d.partner.Resign(ctx)
+	d.resign(ctx)
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
 	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
 	defer cancel()
@@ -91,8 +91,17 @@ func (d *departure) Leave(ctx context.Context) error {
 		d.right.Rest()
 	}
 	d.passVote(ctx)
-	d.partner.Resign(ctx) // the peer may have got its vote only now
+	d.resign(ctx) // the peer may have got its vote only now
 	return d.sayLeaving(ctx)
+}
+
+// resign gives this machine's vote to the other one of a pair. A DC hands over first: otherwise the peer would have to wait until its
+// promise has run out, and this node's lease would end meanwhile.
+func (d *departure) resign(ctx context.Context) {
+	if d.partner.State() == pair.Together {
+		d.handOver(ctx)
+	}
+	d.partner.Resign(ctx)
 }
 
 // passVote waits until the DC has given this node's vote to a node that has none, if there is one.
@@ -166,7 +175,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		d.enter(staying)
 		d.partner.Stay()
 	}
-	d.partner.Resign(ctx)
+	d.resign(ctx)
 	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
 	heard, end := unless(ctx, noDC)
 	defer end()
@@ -276,7 +285,7 @@ func (d *departure) run(ctx context.Context) {
 	case <-d.dismissed:
 	}
 	if d.partner.State() != pair.Unpaired {
-		d.partner.Resign(ctx)
+		d.resign(ctx)
 		d.sayLeaving(ctx)
 	}
 	d.stop("the DC ordered this node to shut down")

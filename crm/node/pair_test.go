@@ -155,6 +155,25 @@ func TestPairLeavesInGoodOrder(t *testing.T) {
 	})
 }
 
+// A DC that resigned before it had handed over would leave nobody to renew its lease, while the peer waits for its promise to run out.
+func TestPairDCLeavesWithoutAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, noFencing...)
+		if c.dc() == b {
+			b.handOver(t.Context())
+			c.until("a is DC", func() bool { return c.dc() == a && c.settled() })
+		}
+		began := time.Now()
+		if err := a.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.runsOn("vip", "b")
+		if took := time.Since(began); took > a.Node.timing.DetectWithin/4 {
+			t.Errorf("the address has moved after %v", took)
+		}
+	})
+}
+
 func TestPairCutIsWonByTheActiveMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t)
