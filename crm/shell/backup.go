@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
+	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/exit"
@@ -23,7 +23,7 @@ func clusterBackup(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	key, err := c.passphrase()
+	key, err := c.passphrase(ctx)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func keyFileFlag(fs *pflag.FlagSet) {
 const maxKeyFile = 64 << 10
 
 // passphrase is what --key-file names, nil without it: never an argument, which every user of the machine can see.
-func (c *call) passphrase() (cluster.Secret, error) {
+func (c *call) passphrase(ctx context.Context) (cluster.Secret, error) {
 	file, _ := c.flags.GetString("key-file")
 	in := c.io.In
 	switch {
@@ -63,7 +63,7 @@ func (c *call) passphrase() (cluster.Secret, error) {
 		return nil, nil
 	case file == "-" && isTerminal(c.io.In):
 		c.io.Printf("Passphrase: ")
-		typed, err := term.ReadPassword(int(os.Stdin.Fd()))
+		typed, err := cli.Password(ctx, os.Stdin)
 		c.io.Println()
 		return typed, err
 	case file != "-":
@@ -101,7 +101,7 @@ func clusterRestore(ctx context.Context, c *call) error {
 	if file, _ := c.flags.GetString("key-file"); file == "-" && c.args[0] == "-" {
 		return exit.Errorf(exit.Usage, "the backup and the passphrase cannot both come from standard input")
 	}
-	key, err := c.passphrase()
+	key, err := c.passphrase(ctx)
 	if err != nil {
 		return err
 	}

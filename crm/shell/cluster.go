@@ -17,10 +17,10 @@ import (
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 	"systole/conf"
 	"systole/conf/release"
 	"systole/crm/api"
+	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/exit"
@@ -221,7 +221,7 @@ func clusterJoin(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	token, err := c.token()
+	token, err := c.token(ctx)
 	if err != nil {
 		return err
 	}
@@ -245,7 +245,7 @@ func clusterJoin(ctx context.Context, c *call) error {
 }
 
 // token comes from a file, from standard input, or from a person who types it unseen.
-func (c *call) token() (string, error) {
+func (c *call) token(ctx context.Context) (string, error) {
 	file, _ := c.flags.GetString("token-file")
 	switch {
 	case file == "-" || file == "" && !isTerminal(c.io.In):
@@ -259,7 +259,7 @@ func (c *call) token() (string, error) {
 		return cluster.ReadToken(f)
 	}
 	c.io.Printf("Token (from crm cluster token): ")
-	typed, err := term.ReadPassword(int(os.Stdin.Fd()))
+	typed, err := cli.Password(ctx, os.Stdin)
 	c.io.Println()
 	if err != nil {
 		return "", fmt.Errorf("reading the token: %w", err)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/console/account"
 	"systole/crm/exit"
@@ -41,7 +42,7 @@ func consolePasswd(ctx context.Context, c *call) error {
 	}
 	change := secret.Change{Key: account.Key(name)}
 	if change.Delete, _ = c.flags.GetBool("delete"); !change.Delete {
-		password, err := c.newPassword(name)
+		password, err := c.newPassword(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -80,7 +81,7 @@ func (c *call) sayRights(ctx context.Context, name string) {
 }
 
 // newPassword is typed twice unseen, or the first line of standard input.
-func (c *call) newPassword(name string) ([]byte, error) {
+func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
 	f, ok := c.io.In.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		const most = 64 << 10
@@ -95,7 +96,7 @@ func (c *call) newPassword(name string) ([]byte, error) {
 		}
 		fmt.Fprint(c.io.Err, question)
 		var err error
-		typed[i], err = term.ReadPassword(int(f.Fd()))
+		typed[i], err = cli.Password(ctx, f)
 		fmt.Fprintln(c.io.Err)
 		if err != nil {
 			return nil, fmt.Errorf("reading the password: %w", err)

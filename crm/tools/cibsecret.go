@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
@@ -202,7 +203,7 @@ func (c *secretCall) value(args []string) (cluster.Secret, error) {
 	var err error
 	if f, ok := c.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprintf(c.Err, "Value of %s of %s: ", c.key.Parameter, c.key.Resource)
-		b, err = term.ReadPassword(int(f.Fd()))
+		b, err = cli.Password(c.Ctx, f)
 		fmt.Fprintln(c.Err)
 	} else {
 		b, err = io.ReadAll(io.LimitReader(c.In, maxTyped+1))

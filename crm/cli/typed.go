@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Line reads a line from a terminal. Unlike a plain read, it ends with ctx, and so with Ctrl-C. Ctrl-D gives [io.EOF].
+func Line(ctx context.Context, terminal *os.File) ([]byte, error) {
+	const glanceMillis, longestLine = 50, 4096 // the second is the kernel's limit (termios(3))
+	for ctx.Err() == nil {
+		ready, err := unix.Poll([]unix.PollFd{{Fd: int32(terminal.Fd()), Events: unix.POLLIN}}, glanceMillis)
+		if err != nil && !errors.Is(err, unix.EINTR) {
+			return nil, err
+		}
+		if ready > 0 {
+			line := make([]byte, longestLine)
+			n, err := terminal.Read(line)
+			if err == nil && !bytes.HasSuffix(line[:n], []byte("\n")) {
+				err = io.EOF
+			}
+			return bytes.TrimRight(line[:n], "\r\n"), err
+		}
+	}
+	return nil, context.Cause(ctx)
+}
+
+// Password is [Line] for something that must not be seen.
+func Password(ctx context.Context, terminal *os.File) ([]byte, error) {
+	fd := int(terminal.Fd())
+	usual, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	if err != nil {
+		return nil, err
+	}
+	unseen := *usual
+	unseen.Lflag = unseen.Lflag&^unix.ECHO | unix.ICANON | unix.ISIG
+	unseen.Iflag |= unix.ICRNL
+	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &unseen); err != nil {
+		return nil, err
+	}
+	defer unix.IoctlSetTermios(fd, unix.TCSETS, usual)
+	return Line(ctx, terminal)
+}
