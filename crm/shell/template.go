@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/cli/ra"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
@@ -91,13 +91,14 @@ type siteVariable struct {
 	Default string `json:"default"` // {name} in it is another variable's value
 	Meaning string `json:"meaning"`
 	Kind    string `json:"kind"`
-	When    string `json:"when,omitempty"` // in which sites it has a use, if not in all
+	When    string `json:"when,omitempty"`    // in which sites it has a use, if not in all
+	Example bool   `json:"example,omitempty"` // the default is only an example: in a cluster the value is found, or asked for
 }
 
 func templateForm(t *template.Template) siteTemplate {
 	x := siteTemplate{Name: t.Name, Short: t.Short}
 	for _, v := range t.Variables {
-		x.Variables = append(x.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When()})
+		x.Variables = append(x.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When(), v.Example()})
 	}
 	return x
 }
@@ -128,6 +129,9 @@ func tellTemplate(c *call, t siteTemplate) error {
 	c.io.Printf("%s.\n", t.Short)
 	for _, v := range t.Variables {
 		c.io.Printf("\n%s=%s\n    %s (%s)\n", v.Name, v.Default, v.Meaning, v.Kind)
+		if v.Example {
+			c.io.Println("    this is an example: the value is found in the cluster, or asked for")
+		}
 		if v.When != "" {
 			c.io.Printf("    only with %s\n", v.When)
 		}
@@ -150,7 +154,7 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		if err := t.Complete(answers, s.Cluster, c.asker()); err != nil {
+		if err := t.Complete(answers, s.Cluster, c.asker(ctx)); err != nil {
 			return err
 		}
 		site, err := t.Render(answers, c.now().Format(time.DateOnly))
@@ -191,19 +195,23 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 
 // prompt puts questions to a person; it is nil where there is none. Questions go where
 // errors do, because standard output may be the site.
-func (c *call) prompt() func(question string) (string, error) {
+func (c *call) prompt(ctx context.Context) func(question string) (string, error) {
 	if c.prompter != nil || !isTerminal(c.io.In) {
 		return c.prompter
 	}
 	return func(question string) (string, error) {
 		fmt.Fprint(c.io.Err, question)
-		return bufio.NewReader(c.io.In).ReadString('\n') // a terminal gives one line at a time
+		line, err := cli.Line(ctx, c.io.In.(*os.File))
+		if err != nil {
+			fmt.Fprintln(c.io.Err)
+		}
+		return string(line), err
 	}
 }
 
 // asker asks for variables; it is nil if nobody is to be asked.
-func (c *call) asker() template.Question {
-	prompt := c.prompt()
+func (c *call) asker(ctx context.Context) template.Question {
+	prompt := c.prompt(ctx)
 	if yes, _ := c.flags.GetBool("yes"); yes || prompt == nil {
 		return nil
 	}
@@ -218,7 +226,7 @@ func (c *call) asker() template.Question {
 		}
 		answer, err := prompt(v.Name + def + ": ")
 		if err != nil {
-			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no answer, nothing was written; --yes takes the defaults: %w", v.Name, err))
+			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no answer, so nothing was written: %w", v.Name, err))
 		}
 		return strings.TrimSpace(answer), nil
 	}

@@ -16,12 +16,14 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/api"
-	"systole/crm/cib"
+	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/inspect"
+	"systole/crm/model"
+	"systole/crm/options"
 	"systole/crm/secret"
 	"systole/crm/status"
 	"systole/crm/template"
@@ -36,7 +38,6 @@ type setup struct {
 	*call
 	client *api.Client
 	status api.Status
-	doc    *cib.CIB
 	template.Cluster
 }
 
@@ -51,6 +52,8 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 		_, err = client.Status(ctx)
 	}
 	switch {
+	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
+		return nil, source.Coded(err)
 	case err != nil && apply:
 		return nil, fmt.Errorf("%w\n--apply needs a running cluster of two machines: crm cluster init --start, and crm cluster join --start on the other", source.Coded(err))
 	case err != nil:
@@ -63,24 +66,25 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 
 // look inspects the cluster and all its machines.
 func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
-	if s.status, err = s.client.Status(ctx); err != nil {
-		return source.Coded(err)
-	}
-	if s.doc, err = s.src.Read(ctx); err != nil {
-		return err
-	}
 	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}}
 	if s.Machines, err = inspect.Cluster(ctx, s.client, q); err != nil {
 		return source.Coded(err)
 	}
-	for _, m := range s.Machines {
-		if m.Error != "" {
-			return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", m.Node, m.Error)
-		}
-	}
 	if len(s.Machines) < 2 {
 		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, and the cluster has one; run crm cluster token here, and crm cluster join on the other")
 	}
+	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
+		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
+	}
+	// The configuration is read last. If the other machine has loaded the site meanwhile, its address must not seem to be somebody else's.
+	if s.status, err = s.client.Status(ctx); err != nil {
+		return source.Coded(err)
+	}
+	doc, err := s.src.Read(ctx)
+	if err != nil {
+		return err
+	}
+	s.Options = options.Read(doc.Configuration(), s.now())
 	for _, n := range s.status.Nodes {
 		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
 		s.Addresses[n.Name] = at.Addr()
@@ -88,9 +92,10 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 			s.Voters++
 		}
 	}
-	for _, r := range effective.Read(s.doc.Root(), s.now()).Resources() {
+	for _, r := range effective.Read(doc.Root(), s.now()).Resources() {
 		s.Resources = append(s.Resources, r.ID)
-		s.Devices = s.Devices || r.Agent().Class == resources.ClassStonith
+		device := r.Agent().Class == resources.ClassStonith
+		s.Devices, s.Runs = s.Devices || device && r.Kind == model.Primitive, s.Runs || !device && r.Kind == model.Primitive
 	}
 	return nil
 }
@@ -119,26 +124,21 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 // apply prepares this machine, and loads the site if it was the last one.
 func (s *setup) apply(ctx context.Context, name string, site template.Site, plan template.Plan, secrets []string) (err error) {
 	here := s.status.Node
-	if plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0 {
+	switch {
+	case s.set.dryRun:
 		s.tell(site, plan)
-		if s.set.dryRun {
-			return nil
-		}
-		if err := s.agreed("Do this on " + here + " now (y/n)? "); err != nil {
+		return nil
+	case !slices.Contains(site.Nodes, here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
+		return exit.Errorf(exit.Usage, "%s has no part in the site; run this on %s", here, strings.Join(site.Nodes, " and "))
+	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
+		s.tell(site, plan)
+		if err := s.agreed(ctx, "Do this on "+here+" now (y/n)? "); err != nil {
 			return err
 		}
-		if here == plan.Creator {
-			if err := s.setSecrets(ctx, site, secrets); err != nil {
-				return err
-			}
+		if err := s.setSecrets(ctx, site, secrets, here == plan.Creator); err != nil {
+			return err
 		}
-		for _, step := range plan.Steps[here] {
-			if err := carryOut(ctx, step); err != nil {
-				return exit.Errorf(exit.Error, "%s: %w\nthe steps before it are done; correct this, and run the command again", step.What, err)
-			}
-			s.io.Printf("Done: %s.\n", step.What)
-		}
-		if plan, err = s.plan(ctx, site); err != nil {
+		if plan, err = s.prepare(ctx, site, plan.Steps[here]); err != nil {
 			return err
 		}
 	}
@@ -147,21 +147,42 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		s.io.Printf("Next, on %s: crm template %s --apply\n", strings.Join(slices.Sorted(maps.Keys(plan.Steps)), " and "), name)
 		return nil
 	case plan.Loaded:
-		s.io.Println("The site is set up, and nothing is left to do.")
-		return nil
+		if err = s.running(ctx, site); err == nil {
+			s.io.Println("The site runs, and nothing is left to do.")
+		}
+		return err
 	}
-	if err := s.setSecrets(ctx, site, secrets); err != nil {
+	if err := s.setSecrets(ctx, site, secrets, true); err != nil {
 		return err
 	}
 	return s.load(ctx, site)
 }
 
+// prepare carries out the steps to which a person has agreed, and returns what is left. The questions may have waited for hours,
+// so it first checks that the steps are still the right ones.
+func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
+	plan, err := s.plan(ctx, site)
+	if err == nil && !slices.Equal(plan.Steps[s.status.Node], steps) {
+		err = exit.Errorf(exit.Old, "the machines have changed meanwhile; run the command again")
+	}
+	if err != nil {
+		return plan, fmt.Errorf("%w\nnothing was changed", err)
+	}
+	for _, step := range steps {
+		if err := carryOut(ctx, step); err != nil {
+			return plan, exit.Errorf(exit.Error, "%s: %w\nthe steps before it are done; correct this, and run the command again with the same answers", step.What, err)
+		}
+		s.io.Printf("Done: %s.\n", step.What)
+	}
+	return s.plan(ctx, site)
+}
+
 // agreed asks before anything is changed.
-func (s *setup) agreed(question string) error {
+func (s *setup) agreed(ctx context.Context, question string) error {
 	if yes, _ := s.flags.GetBool("yes"); yes {
 		return nil
 	}
-	prompt := s.prompt()
+	prompt := s.prompt(ctx)
 	if prompt == nil {
 		return exit.Errorf(exit.Unsafe, "nothing was changed: there is no terminal to ask on, so add --yes")
 	}
@@ -171,27 +192,42 @@ func (s *setup) agreed(question string) error {
 	return nil
 }
 
-// setSecrets sets those that the cluster does not have yet. It asks for the ones that the site does not generate.
-func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []string) error {
+// setSecrets sets those that the cluster does not have yet. It asks for the passwords of the BMCs, and may generate the others.
+func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []string, generate bool) error {
 	vault := secret.Admin{API: s.client}
 	for _, name := range secrets {
 		resource, parameter, _ := strings.Cut(name, " ")
-		key := secret.Key{Resource: resource, Parameter: parameter}
-		_, err := vault.Get(ctx, key)
+		change := secret.Change{Key: secret.Key{Resource: resource, Parameter: parameter}}
+		_, err := vault.Get(ctx, change.Key)
 		switch {
-		case exit.Of(source.Coded(err)) != exit.NoSuch:
-		case site.Generates(name):
-			_, err = vault.Set(ctx, secret.Change{Key: key, Value: cluster.Secret(rand.Text())})
-		case isTerminal(s.io.In):
-			err = resourceSecret(ctx, &call{Shell: s.Shell, args: []string{"set", resource, parameter, "-C"}})
+		case api.ExitCode(err) != api.CodeNoSuch:
+		case !site.Generates(name):
+			change.Value, err = s.askPassword(ctx, resource)
+		case generate:
+			change.Value, err = cluster.Secret(rand.Text()), nil
 		default:
-			err = exit.Errorf(exit.NoInput, "there is no terminal to ask for a password; set it first: crm resource secret set %s -C", name)
+			continue
+		}
+		if err == nil && change.Value != nil {
+			_, err = vault.Set(ctx, change)
 		}
 		if err != nil {
 			return source.Coded(err)
 		}
 	}
 	return nil
+}
+
+func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, err error) {
+	if !isTerminal(s.io.In) {
+		return nil, exit.Errorf(exit.NoInput, "there is no terminal to ask for a password; set it first: crm resource secret set %s password -C", device)
+	}
+	for len(typed) == 0 && err == nil {
+		fmt.Fprintf(s.io.Err, "Password of the BMC of %s: ", strings.TrimPrefix(device, "fence-"))
+		typed, err = cli.Password(ctx, s.io.In.(*os.File))
+		fmt.Fprintln(s.io.Err)
+	}
+	return typed, err
 }
 
 // carryOut does a step, and syncs: the machine may be the next one to lose its power.
@@ -219,17 +255,27 @@ func (s *setup) load(ctx context.Context, site template.Site) error {
 	if err := sh.batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
 		return err
 	}
+	if err := s.running(ctx, site); err != nil {
+		return err
+	}
+	s.io.Printf("%s", site.Afterwards())
+	return nil
+}
+
+// running returns an error unless each resource of the site, and each of its fence devices, runs somewhere.
+func (s *setup) running(ctx context.Context, site template.Site) error {
 	doc, err := s.src.Read(ctx)
 	if err != nil {
 		return err
 	}
-	now := status.Unpack(doc.Root(), s.now())
-	serves := func(n status.Node) bool {
-		return slices.ContainsFunc(n.Active, func(r status.ResID) bool { return now.Resources[r].BaseID == site.Last() && !now.Resources[r].Failed })
+	now, stopped := status.Unpack(doc.Root(), s.now()), site.Named("primitive")
+	for _, n := range now.Nodes {
+		for _, r := range n.Active {
+			stopped = slices.DeleteFunc(stopped, func(id string) bool { return id == now.Resources[r].BaseID && !now.Resources[r].Failed })
+		}
 	}
-	if !slices.ContainsFunc(now.Nodes, serves) {
-		return exit.Errorf(exit.Unsatisfied, "the site is loaded, but does not run; crm status shows what has failed, and crm resource cleanup tries again")
+	if len(stopped) > 0 {
+		return exit.Errorf(exit.Unsatisfied, "the site is loaded, but these do not run: %s; crm status and crm explain %s say why", strings.Join(stopped, ", "), stopped[0])
 	}
-	s.io.Printf("%s", site.Afterwards())
 	return nil
 }

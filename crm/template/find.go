@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/inspect"
+	"systole/crm/options"
 )
 
 // This file finds the values of variables in what is known of the cluster. Each function returns "" rather than a guess.
@@ -16,7 +17,9 @@ type Cluster struct {
 	Machines  []inspect.Machine     // all members except witnesses
 	Addresses map[string]netip.Addr // at which the members reach each other
 	Voters    int
-	Devices   bool     // it has fence devices
+	Devices   bool // it has fence devices
+	Runs      bool // it has other resources
+	Options   options.Options
 	Resources []string // the ids of all that it has
 }
 

@@ -105,6 +105,9 @@ func parseStorage(s string) (v value, err error) {
 		}
 		return value{text: s, parts: map[string]string{"kind": "nfs", "server": server}}, err
 	}
+	if !strings.HasPrefix(s, "/") {
+		return value{}, fmt.Errorf("%q is neither a disk such as /dev/sdb nor an export such as nas:/srv/site", s)
+	}
 	if !strings.Contains(s, ",") {
 		s += "," + s
 	}
@@ -166,6 +169,8 @@ func matching(what, pattern, example string) kind {
 func parseAddress(s string, family func(netip.Addr) bool) (value, error) {
 	a, err := netip.ParseAddr(s)
 	switch {
+	case err != nil && strings.Contains(s, "/"):
+		return value{}, fmt.Errorf("%q is not a valid address: write it without the length of its network", s)
 	case err != nil || a.Zone() != "" || a.Is4In6():
 		return value{}, fmt.Errorf("%q is not a valid address", s)
 	case !family(a):
@@ -195,7 +200,7 @@ func parseNetwork(s string) (value, error) {
 
 // nodes is a list of machines, each NODE, NODE/ADDRESS or NODE/ADDRESS/BOARD.
 func nodes(many int, shape string, address kind) kind {
-	return listOf(many, "nodes, each "+shape, kind{shape, func(s string) (value, error) {
+	return listOf(many, strings.TrimSuffix("nodes, each "+shape, ", each NODE"), kind{shape, func(s string) (value, error) {
 		node := strings.Split(s, "/")
 		if len(node) != strings.Count(shape, "/")+1 {
 			return value{}, fmt.Errorf("%q is not %s", s, shape)

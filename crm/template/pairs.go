@@ -27,6 +27,7 @@ type needs struct {
 	stopped   []string            // units whose servers the cluster runs in their place
 	disabled  []string            // units that must not start at boot
 	files     [][2]string         // name in sites/, and path on the machines
+	foreign   string              // a file that an agent will write, and does not overwrite
 	secrets   []string            // passwords that nobody has to choose, each "RESOURCE PARAMETER"
 }
 
@@ -59,10 +60,10 @@ var pairs = []*Template{
 		Variables: pairVariables(
 			Variable{Name: "servers", Meaning: "the real servers", Default: "10.77.0.13,10.77.0.14", kind: addresses(0), asked: always},
 			Variable{Name: "port", Meaning: "the port to which clients connect, and on which the real servers listen", Default: "80", kind: port},
-			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward},
+			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward, follows: "servers"},
 			Variable{Name: "gateway", Meaning: "a free address in the real servers' network, to be their default gateway; it moves with the virtual IP", Default: "10.78.0.254",
 				kind: anyAddress, asked: always, when: "forward=masq"},
-			Variable{Name: "check", Meaning: "the page that a healthy server answers with status 200, or tcp to try only a connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck},
+			Variable{Name: "check", Meaning: "the page that a healthy server answers with status 200, or tcp to try only a connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck, follows: "port"},
 			Variable{Name: "scheduler", Meaning: "how a real server is chosen", Default: "wlc", kind: scheduler, asked: never}),
 	},
 	{
@@ -92,7 +93,7 @@ func pairVariables(own ...Variable) []Variable {
 	return slices.Concat([]Variable{
 		{Name: "address", Meaning: "the virtual IP, a free address to which clients connect", Default: "10.77.0.100", kind: anyAddress, asked: always},
 		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
-		{Name: "interface", Meaning: "the NIC for the virtual IP; auto is the one in its network", Default: "eth0", kind: device, asked: always, find: findInterface},
+		{Name: "interface", Meaning: "the NIC for the virtual IP; auto is the one in its network", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
 	}, own, []Variable{
 		{Name: "fencing", Meaning: "what makes sure that a silent machine is off: the machines' BMCs, the devices that the cluster has, a watchdog (needs a third voter), or nothing",
 			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},
@@ -101,7 +102,7 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "bmc-options", Meaning: "more parameters of fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
 		{Name: "watchdog", Meaning: "the watchdog device; where it is missing, the kernel's softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
 		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that hears neither it nor its peer takes nothing over", Default: "none",
-			kind: addressOrNone, asked: never, find: findTiebreaker},
+			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
 	})
 }
 
@@ -129,7 +130,11 @@ func lampNeeds(v values) needs {
 		ports:   map[uint16][]string{80: {"apache2", "httpd", "nginx"}},
 		stopped: []string{"apache2", "httpd", "nginx", "mariadb.socket", "mariadb", "mysql", "mysqld"},
 		files:   [][2]string{{"my.cnf", "/etc/systole/site/my.cnf"}, {"apache.conf", "/etc/apache2/sites-enabled/systole-site.conf"}},
+		foreign: v["wordpress"] + "/wp-config.php",
 		secrets: []string{"wordpress db_password", "wordpress admin_password"},
+	}
+	if v["wordpress"] == debianWordPress {
+		n.foreign = "/etc/wordpress/config-default.php"
 	}
 	if v["web"] == "nginx" {
 		n.files = append(n.files[:1], [2]string{"nginx.conf", "/etc/nginx/conf.d/systole-site.conf"}, [2]string{"php-fpm.conf", "/etc/systole/site/php-fpm.conf"})

@@ -83,12 +83,14 @@ func (s Site) Price(c Cluster) string {
 // Afterwards says what a person does when the site is loaded.
 func (s Site) Afterwards() string { return s.values.render(s.template.Name + ".txt") }
 
-// Last is the resource that starts last: the site runs when it does.
-func (s Site) Last() string {
-	if s.values["runs"] == "once" {
-		return "service"
+// Named returns the ids of what the script defines with some keywords, such as primitive.
+func (s Site) Named(keywords ...string) (ids []string) {
+	for line := range strings.Lines(s.Script()) {
+		if words := strings.Fields(line); len(words) > 1 && slices.Contains(keywords, words[0]) {
+			ids = append(ids, words[1])
+		}
 	}
-	return "vip"
+	return ids
 }
 
 // Generates says whether a secret, "RESOURCE PARAMETER", is a password that nobody has to choose.

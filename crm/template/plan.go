@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"systole/crm/exit"
+	"systole/crm/harm"
 	"systole/crm/inspect"
 )
 
 // This file compares what a site needs with what the machines have. A machine that has everything gets no step, so a second
-// run changes nothing. No step may destroy data: only a blank disk is written to, and only one machine ever creates the site's data.
+// run changes nothing.
 
 // Plan is what is left to do for a site.
 type Plan struct {
@@ -36,7 +37,7 @@ func (s Site) Questions() inspect.Questions {
 	q.Units = slices.Concat(q.Units, n.stopped, n.disabled)
 	q.Users = append(q.Users, n.users...)
 	q.Modules, q.Ports, q.Hosts = append(slices.Clone(n.modules), "softdog"), slices.Sorted(maps.Keys(n.ports)), n.hosts
-	q.Files = append(q.Files, mirrorDevice, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"])
+	q.Files = append(q.Files, mirrorDevice, storageMark, n.foreign, s.values["storage_1"], s.values["storage_2"], s.values["watchdog"])
 	for _, p := range n.packages {
 		q.Files = append(q.Files, p.files...)
 	}
@@ -57,23 +58,23 @@ func (t *Template) Loaded(c Cluster) bool {
 // Plan returns the steps, or all reasons why the site cannot run on these machines.
 func (s Site) Plan(c Cluster) (Plan, error) {
 	p := &planner{Site: s, cluster: c, plan: Plan{Steps: map[string][]Step{}, Loaded: s.template.Loaded(c)}}
-	if p.plan.Loaded {
-		p.unchanged()
-	} else {
-		p.plan.Creator = p.creator()
-		p.fencing()
-		p.freeNames()
-	}
 	for _, node := range s.Nodes {
 		if _, member := c.machine(node); !member {
-			p.refuse("nodes: %s is not a member that runs resources; crm cluster status lists the members", node)
+			return Plan{}, exit.Errorf(exit.Unsatisfied, "nodes: %s is not a member that runs resources; crm cluster status lists the members", node)
 		}
 	}
-	if p.problems == nil {
-		p.sameUsers()
-		for _, m := range c.Machines {
-			p.prepare(m)
-		}
+	if !p.plan.Loaded {
+		p.plan.Creator = p.creator()
+		p.fencing()
+		p.options()
+		p.freeNames()
+	}
+	p.sameUsers()
+	for _, m := range c.Machines {
+		p.prepare(m)
+	}
+	if p.plan.Loaded {
+		p.unchanged()
 	}
 	return p.plan, exit.With(exit.Unsatisfied, errors.Join(p.problems...))
 }
@@ -94,18 +95,39 @@ func (p *planner) add(m inspect.Machine, s Step) {
 	p.plan.Steps[m.Node] = append(p.plan.Steps[m.Node], s)
 }
 
-// unchanged refuses answers that would give another configuration than the one that was loaded.
+// unchanged refuses answers that would have no effect: the configuration of a loaded site stays, and so do the files that it has.
 func (p *planner) unchanged() {
 	before, err := p.template.Render(p.cluster.saved(), p.values["today"])
-	if err != nil || before.Script() != p.Script() {
+	if err != nil || before.Script() != p.Script() || before.answers != p.answers && len(p.plan.Steps) == 0 {
 		p.refuse("the cluster has this site already, with other values (they are in %s); change a site that runs with crm configure edit", p.answers.Path)
 	}
 }
 
+// options refuses a cluster that would keep other options than the site sets, because a failure would then not go as promised.
+func (p *planner) options() {
+	_, properties, _ := strings.Cut(p.Script(), "\nproperty ")
+	for _, pair := range strings.Fields(properties) {
+		name, want, _ := strings.Cut(pair, "=")
+		_, set := p.cluster.Options.Lookup(name)
+		differs := !strings.EqualFold(p.cluster.Options.Text(name), want)
+		switch name {
+		case "stonith-enabled":
+			differs = fmt.Sprint(p.cluster.Options.Fencing()) != want
+		case harm.Waiver:
+			differs = !set
+		case "two-node-tiebreaker":
+			continue
+		}
+		if want != "" && differs && (set || p.cluster.Runs) {
+			p.refuse("the site needs %s, and the template leaves the options of a cluster in use alone; set it yourself: crm configure property %[1]s", pair)
+		}
+	}
+}
+
 func (p *planner) freeNames() {
-	for line := range strings.Lines(p.Script()) {
-		if f := strings.Fields(line); len(f) > 1 && slices.Contains([]string{"primitive", "group", "clone", "rsc_template"}, f[0]) && slices.Contains(p.cluster.Resources, f[1]) {
-			p.refuse("the cluster has a resource %s already, and the site needs that name; rename it with crm configure rename", f[1])
+	for _, id := range p.Named("primitive", "group", "clone", "rsc_template") {
+		if slices.Contains(p.cluster.Resources, id) {
+			p.refuse("the cluster has a resource %s already, perhaps from another template, and the site needs that name; rename it with crm configure rename", id)
 		}
 	}
 }
@@ -133,13 +155,18 @@ func (p *planner) sameUsers() {
 
 // prepare plans for one machine. One that does not run the site needs only the watchdog.
 func (p *planner) prepare(m inspect.Machine) {
-	side := slices.Index(p.Nodes, m.Node) + 1
-	if side > 0 {
+	i := slices.Index(p.Nodes, m.Node)
+	if m.Error != "" && (i >= 0 || p.values["fencing"] == "watchdog") {
+		p.refuse("%s cannot be checked: %s", m.Node, m.Error)
+		return
+	}
+	if i >= 0 { // what may still fail comes before what stops a server
 		p.software(m)
-		p.network(m, side)
-		p.units(m)
+		p.network(m, i+1)
+		p.bmc(m, 1-i)
 		p.files(m)
-		p.storage(m, side)
+		p.storage(i)
+		p.units(m)
 	}
 	if device := p.values["watchdog"]; device != "" && !m.Watchdog {
 		if _, has := m.Files[device]; !has && !m.Modules["softdog"] {
@@ -147,8 +174,16 @@ func (p *planner) prepare(m inspect.Machine) {
 		}
 		p.add(m, Step{What: "let systoled feed the watchdog " + device, Script: p.values.render("watchdog.sh")})
 	}
-	if side > 0 && m.Answers != p.answers.Text && (m.Answers == "" || !p.plan.Loaded || p.plan.Steps[m.Node] != nil) {
+	if i >= 0 && m.Answers != p.answers.Text && (m.Answers == "" || !p.plan.Loaded || p.plan.Steps[m.Node] != nil) {
 		p.add(m, Step{What: "save the answers in " + p.answers.Path, File: p.answers})
+	}
+}
+
+// bmc tries the peer's BMC while the answers can still be corrected.
+func (p *planner) bmc(m inspect.Machine, peer int) {
+	if p.values["fencing"] == "ipmi" && !p.plan.Loaded && m.Answers != p.answers.Text {
+		v := p.values.with("peer", p.Nodes[peer]).with("peer_bmc", p.values[fmt.Sprint("bmc_", peer+1)])
+		p.add(m, Step{What: "ask the BMC of " + p.Nodes[peer] + " for its power status", Script: v.render("bmc.sh")})
 	}
 }
 
@@ -174,6 +209,11 @@ func (p *planner) software(m inspect.Machine) {
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
 		p.refuse("%s has no unit %s, or it is masked; install it there, or give service=UNIT", m.Node, p.needs.unit)
+	} else if m.Units[p.needs.unit].Name == "systoled" {
+		p.refuse("the cluster cannot run its own daemon on %s; give another service=", m.Node)
+	}
+	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
+		p.refuse("%s has %s, which the cluster must write itself; move it away", m.Node, p.needs.foreign)
 	}
 }
 
@@ -186,6 +226,9 @@ func (p *planner) network(m inspect.Machine, side int) {
 	}
 	if p.plan.Loaded { // the addresses and ports are the site's own
 		return
+	}
+	if has(p.values["tiebreaker"]) {
+		p.refuse("the tie-breaker is %s itself; name a third host, such as the gateway", m.Node)
 	}
 	for _, a := range p.needs.addresses {
 		network, nic := netOf(m, a).Address, p.values["interface"]
@@ -225,7 +268,7 @@ func (p *planner) units(m inspect.Machine) {
 	}
 	if stop != nil {
 		list := strings.Join(stop, " ")
-		p.add(m, Step{What: "stop and disable " + list + ", because the cluster starts the site's servers", Script: "systemctl --quiet disable --now " + list})
+		p.add(m, Step{What: "stop and disable " + list + "; what they serve now goes offline, and the cluster starts the site's servers", Script: "systemctl --quiet disable --now " + list})
 	}
 	for _, name := range p.needs.disabled {
 		if m.Units[name].Enabled {
@@ -242,61 +285,4 @@ func (p *planner) files(m inspect.Machine) {
 			p.add(m, Step{What: "write " + f.Path, File: f})
 		}
 	}
-}
-
-// mirrorDevice is the site's device of DRBD.
-const mirrorDevice = "/dev/drbd0"
-
-func (p *planner) storage(m inspect.Machine, side int) {
-	creates := m.Node == p.plan.Creator
-	before, _ := storage.parse(saved(m)["storage"]) // a machine that was never prepared has none
-	if p.values["storage_kind"] == "nfs" && creates && before.text != p.values["storage"] {
-		p.add(m, Step{What: "create the database and WordPress's content in " + p.values["storage"], Script: p.values.render("create.sh")})
-	}
-	if p.values["storage_kind"] != "disk" {
-		return
-	}
-	name := p.values[fmt.Sprint("storage_", side)]
-	disk, found := p.disk(side)
-	_, mirrors := m.Files[mirrorDevice]
-	remedy := "it has no blank disk: add one, erase one with wipefs --all, or give storage=SERVER:/EXPORT"
-	if blank := blankDisks(m); blank != nil {
-		remedy = "its blank disks are " + strings.Join(blank, ", ")
-	}
-	switch {
-	case !found:
-		p.refuse("%s has no disk %s; %s", m.Node, name, remedy)
-	case disk.Use != "" && before.parts[fmt.Sprint(side)] == name: // it was prepared for this site
-	case disk.Use != "":
-		p.refuse("%s of %s %s; %s", name, m.Node, disk.Use, remedy)
-	case disk.Size < smallestDisk:
-		p.refuse("%s of %s has %d MiB, and the site needs at least %d; %s", name, m.Node, disk.Size>>20, smallestDisk>>20, remedy)
-	case mirrors && !p.plan.Loaded:
-		p.refuse("%s has a %s already, which the site needs; take that resource of DRBD down", m.Node, mirrorDevice)
-	case creates:
-		p.add(m, Step{What: "format the blank disk " + name + " as a mirror, and create the database and WordPress's content on it", Script: p.values.with("disk", name).render("create.sh")})
-	default:
-		p.add(m, Step{What: "format the blank disk " + name + " as the mirror's other side", Script: "drbdadm create-md --force site"})
-	}
-}
-
-// disk is the one that a side of the mirror is to have.
-func (p *planner) disk(side int) (inspect.Disk, bool) {
-	m, _ := p.cluster.machine(p.Nodes[side-1])
-	for _, d := range m.Disks {
-		if d.Path == m.Files[p.values[fmt.Sprint("storage_", side)]].Path {
-			return d, true
-		}
-	}
-	return inspect.Disk{}, false
-}
-
-// creator is the same whichever machine asks, so that two runs at once do not both create data. It has the smaller
-// disk, because DRBD refuses a second side that cannot hold what the first has.
-func (p *planner) creator() string {
-	first, _ := p.disk(1)
-	if second, _ := p.disk(2); second.Size < first.Size {
-		return p.Nodes[1]
-	}
-	return p.Nodes[0]
 }

@@ -1,23 +1,36 @@
 package template
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/inspect"
+	"systole/crm/options"
 )
 
 const today = "2026-12-26"
 
+func optionsOf(pairs ...string) options.Options {
+	set := cib.New("cluster_property_set", "id", "options")
+	for _, p := range pairs {
+		name, value, _ := strings.Cut(p, "=")
+		set = set.Append(cib.New("nvpair", "id", name, "name", name, "value", value))
+	}
+	return options.Read(cib.New("configuration").Append(cib.New("crm_config").Append(set)), time.Time{})
+}
+
 // debianPair is a pair on which all packages for WordPress were just installed, with a blank disk in each machine.
 func debianPair() *Cluster {
-	c := &Cluster{Voters: 2, Addresses: map[string]netip.Addr{}}
+	c := &Cluster{Options: optionsOf(), Voters: 2, Addresses: map[string]netip.Addr{}}
 	for node, address := range map[string]string{"a": "192.0.2.11", "b": "192.0.2.12"} {
 		m := inspect.Machine{
 			Node: node, Hostname: node + ".example.org", DRBD: "8.4.11",
@@ -80,6 +93,7 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			clear(m.Ports)
 		case strings.Contains(s.Script, "create-md"):
 			m.Disks[2].Use = "has data (drbd)"
+			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(regexp.MustCompile(`(data|mirror) /dev/[^"]*`).FindString(s.Script) + "\n")}
 		case strings.Contains(s.Script, "softdog"):
 			m.Watchdog = true
 		}
@@ -87,7 +101,10 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 	return said
 }
 
-const lamp = "lamp-pair address=192.0.2.10"
+const (
+	lamp  = "lamp-pair address=192.0.2.10"
+	disks = " storage=/dev/disk/by-id/a,/dev/disk/by-id/b"
+)
 
 func TestOnlyWhatCannotBeFoundIsAsked(t *testing.T) {
 	for name, want := range map[string]string{"vip": "address fencing", "lvs-pair": "address servers port fencing", "lamp-pair": "address host admin-email fencing"} {
@@ -158,6 +175,29 @@ func TestSmallerDiskIsFormattedFirst(t *testing.T) {
 	}
 }
 
+// Whatever is corrected or interrupted between the runs, the data is created once, or the template refuses.
+func TestDataIsCreatedOnce(t *testing.T) {
+	for _, c := range []struct {
+		first  int
+		change func(*Cluster)
+		want   string
+	}{
+		{0, func(c *Cluster) { c.Machines[1].Disks[2].Size-- }, "smaller than the disk of a, which has the data"},
+		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up as an empty mirror"},
+		{0, func(c *Cluster) { delete(c.Machines[0].Files, storageMark) }, "of a has data (drbd)"},
+		{0, func(c *Cluster) { c.Machines[0].Answers = "" }, "<nil>"},
+	} {
+		cluster := debianPair()
+		prepare(t, cluster, c.first, lamp)
+		c.change(cluster)
+		_, plan, err := planned(cluster, lamp+disks)
+		again := slices.ContainsFunc(slices.Concat(plan.Steps["a"], plan.Steps["b"]), func(s Step) bool { return strings.Contains(s.What, "create") })
+		if !strings.Contains(fmt.Sprint(err), c.want) || err == nil && again {
+			t.Errorf("%v, want %q; the data is created again: %v", err, c.want, again)
+		}
+	}
+}
+
 // A site that runs is the administrator's. A new machine gets its files and an empty side of the mirror.
 func TestLoadedSite(t *testing.T) {
 	c := debianPair()
@@ -176,6 +216,9 @@ func TestLoadedSite(t *testing.T) {
 	if _, _, err := planned(c, "lamp-pair address=192.0.2.20"); err == nil || !strings.Contains(err.Error(), "crm configure edit") {
 		t.Errorf("another address: %v", err)
 	}
+	if _, _, err := planned(c, "lamp-pair hostnames=x,y"); err == nil {
+		t.Error("host names that change no file are accepted")
+	}
 }
 
 // An answer can be corrected until the site is loaded, and what follows from it follows again.
@@ -188,10 +231,12 @@ func TestCorrectedAnswer(t *testing.T) {
 	if site, _, err := planned(c, "lamp-pair"); err != nil || !strings.Contains(site.Script(), `url="http://192.0.2.20"`) {
 		t.Errorf("%v\n%s", err, site.Script())
 	}
+	if _, _, err := planned(c, "lamp-pair address=198.51.100.1"); err == nil {
+		t.Error("an address in another network is put on the NIC that was found for the first one")
+	}
 }
 
 func TestRefusals(t *testing.T) {
-	const disks = " storage=/dev/disk/by-id/a,/dev/disk/by-id/b"
 	for _, c := range []struct {
 		command string
 		change  func(c *Cluster, b *inspect.Machine)
@@ -219,6 +264,11 @@ func TestRefusals(t *testing.T) {
 		{lamp + " fencing=watchdog", nil, "needs a third voter"},
 		{lamp + " fencing=configured", nil, "the cluster has no fence device"},
 		{lamp + " fencing=none", func(c *Cluster, _ *inspect.Machine) { c.Devices = true }, "the cluster has fence devices"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/etc/wordpress/config-default.php"] = inspect.File{} }, "which the cluster must write itself"},
+		{"vip address=192.0.2.10", func(c *Cluster, _ *inspect.Machine) { c.Runs = true }, "crm configure property two-node-takeover=addresses"},
+		{"vip address=192.0.2.10 bmc=10.9.0.1,10.9.0.2", func(c *Cluster, _ *inspect.Machine) { c.Options = optionsOf("stonith-enabled=no") }, "crm configure property stonith-enabled=true"},
+		{"vip address=192.0.2.10 tiebreaker=192.0.2.12", nil, "the tie-breaker is b itself"},
+		{"vip address=192.0.2.10/24", nil, "without the length of its network"},
 		{"vip address=192.0.2.12", nil, "b has the address 192.0.2.12 already"},
 		{"vip address=192.0.2.255", nil, "the first or last address"},
 		{"vip address=198.51.100.1", nil, "interface is missing"},
@@ -270,7 +320,7 @@ func TestAllVariantsRender(t *testing.T) {
 				t.Fatalf("%s %s: %v", tmpl.Name, chosen, err)
 			}
 			if tmpl.Name == "lamp-pair" {
-				scripts[site.values.with("disk", "/dev/sdb").render("create.sh")] = true
+				scripts[site.values.with("disk", "/dev/sdb").with("mark", storageMark).render("create.sh")] = true
 			}
 		})
 		for script := range maps.Keys(scripts) {

@@ -54,6 +54,8 @@ type Variable struct {
 	// find looks for the value in a cluster. Only if it returns "" may a person be asked.
 	find  func(Cluster, values) string
 	asked asking
+	// follows names the variable from which it is found. When that is corrected, the saved value no longer counts.
+	follows string
 }
 
 // asking says what happens to a variable that is neither given nor found.
@@ -70,6 +72,9 @@ func (t *Template) Applies() bool { return t.pair != nil }
 
 // Kind says what a value is, as a noun with its article.
 func (v Variable) Kind() string { return v.kind.what }
+
+// Example says that the default is only an example, which is never used in a running cluster.
+func (v Variable) Example() bool { return v.asked == always }
 
 // When says in which sites the variable has a use, or "" if in all.
 func (v Variable) When() string {
@@ -169,8 +174,8 @@ func (t *Template) Complete(answers map[string]string, c Cluster, question Quest
 			continue
 		}
 		text, known := answers[v.Name]
-		if !known {
-			text, known = c.saved()[v.Name]
+		if saved := c.saved(); !known && saved[v.follows] == s.values[v.follows].text {
+			text, known = saved[v.Name]
 		}
 		if !known && real && v.find != nil {
 			text = v.find(c, s.flat().with("bmc", answers["bmc"])) // which is given before it is known to have a use

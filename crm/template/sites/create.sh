@@ -1,24 +1,22 @@
 # Creates the data of a new site. Passwords never appear in a command line.
 umask 022
-created=
 mkdir -p /srv/site
-sql=$(mktemp /run/systole-site.XXXXXX)
-{{- if eq .storage_kind "disk"}}
-# The cluster takes the mirror over as a secondary. If anything fails, the disk is blank again.
-trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site; drbdadm secondary site; [ "$created" ] || { drbdadm down site; wipefs --quiet --all {{.disk}}; }' EXIT
+sql= created=
 trap 'exit 1' HUP INT TERM
+{{- if eq .storage_kind "disk"}}
 modprobe drbd
-drbdadm create-md --force site
+{{template "format" .}}
+# The cluster takes the mirror over as a secondary. If anything fails from here on, the disk is blank again.
+trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site; drbdadm secondary site; [ "$created" ] || { drbdadm down site; wipefs --quiet --all {{.disk}}; }' EXIT
 drbdadm up site
 drbdadm primary --force site
 mkfs.ext4 -q -E nodiscard /dev/drbd0
 mount /dev/drbd0 /srv/site
 {{- else}}
-trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site' EXIT
-trap 'exit 1' HUP INT TERM
 mount -t nfs -o {{.nfs_options}} {{.storage}} /srv/site
-if [ -e /srv/site/mysql ]; then
-	echo "{{.storage}} has a directory mysql already; name an export without one" >&2
+trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site' EXIT
+if [ -e /srv/site/mysql ] || [ -e /srv/site/wp-content ]; then
+	echo "{{.storage}} has a directory mysql or wp-content already; name an export without them" >&2
 	exit 1
 fi
 {{- end}}
@@ -26,21 +24,20 @@ fi
 cd /srv/site
 install -d -o {{.web_user}} -g {{.web_user}} opcache || { echo "root cannot write to the storage; an NFS export needs no_root_squash" >&2; exit 1; }
 rm -rf wp-content.new mysql.new
-if [ ! -e wp-content ]; then
-	cp -RL {{.wordpress}}/wp-content wp-content.new
-	mv wp-content.new wp-content
-fi
-mkdir -p wp-content/uploads
-chown -R {{.web_user}}: wp-content
+cp -RL {{.wordpress}}/wp-content wp-content.new
+mkdir -p wp-content.new/uploads
+chown -R {{.web_user}}: wp-content.new
 {{- if eq .storage_kind "disk"}}
 # PHP does not sync what it writes. With this attribute, which new files inherit, an upload is on both disks before it is acknowledged.
-find wp-content -type d -exec chattr +S {} +
+find wp-content.new -type d -exec chattr +S {} +
 {{- end}}
 
-password=$(crm resource secret get wordpress db_password)
+quoted() { value=$(crm resource secret get "$@") && printf '%s\n' "$value" | sed 's/[\\'\'']/&&/g'; }
+password=$(quoted wordpress db_password)
 {{- if mysql .database}}
-root=$(crm resource secret get db test_passwd)
+root=$(quoted db test_passwd)
 {{- end}}
+sql=$(mktemp /run/systole-site.XXXXXX)
 cat >"$sql" <<END
 CREATE DATABASE wordpress;
 {{- if mysql .database}}
@@ -60,5 +57,8 @@ chown mysql "$sql"
 mariadb-install-db $options --auth-root-authentication-method=socket --skip-test-db
 {{.database}} $options --bootstrap <"$sql"
 {{- end}}
+mv wp-content.new wp-content
 mv mysql.new mysql
+sync
+echo "data {{.disk}}" >{{.mark}}
 created=yes

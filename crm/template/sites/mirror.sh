@@ -1,0 +1,14 @@
+{{define "format" -}}
+# The plan may be old, and an existing file of DRBD is not overwritten.
+if [ "$(drbdadm sh-ll-dev site)" != {{.disk}} ]; then
+	echo "/etc/drbd.d/systole-site.res does not name {{.disk}} for this machine; correct it there" >&2
+	exit 1
+fi
+if blkid --probe --no-part-details {{.disk}} >&2 || [ $? != 2 ]; then
+	echo "{{.disk}} is not blank" >&2
+	exit 1
+fi
+drbdadm create-md --force site
+{{- end}}
+{{- template "format" .}}
+echo "mirror {{.disk}}" >{{.mark}}
