@@ -96,13 +96,14 @@ func (d *daemon) run(ctx context.Context) error {
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	if err := d.build(local, realtime, stop); err != nil {
-		return err
-	}
-	if d.deputy != nil {
-		if err := d.deputy.takeOver(); err != nil {
+	err = d.whileStarting(func() error {
+		if err := d.build(local, realtime, stop); err != nil || d.deputy == nil {
 			return err
 		}
+		return d.deputy.takeOver()
+	})
+	if err != nil {
+		return err
 	}
 	return d.serve(ctx, stop)
 }

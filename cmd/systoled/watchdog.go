@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"systole/crm/store"
 	"systole/crm/watchdog"
 )
 
@@ -57,6 +59,17 @@ func (d *daemon) watchdogTime() time.Duration {
 		return 0
 	}
 	return d.watchdog.Timeout()
+}
+
+// whileStarting feeds the watchdog during a start, which may take longer than its timeout: as long as the last run's lease or restart
+// grant lasts, or without a limit if nothing has run since the boot.
+func (d *daemon) whileStarting(start func() error) error {
+	if d.watchdog == nil {
+		return start()
+	}
+	last, ran := d.right().Load()
+	may := func() bool { return !ran || store.Boottime() < last.End }
+	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 
 // feedWatchdog feeds until the daemon ends or, when the device is no longer configured,

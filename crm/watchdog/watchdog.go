@@ -52,6 +52,23 @@ type Watchdog struct {
 
 // Run feeds while May says so. When ctx is done it disarms, unless somebody counts on it.
 func (w Watchdog) Run(ctx context.Context) error {
+	if err := w.feed(ctx); err != nil {
+		return err
+	}
+	return w.end()
+}
+
+// During feeds while May says so, for as long as some work takes, and leaves the device armed.
+func (w Watchdog) During(work func() error) error {
+	ctx, done := context.WithCancel(context.Background())
+	fed := make(chan error)
+	go func() { fed <- w.feed(ctx) }()
+	err := work()
+	done()
+	return errors.Join(err, <-fed)
+}
+
+func (w Watchdog) feed(ctx context.Context) error {
 	tick := time.NewTicker(w.Device.Timeout() / feedsPerTimeout)
 	defer tick.Stop()
 	starving := false
@@ -70,7 +87,7 @@ func (w Watchdog) Run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return w.end()
+			return nil
 		case <-tick.C:
 		}
 	}

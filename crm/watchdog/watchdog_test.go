@@ -81,6 +81,19 @@ func TestFedWhileItMayLive(t *testing.T) {
 	})
 }
 
+func TestFedDuringASlowStart(t *testing.T) {
+	for _, may := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBark()
+			w := Watchdog{Device: b, Log: slog.New(slog.DiscardHandler), May: func() bool { return may }}
+			err := w.During(func() error { time.Sleep(3 * timeout); return nil })
+			if reset, disarmed := b.state(); reset == may || disarmed || err != nil {
+				t.Errorf("may live %v: reset %v, disarmed %v, %v", may, reset, disarmed, err)
+			}
+		})
+	}
+}
+
 func TestDisarmedAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBark()
