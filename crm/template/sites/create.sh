@@ -52,7 +52,7 @@ install -d -m 700 -o mysql -g mysql mysql.new
 options="--defaults-file=/etc/systole/site/my.cnf --datadir=/srv/site/mysql.new"
 {{- if mysql .database}}
 chown mysql "$sql"
-{{.database}} $options --initialize-insecure --init-file="$sql"
+{{.database}} $options --initialize-insecure --innodb-doublewrite=OFF --innodb-flush-log-at-trx-commit=0 --init-file="$sql"
 {{- else}}
 mariadb-install-db $options --auth-root-authentication-method=socket --skip-test-db
 {{.database}} $options --bootstrap <"$sql"

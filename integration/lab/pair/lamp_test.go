@@ -66,7 +66,8 @@ func TestLampOnNFS(t *testing.T) {
 		n.Memory = 1280
 	}
 	m.boot("rm /usr/sbin/apache2")
-	m.run(server, "mkdir /srv/export; echo '/srv/export *(rw,sync,no_root_squash,no_subtree_check)' >> /etc/exports; systemctl restart nfs-server")
+	// The server does not fail in this test, and MySQL's thousands of syncs would take these machines many minutes.
+	m.run(server, "mkdir /srv/export; echo '/srv/export *(rw,async,no_root_squash,no_subtree_check)' >> /etc/exports; systemctl restart nfs-server")
 	template := m.form()
 	m.run(server, "echo "+stage.Token(m.run(m.a, "crm cluster token"))+" | crm cluster join a --witness --start")
 	m.must(m.AwaitMembers(t.Context(), m.a, 3))
