@@ -172,6 +172,7 @@ func twoClaimants(withDC, boots, meet bool) story {
 		c.gather(ctx, m)
 		within := 3 * c.timing.DetectWithin
 		if boots {
+			m.hold(true) // or its fence device would switch it on while it still has contact
 			c.goOnWithout(ctx, m)
 			defer c.unstopped(m.name+" boots without contact", c.peer(m).name)()
 			m.comeBack(time.Now())
@@ -179,6 +180,7 @@ func twoClaimants(withDC, boots, meet bool) story {
 		}
 		m.plug(false)
 		c.net.Isolate(m.addr())
+		m.hold(false)
 		twice := func(s service) bool { return len(c.world.where(s.id)) > 1 }
 		if !c.until(worksWithin, func() bool { return twice(c.services[0]) }) {
 			c.fail("%s does not take the addresses: %s", m.name, c.describe())
