@@ -311,7 +311,7 @@ func TestAQuestionIsNoClaim(t *testing.T) {
 	var asking sync.WaitGroup
 	t.Cleanup(asking.Wait)
 	asking.Go(func() {
-		for ; t.Context().Err() == nil; time.Sleep(time.Millisecond) {
+		for tick := time.Tick(time.Millisecond); t.Context().Err() == nil; <-tick {
 			far.Send(frame.Probe(r.w.FarHW, free4).Marshal())
 			far.Send(frame.Detect(r.w.FarHW, free6).Marshal())
 		}
