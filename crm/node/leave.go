@@ -108,6 +108,7 @@ func (d *departure) resign(ctx context.Context) {
 func (d *departure) passVote(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
+	d.gateway.caughtUp(ctx) // the order to leave may have overtaken this node's own request
 	for d.store.Voters().Has(d.name) && d.right.Remaining() > 0 {
 		change, due := d.voters.expected()
 		if change.ID == d.store.ID() {

@@ -129,6 +129,26 @@ func TestVoteIsHandedOn(t *testing.T) {
 	}
 }
 
+// An idle node may be ordered to leave before its own copy of the CIB says that it has asked to.
+func TestVoteIsHandedOnByANodeThatLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := growOnline(t, 6)
+		if err := c.dc().Store().Demote(t.Context(), c.nodes["f"].Store().ID()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		e := c.nodes["e"]
+		e.disk.Hang(true)
+		time.AfterFunc(100*time.Millisecond, func() { e.disk.Hang(false) })
+		if err := e.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if voters := c.dc().Store().Voters(); !voters.Has("f") {
+			t.Errorf("e has left, and %v vote", voters)
+		}
+	})
+}
+
 // The CIB still has c online, so only the store can tell that b must not be shut down.
 func TestRemovalWithAHalfBrokenVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
