@@ -40,11 +40,7 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 // one would have set, with the command that does. A cluster without resources takes
 // what it has no value for; but where there are fence devices, fencing stays on and is waited for.
 func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
-	runs, fences := false, false
-	for _, p := range verify.Primitives(root) {
-		device := p.Agent.Class == resources.ClassStonith
-		runs, fences = runs || !device, fences || device
-	}
+	runs, fences := inUse(root)
 	before := root.Child("configuration")
 	conf = edited
 	for _, place := range []struct{ statement, section string }{{"property", "crm_config"}, {"rsc_defaults", "rsc_defaults"}, {"op_defaults", "op_defaults"}} {
@@ -89,4 +85,13 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 		conf = change.With(conf, now, section)
 	}
 	return conf, notes
+}
+
+// inUse says whether a cluster has services, and whether it has fence devices.
+func inUse(root *cib.Element) (runs, fences bool) {
+	for _, p := range verify.Primitives(root) {
+		device := p.Agent.Class == resources.ClassStonith
+		runs, fences = runs || !device, fences || device
+	}
+	return runs, fences
 }

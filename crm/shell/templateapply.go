@@ -22,12 +22,9 @@ import (
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/inspect"
-	"systole/crm/model"
-	"systole/crm/options"
 	"systole/crm/secret"
 	"systole/crm/status"
 	"systole/crm/template"
-	"systole/resources"
 )
 
 // This file sets up a site for two machines in a running cluster: it inspects the machines, carries out the steps of the one on which
@@ -84,7 +81,9 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	if err != nil {
 		return err
 	}
-	s.Options = options.Read(doc.Configuration(), s.now())
+	view := effective.Read(doc.Root(), s.now())
+	s.Options = view.Options()
+	s.Runs, s.Devices = inUse(doc.Root())
 	for _, n := range s.status.Nodes {
 		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
 		s.Addresses[n.Name] = at.Addr()
@@ -92,10 +91,8 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 			s.Voters++
 		}
 	}
-	for _, r := range effective.Read(doc.Root(), s.now()).Resources() {
+	for _, r := range view.Resources() {
 		s.Resources = append(s.Resources, r.ID)
-		device := r.Agent().Class == resources.ClassStonith
-		s.Devices, s.Runs = s.Devices || device && r.Kind == model.Primitive, s.Runs || !device && r.Kind == model.Primitive
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	text "text/template"
 
+	"systole/crm/clitext"
 	"systole/crm/inspect"
 )
 
@@ -83,12 +84,21 @@ func (s Site) Price(c Cluster) string {
 // Afterwards says what a person does when the site is loaded.
 func (s Site) Afterwards() string { return s.values.render(s.template.Name + ".txt") }
 
+// statements returns the arguments of the script's statements that begin with one of some keywords.
+func (s Site) statements(keywords ...string) (found [][]string) {
+	all, _ := clitext.Statements(s.Script()) // the tests read all variants
+	for _, st := range all {
+		if slices.Contains(keywords, st.Keyword()) {
+			found = append(found, st.Args())
+		}
+	}
+	return found
+}
+
 // Named returns the ids of what the script defines with some keywords, such as primitive.
 func (s Site) Named(keywords ...string) (ids []string) {
-	for line := range strings.Lines(s.Script()) {
-		if words := strings.Fields(line); len(words) > 1 && slices.Contains(keywords, words[0]) {
-			ids = append(ids, words[1])
-		}
+	for _, args := range s.statements(keywords...) {
+		ids = append(ids, args[0])
 	}
 	return ids
 }

@@ -105,8 +105,7 @@ func (p *planner) unchanged() {
 
 // options refuses a cluster that would keep other options than the site sets, because a failure would then not go as promised.
 func (p *planner) options() {
-	_, properties, _ := strings.Cut(p.Script(), "\nproperty ")
-	for _, pair := range strings.Fields(properties) {
+	for _, pair := range slices.Concat(p.statements("property")...) {
 		name, want, _ := strings.Cut(pair, "=")
 		_, set := p.cluster.Options.Lookup(name)
 		differs := !strings.EqualFold(p.cluster.Options.Text(name), want)
