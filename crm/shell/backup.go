@@ -138,7 +138,7 @@ func clusterRecover(ctx context.Context, c *call) error {
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {
 		question := fmt.Sprintf("Are %s powered off, and gone for ever? What they alone knew is lost. (yes/no) ", strings.Join(lost, ", "))
-		if !isTerminal(c.io.In) || c.question(question) != "yes" {
+		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
 			return exit.Errorf(exit.Unsafe, "not recovered: a lost node that still runs would run everything twice; when all are off for good, repeat with --yes")
 		}
 	}

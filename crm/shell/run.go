@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+	"systole/crm/cli"
 	"systole/crm/clitext"
 	"systole/crm/exit"
 )
@@ -228,13 +228,13 @@ func (c *command) visible() []string {
 }
 
 // question asks on the terminal even for a single command.
-func (sh *Shell) question(text string) string {
+func (sh *Shell) question(ctx context.Context, text string) string {
 	sh.io.Printf("%s", text)
-	line, err := bufio.NewReader(sh.io.In).ReadString('\n')
-	if err != nil && line == "" {
+	line, err := cli.Line(ctx, sh.io.In.(*os.File))
+	if err != nil {
 		return ""
 	}
-	return strings.ToLower(strings.TrimSpace(line))
+	return strings.ToLower(strings.TrimSpace(string(line)))
 }
 
 // ask puts a question to the person of a session; elsewhere the answer is "".
