@@ -265,7 +265,10 @@ func (s *setup) running(ctx context.Context, site template.Site) error {
 	if err != nil {
 		return err
 	}
-	now, stopped := status.Unpack(doc.Root(), s.now()), site.Named("primitive")
+	now := status.Unpack(doc.Root(), s.now())
+	stopped := slices.DeleteFunc(site.Named("primitive"), func(id string) bool { // the administrator may have deleted or renamed some
+		return !slices.ContainsFunc(now.Resources, func(r status.Resource) bool { return r.BaseID == id })
+	})
 	for _, n := range now.Nodes {
 		for _, r := range n.Active {
 			stopped = slices.DeleteFunc(stopped, func(id string) bool { return id == now.Resources[r].BaseID && !now.Resources[r].Failed })
