@@ -1,9 +1,11 @@
 package template
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -194,6 +196,76 @@ func TestDataIsCreatedOnce(t *testing.T) {
 		again := slices.ContainsFunc(slices.Concat(plan.Steps["a"], plan.Steps["b"]), func(s Step) bool { return strings.Contains(s.What, "create") })
 		if !strings.Contains(fmt.Sprint(err), c.want) || err == nil && again {
 			t.Errorf("%v, want %q; the data is created again: %v", err, c.want, again)
+		}
+	}
+}
+
+// The mark says where the data is, also if the other disk has become the smaller one. It counts only while its disk has data.
+func TestMarkOfTheStorage(t *testing.T) {
+	c := debianPair()
+	c.Machines[0].Disks[2].Size++
+	prepare(t, c, 1, lamp)
+	c.Machines[0].Disks[2].Size--
+	if _, plan, err := planned(c, lamp); err != nil || plan.Creator != "b" {
+		t.Errorf("b has the data, and %s is to create it: %v", plan.Creator, err)
+	}
+	c.Machines[1].Disks[2].Use = ""
+	if said := prepare(t, c, 1, lamp); !strings.Contains(said, "format the blank disk") {
+		t.Errorf("an erased disk counts as prepared:\n%s", said)
+	}
+
+	c = debianPair()
+	const onNFS = lamp + " storage=nas:/site"
+	for _, m := range c.Machines {
+		m.Files["/sbin/mount.nfs"] = inspect.File{}
+	}
+	for mark, want := range map[string]bool{"": true, "data nas:/site\n": false} {
+		c.Machines[0].Files[storageMark] = inspect.File{Checksum: inspect.Checksum(mark)}
+		if said := prepare(t, c, 0, onNFS); strings.Contains(said, "create the database") != want {
+			t.Errorf("with the mark %q the steps are:\n%s", mark, said)
+		}
+	}
+}
+
+// A wrong BMC or a failed format must not leave the machine's running servers stopped.
+func TestServersAreStoppedLast(t *testing.T) {
+	c := debianPair()
+	for _, m := range c.Machines {
+		m.Files["/usr/sbin/fence_ipmilan"], m.Files["/usr/bin/ipmitool"] = inspect.File{}, inspect.File{}
+	}
+	said := prepare(t, c, 0, lamp+" bmc=10.9.0.1,10.9.0.2")
+	if !regexp.MustCompile(`(?s)^ask the BMC of b.*format the blank disk.*stop and disable`).MatchString(said) {
+		t.Errorf("the steps are:\n%s", said)
+	}
+}
+
+// With fencing the peer may take over at any moment, so a side must not acknowledge writes that only it has.
+func TestMirrorWaitsForFencing(t *testing.T) {
+	tmpl, _ := Find("lamp-pair")
+	for fencing, want := range map[string]string{"ipmi": "resource-and-stonith", "configured": "resource-and-stonith", "watchdog": "resource-and-stonith", "none": "resource-only"} {
+		site, err := tmpl.Render(map[string]string{"fencing": fencing}, today)
+		if err != nil || !strings.Contains(site.values.render("site.res"), "fencing "+want+";") {
+			t.Errorf("fencing=%s: DRBD does not get %s: %v", fencing, want, err)
+		}
+	}
+}
+
+// The script itself refuses a disk that has data, or that is not the one which DRBD would format. Files are the disks here.
+func TestOnlyTheCheckedBlankDiskIsFormatted(t *testing.T) {
+	dir, blank := t.TempDir(), make([]byte, 2<<20)
+	swap := slices.Concat(blank[:1024], []byte{1, 0, 0, 0, 0xff, 1}, blank[:4086-1030], []byte("SWAPSPACE2"), blank)
+	const drbdadm = "#!/bin/sh\ncase $1 in sh-ll-dev) echo $CONFIGURED ;; *) echo \"drbdadm $1\" ;; esac\n"
+	if err := errors.Join(os.WriteFile(dir+"/blank", blank, 0o600), os.WriteFile(dir+"/swap", swap, 0o600), os.WriteFile(dir+"/drbdadm", []byte(drbdadm), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ disk, configured, want string }{
+		{"blank", "blank", "create-md"}, {"swap", "swap", "is not blank"}, {"blank", "swap", "does not name"},
+	} {
+		sh := exec.Command("sh", "-ec", values{"disk": dir + "/" + c.disk, "mark": dir + "/mark"}.render("mirror.sh"))
+		sh.Env = []string{"PATH=" + dir + ":/usr/sbin:/sbin:/usr/bin:/bin", "CONFIGURED=" + dir + "/" + c.configured}
+		said, err := sh.CombinedOutput()
+		if formats := c.want == "create-md"; !strings.Contains(string(said), c.want) || strings.Contains(string(said), "create-md") != formats || (err == nil) != formats {
+			t.Errorf("%+v: %v: %s", c, err, said)
 		}
 	}
 }

@@ -48,6 +48,21 @@ func TestTwoMachinesWithBMCs(t *testing.T) {
 	s := newSite(t, "a", "b")
 	s.followReadme(t, "bmc=10.77.0.101,10.77.0.102 'bmc-options=lanplus=1 cipher=3'")
 	s.hung(t)
+	run(t, s.machines[0], "crm -w resource stop vip; crm -w configure delete vip; crm template vip --apply") // the site is the administrator's
+}
+
+// hesitate lets a template's last question wait on a terminal. Ctrl-C ends it, and a plan that has become old is not carried out.
+func hesitate(t *testing.T, m *machine, command string) {
+	answer := func(meanwhile, keys string) string {
+		return run(t, m, `rm -f /run/said; { until grep -qs y/n /run/said; do sleep 0.1; done; `+meanwhile+` printf '`+keys+`'
+			until grep -q ERROR /run/said; do grep -q Next /run/said && break; sleep 0.1; done; } | script -qfc '`+command+`' /run/said || true`)
+	}
+	if said := answer("", `\003`); !strings.Contains(said, "nothing was changed") {
+		t.Errorf("after Ctrl-C:\n%s", said)
+	}
+	if said := answer("systemctl --quiet disable nginx >&2;", `y\n`); !strings.Contains(said, "changed meanwhile") {
+		t.Errorf("with an old plan:\n%s", said)
+	}
 }
 
 // followReadme types the commands of the README. The template gets its answers on the first machine only.
@@ -67,6 +82,9 @@ func (s *site) followReadme(t *testing.T, answers string) {
 	answers, token := " address="+vip.String()+" "+answers, ""
 	for _, c := range commands {
 		m := s.machines[strings.Index("ab", c.On)]
+		if strings.Contains(c.Command, "template") && strings.Contains(answers, "bmc=") {
+			hesitate(t, m, c.Command+" fencing=none address="+vip.String())
+		}
 		switch word := strings.Fields(c.Command)[1]; {
 		case word == "install":
 			c.Command += "\n" + slowMachines
