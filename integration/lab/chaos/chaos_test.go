@@ -225,23 +225,28 @@ func (s site) allBack(struck, ask *lab.Node) {
 	}
 }
 
-// alone tests two machines without a witness. If one loses its power, the other one must not go on alone: it cannot know
-// whether the first one still runs. The service must come back together with the machine.
+// alone tests two machines after their witness has left. If one loses its power, the other one must not go on while the power
+// switch fails: it cannot know whether the first one still runs. It must take over by itself once the switch works again.
 func (s site) alone() (row string) {
-	w := s.Nodes[2]
-	s.run(w, "crm cluster leave")
+	s.run(s.Nodes[2], "crm cluster leave")
+	for _, n := range s.Nodes[:2] {
+		s.eventually("the two are a pair", func() bool { return strings.Contains(s.run(n, "crm status"), "are together") })
+	}
 	s.history.outage()
 	owner := s.owner()
+	s.Lab.Switch.Set(lab.SwitchFails)
 	began := time.Now()
 	owner.PowerCut()
-	time.Sleep(2 * s.longer())
+	time.Sleep(s.longer())
 	if s.history.last().After(began.Add(time.Second)) {
-		lab.Broken(s, "one of two machines went on alone")
+		lab.Broken(s, "one of two machines went on without proof that the other is off")
 	}
-	s.must(owner.Boot(s.Context()))
-	s.must(s.StartDaemon(s.Context(), owner))
+	s.Lab.Switch.Set(lab.SwitchOK)
 	s.served(time.Now())
 	took := s.history.outage()
+	s.must(owner.Boot(s.Context()))
+	s.must(s.StartDaemon(s.Context(), owner))
+	s.must(s.AwaitMembers(s.Context(), s.owner(), 2))
 	s.judge()
-	return fmt.Sprintf("| power cut with two machines and no witness | %.1f s | served again when the machine was back, after %.0f s |", took.Seconds(), (2 * s.longer()).Seconds())
+	return fmt.Sprintf("| power cut with no witness, and the power switch fails for %.0f s | %.1f s | served by the other machine |", s.longer().Seconds(), took.Seconds())
 }
