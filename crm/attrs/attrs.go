@@ -1,7 +1,7 @@
 // Package attrs keeps transient node attributes on their way into the CIB:
 // dampening, private values, and counting updates such as "value++".
 //
-// [Table] is a pure value moved by explicit instants; crm/node owns one, asks it
+// [Table] is a pure value moved by explicit instants. Each node owns one for its own attributes, asks it
 // what is due and proposes that. A value that was set is seen by the next query
 // at once, whether it is in the CIB already or still dampened. What is not yet
 // in the CIB is lost with the daemon, as it is with Pacemaker's attrd: agents
@@ -56,8 +56,9 @@ type entry struct {
 
 // Apply takes an update. current is the attribute's value in the CIB. The change
 // it returns is to be committed at once; otherwise [Table.Due] gives it later, or
-// there is nothing to commit. A further update of a dampened attribute that
-// waits starts its time again, so that a flapping value is written once it rests.
+// there is nothing to commit. Another value or another dampening for an attribute that
+// waits starts its time again, so that a flapping value is written once it rests. Agents repeat
+// their update with every monitor, so a repetition changes nothing.
 func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Change, commit bool, err error) {
 	if t.known == nil {
 		t.known = map[Key]*entry{}
@@ -67,7 +68,7 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 		e = &entry{private: u.Private}
 		t.known[u.Key] = e
 	}
-	if u.Dampen != nil {
+	if u.Dampen != nil && max(0, *u.Dampen) != e.dampen {
 		e.dampen = max(0, *u.Dampen)
 		if e.waiting {
 			e.due = now.Add(e.dampen)
@@ -94,7 +95,7 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 		e.value = value
 		return Change{}, false, nil
 	}
-	if !e.waiting && has == (value != nil) && (value == nil || *value == current) {
+	if same := has == (value != nil) && (value == nil || *value == current); same && (!e.waiting || e.dampen > 0) {
 		return Change{}, false, nil
 	}
 	if e.dampen == 0 {
@@ -149,15 +150,6 @@ func (t *Table) Next() time.Time {
 		}
 	}
 	return next
-}
-
-// Forget drops everything about a node that has left.
-func (t *Table) Forget(node string) {
-	for k := range t.known {
-		if k.Node == node {
-			delete(t.known, k)
-		}
-	}
 }
 
 func compare(a, b Change) int {

@@ -59,6 +59,40 @@ func TestDampening(t *testing.T) {
 	}
 }
 
+// An agent whose monitor is more frequent than the dampening must still get its value, or its deletion, written.
+func TestRepeatsDoNotRestartTheDampening(t *testing.T) {
+	k := Key{"a", "ping"}
+	for name, u := range map[string]Update{
+		"value":     {Key: k, Value: text("1000"), Dampen: span(30 * time.Second)},
+		"deletion":  {Key: k, Dampen: span(30 * time.Second)},
+		"dampening": {Key: k, DampenOnly: true, Dampen: span(30 * time.Second)},
+	} {
+		var table Table
+		first := u
+		first.DampenOnly = false
+		for i, u := range []Update{first, u, u} {
+			if _, commit, err := table.Apply(u, "0", true, start.Add(time.Duration(i)*10*time.Second)); commit || err != nil {
+				t.Fatalf("%s: commit %v, %v", name, commit, err)
+			}
+		}
+		if after := table.Next().Sub(start); after != 30*time.Second {
+			t.Errorf("a repeated %s is due after %v", name, after)
+		}
+	}
+}
+
+func TestEndOfDampeningWritesTheWaitingValue(t *testing.T) {
+	var table Table
+	u := Update{Key: Key{"a", "ping"}, Value: text("1"), Dampen: span(time.Minute)}
+	if _, commit, _ := table.Apply(u, "0", true, start); commit {
+		t.Fatal("written at once")
+	}
+	u.Dampen = span(0)
+	if c, commit, _ := table.Apply(u, "0", true, start); !commit || *c.Value != "1" || !table.Next().IsZero() {
+		t.Errorf("got %+v, %v, next at %v", c, commit, table.Next())
+	}
+}
+
 func TestPrivateNeverCommitted(t *testing.T) {
 	var table Table
 	k := Key{"a", "gtid"}
@@ -70,10 +104,6 @@ func TestPrivateNeverCommitted(t *testing.T) {
 	}
 	if v, ok := table.Get(k); !ok || *v != "10" {
 		t.Errorf("got %v, %v, want 10", v, ok)
-	}
-	table.Forget("a")
-	if _, ok := table.Get(k); ok {
-		t.Error("still known after Forget")
 	}
 }
 
