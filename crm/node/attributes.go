@@ -15,7 +15,8 @@ import (
 	"systole/crm/wake"
 )
 
-// attributes reads and writes transient attributes, and keeps those that are not yet written to the CIB.
+// attributes reads and writes transient attributes. What is not in the CIB, because it is private or dampened, is kept by the
+// node that the attribute belongs to. The others ask that node, so all see the same, and the values go away with their node.
 type attributes struct {
 	*self
 	gateway *gateway
@@ -37,21 +38,95 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 		in.Dampen = &d
 	}
 	current, has := a.committedAttrs(ctx, u.Node, u.Name)[attrs.Key{Node: u.Node, Name: u.Name}]
-	a.mu.Lock()
-	change, commit, err := a.table.Apply(in, current, has, time.Now())
-	a.mu.Unlock()
-	if err != nil {
-		return &api.Error{Code: api.CodeUsage, Message: err.Error()}
+	wish := attrWish{in, current, has}
+	var out attrOutcome
+	if !a.askOwner(ctx, u.Node, pathAttribute, wish, &out) {
+		out = a.apply(wish)
 	}
-	if !commit {
-		wake.Nudge(a.due)
+	switch {
+	case out.Invalid != "":
+		return &api.Error{Code: api.CodeUsage, Message: out.Invalid}
+	case out.Commit == nil:
 		return nil
 	}
-	p, err := a.gateway.write(ctx, a.attrEntry(ctx, change))
+	p, err := a.gateway.write(ctx, a.attrEntry(ctx, *out.Commit))
 	if err != nil {
 		return err
 	}
 	return failed(p.Reply.Err())
+}
+
+const (
+	pathAttribute  = "/rpc/attribute"  // attrWish, answered with attrOutcome
+	pathAttributes = "/rpc/attributes" // answered with what is not in the CIB
+)
+
+// attrWish is an update, with the value that the asking node has read in the CIB.
+type attrWish struct {
+	Update  attrs.Update
+	Current string
+	Has     bool
+}
+
+// attrOutcome says what the asking node must commit. It does that itself, so that the history has its user's name.
+type attrOutcome struct {
+	Commit  *attrs.Change
+	Invalid string
+}
+
+func (a *attributes) apply(w attrWish) attrOutcome {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change, commit, err := a.table.Apply(w.Update, w.Current, w.Has, time.Now())
+	switch {
+	case err != nil:
+		return attrOutcome{Invalid: err.Error()}
+	case commit:
+		return attrOutcome{Commit: &change}
+	}
+	wake.Nudge(a.due)
+	return attrOutcome{}
+}
+
+// uncommitted returns the private and the waiting values that are kept here.
+func (a *attributes) uncommitted() []attrs.Change {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.table.All()
+}
+
+// askOwner sends a request to another node, and says whether it has answered. This node stands in for one that is offline,
+// silent or of an older release. It waits no longer than it takes to find a node lost.
+func (a *attributes) askOwner(ctx context.Context, node, path string, in, out any) bool {
+	if node == a.name || !command.RecordOf(a.cib(), node).Online || !slices.Contains(a.gateway.members(), node) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.timing.DetectWithin)
+	defer cancel()
+	return a.gateway.rpc.call(ctx, node, path, in, out) == nil
+}
+
+// uncommittedElsewhere asks one other node, or all, for their private and waiting values.
+func (a *attributes) uncommittedElsewhere(ctx context.Context, node string) []attrs.Change {
+	if api.PeerFrom(ctx).Node != "" {
+		return nil // that node asks the others itself
+	}
+	owners := []string{node}
+	if node == "" {
+		owners = a.gateway.members()
+	}
+	answers := make([][]attrs.Change, len(owners))
+	var asking sync.WaitGroup
+	for i, owner := range owners {
+		asking.Go(func() {
+			var kept []attrs.Change
+			if a.askOwner(ctx, owner, pathAttributes, struct{}{}, &kept) {
+				answers[i] = slices.DeleteFunc(kept, func(c attrs.Change) bool { return c.Node != owner })
+			}
+		})
+	}
+	asking.Wait()
+	return slices.Concat(answers...)
 }
 
 // attrEntry makes the log entry for a changed attribute.
@@ -97,15 +172,13 @@ func (a *attributes) run(ctx context.Context) {
 // Attrs implements api.Backend. A value that waits to be written counts, not the old one in the CIB.
 func (a *attributes) Attrs(ctx context.Context, node, name string) ([]api.Attr, error) {
 	found := a.committedAttrs(ctx, node, name)
-	a.mu.Lock()
-	for _, ch := range a.table.All() {
+	for _, ch := range append(a.uncommitted(), a.uncommittedElsewhere(ctx, node)...) {
 		if ch.Value == nil {
 			delete(found, ch.Key)
 		} else {
 			found[ch.Key] = *ch.Value
 		}
 	}
-	a.mu.Unlock()
 	out := []api.Attr{}
 	for k, v := range found {
 		if (node == "" || k.Node == node) && (name == "" || k.Name == name) {
@@ -149,8 +222,8 @@ func attributesOf(c *cib.CIB) map[attrs.Key]string {
 }
 
 // SetAttribute sets a transient attribute of this node, or removes it when value is "". The agents inside the daemon use it
-// as scripts use crm_attribute. With a delay the attribute is written later, or not at all if it is set again
-// before.
+// as scripts use crm_attribute. With a delay the attribute is written later, or not at all if it gets another
+// value before.
 func (n *Node) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
 	dampen := api.FromDuration(delay)
 	u := api.AttrUpdate{Name: name, Dampen: &dampen}

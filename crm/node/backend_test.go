@@ -89,6 +89,53 @@ func TestDampenedAttribute(t *testing.T) {
 	})
 }
 
+// Database agents elect their primary by reading each other's private attributes.
+func TestAllNodesSeePrivateAndWaitingAttributes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 0, noFencing...)
+		c.until("all know that all are online", func() bool {
+			for _, n := range c.nodes {
+				for name := range c.nodes {
+					if !command.RecordOf(n.CIB(), name).Online {
+						return false
+					}
+				}
+			}
+			return c.settled()
+		})
+		set := func(on string, u api.AttrUpdate, value string) {
+			t.Helper()
+			if value != "" {
+				u.Value = &value
+			}
+			if err := c.nodes[on].backend().UpdateAttr(t.Context(), u); err != nil {
+				t.Fatal(err)
+			}
+		}
+		allSee := func(node, name, want string) {
+			t.Helper()
+			for on, n := range c.nodes {
+				if got, err := n.backend().Attrs(t.Context(), node, name); err != nil || fmt.Sprint(got) != want {
+					t.Errorf("%s sees %v, %v; want %s", on, got, err, want)
+				}
+			}
+		}
+		minute := api.FromDuration(time.Minute)
+		set("b", api.AttrUpdate{Name: "lsn", Private: true}, "5")
+		set("a", api.AttrUpdate{Node: "c", Name: "lsn", Private: true}, "7")
+		set("a", api.AttrUpdate{Name: "ping", Dampen: &minute}, "100")
+		allSee("", "lsn", "[{b lsn 5} {c lsn 7}]")
+		allSee("a", "ping", "[{a ping 100}]")
+
+		set("b", api.AttrUpdate{Node: "c", Name: "lsn"}, "value++")
+		set("c", api.AttrUpdate{Node: "b", Name: "lsn"}, "")
+		allSee("", "lsn", "[{c lsn 8}]")
+		if got := attributesOf(c.dc().CIB()); len(got) != 0 {
+			t.Errorf("the CIB has %v", got)
+		}
+	})
+}
+
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 1, 0, noFencing...)

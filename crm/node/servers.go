@@ -64,6 +64,8 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
 	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
+	mux.Handle("POST "+pathAttribute, handle(func(_ *http.Request, w attrWish) (int, any) { return http.StatusOK, n.api.attributes.apply(w) }))
+	mux.Handle("POST "+pathAttributes, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.api.attributes.uncommitted() }))
 	mux.Handle("POST /rpc/propose", handle(func(r *http.Request, e command.Entry) (int, any) {
 		return http.StatusOK, n.gateway.proposeHere(r.Context(), e)
 	}))
