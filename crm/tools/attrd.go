@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -49,15 +50,22 @@ var AttrdUpdater = call.Tool{
 			if *name == "" && *pattern == "" {
 				return exit.Errorf(exit.Usage, "name the attribute with -n, or several with -P PATTERN")
 			}
-			if *query {
-				return askAttrd(p, *name, *node, *all)
-			}
-			if u.Node == "" || u.Node == "localhost" {
+			switch {
+			case *name != "" && *pattern != "":
+				return exit.Errorf(exit.Usage, "give either -n NAME or -P PATTERN")
+			case *all && !*query:
+				return exit.Errorf(exit.Usage, "--all is only for --query; to change another node's attribute, name it with -N")
+			case *all:
+				u.Node = ""
+			case u.Node == "" || u.Node == "localhost":
 				n, err := p.localNode()
 				if err != nil {
 					return err
 				}
 				u.Node = n
+			}
+			if *query {
+				return askAttrd(p, u, *pattern)
 			}
 			value := *update
 			hasDelay := fs.Changed("delay")
@@ -86,11 +94,15 @@ var AttrdUpdater = call.Tool{
 				}
 				u.Value = &value
 			}
-			if *pattern != "" {
-				a := attribute{pattern: *pattern, node: u.Node}
-				return a.updateMatching(p, u.Value)
+			if *pattern == "" {
+				return p.updateAttrd(u)
 			}
-			return p.updateAttrd(u)
+			list, err := p.chosenAttributes(u, *pattern)
+			for i := 0; err == nil && i < len(list); i++ {
+				u.Name = list[i].Name
+				err = p.updateAttrd(u)
+			}
+			return err
 		})
 	},
 }.Run
@@ -103,20 +115,25 @@ func (p *program) updateAttrd(u api.AttrUpdate) error {
 	return p.setTransient(u)
 }
 
-// askAttrd prints an attribute as the daemon has it, written or not.
-func askAttrd(p *program, name, node string, all bool) error {
+// chosenAttributes returns the attributes with the name or pattern of a command as the daemon has them, written or not.
+func (p *program) chosenAttributes(u api.AttrUpdate, pattern string) ([]api.Attr, error) {
 	if _, err := p.client(); err != nil {
-		return err
+		return nil, err
 	}
-	if all {
-		node = ""
+	list, err := p.transient(u.Node, u.Name)
+	if err != nil || pattern == "" {
+		return list, err
 	}
-	list, err := p.transient(node, name)
+	return matching(list, pattern)
+}
+
+func askAttrd(p *program, u api.AttrUpdate, pattern string) error {
+	list, err := p.chosenAttributes(u, pattern)
 	if err != nil {
 		return err
 	}
 	if len(list) == 0 {
-		return exit.Errorf(exit.NoSuch, "no node has the attribute %s", name)
+		return exit.Errorf(exit.NoSuch, "there is no attribute %s on %s", cmp.Or(u.Name, pattern), cmp.Or(u.Node, "any node"))
 	}
 	for _, a := range list {
 		if p.XML != nil {
