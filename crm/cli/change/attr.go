@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ type Attr struct {
 	Default string
 
 	score string // of a set that has to be made
+	newID string // of a pair that has to be made
 }
 
 // Found is an attribute that is there.
@@ -56,14 +58,7 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 		set := replaceChild(f.Set, f.Pair, f.Pair.With("value", value))
 		return replaceChild(owner, f.Set, set), f.Set.ID(), f.Pair.ID()
 	}
-	setID = a.Set
-	if setID == "" {
-		setID = a.Default
-	}
-	pairID = a.ID
-	if pairID == "" {
-		pairID = SanitizeID(setID + "-" + a.Name)
-	}
+	setID, pairID = a.ids()
 	pair := cib.New("nvpair", "id", pairID, "name", a.Name, "value", value)
 	for set := range owner.Each(a.Tag) {
 		if set.ID() == setID {
@@ -75,6 +70,12 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 		set = set.With("score", a.score)
 	}
 	return owner.Append(set.Append(pair)), setID, pairID
+}
+
+// ids are those of the set and the pair for an attribute that is not there yet.
+func (a Attr) ids() (set, pair string) {
+	set = cmp.Or(a.Set, a.Default)
+	return set, cmp.Or(a.ID, a.newID, SanitizeID(set+"-"+a.Name))
 }
 
 // Delete takes the first matching attribute away; the set stays, perhaps empty.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 )
 
 // Location is a constraint that a person made with move or ban.
@@ -33,13 +34,24 @@ func BanID(rsc, node string) string { return "cli-ban-" + rsc + "-on-" + node }
 
 // Prefer makes the constraint of a move: a preference of INFINITY.
 func Prefer(root *cib.Element, l Location) *cib.Element {
-	return addConstraint(root, l.element(PreferID(l.Resource), "INFINITY", "cli-prefer-rule-"+l.Resource, "cli-prefer-expr-"+l.Resource, "cli-prefer-lifetime-end-"+l.Resource))
+	id := l.id(root, PreferID(l.Resource))
+	name := strings.TrimPrefix(id, "cli-prefer-")
+	return addConstraint(root, l.element(id, "INFINITY", "cli-prefer-rule-"+name, "cli-prefer-expr-"+name, "cli-prefer-lifetime-end-"+name))
 }
 
 // Ban makes the constraint of a ban: a score of -INFINITY.
 func Ban(root *cib.Element, l Location) *cib.Element {
-	id := BanID(l.Resource, l.Node)
+	id := l.id(root, BanID(l.Resource, l.Node))
 	return addConstraint(root, l.element(id, "-INFINITY", id+"-rule", id+"-expr", id+"-lifetime"))
+}
+
+// id is the usual id of the constraint, unless something else has that, as the constraint of a resource that was renamed has.
+func (l Location) id(root *cib.Element, usual string) string {
+	for id := usual; ; id += again {
+		if e := cib.FindID(root.Child("configuration"), id); e == nil || e.Name() == "rsc_location" && e.Get("rsc") == l.Resource {
+			return id
+		}
+	}
 }
 
 // UntilFormat is how the end of a constraint's life is written.
@@ -73,6 +85,8 @@ type Cleared struct {
 	Resource string
 	// Node, if not empty, limits it to constraints for this node.
 	Node string
+	// Promoted limits it to constraints for the promoted role.
+	Promoted bool
 	// AnyPrefer takes the move's constraint whatever node it is for.
 	AnyPrefer bool
 	// Expired, if not nil, takes only constraints it says have ended.
@@ -105,12 +119,16 @@ func (c Cleared) matches(e *cib.Element) bool {
 	if e.Name() != "rsc_location" || e.Get("rsc") != c.Resource {
 		return false
 	}
-	prefer := e.ID() == PreferID(c.Resource)
+	rest, prefer := strings.CutPrefix(e.ID(), PreferID(c.Resource))
+	prefer = prefer && strings.ReplaceAll(rest, again, "") == ""
 	ban := strings.HasPrefix(e.ID(), "cli-ban-"+c.Resource+"-on-")
 	if !prefer && (!ban || c.prefer) {
 		return false
 	}
 	if c.Node != "" && !(prefer && c.AnyPrefer) && constraintNode(e) != c.Node {
+		return false
+	}
+	if c.Promoted && effective.ParseRole(e.Get("role")) != effective.RolePromoted {
 		return false
 	}
 	if c.Expired != nil {

@@ -27,6 +27,7 @@ type Relocated struct {
 	Promoted bool
 	Until    time.Time // zero is for ever
 	Banned   string    // the node it is banned from, "" if none
+	BanID    string    // the id of that ban
 	// Notes are sentences for people, in order.
 	Notes []string
 }
@@ -58,8 +59,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	root, _ = Clear(root, Cleared{Resource: out.Resource, prefer: true})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
 	if r.Force && len(at) == 1 && at[0] != node.Index {
-		out.Banned = s.Nodes[at[0]].Name
-		root = Ban(root, Location{Resource: out.Resource, Node: out.Banned, Promoted: out.Promoted, Until: out.Until})
+		root = out.ban(root, s.Nodes[at[0]].Name)
 	}
 	return root, out, nil
 }
@@ -85,8 +85,14 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 	} else if _, ok := s.Node(r.Node); !ok {
 		return root, out, exit.Errorf(exit.NoSuch, "Node '%s' not found", r.Node)
 	}
-	out.Banned = r.Node
-	return Ban(root, Location{Resource: out.Resource, Node: r.Node, Promoted: out.Promoted, Until: out.Until}), out, nil
+	root = out.ban(root, r.Node)
+	return root, out, nil
+}
+
+func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
+	l := Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until}
+	r.Banned, r.BanID = node, l.id(root, BanID(r.Resource, node))
+	return Ban(root, l)
 }
 
 // begin finds the resource and the end of the constraint.
@@ -95,6 +101,9 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 	rsc := FindResource(s, r.Resource)
 	if rsc == nil {
 		return out, nil, exit.Errorf(exit.NoSuch, "Resource '%s' not found", r.Resource)
+	}
+	if rsc.Instance != "" && r.Resource != rsc.BaseID {
+		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints are about all of them: name %s", r.Resource, rsc.BaseID)
 	}
 	if r.Lifetime != "" {
 		until, err := lifetimeEnd(r.Lifetime, now)
