@@ -79,6 +79,9 @@ func (u *upgrader) laterNames(set *Element) *Element {
 		case name == "notification-agent":
 			u.lose("notification-agent=%q has no counterpart: configure an alert (crm configure alert)", pair.Get("value"))
 			return nil
+		case presentName(name) == "default-resource-failure-stickiness" && score.ParseOr(pair.Get("value"), 0) == score.MinusInfinity:
+			u.note("option %s is migration-threshold=1", name)
+			return []*Element{pair.With("name", "default-migration-threshold").With("value", "1")}
 		case now != "":
 			u.note("option %s is called %s", name, now)
 			return []*Element{pair.With("name", now)}

@@ -39,6 +39,7 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 	if from != schemaCurrent {
 		next = u.configuration(next, u.optionSets)
 		next = rewrite(next, u.device)
+		next = u.configuration(next, u.settings)
 	}
 	next = u.translate(next, from)
 	if from != schemaCurrent {

@@ -1,0 +1,183 @@
+package cib
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"systole/crm/score"
+)
+
+// Pacemaker 1 read the settings of resources and operations in more places than they are read today. Facts: what
+// cibadmin --upgrade of Pacemaker 2.1.5 makes of such documents.
+
+// opSettings counted among the parameters of an operation as they did among its meta attributes.
+var opSettings = []string{"enabled", "interval-origin", "on-fail", "record-pending", "role", "start-delay", "timeout"}
+
+// settings brings them to where they are read now.
+func (u *upgrader) settings(conf *Element) *Element {
+	return rewrite(conf, func(e *Element) []*Element {
+		switch {
+		case e.name == "op":
+			e = u.opMeta(e)
+		case e.name == "op_defaults":
+			var sets []*Element
+			if e, sets = takePairs(e, named("requires")); sets != nil {
+				u.lose("requires in op_defaults has no counterpart: set it in rsc_defaults")
+			}
+		case e.name == "rsc_defaults":
+			e = u.isolation(u.intolerance(e))
+		case IsResource(e.name) || e.name == "template" || e.name == "master_slave":
+			e = u.isolation(u.intolerance(u.requirement(e)))
+		}
+		return []*Element{e}
+	})
+}
+
+// named chooses the pairs with these names, in any set.
+func named(names ...string) func(set, pair *Element) bool {
+	return func(_, pair *Element) bool { return slices.Contains(names, pair.Get("name")) }
+}
+
+// namedMeta chooses them among meta attributes only.
+func namedMeta(names ...string) func(set, pair *Element) bool {
+	return func(set, pair *Element) bool { return set.name == "meta_attributes" && named(names...)(set, pair) }
+}
+
+// takePairs takes pairs out of the sets of an element; a set that has no others goes with them. sets are those sets as they were,
+// with their rules, and with the pairs that were taken alone.
+func takePairs(e *Element, chosen func(set, pair *Element) bool) (rest *Element, sets []*Element) {
+	var children []*Element
+	for _, set := range e.children {
+		isChosen := func(c *Element) bool { return c.name == "nvpair" && chosen(set, c) }
+		isOther := func(c *Element) bool { return c.name == "nvpair" && !chosen(set, c) }
+		if !isAttributeSet(set) || !slices.ContainsFunc(set.children, isChosen) {
+			children = append(children, set)
+			continue
+		}
+		sets = append(sets, set.WithChildren(slices.DeleteFunc(slices.Clone(set.children), isOther)...))
+		if slices.ContainsFunc(set.children, isOther) {
+			children = append(children, set.WithChildren(slices.DeleteFunc(slices.Clone(set.children), isChosen)...))
+		}
+	}
+	if sets == nil {
+		return e, nil
+	}
+	return e.WithChildren(children...), sets
+}
+
+// asMeta gives an element the pairs of sets as meta attributes, under the rules that they had. What it has already counts first.
+func (u *upgrader) asMeta(e *Element, sets []*Element) *Element {
+	for _, set := range sets {
+		var pairs []*Element
+		for pair := range set.Each("nvpair") {
+			if !hasMeta(e, pair.Get("name")) {
+				pairs = append(pairs, pair)
+			}
+		}
+		if set.Child("rule") != nil && pairs != nil {
+			e = e.Append(u.conditions(set).Append(pairs...))
+			continue
+		}
+		for _, pair := range pairs {
+			e = u.withPlainMeta(e, pair)
+		}
+	}
+	return e
+}
+
+// hasMeta tells whether an element has a meta attribute that depends on no rule.
+func hasMeta(e *Element, name string) bool {
+	_, has := valueIn(e, isPlainMeta, name)
+	return has
+}
+
+func isPlainMeta(set *Element) bool {
+	return set.name == "meta_attributes" && set.Get("id-ref") == "" && set.Child("rule") == nil
+}
+
+// withPlainMeta adds a pair to the last set of meta attributes if that has no rule, else to a new one: what has a rule goes on counting first.
+func (u *upgrader) withPlainMeta(e, pair *Element) *Element {
+	for i, set := range slices.Backward(e.children) {
+		if isPlainMeta(set) {
+			return e.ReplaceChild(i, set.Append(pair))
+		}
+		if set.name == "meta_attributes" {
+			break
+		}
+	}
+	return e.Append(New("meta_attributes", "id", u.newID(cmp.Or(e.ID(), e.name)+"-meta_attributes")).Append(pair))
+}
+
+// opMeta moves the settings of an operation out of its parameters.
+func (u *upgrader) opMeta(op *Element) *Element {
+	op, sets := takePairs(op, func(set, pair *Element) bool {
+		return set.name == "instance_attributes" && named(opSettings...)(set, pair)
+	})
+	for _, set := range sets {
+		for pair := range set.Each("nvpair") {
+			u.note("%s of the operation %q is a meta-attribute", pair.Get("name"), op.ID())
+		}
+	}
+	return u.asMeta(op, sets)
+}
+
+// requirement moves requires to the resource from wherever its start has it, or else its promotion. Other operations never needed anything.
+func (u *upgrader) requirement(e *Element) *Element {
+	found := map[string][]*Element{} // by operation
+	i := e.IndexFunc(func(c *Element) bool { return c.name == "operations" })
+	if i < 0 {
+		return e
+	}
+	e = e.ReplaceChild(i, rewrite(e.children[i], func(op *Element) []*Element {
+		if op.name != "op" {
+			return []*Element{op}
+		}
+		op, sets := takePairs(op, named("requires"))
+		if value, has := op.Lookup("requires"); has {
+			op, sets = op.Without("requires"), slices.Insert(sets, 0, New("meta_attributes").Append(u.pair(e.ID()+"-meta_attributes", "requires", value)))
+		}
+		if sets != nil {
+			u.note("requires of operations of %q is a meta-attribute of the resource", e.ID())
+		}
+		found[op.Get("name")] = append(found[op.Get("name")], sets...)
+		return []*Element{op}
+	}))
+	return u.asMeta(e, slices.Concat(found["start"], found["promote"]))
+}
+
+// intolerance turns the one failure stickiness that Pacemaker 1 still obeyed into the number of failures.
+func (u *upgrader) intolerance(e *Element) *Element {
+	e, sets := takePairs(e, namedMeta("resource-failure-stickiness", "resource_failure_stickiness"))
+	for i, set := range sets {
+		sets[i] = rewrite(set, func(pair *Element) []*Element {
+			switch {
+			case pair.name != "nvpair":
+				return []*Element{pair}
+			case score.ParseOr(pair.Get("value"), 0) != score.MinusInfinity:
+				u.lose("%s=%q of %s has no counterpart: set migration-threshold", pair.Get("name"), pair.Get("value"), describe(e))
+				return nil
+			}
+			u.note("%s of %s is migration-threshold=1", pair.Get("name"), describe(e))
+			return []*Element{pair.With("name", "migration-threshold").With("value", "1")}
+		})
+	}
+	return u.asMeta(e, sets)
+}
+
+// isolation stops a resource that ran inside a container: it would run on the node itself now.
+func (u *upgrader) isolation(e *Element) *Element {
+	e, sets := takePairs(e, namedMeta("isolation", "isolation-wrapper", "isolation-host", "isolation-instance"))
+	said := e.WithChildren(sets...)
+	if on, _ := valueIn(said, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
+		return e
+	}
+	u.lose("isolation of %s has no counterpart, so it has target-role=Stopped: run the container with an agent such as ocf:heartbeat:docker", describe(e))
+	e = rewrite(e, func(pair *Element) []*Element {
+		if pair.name == "nvpair" && pair.Get("name") == "target-role" {
+			pair = pair.With("value", "Stopped")
+		}
+		return []*Element{pair}
+	})
+	return u.asMeta(e, []*Element{New("meta_attributes").Append(u.pair(cmp.Or(e.ID(), e.name)+"-meta_attributes", "target-role", "Stopped"))})
+}
