@@ -109,6 +109,24 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 	return out, nil
 }
 
+// Rights are the elements at which the roles of a user give a right, "read", "write" or "deny", whether or not the lists are in force.
+func Rights(c *cib.CIB, u User) (map[*cib.Element]string, error) {
+	r, err := rulesOf(c, u)
+	if err != nil {
+		return nil, err
+	}
+	marks, err := r.marks(c.Root())
+	out := map[*cib.Element]string{}
+	for e, mark := range marks {
+		for word, right := range rights {
+			if right == mark {
+				out[e] = word
+			}
+		}
+	}
+	return out, err
+}
+
 func withXPath(p *cib.Element) bool { _, ok := p.Lookup("xpath"); return ok }
 
 // grants tells the elements that give people roles. Their ids are names of users, groups and

@@ -23,12 +23,13 @@ type Source struct {
 	place  Place
 	client *api.Client // nil unless live
 	user   string
+	tried  bool // the user was named, and so is held to the access lists of a file
 	bare   bool // see Configuration
 }
 
 // Open finds the CIB the environment names. Nothing is read or dialled yet.
 func Open(env func(string) string) *Source {
-	s := &Source{place: Locate(env), user: env("CIB_user")}
+	s := &Source{place: Locate(env), user: env("CIB_user"), tried: env("CIB_user") != ""}
 	if s.place.Kind == Live {
 		s.client = api.NewClient(s.place.Path)
 	}
@@ -95,15 +96,11 @@ func (s *Source) ReadLocal(ctx context.Context) (*cib.CIB, error) { return s.rea
 
 func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	if s.client == nil {
-		c, err := s.readFile()
+		c, err := s.present()
 		if err != nil {
 			return nil, err
 		}
-		root, _, err := cib.Present(c.Root()) // a change of it writes all of it
-		if err != nil || root == c.Root() {
-			return c, err
-		}
-		return cib.FromRoot(root)
+		return s.seen(c)
 	}
 	reply, err := s.ask(ctx, local)
 	if err != nil {
@@ -121,6 +118,19 @@ func (s *Source) ask(ctx context.Context, local bool) (api.CIBReply, error) {
 		return s.client.Configuration(ctx)
 	}
 	return s.client.CIB(ctx, local)
+}
+
+// present is the file in words that this program understands. A change of it writes all of it.
+func (s *Source) present() (*cib.CIB, error) {
+	c, err := s.readFile()
+	if err != nil {
+		return nil, err
+	}
+	root, _, err := cib.Present(c.Root())
+	if err != nil || root == c.Root() {
+		return c, err
+	}
+	return cib.FromRoot(root)
 }
 
 // readFile is the file as it is.
@@ -181,7 +191,7 @@ type Change struct {
 // operations answered with.
 func (s *Source) Write(ctx context.Context, c Change) (version, output string, err error) {
 	if s.client == nil {
-		return s.writeFile(ctx, c)
+		return s.writeFile(c)
 	}
 	p := api.Proposal{Comment: c.Comment, Origin: c.Client, DryRun: c.DryRun}
 	if c.Expect != nil {
@@ -200,8 +210,8 @@ func (s *Source) Write(ctx context.Context, c Change) (version, output string, e
 	return reply.Version, reply.Output, nil
 }
 
-func (s *Source) writeFile(ctx context.Context, c Change) (version, output string, err error) {
-	before, err := s.Read(ctx)
+func (s *Source) writeFile(c Change) (version, output string, err error) {
+	before, err := s.present()
 	if err != nil {
 		return "", "", err
 	}
@@ -213,8 +223,12 @@ func (s *Source) writeFile(ctx context.Context, c Change) (version, output strin
 
 // writeOver applies the change to the document that the file has, and writes what comes out.
 func (s *Source) writeOver(before *cib.CIB, c Change) (version, output string, err error) {
+	ops, err := s.permitted(before, c.Ops)
+	if err != nil {
+		return "", "", err
+	}
 	origin, _ := os.Hostname()
-	after, err := before.Apply(c.Ops, nil, cib.Stamp{Time: time.Now(), User: s.user, Client: c.Client, Origin: origin})
+	after, err := before.Apply(ops, nil, cib.Stamp{Time: time.Now(), User: s.user, Client: c.Client, Origin: origin})
 	if err != nil {
 		return "", "", err
 	}
