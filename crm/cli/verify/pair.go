@@ -36,15 +36,15 @@ func (c *checker) pair() {
 	case s.Takeover != pair.Nothing:
 		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
-		c.add(cib.Warning, "property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for that, %s", choices)
+		c.notHere("property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for that, %s", choices)
 	case !s.Fencing:
-		c.add(cib.Warning, "property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; to do without a person, %s`, choices)
+		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; to do without a person, %s`, choices)
 	}
 	for _, node := range nodes {
 		all := fencing.Read(c.view, node, nodes)
 		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
 		if by := all.ByPower(); s.Fencing && meant && (len(by.Devices) == 0 || by.Topology && len(by.Levels) == 0) {
-			c.add(cib.Warning, "property", "in a pair a watchdog or a device that only blocks storage is no proof, so a failure needs a person: add a fence device that cuts the power, or a witness")
+			c.notHere("property", "in a pair a watchdog or a device that only blocks storage is no proof, so a failure needs a person: add a fence device that cuts the power, or a witness")
 		}
 	}
 }

@@ -122,7 +122,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			continue
 		}
 		for _, value := range given[name] {
-			if err := p.Check(value); err != nil {
+			if err := p.Check(value); err != nil && p.Check(p.Default) == nil { // else the type that the agent declares is not the one it reads
 				c.add(cib.Warning, r.ID, "parameter %s: %v", name, err)
 			}
 		}

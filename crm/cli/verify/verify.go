@@ -33,6 +33,10 @@ type Finding struct {
 	Msg      string // what is wrong and what to do
 	// Refused is a warning about what is there, and an error in what a commit brings.
 	Refused bool
+	// Fails is a warning that does not hold a commit back, and makes crm_verify fail: the cluster does not do what the configuration says.
+	Fails bool
+	// Foreign is a warning about something that works with Pacemaker and Corosync, and not here.
+	Foreign bool
 	// Agent: it is about what an agent installed here takes. In a configuration that ran on
 	// other machines it is not a slip of the pen.
 	Agent bool
@@ -72,6 +76,8 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	if agents != nil {
 		c.found = append(c.found, Timeouts(ctx, root, agents.Metadata)...)
 	}
+	c.abilities()
+	c.foreign()
 	c.constraints()
 	c.cycles()
 	c.apart()
@@ -108,10 +114,15 @@ func newChecker(root *cib.Element) *checker {
 }
 
 func (c *checker) add(s cib.Severity, object, format string, args ...any) {
-	f := Finding{Severity: s, Object: object, Msg: fmt.Sprintf(format, args...)}
+	c.note(Finding{Severity: s, Object: object}, format, args...)
+}
+
+// note adds a finding with its message.
+func (c *checker) note(f Finding, format string, args ...any) {
+	f.Msg = fmt.Sprintf(format, args...)
 	if !c.known[f] {
 		c.known[f] = true
-		c.told[object] = c.told[object] || s == cib.Error
+		c.told[f.Object] = c.told[f.Object] || f.Severity == cib.Error
 		c.found = append(c.found, f)
 	}
 }

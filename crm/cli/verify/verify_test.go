@@ -18,7 +18,7 @@ func (agentStore) Metadata(_ context.Context, id resources.AgentID) (*resources.
 	switch id.Type {
 	case "Dummy", "nginx":
 		return &resources.Metadata{
-			Parameters: []resources.Parameter{{Name: "state", Type: resources.ParamString}, {Name: "delay", Type: resources.ParamInteger}},
+			Parameters: []resources.Parameter{{Name: "state", Type: resources.ParamString}, {Name: "delay", Type: resources.ParamInteger}, {Name: "dampen", Type: resources.ParamInteger, Default: "5s"}},
 			Actions:    []resources.ActionSpec{{Name: "monitor", Timeout: "20s"}, {Name: "start", Timeout: "20s"}, {Name: "stop", Timeout: "20s"}},
 		}, nil
 	case "IPaddr2":
@@ -57,7 +57,7 @@ func TestCheck(t *testing.T) {
 		{"wrong value on one node", "primitive x Dummy params 2: rule #uname eq a delay=soon params 1: delay=5", []string{"warning: x: parameter delay:"}},
 		{"mistakes of a template", "rsc_template T Dummy meta target-rol=Started op promote interval=0\nprimitive x @T", []string{
 			`warning: x: meta attribute "target-rol" is unknown`, "warning: x: op promote: the agent has no such action"}},
-		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", nil},
+		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", []string{"warning: x: remote-node makes a guest node"}},
 		{"parameter misspelled", "primitive x Dummy params stat=1", []string{`error: x: ocf:heartbeat:Dummy has no parameter "stat"; did you mean state?`}},
 		{"many unknown parameters", "primitive x Dummy params q1=1 q2=1 q3=1 q4=1 q5=1 q6=1 q7=1 q8=1 q9=1 q10=1 q11=1 q12=1", []string{
 			`error: x: ocf:heartbeat:Dummy has no parameter "q`, "error: x: 2 more parameters are unknown to ocf:heartbeat:Dummy"}},
@@ -86,6 +86,7 @@ func TestCheck(t *testing.T) {
 		{"property misspelled", "property no-quorum-polcy=stop", []string{`error: property: "no-quorum-polcy" is not a property of the cluster; did you mean no-quorum-policy?`}},
 		{"property of somebody else", "property mysql_replication: x_REPL_INFO=y", nil},
 		{"property value", "property no-quorum-policy=shrug", []string{"error: property: no-quorum-policy:"}},
+		{"default that is not of its type", "primitive x Dummy params dampen=30s", nil},
 		{"no fencing", "property stonith-enabled=true", []string{"warning: property: stonith-enabled is true and there is no fence device"}},
 		{"watchdog that no node has", "property stonith-enabled=true stonith-watchdog-timeout=-1", []string{"warning: property: stonith-watchdog-timeout asks for fencing by watchdog, but no node has a watchdog"}},
 		{"start of a fence device", "primitive x stonith:fence_pdu params ip=192.0.2.1 op start timeout=60s", nil},

@@ -1,0 +1,48 @@
+package verify
+
+import (
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/resources"
+)
+
+// abilities holds what the configuration asks of a resource against what the class of its agent can do. Only OCF agents have
+// other actions than start, stop and monitor.
+func (c *checker) abilities() {
+	for _, r := range c.view.Resources() {
+		meta := c.view.Meta(r)
+		if r.Kind == model.Clone {
+			c.instances(r, meta)
+		}
+		if r.Kind != model.Primitive || r.Class == "" || r.Agent().Class == resources.ClassOCF {
+			continue
+		}
+		clone, cloned := c.view.Cloned(r)
+		bundle := r.Outermost().Bundle
+		if (clone.Promotable || bundle != nil && effective.Number(bundle.PromotedMax) > 0) && effective.TruthOr(meta["promotable"], true) {
+			c.add(cib.Error, r.ID, "%s is promotable, and only OCF agents can be promoted, not %s: choose an OCF agent (crm ra list ocf), or a plain clone", r.Outermost().ID, r.Agent())
+		}
+		if cloned && cib.True(meta["notify"]) && !effective.Any([]*model.Resource{r.Outermost()}, isOCF) {
+			c.add(cib.Warning, r.ID, "notify=true has no effect: only OCF agents are notified, not %s", r.Agent())
+		}
+		if cib.True(c.view.Values(r.Source, "meta_attributes")["allow-migrate"]) {
+			c.add(cib.Warning, r.ID, "allow-migrate=true, and only OCF agents can migrate, not %s: delete the attribute", r.Agent())
+		}
+	}
+}
+
+func isOCF(r *model.Resource) bool { return resources.Class(r.Class) == resources.ClassOCF }
+
+// instances checks that a clone can have the instances that it asks for.
+func (c *checker) instances(r effective.Resource, meta map[string]string) {
+	clone := effective.ReadClone(r.Resource, meta, len(c.nodes))
+	fails := Finding{Severity: cib.Warning, Object: r.ID, Fails: true}
+	switch {
+	case clone.Unique:
+	case cib.True(meta["globally-unique"]):
+		c.note(fails, "globally-unique=true is ignored, because an init script cannot tell instances apart: choose an OCF agent, or delete the attribute")
+	case clone.NodeMax > 1:
+		c.note(fails, "clone-node-max=%d is ignored, because instances on one node must be told apart: that takes globally-unique=true and an OCF agent", clone.NodeMax)
+	}
+}

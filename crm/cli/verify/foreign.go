@@ -1,0 +1,88 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/options"
+)
+
+// This file names what works with Pacemaker and Corosync and not here. docs/limits.md has the same list.
+
+const (
+	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
+	noLocks  = "which needs Corosync and so does not run here: mount a local file system on one node at a time and export it with NFS"
+	noSBD    = "sbd needs Corosync and Pacemaker, and does not run here: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
+)
+
+// lockServices are the agents and units that run the distributed lock manager, or cannot do without it.
+var lockServices = []string{"controld", "dlm", "dlm_controld", "o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
+
+func (c *checker) notHere(object, format string, args ...any) {
+	c.note(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
+}
+
+func (c *checker) foreign() {
+	for _, r := range c.view.Resources() {
+		switch r.Kind {
+		case model.Primitive:
+			c.foreignPrimitive(r)
+		case model.Bundle:
+			c.notHere(r.ID, "bundles are not supported: run the container as a primitive (ocf:heartbeat:podman or docker), in a group with its address")
+		}
+	}
+	for n := range c.conf.Child("nodes").Each("node") {
+		if name := n.Get("uname"); n.Get("type") == "remote" && c.rsc[name] == nil {
+			c.notHere(name, "it is a remote node, and %s", noRemote)
+		}
+	}
+	for _, port := range []string{"remote-tls-port", "remote-clear-port"} {
+		if c.root.Get(port) != "" {
+			c.notHere("", "%s: the CIB is not served to remote tools; run them on a node, over ssh", port)
+		}
+	}
+}
+
+func (c *checker) foreignPrimitive(r effective.Resource) {
+	agent, name := r.Agent(), strings.TrimSuffix(r.Type, ".service")
+	if guest := effective.Guest(r.Resource)["remote-node"]; guest != "" {
+		c.notHere(r.ID, "remote-node makes a guest node of %s, and %s", guest, noRemote)
+	}
+	switch {
+	case r.Class == "ocf" && r.Provider == "pacemaker" && name == "remote":
+		c.notHere(r.ID, "it connects a remote node, and %s", noRemote)
+	case slices.Contains([]string{"external/sbd", "fence_sbd", "sbd"}, name):
+		c.notHere(r.ID, "%s", noSBD)
+	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
+		c.notHere(r.ID, "the fence plugin %s is not supported: choose a fence_ agent (crm ra list stonith)", r.Type)
+	case slices.Contains(lockServices, name):
+		c.notHere(r.ID, "%s is part of cluster-wide locking (DLM), %s", agent, noLocks)
+	case r.Class == "upstart" || r.Class == "nagios":
+		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
+	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
+		c.notHere(r.ID, "%s is a part of Corosync or Pacemaker, which do not run beside Systole: delete the resource", agent)
+	}
+	params := c.view.PossibleParams(r)
+	for _, need := range []struct{ param, value string }{{"fstype", "gfs2"}, {"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
+		if slices.Contains(params[need.param], need.value) {
+			c.notHere(r.ID, "%s=%s depends on cluster-wide locking (DLM), %s", need.param, need.value, noLocks)
+		}
+	}
+}
+
+// Moving is what has to be done if the configuration comes from Pacemaker, and cannot be told from one of our own.
+func Moving(root *cib.Element) []Finding {
+	conf := root.Child("configuration")
+	if conf == nil {
+		return nil
+	}
+	if o := options.Read(conf, time.Now()); !asksForWatchdog(o) || !o.Truth("have-watchdog") {
+		return nil
+	}
+	return []Finding{{Severity: cib.Warning, Object: "property", Foreign: true,
+		Msg: "stonith-watchdog-timeout counts on a watchdog, and sbd does not run here: set watchdog in systole.conf on every node, unless that is done already"}}
+}

@@ -1,0 +1,72 @@
+package verify
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"systole/crm/cib"
+	"systole/crm/clitext"
+)
+
+// said are the findings about a configuration of three nodes that are such, without asking agents.
+func said(t *testing.T, text string, such func(Finding) bool) (found []string) {
+	t.Helper()
+	d := clitext.NewDraft(nil)
+	if err := d.Load("node a\nnode b\nnode third\nprimitive pdu stonith:fence_pdu\nprimitive d Dummy\n"+text+"\n", clitext.LoadUpdate); err != nil {
+		t.Fatal(err)
+	}
+	root := cib.Empty().Root().WithChildren(d.Configuration(), cib.New("status"))
+	for _, f := range append(Check(t.Context(), root, nil), Moving(root)...) {
+		if such(f) {
+			found = append(found, f.String())
+		}
+	}
+	return found
+}
+
+func TestAbilities(t *testing.T) {
+	for _, tt := range []struct {
+		name, text string
+		want       []string
+	}{
+		{"promotable unit", "primitive x systemd:nginx\nclone c x meta promotable=true", []string{"error: x: c is promotable, and only OCF agents can be promoted"}},
+		{"promotable group with a script", "primitive x lsb:nginx\ngroup g d x\nms c g", []string{"error: x: c is promotable"}},
+		{"member that is not to be promoted", "primitive x lsb:nginx meta promotable=false\ngroup g d x\nms c g", nil},
+		{"unique scripts", "primitive x lsb:nginx\nclone c x meta globally-unique=true", []string{"warning: c: globally-unique=true is ignored"}},
+		{"anonymous twice on a node", "clone c d meta globally-unique=false clone-node-max=2", []string{"warning: c: clone-node-max=2 is ignored"}},
+		{"notified unit", "primitive x systemd:nginx\nclone c x meta notify=true", []string{"warning: x: notify=true has no effect"}},
+		{"migrating unit", "primitive x systemd:nginx meta allow-migrate=true", []string{"warning: x: allow-migrate=true, and only OCF agents"}},
+	} {
+		if got := said(t, tt.text, func(Finding) bool { return true }); !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
+			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Each thing that does not work here is named once, with its remedy.
+func TestForeign(t *testing.T) {
+	for text, remedy := range map[string]string{
+		"primitive x ocf:pacemaker:remote\nnode x:remote": "crm cluster join",
+		"node x:remote":                         "crm cluster join",
+		"primitive x Dummy meta remote-node=vm": "crm cluster join",
+		"bundle x docker image=httpd network control-port=3121 primitive d":    "ocf:heartbeat:podman",
+		"primitive x stonith:external/sbd":                                     "set watchdog",
+		"primitive x stonith:fence_sbd":                                        "set watchdog",
+		"property have-watchdog=true stonith-watchdog-timeout=10":              "set watchdog",
+		"primitive x stonith:external/ipmi":                                    "crm ra list stonith",
+		"primitive x ocf:pacemaker:controld":                                   "NFS",
+		"primitive x systemd:dlm.service":                                      "NFS",
+		"rsc_template t ocf:heartbeat:lvmlockd\nprimitive x @t":                "NFS",
+		"primitive x Filesystem params fstype=ocfs2":                           "NFS",
+		"primitive x LVM-activate params vg_access_mode=lvmlockd":              "NFS",
+		"primitive x upstart:cron":                                             "systemd unit",
+		"primitive x systemd:corosync-qdevice":                                 "delete",
+		"primitive x Filesystem params fstype=xfs\nprimitive y systemd:remote": "",
+	} {
+		got := said(t, text, func(f Finding) bool { return f.Foreign })
+		if remedy == "" && got != nil || remedy != "" && (len(got) != 1 || !strings.Contains(got[0], remedy)) {
+			t.Errorf("%s: %q, want %q", text, got, remedy)
+		}
+	}
+}
