@@ -206,7 +206,7 @@ func (v *View) cloneLines(r *status.Resource) []Line {
 	for _, id := range r.Children {
 		c := &v.Status.Resources[id]
 		switch node := v.usualPlace(c); {
-		case v.elsewhere(c):
+		case v.elsewhere(c) || !v.wantsResource(c):
 		case r.Unique || v.Options.Detail:
 			line.Sub = append(line.Sub, v.resourceLines(c)...)
 		case !v.partly(c) && (c.Kind != model.Primitive || pendingWords[resources.Action(v.pending(c))] == ""):
@@ -391,9 +391,9 @@ func (v *View) bundleLines(r *status.Resource) []Line {
 	}
 	notes = append(notes, v.standing(r)...)
 	line := Line{Text: head + ": " + r.ID + " [" + r.Bundle.Image + "]" + inParentheses(notes) + ":"}
-	for _, rep := range r.Bundle.Replicas {
-		if v.Options.Detail {
-			line.Sub = append(line.Sub, v.replicaInFull(rep, len(r.Bundle.Replicas) > 1)...)
+	for _, rep := range v.replicas(r) {
+		if parts := v.wantedParts(r, rep); v.Options.Detail || len(parts) < len(replicaParts(rep)) {
+			line.Sub = append(line.Sub, v.replicaInFull(rep, parts, len(r.Bundle.Replicas) > 1)...)
 		} else {
 			line.Sub = append(line.Sub, v.replicaLine(rep))
 		}
@@ -407,9 +407,9 @@ func replicaParts(rep status.Replica) []status.ResID {
 	return slices.DeleteFunc(ids, func(id status.ResID) bool { return id == status.NoRes })
 }
 
-func (v *View) replicaInFull(rep status.Replica, titled bool) []Line {
+func (v *View) replicaInFull(rep status.Replica, parts []status.ResID, titled bool) []Line {
 	var sub []Line
-	for _, id := range replicaParts(rep) {
+	for _, id := range parts {
 		sub = append(sub, v.resourceLines(&v.Status.Resources[id])...)
 	}
 	if !titled {

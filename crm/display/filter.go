@@ -47,3 +47,15 @@ func (v *View) named(r *status.Resource) bool {
 	tagged := v.Status.Config.Tags[only]
 	return slices.Contains(tagged, r.ID) || slices.Contains(tagged, r.BaseID)
 }
+
+// replicas are those of a bundle that are wanted. One is where its container is.
+func (v *View) replicas(bundle *status.Resource) []status.Replica {
+	return slices.DeleteFunc(slices.Clone(bundle.Bundle.Replicas), func(rep status.Replica) bool {
+		return v.elsewhere(&v.Status.Resources[rep.Container]) || len(v.wantedParts(bundle, rep)) == 0
+	})
+}
+
+// wantedParts are the resources of a replica that are wanted.
+func (v *View) wantedParts(bundle *status.Resource, rep status.Replica) []status.ResID {
+	return slices.DeleteFunc(replicaParts(rep), func(id status.ResID) bool { return !v.named(bundle) && !v.wantsResource(&v.Status.Resources[id]) })
+}

@@ -49,8 +49,22 @@ func membership(n *status.Node) string {
 
 // health is green, yellow or red by the worst of the node's #health attributes, which are these words
 // or scores (Pacemaker Explained, "Tracking Node Health"). Without a strategy every node is green.
-func (v *View) health(n *status.Node) string {
-	o := v.Status.Options.All
+func (v *View) health(n *status.Node) string { return health(v.Status.Options.All, n) }
+
+// Unhealthy tells whether its health keeps resources off a node.
+func Unhealthy(s *status.Status, n *status.Node) bool {
+	o := s.Options.All
+	switch colour := health(o, n); strings.ToLower(o["node-health-strategy"]) {
+	case "migrate-on-red":
+		return colour == "red"
+	case "only-green":
+		return colour != "green"
+	default:
+		return colour == "red" && score.ParseOr(o["node-health-red"], 0) == score.MinusInfinity
+	}
+}
+
+func health(o map[string]string, n *status.Node) string {
 	if s := o["node-health-strategy"]; s == "" || s == "none" {
 		return "green"
 	}

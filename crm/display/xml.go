@@ -258,7 +258,7 @@ func (v *View) resourceElement(r *status.Resource) *cib.Element {
 func (v *View) childElements(r *status.Resource) []*cib.Element {
 	var all []*cib.Element
 	for _, id := range r.Children {
-		if c := &v.Status.Resources[id]; !v.elsewhere(c) {
+		if c := &v.Status.Resources[id]; v.wantsResource(c) && !v.elsewhere(c) {
 			all = append(all, v.resourceElement(c))
 		}
 	}
@@ -272,9 +272,9 @@ func (v *View) bundleElement(r *status.Resource) *cib.Element {
 	}
 	e := cib.New("bundle", "id", r.ID, "type", engine, "image", r.Bundle.Image, "unique", yesno(r.Unique),
 		"managed", yesno(r.Managed), "failed", yesno(r.Failed))
-	for _, rep := range r.Bundle.Replicas {
+	for _, rep := range v.replicas(r) {
 		re := cib.New("replica", "id", strconv.Itoa(rep.Offset))
-		for _, id := range replicaParts(rep) {
+		for _, id := range v.wantedParts(r, rep) {
 			re = re.Append(v.resourceElement(&v.Status.Resources[id]))
 		}
 		e = e.Append(re)
