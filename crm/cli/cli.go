@@ -41,6 +41,7 @@ type Agents interface {
 	ParseID(ctx context.Context, text string) (resources.AgentID, error)
 	Document(context.Context, resources.AgentID) ([]byte, error)
 	Metadata(context.Context, resources.AgentID) (*resources.Metadata, error)
+	Execute(context.Context, resources.Op) (resources.Result, error)
 }
 
 // Program runs one program and returns its exit status (the table of package exit).

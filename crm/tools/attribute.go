@@ -23,7 +23,7 @@ type attribute struct {
 	name, id, set, pattern string
 	value, fallback        string
 	hasValue, hasFallback  bool
-	query, del             bool
+	del                    bool
 	typ, node              string
 	utilization, quiet     bool
 	promotion              string
@@ -38,37 +38,48 @@ var crmAttribute = call.Tool{
 	About:    "ask for and change cluster options and attributes of nodes",
 	Notes:    "\nExample: say where a node stands\n  crm_attribute --node a --name site --update north\n",
 	Optional: []string{"-p", "--promotion"},
+	Commands: []call.Command{
+		{Name: "query", Short: "G", Help: "print the value"},
+		{Name: "update", Short: "v", Help: "set the `value`"},
+		{Name: "delete", Short: "D", Help: "delete it"},
+	},
+	Default: "query",
+	Always:  "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
+	Rivals:  []string{"name pattern promotion", "id pattern"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attribute
 		fs.StringVarP(&a.name, "name", "n", "", "name of the attribute or option")
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
 		fs.StringVarP(&a.set, "set-name", "s", "", "id of the set")
-		fs.StringVarP(&a.pattern, "pattern", "P", "", "all attributes whose names match")
+		fs.StringVarP(&a.pattern, "pattern", "P", "", "all attributes whose names match; only those of -l reboot can be changed so")
 		fs.StringVarP(&a.promotion, "promotion", "p", "", "the promotion score of a resource, by default of the one whose agent calls")
-		fs.BoolVarP(&a.query, "query", "G", false, "print the value")
-		fs.StringVarP(&a.value, "update", "v", "", "set the value")
-		fs.BoolVarP(&a.del, "delete", "D", false, "delete it")
 		fs.StringVarP(&a.fallback, "default", "d", "", "value to print when there is none")
 		a.lifetime(fs)
 		fs.StringVarP(&a.node, "node", "N", "", "attribute of a node")
 		fs.StringVarP(&a.typ, "type", "t", "", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets")
 		fs.BoolVarP(&a.utilization, "utilization", "z", false, "a utilization attribute of the node")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print the value alone")
-		fs.BoolVarP(&a.quiet, "quiet-old", "Q", false, "")
-		fs.StringVarP(&a.node, "node-old", "U", "", "")
-		fs.BoolP("inhibit-policy-engine", "!", false, "")
-		for _, h := range []string{"quiet-old", "node-old", "inhibit-policy-engine"} {
-			fs.Lookup(h).Hidden = true
-		}
+		call.Alias(fs, "quiet-old", "Q", "quiet")
+		call.Alias(fs, "node-old", "U", "node")
+		fs.BoolP("inhibit-policy-engine", "!", false, "accepted; the cluster reacts to every change")
+		call.Hide(fs, "inhibit-policy-engine")
 		fs.Lookup("promotion").NoOptDefVal = " "
 		fs.SetNormalizeFunc(renamed(map[string]string{
 			"attr-name": "name", "attr-value": "update", "attr-id": "id", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node",
 		}))
-		return onCluster(func(p *program, args []string) error {
-			a.hasValue, a.hasFallback, a.isPromotion = fs.Changed("update"), fs.Changed("default"), fs.Changed("promotion")
+		return onCluster(func(p *program, _ []string) error {
+			a.command(p)
+			a.hasFallback, a.isPromotion = fs.Changed("default"), fs.Changed("promotion")
 			return a.run(p)
 		})
 	},
+}
+
+// command notes which of --query, --update and --delete was chosen.
+func (a *attribute) command(p *program) {
+	if a.hasValue, a.del = p.Command == "update", p.Command == "delete"; a.hasValue {
+		a.value = p.Value
+	}
 }
 
 // lifetime defines -l, another word for a type: of -l and -t the last one counts.
@@ -134,7 +145,17 @@ func (a *attribute) place(p *program) error {
 	default:
 		return exit.Errorf(exit.Usage, "%q is not a section with attributes; use crm_config, nodes, status, rsc_defaults, op_defaults or tickets", a.typ)
 	}
-	if a.name == "" && a.id == "" && a.pattern == "" && (a.hasValue || a.del) {
+	ofNode, changes := a.typ == "nodes" || a.typ == "status", a.hasValue || a.del
+	switch {
+	case a.node != "" && !ofNode:
+		return exit.Errorf(exit.Usage, "%s is for the whole cluster, not for node %s: leave out --node or --type", a.typ, a.node)
+	case a.utilization && a.typ != "nodes":
+		return exit.Errorf(exit.Usage, "utilization is a permanent attribute of a node: leave out --type and --lifetime")
+	case a.id != "" && a.name == "" && a.typ == "status":
+		return exit.Errorf(exit.Usage, "an attribute that lasts until the node restarts is known by its name, not by its id: give --name")
+	case a.pattern != "" && changes && a.typ != "status":
+		return exit.Errorf(exit.Usage, "--pattern changes only attributes of --lifetime reboot; name others one by one with --name")
+	case a.name == "" && a.id == "" && a.pattern == "" && changes:
 		return exit.Errorf(exit.Usage, "name the attribute with -n")
 	}
 	return nil
@@ -269,6 +290,9 @@ func (a *attribute) update(p *program) error {
 		}
 		v := effective.Read(grown, p.now)
 		at = at.Aim(v, owner, a.on(v, owner))
+		if a.name == "" && len(change.Find(owner, at)) == 0 {
+			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to make one, name it with -n", a.id)
+		}
 		changed, _, _ := change.Set(owner, at, counted(a.name, a.value, func() string {
 			if f := change.Find(owner, at); len(f) > 0 {
 				return f[0].Value
@@ -304,7 +328,7 @@ func (a *attribute) delete(p *program) error {
 		}
 		had := p.fileAttribute(a)
 		err := p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Set: a.set})
-		if err == nil && had != nil {
+		if err == nil && had != nil && !a.quiet {
 			p.Printf("Deleted status attribute: id=%s name=%s\n", had.ID(), a.name)
 		}
 		return err
@@ -324,7 +348,7 @@ func (a *attribute) delete(p *program) error {
 		}
 		return change.With(grown, owner, changed), nil
 	})
-	if err == nil && ok && p.XML == nil {
+	if err == nil && ok && !a.quiet {
 		what := "option"
 		if a.typ == "nodes" {
 			what = "attribute"

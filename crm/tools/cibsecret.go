@@ -24,8 +24,10 @@ import (
 
 // Cibsecret is cibsecret: parameters whose values are not in the CIB.
 var Cibsecret = call.Tool{
-	Name:  "cibsecret",
-	About: "keep parameters of resources out of the CIB",
+	Name:     "cibsecret",
+	About:    "keep parameters of resources out of the CIB",
+	TextOnly: true,
+	Words:    true,
 	Notes: `
 Commands:
   set RESOURCE PARAMETER [VALUE]   keep a value; without VALUE it is asked for, or read from standard input

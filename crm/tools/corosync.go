@@ -22,13 +22,20 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 		switch {
 		case slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-e") || strings.HasPrefix(a, "-v") }):
 			return refuseVotes(st)
-		case strings.Contains(strings.Join(args, " "), "-l"):
+		case !only(args, "slpiH"):
+			return exit.Errorf(exit.Usage, "%q is not supported: -s prints the state and -l the members", strings.Join(args, " "))
+		case strings.Contains(strings.Join(args, " "), "l"):
 			quorumMembers(stdio, st)
 		default:
 			quorumStatus(stdio, st)
 		}
 		return nil
 	})
+}
+
+// only tells whether all arguments are options with these letters.
+func only(args []string, letters string) bool {
+	return !slices.ContainsFunc(args, func(a string) bool { return !strings.HasPrefix(a, "-") || strings.Trim(a[1:], letters) != "" })
 }
 
 // refuseVotes answers -e and -v, which people type to let the last machine go on.
@@ -47,6 +54,9 @@ func refuseVotes(st api.Status) error {
 // CorosyncCfgtool is corosync-cfgtool -s: the links of this node.
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
+		if !only(args, "sb") {
+			return exit.Errorf(exit.Usage, `%q is not supported: -s prints the links; "crm cluster link" changes them, and "systemctl reload systoled" reads systole.conf again`, strings.Join(args, " "))
+		}
 		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {

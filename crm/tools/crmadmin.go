@@ -1,12 +1,15 @@
 package tools
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/status"
 	"systole/crm/tools/call"
 )
 
@@ -15,29 +18,34 @@ var Crmadmin = call.Tool{
 	Name:     "crmadmin",
 	About:    "the state of the cluster's controller",
 	Optional: []string{"-N", "--nodes"},
+	Commands: []call.Command{
+		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC"},
+		{Name: "status", Short: "S", Help: "print what the controller on a `node` is doing"},
+		{Name: "nodes", Short: "N", Help: "list the nodes of some `kinds`: all, or cluster, guest and remote with commas between them", Bare: "all", Takes: "bash-export"},
+		{Name: "pacemakerd", Short: "P", Help: "print the state of the daemon", Takes: "ipc-name"},
+	},
+	Always: "quiet timeout",
 	Flags: func(fs *pflag.FlagSet) call.Work {
-		dc := fs.BoolP("dc_lookup", "D", false, "print the node that is the DC")
-		state := fs.StringP("status", "S", "", "print what the controller on a `node` is doing")
-		nodes := fs.StringP("nodes", "N", "", "list the nodes (of a type)")
-		health := fs.BoolP("pacemakerd", "P", false, "print the state of the daemon")
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
 		quiet := fs.BoolP("quiet", "q", false, "print the essential part alone")
-		fs.StringP("timeout", "t", "", "how long to wait at most")
-		fs.StringP("ipc-name", "i", "", "")
-		fs.Lookup("nodes").NoOptDefVal = " "
-		for _, h := range []string{"ipc-name"} {
-			fs.Lookup(h).Hidden = true
-		}
+		timeout := fs.StringP("timeout", "t", "", "how long to wait at most")
+		fs.StringP("ipc-name", "i", "", "accepted; the daemon knows its callers by their user")
+		call.Hide(fs, "ipc-name")
 		return onCluster(func(p *program, _ []string) error {
-			switch {
-			case *dc:
+			limit, err := span(*timeout)
+			if err != nil {
+				return err
+			}
+			defer p.within(limit)()
+			switch p.Command {
+			case "dc_lookup":
 				return p.designated(*quiet)
-			case *state != "":
-				return p.controllerState(*state, *quiet)
-			case *health:
+			case "status":
+				return p.controllerState(p.Value, *quiet)
+			case "pacemakerd":
 				return p.daemonState(*quiet)
-			case *nodes != "":
-				return p.clusterNodes(*bash, *quiet)
+			case "nodes":
+				return p.clusterNodes(strings.Split(p.Value, ","), *bash, *quiet)
 			}
 			return exit.Errorf(exit.Usage, "say what to ask: -D, -S NODE, -N or -P")
 		})
@@ -109,25 +117,33 @@ func (p *program) daemonState(quiet bool) error {
 	return nil
 }
 
-func (p *program) clusterNodes(bash, quiet bool) error {
-	c, err := p.src.ReadLocal(p.Ctx)
+// nodeKinds are crmadmin's words for the kinds of nodes.
+var nodeKinds = map[status.NodeKind]string{status.Member: "cluster", status.Ping: "cluster", status.Guest: "guest", status.Remote: "remote"}
+
+func (p *program) clusterNodes(kinds []string, bash, quiet bool) error {
+	order := []string{"cluster", "guest", "remote"}
+	for _, kind := range kinds {
+		if kind != "all" && !slices.Contains(order, kind) {
+			return exit.Errorf(exit.Usage, "%q is not a kind of node; use all, cluster, guest or remote", kind)
+		}
+	}
+	_, s, err := p.state()
 	if err != nil {
 		return err
 	}
-	for n := range c.Configuration().Child("nodes").Each("node") {
-		kind := "cluster"
-		if n.Get("type") == "remote" {
-			kind = "remote"
-		}
-		switch {
-		case p.XML != nil:
-			p.XML.Add(cib.New("node", "type", kind, "name", n.Get("uname"), "id", n.ID()))
-		case bash:
-			p.Printf("export %s=%s\n", n.Get("uname"), n.ID())
-		case quiet:
-			p.Println(n.Get("uname"))
-		default:
-			p.Printf(textNode, kind, n.Get("uname"), n.ID())
+	for _, kind := range order {
+		for _, n := range s.Nodes {
+			switch {
+			case nodeKinds[n.Kind] != kind || !slices.Contains(kinds, kind) && !slices.Contains(kinds, "all"):
+			case p.XML != nil:
+				p.XML.Within("nodes", cib.New("node", "type", kind, "name", n.Name, "id", n.ID))
+			case bash:
+				p.Printf("export %s=%s\n", n.Name, n.ID)
+			case quiet:
+				p.Println(n.Name)
+			default:
+				p.Printf(textNode, kind, n.Name, n.ID)
+			}
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"fmt"
 	"os"
 	"strings"
 
@@ -17,31 +18,30 @@ import (
 var CrmNode = call.Tool{
 	Name:  "crm_node",
 	About: "who is in the cluster",
+	Commands: []call.Command{
+		{Name: "name", Short: "n", Help: "print this node's name"},
+		{Name: "cluster-id", Short: "i", Help: "print this node's id"},
+		{Name: "list", Short: "l", Help: "list all nodes: id, name, state"},
+		{Name: "partition", Short: "p", Help: "list the nodes of this partition", Takes: "list"}, // agents write -l -p
+		{Name: "quorum", Short: "q", Help: "print 1 with quorum, else 0"},
+		{Name: "name-for-id", Short: "N", Help: "print the name of the node with this `id`"},
+		{Name: "remove", Short: "R", Help: "take a stopped `node` out of the cluster"},
+	},
+	Always: "force corosync",
 	Flags: func(fs *pflag.FlagSet) call.Work {
-		var chosen string
-		act := func(name, short, usage string) {
-			fs.BoolFuncP(name, short, usage, func(string) error { chosen = name; return nil })
-		}
-		act("name", "n", "print this node's name")
-		act("cluster-id", "i", "print this node's id")
-		act("list", "l", "list all nodes: id, name, state")
-		act("partition", "p", "list the nodes of this partition")
-		act("quorum", "q", "print 1 with quorum, else 0")
-		id := fs.StringP("name-for-id", "N", "", "print the name of the node with this `id`")
-		remove := fs.StringP("remove", "R", "", "take a stopped `node` out of the cluster")
 		force := fs.BoolP("force", "f", false, "do not ask")
-		fs.BoolP("corosync", "C", false, "")
-		fs.Lookup("corosync").Hidden = true
+		fs.BoolP("corosync", "C", false, "accepted; there is one kind of cluster")
+		call.Hide(fs, "corosync")
 		return onCluster(func(p *program, _ []string) error {
-			switch {
-			case *remove != "":
-				return removeNode(p, *remove, *force)
-			case *id != "":
-				return nameFor(p, *id)
-			case chosen == "":
+			switch p.Command {
+			case "remove":
+				return removeNode(p, p.Value, *force)
+			case "name-for-id":
+				return nameFor(p, p.Value)
+			case "":
 				return exit.Errorf(exit.Usage, "say what to print: -n, -i, -l, -p or -q")
 			}
-			return p.aboutNodes(chosen)
+			return p.aboutNodes(p.Command)
 		})
 	},
 }.Run
@@ -53,7 +53,7 @@ func (p *program) aboutNodes(question string) error {
 		switch question {
 		case "name":
 			name, err := os.Hostname()
-			p.Println(name)
+			p.answer("name", name)
 			return err
 		case "list":
 			return p.nodesOfFile()
@@ -65,14 +65,14 @@ func (p *program) aboutNodes(question string) error {
 	}
 	switch question {
 	case "name":
-		p.Println(st.Node)
+		p.answer("name", st.Node)
 	case "cluster-id":
-		p.Println(st.NodeID)
+		p.answer("id", fmt.Sprint(st.NodeID))
 	case "quorum":
 		if st.Quorum {
-			p.Println("1")
+			p.answer("quorum", "1")
 		} else {
-			p.Println("0")
+			p.answer("quorum", "0")
 		}
 	case "list":
 		for _, n := range st.Nodes {
@@ -85,7 +85,7 @@ func (p *program) aboutNodes(question string) error {
 				names = append(names, n.Name+" ")
 			}
 		}
-		p.Println(strings.Join(names, ""))
+		p.answer("partition", strings.Join(names, ""))
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func nameFor(p *program, id string) error {
 	if n == nil {
 		return exit.Errorf(exit.NoSuch, "there is no node with the id %s", id)
 	}
-	p.Println(n.Get("uname"))
+	p.answer("name", n.Get("uname"))
 	return nil
 }
 

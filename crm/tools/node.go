@@ -76,9 +76,9 @@ func (p *program) transient(node, name string) ([]api.Attr, error) {
 	return out, nil
 }
 
-// matching are the attributes whose name matches a pattern.
+// matching are the attributes with a name of which some part matches a pattern.
 func matching(list []api.Attr, pattern string) ([]api.Attr, error) {
-	re, err := regexp.Compile("^(?:" + pattern + ")$")
+	re, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("pattern %q: %w", pattern, err))
 	}

@@ -8,9 +8,11 @@
 package tools
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/tools/call"
@@ -33,4 +35,21 @@ func onCluster(work func(p *program, args []string) error) call.Work {
 		}
 		return err
 	}
+}
+
+// within bounds how long the rest of the call may take; 0 is no bound. The caller defers what it returns.
+func (p *program) within(limit time.Duration) (cancel func()) {
+	if limit == 0 {
+		return func() {}
+	}
+	p.Ctx, cancel = context.WithTimeout(p.Ctx, limit)
+	return cancel
+}
+
+// answer prints the one value that was asked for; in XML it is the text of an element with the tag.
+func (p *program) answer(tag, value string) {
+	if p.XML != nil {
+		p.XML.Add(cib.New(tag).WithText(value))
+	}
+	p.Println(value)
 }

@@ -1,102 +1,91 @@
 package tools
 
 import (
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/effective"
+	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/tools/call"
 )
 
 // resourceCall is a parsed call of crm_resource.
 type resourceCall struct {
-	resource, node            string
-	meta, utilization         bool
-	set, nvpair, value        string
-	recursive                 bool
-	operation, interval       string
-	lifetime                  string
-	promoted, expired         bool
-	typ                       string
-	timeout                   string
-	quiet, force              bool
-	class, provider, agent    string
-	options                   []string
-	checkLevel, validateLevel string
+	resource, node         string
+	meta, utilization      bool
+	set, nvpair, value     string
+	recursive              bool
+	operation, interval    string
+	lifetime               string
+	promoted, expired      bool
+	typ                    string
+	timeout                time.Duration
+	quiet, force           bool
+	class, provider, agent string
+	overrides              map[string]string // parameters that take the place of configured ones
 }
 
-// failureOf tells whether the part of a failcount's name after # is of the operation.
-func failureOf(part, op, interval string) bool {
-	name, ms := part, "0"
-	if i := strings.LastIndexByte(part, '_'); i >= 0 {
-		name, ms = part[:i], part[i+1:]
-	}
-	want, _ := effective.Millis(interval)
-	return name == op && ms == strconv.FormatInt(want, 10)
+// What several commands of crm_resource read.
+const (
+	ofAttribute = "resource node meta utilization set-name nvpair"
+	ofMove      = "resource node lifetime promoted"
+	ofAgent     = "resource timeout"
+)
+
+var resourceCommands = []call.Command{
+	{Name: "list", Short: "L", Help: "list resources with their state", Takes: "resource"},
+	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, instance by instance"},
+	{Name: "list-operations", Short: "O", Help: "list the operations since each resource last started or stopped", Takes: "resource node"},
+	{Name: "list-all-operations", Short: "o", Help: "list all operations", Takes: "resource node"},
+	{Name: "list-standards", Help: "list the classes of agents"},
+	{Name: "list-ocf-providers", Help: "list the providers of OCF agents"},
+	{Name: "list-agents", Help: "list the agents of a `class[:provider]`"},
+	{Name: "list-ocf-alternatives", Help: "list the providers that have an OCF `agent`"},
+	{Name: "show-metadata", Help: "print the metadata of `class[:provider]:agent`"},
+	{Name: "query-xml", Short: "q", Help: "print the resource's XML, with its template put in", Takes: "resource"},
+	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as it is", Takes: "resource"},
+	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute},
+	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's element", Takes: "resource"},
+	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's element, with -t and -v", Takes: "resource resource-type parameter-value"},
+	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node"},
+	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
+	{Name: "stack", Short: "A", Help: "the same, and of what it is placed with", Takes: "resource recursive"},
+	{Name: "why", Short: "Y", Help: "say why resources do not run", Takes: "resource node"},
+	{Name: "validate", Help: "ask the agent whether the configuration is good, as thoroughly as `level` says", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
+	{Name: "cleanup", Short: "C", Help: "forget failures", Takes: "resource node operation interval"},
+	{Name: "refresh", Short: "R", Help: "forget all history and look again", Takes: "resource node"},
+	{Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v", Takes: ofAttribute + " parameter-value recursive"},
+	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: ofAttribute},
+	{Name: "move", Short: "M", Help: "make the resource go to a node", Takes: ofMove},
+	{Name: "ban", Short: "B", Help: "keep the resource off a node", Takes: ofMove},
+	{Name: "clear", Short: "U", Help: "take away what move and ban made", Takes: "resource node promoted expired"},
+	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource resource-type"},
+	{Name: "fail", Short: "F", Help: "tell the cluster that the resource has failed", Takes: "resource node"},
+	{Name: "restart", Help: "stop and start the resource; with -N only on that node", Takes: "resource node timeout"},
+	{Name: "wait", Help: "wait until the cluster has nothing to do", Takes: "timeout resource node"},
+	{Name: "digests", Help: "print the fingerprints of the parameters", Takes: "resource node", Words: true},
+	{Name: "force-demote", Help: "demote the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-stop", Help: "stop the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-start", Help: "start the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-promote", Help: "promote the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-check", Help: "check the resource on this node, as thoroughly as `level` says", Bare: "0", Takes: ofAgent, Words: true},
 }
 
 // CrmResource is crm_resource: everything about resources.
 var CrmResource = call.Tool{
-	Name:     "crm_resource",
-	About:    "everything about resources",
-	Notes:    "\nExample: keep a resource off a node for five minutes\n  crm_resource --resource web --ban --node a --lifetime PT5M\n",
+	Name:  "crm_resource",
+	About: "everything about resources",
+	Notes: "\nAfter --validate, --digests and --force-ACTION, words of the form NAME=VALUE take the place of configured parameters.\n" +
+		"\nExample: keep a resource off a node for five minutes\n  crm_resource --resource web --ban --node a --lifetime PT5M\n",
 	Optional: []string{"--force-check", "--validate"},
+	Commands: resourceCommands,
+	Default:  "list",
+	Always:   "quiet force xml-file",
+	Rivals:   []string{"meta utilization", "resource class", "resource provider", "resource agent"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &resourceCall{}
-		var chosen []string
-		act := func(name, short, usage string) {
-			fs.BoolFuncP(name, short, usage, func(string) error { chosen = append(chosen, name); return nil })
-		}
-		var param string
-		with := func(name, short, usage string) {
-			fs.FuncP(name, short, usage, func(v string) error { chosen, param = append(chosen, name), v; return nil })
-		}
-		act("list", "L", "list all resources with their state")
-		act("list-raw", "l", "list the ids of all primitives, instance by instance")
-		act("list-operations", "O", "list operations of active resources")
-		act("list-all-operations", "o", "list all operations")
-		act("list-cts", "c", "")
-		act("list-standards", "", "list the classes of agents")
-		act("list-ocf-providers", "", "list the providers of OCF agents")
-		with("list-agents", "", "list the agents of a `class[:provider]`")
-		with("list-ocf-alternatives", "", "list the providers that have an OCF `agent`")
-		with("show-metadata", "", "print the metadata of `class[:provider]:agent`")
-		act("query-xml", "q", "print the resource's XML, with its template put in")
-		act("query-xml-raw", "w", "print the resource's XML as it is")
-		with("get-parameter", "g", "print a parameter")
-		with("get-property", "G", "")
-		with("set-property", "S", "")
-		act("locate", "W", "print where the resource is active")
-		act("constraints", "a", "print the constraints on the resource")
-		act("stack", "A", "the same, and of what it is placed with")
-		act("why", "Y", "say why resources do not run")
-		fs.FuncP("validate", "", "ask the agent whether the configuration is good", func(v string) error {
-			chosen, a.validateLevel = append(chosen, "validate"), strings.TrimSpace(v)
-			return nil
-		})
-		act("cleanup", "C", "forget failures")
-		act("refresh", "R", "forget all history and look again")
-		with("set-parameter", "p", "set a parameter, with -v")
-		with("delete-parameter", "d", "delete a parameter")
-		act("move", "M", "make the resource go to a node")
-		act("ban", "B", "keep the resource off a node")
-		act("clear", "U", "take away what move and ban made")
-		act("delete", "D", "delete the resource, with -t")
-		act("fail", "F", "tell the cluster that the resource has failed")
-		act("restart", "", "stop and start the resource")
-		act("wait", "", "wait until the cluster has nothing to do")
-		act("digests", "", "print the fingerprints of the parameters")
-		for _, action := range []string{"demote", "stop", "start", "promote"} {
-			act("force-"+action, "", action+" the resource on this node, without asking the cluster")
-		}
-		fs.FuncP("force-check", "", "check the resource on this node, without asking the cluster", func(v string) error {
-			chosen, a.checkLevel = append(chosen, "force-check"), strings.TrimSpace(v)
-			return nil
-		})
-		fs.Lookup("force-check").NoOptDefVal, fs.Lookup("validate").NoOptDefVal = " ", " "
 		fs.StringVarP(&a.resource, "resource", "r", "", "the resource")
 		fs.StringVarP(&a.node, "node", "N", "", "the node")
 		fs.BoolVarP(&a.meta, "meta", "m", false, "a meta attribute")
@@ -109,32 +98,34 @@ var CrmResource = call.Tool{
 		fs.StringVarP(&a.interval, "interval", "I", "", "only those with this interval")
 		fs.StringVarP(&a.lifetime, "lifetime", "u", "", "how long the constraint lasts (ISO 8601 duration)")
 		fs.BoolVar(&a.promoted, "promoted", false, "only for the promoted role")
-		fs.BoolVar(&a.promoted, "master", false, "")
 		fs.BoolVarP(&a.expired, "expired", "e", false, "only constraints that have ended")
 		fs.StringVarP(&a.typ, "resource-type", "t", "", "tag of the resource to delete")
-		fs.StringVarP(&a.timeout, "timeout", "T", "", "how long to wait at most")
+		timeout := fs.StringP("timeout", "T", "", "how long to wait at most")
 		fs.StringVar(&a.class, "class", "", "class of the agent to validate")
 		fs.StringVar(&a.provider, "provider", "", "provider of the agent to validate")
 		fs.StringVar(&a.agent, "agent", "", "type of the agent to validate")
-		fs.StringArrayVar(&a.options, "option", nil, "a parameter `NAME=VALUE` to validate")
+		options := fs.StringArray("option", nil, "a parameter `NAME=VALUE` to validate")
 		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "say less")
-		fs.BoolVarP(&a.force, "force", "f", false, "do it where it would be refused")
-		host := fs.StringP("host-uname", "H", "", "")
-		fs.StringP("xml-file", "x", "", "")
-		for _, h := range []string{"list-cts", "get-property", "set-property", "master", "host-uname", "xml-file"} {
-			fs.Lookup(h).Hidden = true
-		}
+		fs.BoolVarP(&a.force, "force", "f", false, "do it where it would be refused, and to the named resource alone")
+		file := fs.StringP("xml-file", "x", "", "work on the CIB in `file`")
+		call.Alias(fs, "master", "", "promoted")
+		call.Alias(fs, "host-uname", "H", "node")
+		call.Alias(fs, "list-cts", "c", "list-raw")
+		call.Hide(fs, "get-property", "set-property", "xml-file")
 		fs.SetNormalizeFunc(renamed(map[string]string{
 			"migrate": "move", "un-move": "clear", "un-migrate": "clear", "unmove": "clear", "reprobe": "refresh", "host": "node", "force-monitor": "force-check", "resource-id": "resource",
 		}))
-		return onCluster(func(p *program, args []string) error {
-			if a.node == "" {
-				a.node = *host
+		return onCluster(func(p *program, words []string) (err error) {
+			if *file != "" {
+				p.src = source.At(source.Place{Kind: source.File, Path: *file}, p.Getenv)
 			}
-			if len(chosen) == 0 {
-				chosen = []string{"list"}
+			if a.timeout, err = span(*timeout); err != nil {
+				return err
 			}
-			return a.run(p, chosen[len(chosen)-1], param, args)
+			if a.overrides, err = assignments(append(*options, words...)); err != nil {
+				return err
+			}
+			return a.run(p, p.Command, p.Value)
 		})
 	},
 }.Run
@@ -146,9 +137,12 @@ var needsResource = map[string]bool{
 	"restart": true, "digests": true, "force-demote": true, "force-stop": true, "force-start": true, "force-promote": true, "force-check": true,
 }
 
-func (a *resourceCall) run(p *program, command, param string, args []string) error {
+func (a *resourceCall) run(p *program, command, param string) error {
 	if needsResource[command] && a.resource == "" && !(command == "clear" && a.expired) {
 		return exit.Errorf(exit.Usage, "name the resource with -r")
+	}
+	if param == "" && strings.HasSuffix(command, "-parameter") {
+		return exit.Errorf(exit.Usage, "name the parameter after --%s", command)
 	}
 	if a.node != "" && command != "wait" {
 		_, state, err := p.state()
@@ -162,7 +156,7 @@ func (a *resourceCall) run(p *program, command, param string, args []string) err
 	switch command {
 	case "list":
 		return a.list(p)
-	case "list-raw", "list-cts":
+	case "list-raw":
 		return a.listRaw(p)
 	case "list-operations", "list-all-operations":
 		return a.operations(p, command == "list-all-operations")
@@ -203,9 +197,11 @@ func (a *resourceCall) run(p *program, command, param string, args []string) err
 	case "wait":
 		return a.wait(p)
 	case "digests":
-		return a.digests(p, args)
+		return a.digests(p)
+	case "force-check":
+		return a.forceAction(p, "check", param)
 	case "validate":
-		return a.validate(p)
+		return a.validate(p, param)
 	}
-	return a.forceAction(p, strings.TrimPrefix(command, "force-"))
+	return a.forceAction(p, strings.TrimPrefix(command, "force-"), "")
 }

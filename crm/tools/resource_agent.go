@@ -1,24 +1,42 @@
 package tools
 
 import (
-	"crypto/md5"
-	"encoding/hex"
-	"fmt"
+	"cmp"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
-	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
 	"systole/crm/status"
 	"systole/crm/tools/call"
 	"systole/resources"
 )
 
+// request is what the agent is asked, but for whose agent it is. level is the value of --validate or --force-check.
+func (a *resourceCall) request(action, level string) (api.ForceRequest, error) {
+	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(level), "0"))
+	if err != nil || n < 0 {
+		return api.ForceRequest{}, exit.Errorf(exit.Usage, "%q is not a level of checking; write a number such as 10, and name a resource with -r", level)
+	}
+	return api.ForceRequest{Resource: a.resource, Action: action, Params: a.overrides, Level: n, Timeout: api.FromDuration(a.timeout)}, nil
+}
+
 // forceAction runs an agent's action on this node, without asking the cluster.
-func (a *resourceCall) forceAction(p *program, action string) error {
+func (a *resourceCall) forceAction(p *program, action, level string) error {
+	req, err := a.request(strings.Replace(action, "check", "monitor", 1), level)
+	if err != nil {
+		return err
+	}
+	return a.throughDaemon(p, "force-"+action, req)
+}
+
+// throughDaemon has the daemon run the agent of a configured resource: only the daemon has its secrets.
+func (a *resourceCall) throughDaemon(p *program, what string, req api.ForceRequest) error {
 	client, err := p.client()
 	if err != nil {
 		return err
@@ -27,29 +45,55 @@ func (a *resourceCall) forceAction(p *program, action string) error {
 	if err != nil {
 		return err
 	}
-	real := map[string]string{"check": "monitor"}[action]
-	if real == "" {
-		real = action
-	}
-	req := api.ForceRequest{Resource: a.resource, Action: real}
-	fmt.Sscanf(a.checkLevel, "%d", &req.Level)
-	if ms, ok := effective.Millis(a.timeout); ok {
-		req.Timeout = api.Millis(ms)
-	}
 	reply, err := client.Force(p.Ctx, req)
 	if err != nil {
 		return source.Coded(err)
 	}
-	return a.answered(p, "force-"+action, agentName(r), reply)
+	return a.answered(p, what, agentOf(r), reply)
+}
+
+// validate asks an agent whether parameters are good: of a resource, or given. It needs no cluster.
+func (a *resourceCall) validate(p *program, level string) error {
+	req, err := a.request(string(resources.ActionValidateAll), level)
+	switch {
+	case err != nil:
+		return err
+	case a.resource != "" && p.src.Live():
+		return a.throughDaemon(p, "validate", req)
+	case a.resource == "" && (a.class == "" || a.agent == ""):
+		return exit.Errorf(exit.Usage, "name the resource with -r, or the agent with --class, --provider and --agent")
+	}
+	agents := p.Agents(p.src.Live())
+	name := cmp.Or(a.resource, "validate")
+	op := resources.Op{Resource: name, Instance: name, Action: resources.ActionValidateAll, Timeout: a.timeout, CheckLevel: req.Level,
+		Agent: resources.AgentID{Class: resources.Class(a.class), Provider: a.provider, Type: a.agent}, Params: map[string]string{}, Meta: map[string]string{}}
+	if a.resource != "" {
+		_, s, r, err := a.chosen(p)
+		if err != nil {
+			return err
+		}
+		v := s.Evaluator().View
+		configured, ok := v.Resource(r.BaseID)
+		if !ok || configured.Kind != model.Primitive {
+			return exit.Errorf(exit.Unimplemented, "%s has no agent; name a primitive", a.resource)
+		}
+		op.Agent = configured.Agent()
+		maps.Copy(op.Params, v.Params(configured, a.where(s)))
+	}
+	maps.Copy(op.Params, a.overrides)
+	res, err := agents.Execute(p.Ctx, op)
+	if err != nil {
+		return err
+	}
+	return a.answered(p, "validate", op.Agent, api.ForceReply{Code: int(res.Code), Status: int(res.Status), Reason: res.Reason, Output: res.Output})
 }
 
 // answered prints what an agent said and ends with its code.
-func (a *resourceCall) answered(p *program, what, agent string, reply api.ForceReply) error {
-	name := a.resource
-	if name == "" {
-		name = agent
+func (a *resourceCall) answered(p *program, what string, agent resources.AgentID, reply api.ForceReply) error {
+	if p.XML != nil {
+		p.XML.Add(a.actionElement(what, agent, reply))
 	}
-	p.Printf(textForced, what, name, agent, reply.Code, codeText(reply.Code))
+	p.Printf(textForced, what, cmp.Or(a.resource, agent.String()), agent, reply.Code, codeText(reply.Code))
 	if reply.Reason != "" {
 		p.Printf(" - %s\n", reply.Reason)
 	}
@@ -57,6 +101,28 @@ func (a *resourceCall) answered(p *program, what, agent string, reply api.ForceR
 		p.Println(out)
 	}
 	return call.Ended(exit.Code(reply.Code))
+}
+
+// actionElement is what an agent said, as pcs reads it.
+func (a *resourceCall) actionElement(what string, agent resources.AgentID, reply api.ForceReply) *cib.Element {
+	with := func(e *cib.Element, name, value string) *cib.Element {
+		if value == "" {
+			return e
+		}
+		return e.With(name, cib.Clean(value))
+	}
+	overrides := cib.New("overrides")
+	for _, name := range slices.Sorted(maps.Keys(a.overrides)) {
+		overrides = overrides.Append(cib.New("override", "name", name, "value", a.overrides[name]))
+	}
+	code, execution := strconv.Itoa(reply.Code), strconv.Itoa(reply.Status)
+	e := cib.New("resource-agent-action", "action", what, "class", string(agent.Class), "type", agent.Type)
+	e = with(with(e, "rsc", a.resource), "provider", agent.Provider).Append(overrides,
+		with(cib.New("agent-status", "code", code, "message", codeText(reply.Code), "execution_code", execution, "execution_message", statusText(execution)), "reason", reply.Reason))
+	if out := cmp.Or(reply.Output, reply.Reason); out != "" {
+		e = e.Append(cib.New("command", "code", code).Append(cib.New("output", "source", "stderr").WithText(cib.Clean(out))))
+	}
+	return e
 }
 
 // codeText is the field's word for an agent's return code.
@@ -68,85 +134,16 @@ func codeText(code int) string {
 	return "unknown exit status"
 }
 
-func agentName(r *status.Resource) string {
+// agentOf is the agent of a primitive.
+func agentOf(r *status.Resource) resources.AgentID {
 	if r.Config == nil {
-		return ""
+		return resources.AgentID{}
 	}
-	return resources.AgentID{Class: resources.Class(r.Config.Class), Provider: r.Config.Provider, Type: r.Config.Type}.String()
+	return resources.AgentID{Class: resources.Class(r.Config.Class), Provider: r.Config.Provider, Type: r.Config.Type}
 }
 
-// validate asks an agent whether parameters are good: of a resource, or given.
-func (a *resourceCall) validate(p *program) error {
-	client, err := p.client()
-	if err != nil {
-		return err
-	}
-	req := api.ForceRequest{Resource: a.resource, Action: "validate-all", Params: map[string]string{}}
-	agent := ""
-	if a.resource == "" {
-		id := resources.AgentID{Class: resources.Class(a.class), Provider: a.provider, Type: a.agent}
-		if a.class == "" || a.agent == "" {
-			return exit.Errorf(exit.Usage, "name the resource with -r, or the agent with --class, --provider and --agent")
-		}
-		if _, err := p.Agents(p.src.Live()).Metadata(p.Ctx, id); err != nil {
-			return err
-		}
-		agent = id.String()
-		req.Agent = agent
-		for _, o := range a.options {
-			k, v, ok := strings.Cut(o, "=")
-			if !ok {
-				return exit.Errorf(exit.Usage, "--option wants NAME=VALUE, not %q", o)
-			}
-			req.Params[k] = v
-		}
-	}
-	fmt.Sscanf(a.validateLevel, "%d", &req.Level)
-	reply, err := client.Force(p.Ctx, req)
-	if err != nil {
-		return source.Coded(err)
-	}
-	return a.answered(p, "validate", agent, reply)
-}
-
-// digests prints the fingerprints by which changes of parameters are noticed.
-func (a *resourceCall) digests(p *program, args []string) error {
-	_, s, r, err := a.chosen(p)
-	if err != nil {
-		return err
-	}
-	node, ok := s.Node(a.node)
-	if !ok {
-		return exit.Errorf(exit.NoSuch, textNoNode, a.node)
-	}
-	params := map[string]string{}
-	for k, v := range s.Evaluator().Params(r.Index, node.Index) {
-		params[k] = v
-	}
-	for _, arg := range args {
-		if k, v, ok := strings.Cut(arg, "="); ok {
-			params[k] = v
-		}
-	}
-	all := digestOf(params)
-	if p.XML != nil {
-		p.XML.Add(cib.New("digests", "resource", a.resource, "node", a.node, "task", "start", "interval", "0ms").Append(
-			cib.New("digest", "type", "all", "hash", all), cib.New("digest", "type", "nonprivate", "hash", all)))
-		return nil
-	}
-	p.Printf("%s (all parameters)\n%s (non-private parameters)\n", all, all)
-	return nil
-}
-
-// digestOf is the MD5 of the parameters as an element with sorted attributes, as
-// op-digest has it.
-func digestOf(params map[string]string) string {
-	if len(params) > 0 {
-		return status.DigestOf(params)
-	}
-	sum := md5.Sum([]byte(" <parameters/>\n"))
-	return hex.EncodeToString(sum[:])
-}
+// ownProvider is the provider of the agents that are part of Systole.
+const ownProvider = "systole"
 
 // agents answers questions about what is installed.
 func (a *resourceCall) agents(p *program, command, param string) error {
@@ -175,6 +172,9 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if err != nil || len(list) == 0 {
 			return exit.Errorf(exit.NoSuch, "there are no agents of class %s, provider %s", class, orStar(provider))
 		}
+		if provider == ownProvider { // pcs refuses the short name of an agent that it finds under two providers
+			list = slices.DeleteFunc(list, func(name string) bool { return len(agents.Providers(p.Ctx, name)) > 1 })
+		}
 		p.lines("agents", "agent", list)
 		return nil
 	}
@@ -187,8 +187,16 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		return exit.Errorf(exit.Error, "metadata of %s: %w", param, err)
 	}
 	// The schema by which pcs judges an agent knows no private parameters.
-	p.Printf("%s\n", strings.TrimRight(strings.ReplaceAll(string(doc), ` private="1"`, ""), "\n"))
+	p.metadata(strings.ReplaceAll(string(doc), ` private="1"`, ""))
 	return nil
+}
+
+// metadata prints an agent's description of itself.
+func (p *program) metadata(doc string) {
+	if p.XML != nil {
+		p.XML.Add(cib.New("metadata").WithText(cib.Clean(doc)))
+	}
+	p.Println(strings.TrimRight(doc, "\n"))
 }
 
 func orStar(s string) string {

@@ -3,15 +3,12 @@ package tools
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
-	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/model"
 	"systole/crm/rules"
 	"systole/crm/status"
 )
@@ -19,66 +16,6 @@ import (
 // edit commits a change of the CIB for crm_resource.
 func (a *resourceCall) edit(p *program, f func(root *cib.Element) (*cib.Element, error)) error {
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, f)
-	return err
-}
-
-// target is the resource an attribute goes to: the clone of a primitive for meta
-// attributes that mean nothing on an instance.
-func (a *resourceCall) target(p *program, root *cib.Element, name string) (*cib.Element, error) {
-	e, in := change.Resource(root, a.resource)
-	if e == nil {
-		return nil, exit.Errorf(exit.NoSuch, textNoResource, a.resource)
-	}
-	if !a.meta || a.force || in == nil || in.Name() != "clone" && in.Name() != "master" || !slices.Contains([]string{"target-role", "is-managed", "maintenance"}, name) {
-		return e, nil
-	}
-	if _, pair := effective.Read(root, p.now).Origin(e, "meta_attributes", name, nil); pair != nil {
-		return e, nil
-	}
-	p.Printf("%s belongs to the whole of %s; with --force it is for %s alone\n", name, in.ID(), a.resource)
-	return in, nil
-}
-
-func (a *resourceCall) setParameter(p *program, name string) error {
-	if a.value == "" {
-		return exit.Errorf(exit.Usage, "give the new value with -v")
-	}
-	var lines []string
-	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
-		lines = nil
-		e, err := a.target(p, root, name)
-		if err != nil {
-			return nil, err
-		}
-		owners := []string{e.ID()}
-		if a.recursive {
-			owners = dependents(root, e.ID())
-		}
-		s := status.Unpack(root, p.now)
-		for _, id := range owners {
-			owner, _ := change.Resource(root, id)
-			if owner == nil {
-				continue
-			}
-			at := change.ResourceAttr(a.tag(), id, name)
-			at.Set, at.ID = a.set, a.nvpair
-			at = at.Aim(s.Evaluator().View, owner, a.where(s))
-			isNew := len(change.Find(owner, at)) == 0
-			changed, set, pair := change.Set(owner, at, a.value)
-			root = change.With(root, owner, changed)
-			line := fmt.Sprintf(textSet, id, pair)
-			if isNew {
-				line += " set=" + set
-			}
-			lines = append(lines, fmt.Sprintf("%s name=%s value=%s", line, name, a.value))
-		}
-		return root, nil
-	})
-	if err == nil && !a.quiet {
-		for _, l := range lines {
-			p.Println(l)
-		}
-	}
 	return err
 }
 
@@ -97,45 +34,6 @@ func (a *resourceCall) setProperty(p *program, name string) error {
 		}
 		return change.With(root, e, e.With(name, a.value)), nil
 	})
-}
-
-// dependents are a resource and all that is placed with it, directly or not.
-func dependents(root *cib.Element, id string) []string {
-	out := []string{id}
-	for i := 0; i < len(out); i++ {
-		for _, c := range model.Decode(root).Constraints {
-			if l, ok := c.(*model.Colocation); ok && l.Primary == out[i] && !slices.Contains(out, l.Dependent) && !strings.HasPrefix(l.Score, "-") {
-				out = append(out, l.Dependent)
-			}
-		}
-	}
-	return out
-}
-
-func (a *resourceCall) deleteParameter(p *program, name string) error {
-	var gone change.Found
-	var owner *cib.Element
-	ok := false
-	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
-		e, err := a.target(p, root, name)
-		if err != nil {
-			return nil, err
-		}
-		owner = e
-		at := change.ResourceAttr(a.tag(), e.ID(), name)
-		at.Set, at.ID = a.set, a.nvpair
-		s := status.Unpack(root, p.now)
-		at, _ = at.InForce(s.Evaluator().View, e, a.where(s))
-		var changed *cib.Element
-		if changed, gone, ok = change.Delete(e, at); !ok {
-			return root, nil
-		}
-		return change.With(root, e, changed), nil
-	})
-	if err == nil && ok && !a.quiet {
-		p.Printf(textDeleted, owner.ID(), gone.Pair.ID(), name)
-	}
-	return err
 }
 
 // relocate is move and ban.
@@ -167,7 +65,7 @@ func (a *resourceCall) relocate(p *program, command string) error {
 		}
 		// crmsh knows this line by its first word, and keeps it to itself.
 		p.Printf("WARNING: %s %s on %s, even with no other node left, until %s is deleted: crm_resource --clear --resource %[1]s\n",
-			done.Resource, what, done.Banned, change.BanID(done.Resource, done.Banned))
+			done.Resource, what, done.Banned, done.BanID)
 	}
 	return nil
 }
@@ -180,7 +78,7 @@ func (a *resourceCall) clear(p *program) error {
 		if _, err := found(s, a.resource); err != nil && !everything {
 			return nil, err
 		}
-		c := change.Cleared{Resource: a.resource, Node: a.node, AnyPrefer: a.force}
+		c := change.Cleared{Resource: a.resource, Node: a.node, AnyPrefer: a.force, Promoted: a.promoted}
 		if a.expired {
 			c.Expired = func(rule *cib.Element) bool {
 				dates := slices.Collect(rule.Each("date_expression")) // the other condition names the node
@@ -224,6 +122,10 @@ func (a *resourceCall) remove(p *program) error {
 
 // cleanup forgets failures, refresh all history.
 func (a *resourceCall) cleanup(p *program, refresh bool) error {
+	interval, err := failures(a.operation, a.interval)
+	if err != nil {
+		return err
+	}
 	if !p.src.Live() {
 		_, s, err := p.state()
 		if err != nil {
@@ -243,12 +145,9 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 	if err != nil {
 		return err
 	}
-	r := api.ResourceRequest{Verb: api.ResourceCleanup, Resource: a.resource, Node: a.node, Operation: a.operation, Force: a.force}
+	r := api.ResourceRequest{Verb: api.ResourceCleanup, Resource: a.resource, Node: a.node, Operation: a.operation, Interval: api.FromDuration(interval), Force: a.force}
 	if refresh {
 		r.Verb = api.ResourceRefresh
-	}
-	if ms, ok := effective.Millis(a.interval); ok {
-		r.Interval = api.Millis(ms)
 	}
 	reply, err := client.Resource(p.Ctx, r)
 	if err != nil {

@@ -25,10 +25,12 @@ func (a *resourceCall) constraints(p *program, recursive bool) error {
 			}
 		}
 	}
-	t := stack{p: p, list: model.Decode(c.Root()).Constraints, seen: map[string]bool{id: true}, deep: recursive}
+	t := stack{p: p, list: model.Decode(c.Root()).Constraints, deep: recursive}
 	t.locations(id, "", "")
-	t.colocated(id, "", "", true)
-	t.colocated(id, "", "", false)
+	for _, dependents := range []bool{true, false} {
+		t.seen = map[string]bool{id: true}
+		t.colocated(id, "", "", dependents)
+	}
 	return nil
 }
 
@@ -113,6 +115,9 @@ func (t *stack) colocated(id, indent, bullet string, dependents bool) {
 				details = append(details, word+" role="+role)
 			}
 			details = append(details, "id="+l.ID)
+			if t.seen[other] {
+				details = []string{"id=" + l.ID + " - loop"}
+			}
 			t.p.Printf("%s  * %s (%s)\n", indent, other, strings.Join(details, ", "))
 		}
 		if t.seen[other] {

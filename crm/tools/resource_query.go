@@ -9,7 +9,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
-	"systole/crm/command"
 	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/model"
@@ -33,6 +32,11 @@ func found(s *status.Status, id string) (*status.Resource, error) {
 	return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
 }
 
+// partOf tells whether a resource is the one with the id, an instance of it, or inside of it.
+func partOf(s *status.Status, r *status.Resource, id string) bool {
+	return r.ID == id || r.BaseID == id || r.Parent != status.NoRes && partOf(s, &s.Resources[r.Parent], id)
+}
+
 // chosen is the resource that the call names, in the state of the cluster.
 func (a *resourceCall) chosen(p *program) (*cib.CIB, *status.Status, *status.Resource, error) {
 	c, s, err := p.state()
@@ -48,7 +52,12 @@ func (a *resourceCall) list(p *program) error {
 	if err != nil {
 		return err
 	}
-	v := resourceView(s, "")
+	if a.resource != "" {
+		if _, err := found(s, a.resource); err != nil {
+			return err
+		}
+	}
+	v := resourceView(s, a.resource)
 	if p.XML != nil {
 		for _, e := range v.Elements() {
 			p.XML.Add(e)
@@ -134,7 +143,7 @@ func (a *resourceCall) queryXML(p *program, expanded bool) error {
 // and of a clone's member only the first instance.
 func stateLines(s *status.Status, r *status.Resource, asked string) string {
 	if r.Instance != "" {
-		line := fmt.Sprintf("%s\t(%s):\t %s", asked, agentName(r), r.Role)
+		line := fmt.Sprintf("%s\t(%s):\t %s", asked, agentOf(r), r.Role)
 		for _, n := range r.Active {
 			line += " " + s.Nodes[n].Name
 		}
@@ -163,7 +172,7 @@ func (a *resourceCall) locate(p *program) error {
 	if r.ID != a.resource && r.Instance != "" { // all instances of a clone's member
 		r = &s.Resources[s.Top(r.Index)]
 	}
-	places := slices.Collect(places(s, r))
+	places := slices.DeleteFunc(slices.Collect(places(s, r)), func(pl place) bool { return a.node != "" && pl.node != a.node })
 	e := cib.New("nodes", "resource", a.resource)
 	for _, pl := range places {
 		node := cib.New("node").WithText(pl.node)
@@ -223,145 +232,6 @@ func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
 				return
 			}
 		}
-	}
-}
-
-// operations lists the history.
-func (a *resourceCall) operations(p *program, all bool) error {
-	c, s, err := p.state()
-	if err != nil {
-		return err
-	}
-	for n := range command.Records(c) {
-		if a.node != "" && n.Name != a.node {
-			continue
-		}
-		for h := range n.Element().Path("lrm", "lrm_resources").Each("lrm_resource") {
-			r := change.FindResource(s, h.ID())
-			if a.resource != "" && h.ID() != a.resource && (r == nil || r.BaseID != a.resource) {
-				continue
-			}
-			for _, op := range status.SortedOps(h) {
-				p.operation(s, r, h, op, n.Name)
-			}
-		}
-	}
-	return nil
-}
-
-// operation prints one entry of the history.
-func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Element, node string) {
-	agent := strings.Join(slices.DeleteFunc([]string{h.Get("class"), h.Get("provider"), h.Get("type")}, func(x string) bool { return x == "" }), ":")
-	state := "Stopped"
-	if r != nil {
-		state = r.Role.String()
-		if len(r.Children) == 0 && !r.IsActive() {
-			state = "Stopped"
-		}
-	}
-	key := op.Get("operation_key")
-	if key == "" {
-		key = op.ID()
-	}
-	line := fmt.Sprintf("%s\t(%s):\t %s: %s (node=%s, call=%s, rc=%s", h.ID(), agent, state, key, node, op.Get("call-id"), op.Get("rc-code"))
-	if t, ok := epoch(op.Get("last-rc-change")); ok {
-		line += fmt.Sprintf(", last-rc-change='%s'", t.Format(time.ANSIC))
-		if ms := op.Get("exec-time"); ms != "" {
-			line += ", exec=" + ms + "ms"
-		}
-	}
-	line += "): " + statusText(op.Get("op-status"))
-	if p.XML != nil {
-		e := cib.New("operation", "op", key, "node", node, "call", op.Get("call-id"), "rc", op.Get("rc-code"), "status", statusText(op.Get("op-status")), "rsc", h.ID(), "agent", agent)
-		if t, ok := epoch(op.Get("last-rc-change")); ok {
-			e = e.With("last-rc-change", t.Format(time.ANSIC)).With("exec-time", op.Get("exec-time"))
-		}
-		p.XML.Within("operations", e)
-		return
-	}
-	p.Println(line)
-}
-
-// statusText is the field's word for an op-status.
-func statusText(code string) string {
-	return map[string]string{
-		"-1": "pending", "0": "complete", "1": "Cancelled", "2": "Timed Out", "3": "NOT SUPPORTED", "4": "Error",
-		"5": "Hard error", "6": "Fatal error", "7": "Not installed", "8": "Internal communication failure", "9": "Invalid", "10": "No fence device", "11": "CIB secrets unavailable",
-	}[code]
-}
-
-// epoch reads seconds since 1970.
-func epoch(text string) (time.Time, bool) {
-	var n int64
-	if _, err := fmt.Sscanf(text, "%d", &n); err != nil || n <= 0 {
-		return time.Time{}, false
-	}
-	return time.Unix(n, 0), true
-}
-
-// why says whether resources run, and what holds them.
-func (a *resourceCall) why(p *program) error {
-	_, s, err := p.state()
-	if err != nil {
-		return err
-	}
-	if a.resource == "" {
-		for _, id := range s.Listing {
-			a.whyOne(p, s, &s.Resources[id], s.Resources[id].ID)
-		}
-		if p.XML != nil {
-			p.XML.Content = []*cib.Element{cib.New("reason").WithChildren(p.XML.Content...)}
-		}
-		return nil
-	}
-	r, err := found(s, a.resource)
-	if err != nil {
-		return err
-	}
-	a.whyOne(p, s, r, a.resource)
-	return nil
-}
-
-func (a *resourceCall) whyOne(p *program, s *status.Status, r *status.Resource, id string) {
-	active := false
-	for pl := range places(s, r) {
-		active = active || a.node == "" || pl.node == a.node
-	}
-	verb, where := "is running", ""
-	if !active {
-		verb = "is not running"
-	}
-	if a.node != "" {
-		where = " on host " + a.node
-	}
-	stopped := strings.EqualFold(r.Meta["target-role"], "stopped")
-	if p.XML != nil {
-		check := cib.New("check", "id", id)
-		if stopped {
-			check = check.With("remain_stopped", "true")
-		}
-		if !r.Managed {
-			check = check.With("unmanaged", "true")
-		}
-		running := fmt.Sprint(active)
-		switch {
-		case a.resource == "":
-			p.XML.Within("resources", cib.New("resource", "id", id, "running", running).Append(check))
-		case a.node == "":
-			p.XML.Add(cib.New("reason", "running", running).Append(check))
-		case active:
-			p.XML.Add(cib.New("reason", "running_on", a.node).Append(check))
-		default:
-			p.XML.Add(cib.New("reason").Append(check))
-		}
-		return
-	}
-	p.Printf("Resource %s %s%s\n", id, verb, where)
-	if stopped {
-		p.Printf("%s is to be stopped (target-role)\n", id)
-	}
-	if !r.Managed {
-		p.Printf("%s is not managed by the cluster (is-managed)\n", id)
 	}
 }
 

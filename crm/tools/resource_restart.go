@@ -2,15 +2,17 @@ package tools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/model"
+	"systole/crm/status"
 )
 
 // wait waits until the cluster has nothing to do.
@@ -19,15 +21,7 @@ func (a *resourceCall) wait(p *program) error {
 	if err != nil {
 		return err
 	}
-	var limit time.Duration
-	if a.timeout != "" {
-		ms, ok := effective.Millis(a.timeout)
-		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", a.timeout)
-		}
-		limit = time.Duration(ms) * time.Millisecond
-	}
-	settled, err := client.Settle(p.Ctx, limit)
+	settled, err := client.Settle(p.Ctx, a.timeout)
 	switch {
 	case err != nil:
 		return source.Coded(err)
@@ -41,62 +35,127 @@ func (a *resourceCall) wait(p *program) error {
 	return nil
 }
 
+// hold is a change of the configuration that stops what is to be restarted, and the change that takes it back.
+type hold struct {
+	begin, end func(root *cib.Element) (*cib.Element, error)
+}
+
 // restart stops a resource, waits, and starts it again.
 func (a *resourceCall) restart(p *program) error {
-	if _, err := p.client(); err != nil {
-		return err
-	}
-	c, s, r, err := a.chosen(p)
+	_, s, r, err := a.chosen(p)
 	if err != nil {
 		return err
 	}
-	if !r.IsActive() && len(slices.Collect(places(s, r))) == 0 {
+	here, all := a.running(s)
+	switch {
+	case here == 0 && a.node != "":
+		return exit.Errorf(exit.NoSuch, "%s is not running on %s and so cannot be restarted there", a.resource, a.node)
+	case here == 0:
 		return exit.Errorf(exit.NoSuch, "%s is not running and so cannot be restarted", a.resource)
 	}
-	e, _ := change.Resource(c.Root(), r.BaseID)
-	if e == nil {
-		return exit.Errorf(exit.NoSuch, textNoResource, a.resource)
+	if _, err := p.client(); err != nil {
+		return err
 	}
-	at := change.ResourceAttr("meta_attributes", e.ID(), "target-role").Aim(s.Evaluator().View, e, nil)
-	had := change.Find(e, at)
-	set := func(value string) error {
-		return a.edit(p, func(root *cib.Element) (*cib.Element, error) {
-			e, _ := change.Resource(root, r.BaseID)
-			if e == nil {
-				return nil, exit.Errorf(exit.NoSuch, textNoResource, a.resource)
-			}
-			if value == "" {
-				changed, _, _ := change.Delete(e, at)
-				return change.With(root, e, changed), nil
-			}
-			changed, _, _ := change.Set(e, at, value)
-			return change.With(root, e, changed), nil
-		})
+	h := stopped(p, r.BaseID)
+	if top := &s.Resources[s.Top(r.Index)]; a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
+		h = banned(top.ID, a.node)
 	}
-	if err := set("Stopped"); err != nil {
+	if err := a.edit(p, h.begin); err != nil {
 		return err
 	}
 	p.Printf("Waiting for %s to stop\n", a.resource)
-	stopErr := a.wait(p)
-	before := ""
-	if len(had) > 0 {
-		before = had[0].Value
-	}
-	// Whatever the wait said, the resource must not be left stopped.
-	if err := (&resourceCall{resource: a.resource}).restore(context.WithoutCancel(p.Ctx), p, set, before); err != nil {
-		return err
-	}
-	if stopErr != nil {
-		return stopErr
+	err = a.await(p, "stop", func(here, _ int) bool { return here == 0 })
+	// Whatever came of that, and even after the user gave up waiting, the resource must not be left stopped.
+	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.end)
+	if err != nil || endErr != nil {
+		return errors.Join(endErr, err)
 	}
 	p.Printf("Waiting for %s to start again\n", a.resource)
-	return a.wait(p)
+	return a.await(p, "start again", func(_, now int) bool { return now >= all })
 }
 
-// restore puts target-role back, even after the user gave up waiting.
-func (a *resourceCall) restore(ctx context.Context, p *program, set func(string) error, value string) error {
-	old := p.Ctx
-	p.Ctx = ctx
-	defer func() { p.Ctx = old }()
-	return set(value)
+// running counts the active primitives of the resource: those on the node, if one is named, and all of them.
+func (a *resourceCall) running(s *status.Status) (here, all int) {
+	for i := range s.Resources {
+		r := &s.Resources[i]
+		if r.Kind != model.Primitive || !partOf(s, r, a.resource) {
+			continue
+		}
+		for _, n := range r.Active {
+			if all++; a.node == "" || s.Nodes[n].Name == a.node {
+				here++
+			}
+		}
+	}
+	return here, all
+}
+
+// await waits for the cluster, and then looks whether it has done what was wanted.
+func (a *resourceCall) await(p *program, what string, done func(here, all int) bool) error {
+	if err := a.wait(p); err != nil {
+		return err
+	}
+	c, err := p.src.Read(p.Ctx)
+	if err != nil {
+		return err
+	}
+	if !done(a.running(status.Unpack(c.Root(), p.now))) {
+		return exit.Errorf(exit.Error, "%s did not %s; crm explain %[1]s says why", a.resource, what)
+	}
+	return nil
+}
+
+// stopped holds a resource by its target-role, and by that of each member that has one of its own.
+func stopped(p *program, id string) hold {
+	type former struct {
+		owner string
+		at    change.Attr
+		had   []change.Found
+	}
+	var changed []former
+	return hold{
+		begin: func(root *cib.Element) (*cib.Element, error) {
+			changed = nil // the edit may be tried again
+			e, _ := change.Resource(root, id)
+			if e == nil {
+				return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
+			}
+			for _, id := range append(overriding(effective.Read(root, p.now), e, "meta_attributes", "target-role"), id) {
+				owner, _ := change.Resource(root, id)
+				at := change.ResourceAttr("meta_attributes", id, "target-role").Aim(effective.Read(root, p.now), owner, nil)
+				changed = append(changed, former{id, at, change.Find(owner, at)})
+				next, _, _ := change.Set(owner, at, "Stopped")
+				root = change.With(root, owner, next)
+			}
+			return root, nil
+		},
+		end: func(root *cib.Element) (*cib.Element, error) {
+			for _, f := range changed {
+				owner, _ := change.Resource(root, f.owner)
+				if owner == nil { // deleted meanwhile
+					continue
+				}
+				next, _, _ := change.Delete(owner, f.at)
+				if len(f.had) > 0 {
+					next, _, _ = change.Set(owner, f.at, f.had[0].Value)
+				}
+				root = change.With(root, owner, next)
+			}
+			return root, nil
+		},
+	}
+}
+
+// banned holds the instances of a clone that are on one node. The ban has an id of its own, so that one which a person made stays;
+// if the tool is killed, --clear removes it.
+func banned(clone, node string) hold {
+	ban := cib.New("rsc_location", "id", change.SanitizeID(change.BanID(clone, node)+"-restart"), "rsc", clone, "node", node, "score", "-INFINITY")
+	with := func(bans ...*cib.Element) func(*cib.Element) (*cib.Element, error) {
+		return func(root *cib.Element) (*cib.Element, error) {
+			section := root.Path("configuration", "constraints")
+			others := slices.DeleteFunc(slices.Clone(section.Children()), func(e *cib.Element) bool { return e.ID() == ban.ID() })
+			return change.With(root, section, section.WithChildren(append(others, bans...)...)), nil
+		}
+	}
+	return hold{begin: with(ban), end: with()}
 }

@@ -112,6 +112,7 @@ func TestResourceNeedsCluster(t *testing.T) {
 		step{"-F -r web -N a", 102, "unset it"},
 		step{"--force-stop -r web", 102, "unset it"},
 		step{"--restart -r web", 102, "unset it"},
+		step{"--force-check -r web", 102, "unset it"},
 		step{"--wait", 102, "unset it"},
 	)
 }

@@ -12,7 +12,7 @@ import (
 
 // getParameter prints a parameter or meta attribute as it is in force for the resource.
 func (a *resourceCall) getParameter(p *program, name string) error {
-	_, s, err := p.state()
+	c, s, err := p.state()
 	if err != nil {
 		return err
 	}
@@ -21,8 +21,13 @@ func (a *resourceCall) getParameter(p *program, name string) error {
 	if !ok {
 		return exit.Errorf(exit.NoSuch, textNoResource, a.resource)
 	}
-	var values map[string]string
+	values := map[string]string{}
 	switch {
+	case a.set != "" || a.nvpair != "":
+		e, _ := change.Resource(c.Root(), a.resource)
+		for _, f := range change.Find(e, a.attr(a.resource, name, true)) {
+			values[name] = f.Value
+		}
 	case a.meta:
 		values = v.Meta(r)
 	case a.utilization:

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -10,7 +11,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
-	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/tools/call"
 	"systole/resources"
@@ -18,10 +18,10 @@ import (
 
 // stonithCall is a parsed call of stonith_admin.
 type stonithCall struct {
-	timeout, tolerance, delay string
-	agent                     string
-	options                   []string
-	cleanup, broadcast, quiet bool
+	timeout, tolerance, delay time.Duration
+	agent, tag                string
+	params                    map[string]string
+	cleanup, quiet            bool
 }
 
 // StonithAdmin is stonith_admin: fencing by hand, devices and history.
@@ -30,46 +30,64 @@ var StonithAdmin = call.Tool{
 	About:    "fencing by hand, fence devices, and what was fenced when",
 	Notes:    "\nExample: state that a node is down, having looked\n  stonith_admin --confirm a\n",
 	Optional: []string{"-H", "--history"},
+	Commands: []call.Command{
+		{Name: "reboot", Short: "B", Help: "fence a `node` and let it start again", Takes: "tolerance delay"},
+		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay"},
+		{Name: "unfence", Short: "U", Help: "let a `node` in again", Takes: "tolerance delay"},
+		{Name: "confirm", Short: "C", Help: "state that a `node` is down: I have looked"},
+		{Name: "history", Short: "H", Help: "list what was fenced (of a `node`)", Bare: "*", Takes: "cleanup broadcast"},
+		{Name: "list", Short: "l", Help: "list the devices that can fence a `node`"},
+		{Name: "list-registered", Short: "L", Help: "list the devices"},
+		{Name: "list-installed", Short: "I", Help: "list the fence agents"},
+		{Name: "list-targets", Short: "s", Help: "list the nodes a `device` can fence"},
+		{Name: "metadata", Short: "M", Help: "print an agent's metadata, with -a", Takes: "agent"},
+		{Name: "validate", Short: "K", Help: "ask an agent whether options are good, with -a and -o", Takes: "agent option env-option"},
+		{Name: "query", Short: "Q", Help: "look whether a `device` is there"},
+	},
+	Always: "timeout tag quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &stonithCall{}
-		var chosen, param string
-		act := func(name, short, usage string) {
-			fs.BoolFuncP(name, short, usage, func(string) error { chosen = name; return nil })
-		}
-		with := func(name, short, usage string) {
-			fs.FuncP(name, short, usage, func(v string) error { chosen, param = name, strings.TrimSpace(v); return nil })
-		}
-		with("reboot", "B", "fence a `node` and let it start again")
-		with("fence", "F", "fence a `node`")
-		with("unfence", "U", "let a `node` in again")
-		with("confirm", "C", "state that a `node` is down: I have looked")
-		with("history", "H", "list what was fenced (of a `node`)")
-		with("list", "l", "list the devices that can fence a `node`")
-		act("list-registered", "L", "list the devices")
-		act("list-installed", "I", "list the fence agents")
-		with("list-targets", "s", "list the nodes a `device` can fence")
-		act("metadata", "M", "print an agent's metadata, with -a")
-		act("validate", "K", "ask an agent whether options are good, with -a and -o")
-		with("query", "Q", "look whether a `device` is there")
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
-		fs.StringArrayVarP(&a.options, "option", "o", nil, "an option `NAME=VALUE`")
-		fs.StringVarP(&a.timeout, "timeout", "t", "", "how long fencing may take")
-		fs.StringVar(&a.tolerance, "tolerance", "", "a fencing this recent will do")
-		fs.StringVarP(&a.delay, "delay", "y", "", "wait before fencing")
+		options := fs.StringArrayP("option", "o", nil, "an option `NAME=VALUE`")
+		fromEnv := fs.StringArrayP("env-option", "e", nil, "an option whose value is in the variable OCF_RESKEY_`NAME`")
+		timeout := fs.StringP("timeout", "t", "", "how long it may take")
+		tolerance := fs.String("tolerance", "", "a fencing this recent will do")
+		delay := fs.StringP("delay", "y", "", "wait before fencing")
 		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, forget")
-		fs.BoolVarP(&a.broadcast, "broadcast", "b", false, "with -H, exchange with the other nodes")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "")
-		tag := fs.StringP("tag", "T", "", "who asks, for the history")
-		fs.StringArrayP("env-option", "e", nil, "")
-		for _, h := range []string{"quiet", "env-option"} {
-			fs.Lookup(h).Hidden = true
-		}
-		fs.Lookup("history").NoOptDefVal = "*"
-		return onCluster(func(p *program, _ []string) error { return a.run(p, chosen, param, *tag) })
+		fs.BoolP("broadcast", "b", false, "accepted with -H; all nodes have the same history")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without their count, and of the history the time of the last fencing")
+		fs.StringVarP(&a.tag, "tag", "T", "", "who asks, for the history")
+		return onCluster(func(p *program, _ []string) error {
+			for _, name := range *fromEnv {
+				value := p.Getenv("OCF_RESKEY_" + name)
+				if value == "" {
+					return exit.Errorf(exit.Usage, "--env-option %s: the variable OCF_RESKEY_%[1]s is not set", name)
+				}
+				*options = append(*options, name+"="+value)
+			}
+			var errs [4]error
+			a.timeout, errs[0] = span(*timeout)
+			a.tolerance, errs[1] = span(*tolerance)
+			a.delay, errs[2] = span(*delay)
+			a.params, errs[3] = assignments(*options)
+			if err := cmp.Or(errs[:]...); err != nil {
+				return err
+			}
+			return a.run(p, p.Command, strings.TrimSpace(p.Value))
+		})
 	},
 }.Run
 
-func (a *stonithCall) run(p *program, command, param, tag string) error {
+// fenceActions are the commands that fence, with their actions.
+var fenceActions = map[string]string{"reboot": "reboot", "fence": "off", "unfence": "on"}
+
+func (a *stonithCall) run(p *program, command, param string) error {
+	if fenceActions[command] == "" { // the daemon bounds a fencing, and gives the reason
+		defer p.within(a.timeout)()
+	}
+	if a.agent == "" && (command == "metadata" || command == "validate") {
+		return exit.Errorf(exit.Usage, "name the fence agent with --agent")
+	}
 	switch command {
 	case "":
 		return exit.Errorf(exit.Usage, "say what to do; stonith_admin --help lists it")
@@ -78,13 +96,13 @@ func (a *stonithCall) run(p *program, command, param, tag string) error {
 		if err != nil {
 			return err
 		}
-		return a.printList(p, "agent", "fence device", list)
+		return a.printDevices(p, list)
 	case "metadata":
 		doc, err := p.Agents(p.src.Live()).Document(p.Ctx, resources.AgentID{Class: resources.ClassStonith, Type: a.agent})
 		if err != nil {
 			return err
 		}
-		p.Printf("%s\n", strings.TrimRight(string(doc), "\n"))
+		p.metadata(string(doc))
 		return nil
 	case "validate":
 		return a.validate(p)
@@ -95,7 +113,9 @@ func (a *stonithCall) run(p *program, command, param, tag string) error {
 	}
 	switch command {
 	case "reboot", "fence", "unfence":
-		return a.fence(p, client, map[string]string{"reboot": "reboot", "fence": "off", "unfence": "on"}[command], param, tag)
+		_, err := client.Fence(p.Ctx, api.FenceRequest{Target: param, Action: fenceActions[command], Reason: a.tag,
+			Timeout: api.FromDuration(a.timeout), Tolerance: api.FromDuration(a.tolerance), Delay: api.FromDuration(a.delay)})
+		return source.Coded(err)
 	case "confirm":
 		return source.Coded(client.ConfirmFence(p.Ctx, param))
 	case "history":
@@ -104,25 +124,6 @@ func (a *stonithCall) run(p *program, command, param, tag string) error {
 		return a.targets(p, client, param)
 	}
 	return a.devices(p, client, command, param)
-}
-
-func (a *stonithCall) fence(p *program, client *api.Client, action, target, tag string) error {
-	r := api.FenceRequest{Target: target, Action: action, Reason: tag}
-	for _, t := range []struct {
-		text string
-		to   *api.Millis
-	}{{a.timeout, &r.Timeout}, {a.tolerance, &r.Tolerance}, {a.delay, &r.Delay}} {
-		if t.text == "" {
-			continue
-		}
-		ms, ok := effective.Millis(t.text)
-		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", t.text)
-		}
-		*t.to = api.FromDuration(time.Duration(ms) * time.Millisecond)
-	}
-	_, err := client.Fence(p.Ctx, r)
-	return source.Coded(err)
 }
 
 // devices lists registered devices, or those for a target, or one.
@@ -141,34 +142,25 @@ func (a *stonithCall) devices(p *program, client *api.Client, command, param str
 			names = append(names, d.Name)
 		}
 	}
-	switch {
-	case command == "query" && len(names) == 0:
+	if command == "query" && len(names) == 0 {
 		return exit.Errorf(exit.NoSuch, "there is no fence device %s", param)
-	case len(names) == 0 && command == "list":
-		return a.printList(p, "device", "fence device", nil)
 	}
-	return a.printList(p, "device", "fence device", names)
+	return a.printDevices(p, names)
 }
 
-// printList prints names and how many there are.
-func (a *stonithCall) printList(p *program, tag, what string, list []string) error {
+// printDevices prints names and how many there are.
+func (a *stonithCall) printDevices(p *program, list []string) error {
 	for _, n := range list {
-		if p.XML != nil {
-			p.XML.Add(cib.New("item").WithText(n))
-		} else {
-			p.Println(n)
-		}
+		p.answer("item", n)
 	}
-	if p.XML == nil {
-		s := "s"
-		if len(list) == 1 {
-			s = ""
-		}
-		if len(list) == 0 {
-			p.Printf("No %ss found\n", what)
-		} else {
-			p.Printf("%d %s%s found\n", len(list), what, s)
-		}
+	switch {
+	case a.quiet:
+	case len(list) == 0:
+		p.Println("No fence devices found")
+	case len(list) == 1:
+		p.Println("1 fence device found")
+	default:
+		p.Printf("%d fence devices found\n", len(list))
 	}
 	return nil
 }
@@ -181,7 +173,7 @@ func (a *stonithCall) targets(p *program, client *api.Client, device string) err
 	for _, d := range list {
 		if d.Name == device {
 			for _, t := range d.Targets {
-				p.Println(t)
+				p.answer("item", t)
 			}
 			return nil
 		}
@@ -199,6 +191,18 @@ func (a *stonithCall) history(p *program, client *api.Client, target string) err
 	events, err := client.FenceHistory(p.Ctx, target)
 	if err != nil {
 		return source.Coded(err)
+	}
+	if a.quiet && p.XML == nil {
+		var last int64
+		for _, e := range events {
+			if e.State == "success" {
+				last = max(last, e.Completed.Unix())
+			}
+		}
+		if last > 0 {
+			p.Println(last)
+		}
+		return nil
 	}
 	for _, e := range events {
 		if p.XML != nil {
@@ -230,21 +234,12 @@ func (a *stonithCall) validate(p *program) error {
 	if err != nil {
 		return err
 	}
-	params := map[string]string{}
-	for _, o := range a.options {
-		k, v, ok := strings.Cut(o, "=")
-		if !ok {
-			return exit.Errorf(exit.Usage, "-o wants NAME=VALUE, not %q", o)
-		}
-		params[k] = v
-	}
-	_, bad := m.Resolve(params)
+	_, bad := m.Resolve(a.params)
 	if p.XML != nil {
 		p.XML.Add(cib.New("validate", "agent", a.agent, "class", "stonith", "valid", fmt.Sprint(bad == nil)))
-	} else if bad == nil {
-		p.Printf("Validation of %s succeeded\n", a.agent)
-	} else {
-		p.Printf("Validation of %s failed\n", a.agent)
+	}
+	if !a.quiet {
+		p.Printf("Validation of %s %s\n", a.agent, map[bool]string{true: "succeeded", false: "failed"}[bad == nil])
 	}
 	if bad != nil {
 		return exit.With(exit.Error, bad)

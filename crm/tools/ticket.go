@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,57 +18,69 @@ import (
 
 // ticketCall is a parsed call of crm_ticket.
 type ticketCall struct {
-	ticket, value, fallback string
-	hasFallback, force      bool
-	quiet                   bool
+	ticket, fallback   string
+	hasFallback, force bool
+	names, values      repeated // of the attributes to set
 }
 
 // CrmTicket is crm_ticket: tickets that allow a site to run resources.
 var CrmTicket = call.Tool{
 	Name:  "crm_ticket",
 	About: "tickets that allow a site to run resources",
+	Commands: []call.Command{
+		{Name: "info", Short: "l", Help: "list tickets"},
+		{Name: "details", Short: "L", Help: "list tickets with all their attributes"},
+		{Name: "raw", Short: "w", Help: "list the ids of tickets"},
+		{Name: "query-xml", Short: "q", Help: "print the ticket's XML"},
+		{Name: "constraints", Short: "c", Help: "print constraints about tickets"},
+		{Name: "set-attr", Short: "S", Help: "set an `attribute`, with -v", Takes: "attr-value grant revoke standby activate"},
+		{Name: "grant", Short: "g", Help: "give the ticket to this site, with --force", Takes: "standby activate"},
+		{Name: "revoke", Short: "r", Help: "take the ticket away, with --force", Takes: "standby activate"},
+		{Name: "standby", Short: "s", Help: "let resources that need the ticket stop in order"},
+		{Name: "activate", Short: "a", Help: "end standby"},
+		{Name: "cleanup", Short: "C", Help: "forget the ticket"},
+		{Name: "get-attr", Short: "G", Help: "print an `attribute`", Takes: "default"},
+		{Name: "delete-attr", Short: "D", Help: "delete an `attribute`"},
+	},
+	Default: "info",
+	Always:  "ticket force quiet",
+	Rivals:  []string{"grant revoke", "standby activate"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &ticketCall{}
-		var chosen, param string
-		act := func(name, short, usage string) {
-			fs.BoolFuncP(name, short, usage, func(string) error { chosen = name; return nil })
-		}
-		with := func(name, short, usage string) {
-			fs.FuncP(name, short, usage, func(v string) error { chosen, param = name, v; return nil })
-		}
-		act("info", "l", "list tickets")
-		act("details", "L", "list tickets with all their attributes")
-		act("raw", "w", "list the ids of tickets")
-		act("query-xml", "q", "print the ticket's XML")
-		act("constraints", "c", "print constraints about tickets")
-		act("grant", "g", "give the ticket to this site, with --force")
-		act("revoke", "r", "take the ticket away, with --force")
-		act("standby", "s", "let resources that need the ticket stop in order")
-		act("activate", "a", "end standby")
-		act("cleanup", "C", "forget the ticket")
-		with("get-attr", "G", "print an attribute")
-		with("set-attr", "S", "set an attribute, with -v")
-		with("delete-attr", "D", "delete an attribute")
 		fs.StringVarP(&a.ticket, "ticket", "t", "", "the ticket")
-		fs.StringVarP(&a.value, "attr-value", "v", "", "the value")
+		fs.VarP(&a.values, "attr-value", "v", "the value; -S and -v may be repeated")
+		fs.Lookup("set-attr").Value = &a.names
 		fs.StringVarP(&a.fallback, "default", "d", "", "value to print when there is none")
 		fs.BoolVarP(&a.force, "force", "f", false, "do it all the same")
-		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "")
-		fs.StringP("nvpair", "i", "", "")
-		fs.StringP("set-name", "n", "", "")
-		for _, h := range []string{"quiet", "nvpair", "set-name"} {
-			fs.Lookup(h).Hidden = true
-		}
+		fs.BoolP("quiet", "Q", false, "accepted; changes print nothing")
+		call.Hide(fs, "quiet")
 		return onCluster(func(p *program, _ []string) error {
 			a.hasFallback = fs.Changed("default")
-			return a.run(p, chosen, param)
+			if len(a.names) != len(a.values) || slices.Contains(a.values, "") {
+				return exit.Errorf(exit.Usage, "give the value with -v, once for each -S")
+			}
+			for _, s := range []struct{ option, name, value string }{
+				{"grant", "granted", "true"}, {"revoke", "granted", "false"}, {"standby", "standby", "true"}, {"activate", "standby", "false"},
+			} {
+				if fs.Changed(s.option) {
+					a.names, a.values = append(a.names, s.name), append(a.values, s.value)
+				}
+			}
+			return a.run(p, p.Command, p.Value)
 		})
 	},
 }.Run
 
+// repeated is the value of an option that may be given more than once.
+type repeated []string
+
+func (r *repeated) Set(v string) error { *r = append(*r, v); return nil }
+func (r *repeated) String() string     { return strings.Join(*r, " ") }
+func (r *repeated) Type() string       { return "string" }
+
 func (a *ticketCall) run(p *program, command, param string) error {
 	switch command {
-	case "", "info", "details", "raw":
+	case "info", "details", "raw":
 		return a.list(p, command)
 	case "query-xml":
 		return a.queryXML(p)
@@ -80,29 +93,15 @@ func (a *ticketCall) run(p *program, command, param string) error {
 	switch command {
 	case "get-attr":
 		return a.get(p, param)
-	case "grant", "revoke":
-		if !a.force {
-			return a.refuse(command)
-		}
-		value := strconv.FormatBool(command == "grant")
-		return a.set(p, map[string]string{"granted": value})
-	case "standby", "activate":
-		return a.set(p, map[string]string{"standby": strconv.FormatBool(command == "standby")})
-	case "set-attr":
-		if param == "granted" && !a.force {
-			return a.refuse(map[bool]string{true: "grant", false: "revoke"}[cib.True(a.value)])
-		}
-		if a.value == "" {
-			return exit.Errorf(exit.Usage, "give the value with -v")
-		}
-		return a.set(p, map[string]string{param: a.value})
 	case "delete-attr":
 		if param == "granted" && !a.force {
 			return a.refuse("revoke")
 		}
 		return a.edit(p, func(t *cib.Element) *cib.Element { return t.Without(param) })
+	case "cleanup":
+		return a.cleanup(p)
 	}
-	return a.cleanup(p)
+	return a.set(p)
 }
 
 // refuse says what would come of it if a ticket were granted or revoked just so.
@@ -126,6 +125,8 @@ func (a *ticketCall) list(p *program, how string) error {
 		}
 		seen = true
 		switch {
+		case p.XML != nil:
+			p.XML.Within("tickets", cib.New("ticket", "id", t.ID, "status", map[bool]string{true: "granted", false: "revoked"}[t.Granted], "standby", strconv.FormatBool(t.Standby)))
 		case how == "raw":
 			p.Println(t.ID)
 		default:
@@ -178,8 +179,14 @@ func (a *ticketCall) queryXML(p *program) error {
 		return err
 	}
 	t := stateOf(c.Root(), a.ticket)
+	if a.ticket == "" {
+		_, t = change.Tickets(c.Root())
+	}
 	if t == nil {
 		return exit.Errorf(exit.NoSuch, "there is no ticket %s", a.ticket)
+	}
+	if p.XML != nil {
+		p.XML.Add(t)
 	}
 	p.Printf("State XML:\n\n%s\n", t)
 	return nil
@@ -198,6 +205,9 @@ func (a *ticketCall) constraints(p *program) error {
 			}
 			found = true
 			p.Println(e)
+			if p.XML != nil {
+				p.XML.Within("constraints", e)
+			}
 		}
 	}
 	if !found {
@@ -223,18 +233,26 @@ func (a *ticketCall) get(p *program, name string) error {
 	default:
 		return call.Ended(exit.NoSuch)
 	}
-	p.Println(value)
+	p.answer("value", value)
 	return nil
 }
 
 // set changes attributes of the ticket; a grant is dated.
-func (a *ticketCall) set(p *program, values map[string]string) error {
+func (a *ticketCall) set(p *program) error {
+	for i, name := range a.names {
+		switch {
+		case !cib.IsName(name):
+			return exit.Errorf(exit.Usage, "%q cannot be the name of an attribute; use letters, digits and hyphens", name)
+		case name == "granted" && !a.force:
+			return a.refuse(map[bool]string{true: "grant", false: "revoke"}[cib.True(a.values[i])])
+		}
+	}
 	return a.edit(p, func(t *cib.Element) *cib.Element {
-		for k, v := range values {
-			t = t.With(k, v)
-			if k == "granted" && cib.True(v) {
+		for i, name := range a.names {
+			if name == "granted" && cib.True(a.values[i]) && !cib.True(t.Get(name)) {
 				t = t.With("last-granted", fmt.Sprint(p.now.Unix()))
 			}
+			t = t.With(name, a.values[i])
 		}
 		return t
 	})

@@ -142,6 +142,18 @@ func (a *Agents) Metadata(ctx context.Context, id resources.AgentID) (*resources
 	return m, nil
 }
 
+// Execute runs an agent in this process's name, without the daemon. It is for actions that change nothing.
+func (a *Agents) Execute(ctx context.Context, op resources.Op) (resources.Result, error) {
+	if _, err := a.Document(ctx, op.Agent); err != nil {
+		return resources.Result{}, err
+	}
+	agent, err := a.registry.Lookup(op.Agent)
+	if err != nil {
+		return resources.Result{}, err
+	}
+	return agent.Execute(ctx, op), nil
+}
+
 // Elsewhere tells whether an agent that is missing may be installed where the
 // configuration is to be used: when it is written on a file, on a machine that
 // has nothing of the agent's class and provider.

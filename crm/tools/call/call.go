@@ -7,6 +7,7 @@ package call
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
@@ -28,7 +29,16 @@ type Tool struct {
 	OnCIB bool
 	// Optional are options whose value may be missing, or stand after a blank.
 	Optional []string
-	// Flags defines the tool's own options; what it returns does the work.
+	// Commands are what the tool can do; Default names the one that is meant if none is given.
+	Commands []Command
+	Default  string
+	// Always are the options that go with every command, separated by blanks: those that cannot make one do more than was meant.
+	Always string
+	// Rivals are lists of options of which only one may be given.
+	Rivals []string
+	// Words says that a tool without commands reads the words that are no options.
+	Words bool
+	// Flags defines the tool's other options; what it returns does the work.
 	Flags func(*pflag.FlagSet) Work
 }
 
@@ -39,64 +49,96 @@ type Work func(c *Call, args []string) error
 type Call struct {
 	*cli.IO
 	Ctx     context.Context
-	Tool    string  // its name, in front of messages
-	Verbose int     // how often there was -V
-	XML     *Report // not nil with --output-as=xml
+	Tool    string // its name, in front of messages
+	Verbose int    // how often there was -V
+	// Command is the name of the [Command] that was chosen, "" if there is none; Value is the value of its option.
+	Command, Value string
+	// XML is not nil with --output-as=xml. What is printed for people goes nowhere then.
+	XML *Report
 }
 
 // Run is the tool as a [cli.Program].
 func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
-	args = joined(args, t.Optional)
-	c := &Call{IO: stdio, Ctx: ctx, Tool: t.Name}
+	args = Joined(args, t.Optional)
+	own := *stdio
+	c := &Call{IO: &own, Ctx: ctx, Tool: t.Name}
 	fs := pflag.NewFlagSet(t.Name, pflag.ContinueOnError)
 	fs.SortFlags = false
 	fs.Usage = func() {}
+	for _, command := range t.Commands {
+		command.define(fs)
+	}
 	work := t.Flags(fs)
-	verbose := func() { fs.CountVarP(&c.Verbose, "verbose", "V", "say more") }
-	if t.OnCIB {
-		verbose()
-	}
-	version := fs.BoolP("version", "$", false, "print the version")
-	if !t.OnCIB {
-		verbose()
-	}
-	help := fs.BoolP("help", "?", false, "print this help")
-	fs.BoolVar(help, "help-all", false, "")
-	hidden := []string{"help-all"}
-	format, to := "text", "-"
-	if !t.TextOnly {
-		fs.StringVar(&format, "output-as", "text", "text or xml")
-		fs.Bool("text-fancy", false, "")
-		hidden = append(hidden, "text-fancy")
-	}
-	if !t.OnCIB {
-		fs.StringVar(&to, "output-to", "-", "")
-		hidden = append(hidden, "output-to")
-	}
-	for _, name := range hidden {
-		fs.Lookup(name).Hidden = true
-	}
+	var names []string
+	fs.VisitAll(func(f *pflag.Flag) {
+		if f.Annotations[aliasOf] == nil {
+			names = append(names, f.Name)
+		}
+	})
+	o := t.common(fs, c)
 	err := fs.Parse(args)
 	switch {
+	case errors.Is(err, pflag.ErrHelp) || err == nil && (o.help || o.helpAll):
+		stdio.Printf("%s - %s\n\nOptions:\n%s%s", t.Name, t.About, Usages(fs, o.helpAll), t.Notes)
+		return 0
 	case err != nil:
 		return c.End(exit.With(exit.Usage, t.unknown(err)))
-	case *version && t.OnCIB:
+	case o.version && t.OnCIB:
 		stdio.Printf("Pacemaker %s\nSystole\n", options.Version)
 		return 0
-	case *version:
+	case o.version:
 		Version(stdio)
 		return 0
-	case *help:
-		stdio.Printf("%s - %s\n\nOptions:\n%s%s", t.Name, t.About, fs.FlagUsages(), t.Notes)
-		return 0
-	case format != "text" && format != "xml":
-		return c.End(exit.Errorf(exit.Usage, "--output-as is text or xml, not %q", format))
-	case to != "-":
-		return c.End(exit.Errorf(exit.Usage, "--output-to takes only -"))
-	case format == "xml":
-		c.XML = &Report{Request: strings.Join(append([]string{t.Name}, args...), " ")}
+	case o.format != "text" && o.format != "xml":
+		return c.End(exit.Errorf(exit.Usage, "--output-as is text or xml, not %q", o.format))
 	}
-	return c.End(work(c, fs.Args()))
+	if o.to != "-" {
+		file, err := os.Create(o.to)
+		if err != nil {
+			return c.End(exit.With(exit.CantCreate, err))
+		}
+		defer file.Close()
+		c.Out = file
+	}
+	if o.format == "xml" {
+		c.AnswerInXML(strings.Join(append([]string{t.Name}, args...), " "))
+	}
+	words := slices.DeleteFunc(fs.Args(), func(w string) bool { return w == "" }) // an empty variable of a script
+	command, err := t.choose(fs, names, words)
+	if err != nil {
+		return c.End(err)
+	}
+	if c.Command = command.Name; c.Command != "" {
+		c.Value = fs.Lookup(c.Command).Value.String()
+	}
+	return c.End(work(c, words))
+}
+
+// commonOptions are those that every tool has.
+type commonOptions struct {
+	version, help, helpAll bool
+	format, to             string
+}
+
+func (t Tool) common(fs *pflag.FlagSet, c *Call) *commonOptions {
+	o := &commonOptions{format: "text", to: "-"}
+	fs.CountVarP(&c.Verbose, "verbose", "V", "say more")
+	fs.BoolVarP(&o.version, "version", "$", false, "print the version")
+	fs.BoolVarP(&o.help, "help", "?", false, "print this help")
+	fs.BoolVar(&o.helpAll, "help-all", false, "print it with the options that are rarely needed")
+	if !t.TextOnly {
+		fs.StringVar(&o.format, "output-as", "text", "text or xml")
+		fs.StringVar(&o.to, "output-to", "-", "print into `file`")
+		fs.Bool("text-fancy", false, "accepted; text is always arranged")
+		Hide(fs, "text-fancy")
+	}
+	return o
+}
+
+// Usages lists options for the help, with all also those that are hidden.
+func Usages(fs *pflag.FlagSet, all bool) string {
+	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = f.Hidden && !all })
+	return fs.FlagUsages()
 }
 
 // Version answers --version.
@@ -119,13 +161,13 @@ func (t Tool) unknown(err error) error {
 	return exit.Errorf(exit.Usage, "Unknown option -%s", e.GetSpecifiedShortnames())
 }
 
-// joined joins an option that may stand without a value to the word after
-// it, if that is not an option: "-p rsc" becomes "-p=rsc".
-func joined(args, options []string) []string {
+// Joined joins an option that may stand without a value to the word after
+// it, if that is neither an option nor NAME=VALUE: "-p rsc" becomes "-p=rsc".
+func Joined(args, options []string) []string {
 	var out []string
 	for i := 0; i < len(args); i++ {
 		a := args[i]
-		if slices.Contains(options, a) && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") {
+		if slices.Contains(options, a) && i+1 < len(args) && !strings.HasPrefix(args[i+1], "-") && !strings.Contains(args[i+1], "=") {
 			a += "=" + args[i+1]
 			i++
 		}

@@ -42,7 +42,7 @@ func (c *Call) End(err error) int {
 		if !said {
 			o.Errors = strings.Split(err.Error(), "\n")
 		}
-		c.Printf("%s\n", display.Result(c.XML.Request, o, c.XML.Content...))
+		fmt.Fprintln(c.XML.out, display.Result(c.XML.Request, o, c.XML.Content...))
 		return int(code)
 	}
 	if _, bare := errors.AsType[plain](err); bare {

@@ -1,6 +1,7 @@
 package call
 
 import (
+	"io"
 	"strconv"
 
 	"systole/crm/cib"
@@ -10,6 +11,14 @@ import (
 type Report struct {
 	Request string // the command line
 	Content []*cib.Element
+	out     io.Writer
+}
+
+// AnswerInXML makes the report the only thing that appears on standard output. request is the command line.
+func (c *Call) AnswerInXML(request string) {
+	stdio := *c.IO
+	c.XML, stdio.Out = &Report{Request: request, out: c.Out}, io.Discard
+	c.IO = &stdio
 }
 
 // Add adds an element.

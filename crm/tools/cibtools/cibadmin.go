@@ -5,13 +5,12 @@ import (
 	"crypto/md5" //nolint:gosec // the digest clients compare, not a secret
 	"encoding/hex"
 	"fmt"
-	"os/user"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"systole/crm/acl"
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
@@ -22,20 +21,36 @@ import (
 
 // admin is a parsed call.
 type admin struct {
-	commands          []string // those given, in the order of commandNames
 	scope, xpath      string
 	paths, noChildren bool
 	allowCreate       bool
 	force, local      bool
 	timeout           int
 	data              document
-	user              string
+	user, access      string
 }
 
-// commandNames are the options that say what to do.
-var commandNames = []string{
-	"query", "upgrade", "erase", "bump", "create", "modify", "patch", "replace", "delete", "delete-all",
-	"empty", "md5-sum", "md5-sum-versioned", "features",
+// What several commands of cibadmin read.
+const (
+	withData = "xml-text xml-file xml-pipe"
+	withAll  = withData + " scope xpath"
+)
+
+var adminCommands = []call.Command{
+	{Name: "query", Short: "Q", Help: "print the CIB, a section of it, or what an XPath finds", Takes: "scope xpath node-path no-children show-access"},
+	{Name: "upgrade", Short: "u", Help: "bring the configuration to the current vocabulary"},
+	{Name: "erase", Short: "E", Help: "empty the whole CIB"},
+	{Name: "bump", Short: "B", Help: "raise epoch by 1"},
+	{Name: "create", Short: "C", Help: "add an element that is not there yet", Takes: withAll + " allow-create"},
+	{Name: "modify", Short: "M", Help: "merge into an element that is there", Takes: withAll + " allow-create"},
+	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: withData},
+	{Name: "replace", Short: "R", Help: "put an element, a section or a CIB in the place of the one there", Takes: withAll},
+	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: withAll},
+	{Name: "delete-all", Short: "d", Help: "delete every such element", Takes: withAll},
+	{Name: "empty", Short: "a", Help: "print an empty CIB, of a schema that may be named", Words: true},
+	{Name: "md5-sum", Short: "5", Help: "print the digest of a document as it is on disk", Takes: withData},
+	{Name: "md5-sum-versioned", Short: "6", Help: "print the digest of a document as it goes over the wire", Takes: withData},
+	{Name: "features", Short: "!", Help: "print what this build can do"},
 }
 
 // Cibadmin is cibadmin: questions to and changes of the CIB as XML.
@@ -46,22 +61,11 @@ var Cibadmin = call.Tool{
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
 	OnCIB:    true,
 	TextOnly: true,
+	Commands: adminCommands,
+	Always:   "force timeout user sync-call local node no-bcast",
+	Rivals:   []string{withData, "show-access scope", "show-access xpath"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a admin
-		fs.BoolP("query", "Q", false, "print the CIB, a section of it, or what an XPath finds")
-		fs.BoolP("upgrade", "u", false, "bring the configuration to the current vocabulary")
-		fs.BoolP("erase", "E", false, "empty the whole CIB")
-		fs.BoolP("bump", "B", false, "raise epoch by 1")
-		fs.BoolP("create", "C", false, "add an element that is not there yet")
-		fs.BoolP("modify", "M", false, "merge into an element that is there")
-		fs.BoolP("patch", "P", false, "apply the output of crm_diff")
-		fs.BoolP("replace", "R", false, "put an element, a section or a CIB in the place of the one there")
-		fs.BoolP("delete", "D", false, "delete the first element with this tag and these attributes")
-		fs.BoolP("delete-all", "d", false, "delete every such element")
-		fs.BoolP("empty", "a", false, "print an empty CIB, of a schema that may be named")
-		fs.BoolP("md5-sum", "5", false, "print the digest of a document as it is on disk")
-		fs.BoolP("md5-sum-versioned", "6", false, "print the digest of a document as it goes over the wire")
-		fs.BoolP("features", "!", false, "print what this build can do")
 		fs.BoolVarP(&a.force, "force", "f", false, "do what may do harm")
 		fs.IntVarP(&a.timeout, "timeout", "t", 30, "seconds to wait for an answer")
 		fs.StringVarP(&a.user, "user", "U", "", "ask as this `user` (root and hacluster only)")
@@ -75,12 +79,12 @@ var Cibadmin = call.Tool{
 		fs.StringVarP(&a.scope, "scope", "o", "", "section to work on: "+fmt.Sprint(cib.Sections()))
 		fs.StringVarP(&a.xpath, "xpath", "A", "", "XPath to work on instead of a section")
 		fs.BoolVarP(&a.paths, "node-path", "e", false, "with --xpath: print the paths of what is found")
-		fs.StringP("node", "N", "", "node to ask")
-		fs.StringP("host", "h", "", "")
-		fs.BoolP("no-bcast", "b", false, "")
-		for _, hidden := range []string{"features", "host", "no-bcast"} {
-			fs.Lookup(hidden).Hidden = true
-		}
+		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark what that user may read and write, in `text` or color")
+		fs.Lookup("show-access").NoOptDefVal = "auto"
+		fs.StringP("node", "N", "", "accepted; all nodes have the same CIB")
+		call.Alias(fs, "host", "h", "node")
+		fs.BoolP("no-bcast", "b", false, "accepted; a change always reaches all nodes")
+		call.Hide(fs, "features", "no-bcast")
 		fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 			if name == "obj_type" {
 				name = "scope"
@@ -89,11 +93,6 @@ var Cibadmin = call.Tool{
 		})
 		return func(r *call.Call, args []string) error {
 			a.data.hasText = fs.Changed("xml-text")
-			for _, name := range commandNames {
-				if fs.Changed(name) {
-					a.commands = append(a.commands, name)
-				}
-			}
 			return a.run(r, args)
 		}
 	},
@@ -106,15 +105,14 @@ var changes = map[string]cib.OpKind{
 }
 
 func (a *admin) run(r *call.Call, args []string) error {
-	if len(a.commands) == 0 {
-		return exit.Errorf(exit.Usage, "say what to do, for example --query; --help lists the commands")
-	}
-	command := a.commands[0]
+	command := r.Command
 	switch {
-	case len(a.commands) > 1:
-		return exit.Errorf(exit.Software, "%v are different commands: give one at a time", a.commands)
-	case len(args) > 0 && command != "empty" || len(args) > 1:
-		return exit.Errorf(exit.Usage, "non-option ARGV-elements: %v", args)
+	case command == "":
+		return exit.Errorf(exit.Usage, "say what to do, for example --query; --help lists the commands")
+	case len(args) > 1:
+		return call.Stray(r.Tool, args[1])
+	case a.paths && a.xpath == "":
+		return exit.Errorf(exit.Usage, "--node-path prints the paths of what an XPath finds: give one with --xpath")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
 		return call.Plain(exit.Unsafe, "this changes more than can be seen from it: repeat it with --force")
 	}
@@ -143,7 +141,10 @@ func (a *admin) run(r *call.Call, args []string) error {
 }
 
 func (a *admin) query(ctx context.Context, r *call.Call) error {
-	src := source.Open(r.Getenv)
+	if a.access != "" {
+		return a.showAccess(r)
+	}
+	src := source.Open(r.Getenv).As(a.user)
 	read := src.Read
 	if a.local {
 		read = src.ReadLocal
@@ -152,14 +153,13 @@ func (a *admin) query(ctx context.Context, r *call.Call) error {
 	if err != nil {
 		return a.failed(src, "query", err)
 	}
-	if c, err = a.seen(src, c); err != nil {
-		return err
-	}
 	if a.xpath != "" {
 		return a.find(src, r, c)
 	}
 	e := c.Root()
-	if slices.Contains(cib.Sections(), a.scope) { // an unknown section is the whole, as it has always been
+	if !knownScope(a.scope) { // scripts count on getting the whole
+		fmt.Fprintf(r.Err, "%s: there is no section %q, so this is the whole CIB\n", r.Tool, a.scope)
+	} else if slices.Contains(cib.Sections(), a.scope) {
 		if e = c.Section(a.scope); e == nil {
 			return a.failed(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
 		}
@@ -168,25 +168,8 @@ func (a *admin) query(ctx context.Context, r *call.Call) error {
 	return nil
 }
 
-// seen is the CIB of a file as the user of --user sees it: so one tries out a role.
-func (a *admin) seen(src *source.Source, c *cib.CIB) (*cib.CIB, error) {
-	if slices.Contains([]string{"", "root", "hacluster"}, a.user) || src.Live() { // a daemon has seen to it
-		return c, nil
-	}
-	who := acl.User{Name: a.user}
-	if u, err := user.Lookup(a.user); err == nil {
-		ids, _ := u.GroupIds() // a system that cannot say gives no rights
-		for _, id := range ids {
-			if g, err := user.LookupGroupId(id); err == nil {
-				who.Groups = append(who.Groups, g.Name)
-			}
-		}
-	}
-	s, err := acl.Look(c, who, time.Now())
-	if err != nil || s == nil {
-		return c, err
-	}
-	return cib.FromRoot(s.Shown())
+func knownScope(scope string) bool {
+	return slices.Contains(append(cib.Sections(), "", "cib", "all"), scope)
 }
 
 func (a *admin) trimmed(e *cib.Element) *cib.Element {
@@ -224,7 +207,10 @@ func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 }
 
 func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error {
-	src := source.Open(r.Getenv)
+	src := source.Open(r.Getenv).As(a.user)
+	if !knownScope(a.scope) {
+		return a.failed(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; there are %s", a.scope, strings.Join(cib.Sections(), ", ")))
+	}
 	if kind == cib.OpUpgrade {
 		_, _, notes, err := src.Upgrade(ctx, source.Change{Client: "cibadmin"})
 		lost(r, notes)
@@ -258,7 +244,7 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 	if op.Data == nil && (kind == cib.OpCreate || kind == cib.OpModify || kind == cib.OpReplace || kind == cib.OpPatch || (kind == cib.OpDelete || kind == cib.OpDeleteAll) && op.XPath == "") {
 		return a.failed(src, string(kind), exit.Errorf(exit.Software, "no XML given: use -X, -x or -p"))
 	}
-	_, output, err := src.Write(ctx, source.Change{Ops: []cib.Op{op}, Client: "cibadmin"})
+	output, err := write(ctx, src, op)
 	if exit.Of(err) == exit.Exists && op.Data != nil {
 		failed := cib.New("failed_update", "id", op.Data.ID(), "object_type", op.Data.Name(), "operation", "cib_"+string(kind), "reason", "File exists").Append(op.Data)
 		printXML(r.Out, cib.New("failed").Append(failed))
@@ -268,6 +254,20 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 	}
 	r.Printf("%s", output)
 	return nil
+}
+
+// write commits an operation. The logs of running clusters hold operations, so what each does must stay as it is: a
+// finer point is settled here, before the operation is sent.
+func write(ctx context.Context, src *source.Source, op cib.Op) (output string, err error) {
+	if op.Kind == cib.OpModify && op.XPath == "" && slices.Contains(cib.Sections(), op.Data.Name()) {
+		op.AllowCreate = true // a section that is left out is an empty one
+	}
+	if op.Refers() {
+		_, _, err = src.Update(ctx, source.Change{Client: "cibadmin"}, op.WithReferences)
+		return "", err
+	}
+	_, output, err = src.Write(ctx, source.Change{Ops: []cib.Op{op}, Client: "cibadmin"})
+	return output, err
 }
 
 // lost names what an upgrade could not keep; with -V also what it changed.

@@ -98,7 +98,6 @@ var calls = []struct {
 	{`cibadmin -C`, 70, "="},
 	{`cibadmin -C -X <a`, 105, "="},
 	{`cibadmin -C -x nofile`, 78, "="},
-	{`cibadmin -Q -M`, 70, "="},
 	{`cibadmin -Q extra`, 64, ""},
 	{`cibadmin -M -o resources -X <primitive_id="zz"/>`, 105, "="},
 	{`cibadmin -R -X <foo/>`, 105, "="},

@@ -22,6 +22,7 @@ var CrmDiff = call.Tool{
 	Notes:    "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
 	OnCIB:    true,
 	TextOnly: true,
+	Rivals:   []string{"original original-string", "new new-string patch"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d differ
 		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original, - for standard input")
@@ -30,9 +31,7 @@ var CrmDiff = call.Tool{
 		fs.StringVarP(&d.changed.text, "new-string", "N", "", "what it has become")
 		fs.StringVarP(&d.patch.file, "patch", "p", "", "file with a patch to apply, - for standard input")
 		fs.BoolVarP(&d.asCIB, "cib", "c", false, "versions and digest belong to the comparison")
-		fs.BoolP("stdin", "s", false, "")
-		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "leave the versions out of the patch")
-		fs.Lookup("stdin").Hidden = true
+		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "versions take no part in the comparison or the patch")
 		return func(r *call.Call, _ []string) error {
 			d.original.hasText, d.changed.hasText = fs.Changed("original-string"), fs.Changed("new-string")
 			return d.run(r)
@@ -55,7 +54,7 @@ func (d *differ) run(r *call.Call) error {
 	if err != nil {
 		return err
 	}
-	p := cib.Diff(original, changed)
+	p := cib.Diff(original, d.versioned(changed, original))
 	if p.Empty() {
 		return nil
 	}
@@ -68,6 +67,21 @@ func (d *differ) run(r *call.Call) error {
 	}
 	printXML(r.Out, out)
 	return call.Ended(exit.Error)
+}
+
+// versioned is a document with the version of the original, if versions are to take no part.
+func (d *differ) versioned(e, original *cib.Element) *cib.Element {
+	if !d.noVersion {
+		return e
+	}
+	for _, name := range []string{"admin_epoch", "epoch", "num_updates"} {
+		if value, had := original.Lookup(name); had {
+			e = e.With(name, value)
+		} else {
+			e = e.Without(name)
+		}
+	}
+	return e
 }
 
 func (d *differ) read(r *call.Call, doc document, which string) (*cib.Element, error) {
@@ -97,6 +111,6 @@ func (d *differ) apply(r *call.Call, original *cib.Element) error {
 	if digest := diff.Get("digest"); d.asCIB && digest != "" && digest != Digest(patched, true) {
 		return exit.Errorf(exit.Digest, "the patched document is not the one the patch was made for: its digest is %s, not %s", Digest(patched, true), digest)
 	}
-	printXML(r.Out, patched)
+	printXML(r.Out, d.versioned(patched, original))
 	return nil
 }

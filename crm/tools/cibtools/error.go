@@ -15,10 +15,12 @@ import (
 
 // CrmError is crm_error: names and texts of statuses.
 var CrmError = call.Tool{
-	Name:  "crm_error",
-	About: "print what a status means",
-	Notes: "\nExample:\n  crm_error --exit 105\n",
-	OnCIB: true,
+	Name:   "crm_error",
+	About:  "print what a status means",
+	Notes:  "\nExample:\n  crm_error --exit 105\n",
+	OnCIB:  true,
+	Words:  true,
+	Rivals: []string{"exit rc"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		names := fs.BoolP("name", "n", false, "print the symbolic name too")
 		list := fs.BoolP("list", "l", false, "print all that are known")
@@ -29,7 +31,10 @@ var CrmError = call.Tool{
 			if *statuses {
 				explain = exitStatus
 			}
-			if *list || len(args) == 0 {
+			if *list && len(args) > 0 {
+				return call.Stray(r.Tool, args[0])
+			}
+			if len(args) == 0 {
 				for n := range 256 {
 					name, text := explain(n)
 					if name != "" {

@@ -48,6 +48,7 @@ var ISO8601 = call.Tool{
 	Notes:    "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
 	OnCIB:    true,
 	TextOnly: true,
+	Rivals:   []string{"now date", "seconds epoch ordinal week"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var f timeForm
 		now := fs.BoolP("now", "n", false, "print the time it is")

@@ -26,9 +26,6 @@ type shadow struct {
 	environment func(string) string
 }
 
-var shadowQueries = []string{"which", "display", "edit", "diff", "file"}
-var shadowCommands = []string{"create", "create-empty", "commit", "delete", "reset", "switch"}
-
 // CrmShadow is crm_shadow: copies of the CIB to try changes on.
 var CrmShadow = call.Tool{
 	Name:     "crm_shadow",
@@ -36,37 +33,28 @@ var CrmShadow = call.Tool{
 	Notes:    "\nExamples:\n  crm_shadow --create trial\n  crm_shadow --diff\n  crm_shadow --commit trial --force\n",
 	OnCIB:    true,
 	TextOnly: true,
+	Commands: []call.Command{
+		{Name: "which", Short: "w", Help: "print the name of the shadow in use"},
+		{Name: "display", Short: "p", Help: "print it"},
+		{Name: "edit", Short: "E", Help: "edit it with $EDITOR"},
+		{Name: "diff", Short: "d", Help: "print how it differs from the cluster's configuration"},
+		{Name: "file", Short: "F", Help: "print where it is"},
+		{Name: "create", Short: "c", Help: "make a `shadow` of the cluster's configuration"},
+		{Name: "create-empty", Short: "e", Help: "make an empty `shadow`", Takes: "validate-with"},
+		{Name: "commit", Short: "C", Help: "make the `shadow` the cluster's configuration", Takes: "all"},
+		{Name: "delete", Short: "D", Help: "delete the `shadow`"},
+		{Name: "reset", Short: "r", Help: "make the `shadow` again from the cluster's configuration"},
+		{Name: "switch", Short: "s", Help: "use the `shadow`"},
+	},
+	Always: "force batch",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var s shadow
-		fs.BoolP("which", "w", false, "print the name of the shadow in use")
-		fs.BoolP("display", "p", false, "print it")
-		fs.BoolP("edit", "E", false, "edit it with $EDITOR")
-		fs.BoolP("diff", "d", false, "print how it differs from the cluster's configuration")
-		fs.BoolP("file", "F", false, "print where it is")
-		fs.StringP("create", "c", "", "make a shadow of the cluster's configuration")
-		fs.StringP("create-empty", "e", "", "make an empty shadow")
-		fs.StringP("commit", "C", "", "make the shadow the cluster's configuration")
-		fs.StringP("delete", "D", "", "delete the shadow")
-		fs.StringP("reset", "r", "", "make the shadow anew from the cluster's configuration")
-		fs.StringP("switch", "s", "", "use the shadow")
 		fs.BoolVarP(&s.force, "force", "f", false, "do what may do harm")
 		fs.BoolVarP(&s.batch, "batch", "b", false, "start no shell")
 		fs.BoolVarP(&s.all, "all", "a", false, "with --commit: the status too")
 		fs.StringVarP(&s.schema, "validate-with", "v", "", "schema of an empty shadow")
 		return func(r *call.Call, _ []string) error {
-			for _, name := range append(append([]string(nil), shadowQueries...), shadowCommands...) {
-				if !fs.Changed(name) {
-					continue
-				}
-				if s.command != "" {
-					return exit.Errorf(exit.Usage, "--%s and --%s are different commands", s.command, name)
-				}
-				s.command = name
-				if f := fs.Lookup(name); f.Value.Type() == "string" {
-					s.name = f.Value.String()
-				}
-			}
-			s.environment = r.Getenv
+			s.command, s.name, s.environment = r.Command, r.Value, r.Getenv
 			return s.run(r)
 		}
 	},

@@ -17,10 +17,11 @@ import (
 // CrmVerify is crm_verify: everything wrong with a configuration. Errors end it
 // with 78; what they are -V says, and -VV adds warnings.
 var CrmVerify = call.Tool{
-	Name:  "crm_verify",
-	About: "check a configuration",
-	Notes: "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
-	OnCIB: true,
+	Name:   "crm_verify",
+	About:  "check a configuration",
+	Notes:  "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
+	OnCIB:  true,
+	Rivals: []string{"live-check " + withData},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
 		live := fs.BoolP("live-check", "L", false, "check what the environment names: the running cluster, or CIB_file")
@@ -44,7 +45,7 @@ var CrmVerify = call.Tool{
 					return err
 				}
 			}
-			return check(r, root, name, agents)
+			return check(r, root, name, agents, d.file != "" || d.hasText)
 		}
 	},
 }.Run
@@ -84,8 +85,8 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 }
 
 // check prints what is wrong. What the document's own vocabulary forbids is
-// always shown; the rest as -V asks for it.
-func check(r *call.Call, root *cib.Element, name string, agents cli.Agents) error {
+// always shown; the rest as -V asks for it. Of a document that may come from another cluster (brought), what would not work here is always shown too.
+func check(r *call.Call, root *cib.Element, name string, agents cli.Agents, brought bool) error {
 	bad := false
 	said := make(map[string]bool)
 	for _, p := range cib.Validate(root) {
@@ -101,6 +102,9 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents) erro
 		root = upgraded
 	}
 	found := verify.Check(r.Ctx, root, nil)
+	if brought {
+		found = append(found, verify.Moving(root)...)
+	}
 	if agents != nil {
 		found = append(found, verify.Timeouts(r.Ctx, root, agents.Metadata)...)
 	}
@@ -109,13 +113,15 @@ func check(r *call.Call, root *cib.Element, name string, agents cli.Agents) erro
 		if f.Object != "" {
 			text = f.Object + ": " + text
 		}
-		severe := f.Severity == cib.Error || strings.Contains(f.Msg, "no resource will be started")
+		severe := f.Severity == cib.Error || f.Fails
 		bad = bad || severe
 		switch {
 		case said[f.Msg]:
 		case severe && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \terror: %s\n", text)
-		case !severe && r.Verbose > 1:
+		case f.Foreign && brought:
+			fmt.Fprintf(r.Err, "(verify) \twarning: not kept: %s\n", text)
+		case !severe && r.Verbose > 1, f.Foreign && r.Verbose > 0:
 			fmt.Fprintf(r.Err, "(verify) \twarning: %s\n", text)
 		}
 	}

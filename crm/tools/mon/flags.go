@@ -10,6 +10,7 @@ import (
 	"systole/crm/display"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/tools/call"
 )
 
 // request is a parsed command line.
@@ -30,6 +31,7 @@ type request struct {
 	options  display.Options
 	version  bool
 	help     string
+	stray    []string // words that belong to no option
 }
 
 const about = `Show the state of the cluster.
@@ -90,20 +92,21 @@ func parse(args []string) (request, error) {
 	f.BoolP("pending", "j", true, "accepted; operations in progress are always shown")
 	f.BoolVarP(&r.version, "version", "$", false, "show the version")
 	help := f.BoolP("help", "?", false, "show this help")
-	f.BoolVar(help, "help-all", false, "show this help")
+	all := f.Bool("help-all", false, "show it with the options that are rarely needed")
 	for _, hidden := range []string{"text-fancy", "pending", "quiet", "verbose", "help-all", "watch-fencing"} {
 		_ = f.MarkHidden(hidden)
 	}
 	for name, value := range map[string]string{"failcounts": "true", "operations": "true", "tickets": "true", "show-node-attributes": "true", "hide-headers": "true", "fence-history": "2", "neg-locations": "*"} {
 		f.Lookup(name).NoOptDefVal = value
 	}
-	if err := f.Parse(joined(args)); err != nil {
+	if err := f.Parse(joined(call.Joined(args, []string{"-m", "--fence-history", "-L", "--neg-locations"}))); err != nil {
 		return r, exit.Errorf(exit.Usage, "%v; see crm_mon --help", err)
 	}
-	if *help {
-		r.help = about + "\n\nOptions:\n" + f.FlagUsages()
+	if *help || *all {
+		r.help = about + "\n\nOptions:\n" + call.Usages(f, *all)
 		return r, nil
 	}
+	r.stray = f.Args()
 	if *html != "" {
 		r.format, r.output = "html", *html
 	}
@@ -161,6 +164,9 @@ func (r *request) complete(s *sections) error {
 	}
 	if r.detach && r.output == "-" && r.agent == "" {
 		return exit.Errorf(exit.Usage, "--daemonize needs --output-to or --external-agent, else nobody would see anything")
+	}
+	if r.simple && r.format != "console" && r.format != "text" {
+		return exit.Errorf(exit.Usage, "--simple-status is a line of text, and cannot be had as %s", r.format)
 	}
 	r.options.Show = s.apply(defaults)
 	r.options.BansPrefix, r.options.FencingFull = s.bans, s.full

@@ -26,6 +26,9 @@ import (
 func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
+	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
+		fmt.Fprintf(stdio.Err, "crm_mon: %q belongs to no option and is ignored\n", word)
+	}
 	switch {
 	case err != nil:
 	case r.help != "":
@@ -45,7 +48,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	}
 	c := &call.Call{IO: stdio, Tool: "crm_mon"}
 	if r.format == "xml" && exit.Of(err) != exit.Usage { // who reads XML gets it as XML
-		c.XML = &call.Report{Request: command}
+		c.AnswerInXML(command)
 	}
 	return c.End(err)
 }
@@ -187,11 +190,6 @@ func fenceEvent(e api.FenceEvent) display.FenceEvent {
 
 // show prints a view once.
 func (m *monitor) show(v *display.View) error {
-	if m.simple {
-		text, _ := v.OneLine()
-		m.stdio.Println(text)
-		return nil
-	}
 	var b bytes.Buffer
 	if err := m.render(&b, v); err != nil {
 		return err
@@ -205,6 +203,11 @@ func (m *monitor) show(v *display.View) error {
 }
 
 func (m *monitor) render(b *bytes.Buffer, v *display.View) error {
+	if m.simple {
+		text, _ := v.OneLine()
+		b.WriteString(text + "\n")
+		return nil
+	}
 	switch m.format {
 	case "xml":
 		return v.XML(b, display.Root{Old: m.oldXML, Request: m.command, Version: options.Version})

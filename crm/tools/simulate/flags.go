@@ -1,12 +1,15 @@
 package simulate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/simulate"
+	"systole/crm/tools/call"
 )
 
 // request is a parsed command line.
@@ -35,6 +38,7 @@ type request struct {
 	format    string
 	output    string
 	version   bool
+	answered  bool   // the report is printed
 	help      string // the text of help, when it was asked for
 }
 
@@ -75,7 +79,7 @@ func parse(args []string) (request, error) {
 	f.BoolVarP(&r.pipe, "xml-pipe", "p", false, "use the CIB on standard input")
 	f.BoolVarP(&r.run, "run", "R", false, "show what the cluster would do")
 	f.BoolVarP(&r.execute, "simulate", "S", false, "show also the execution and the state after it")
-	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and store the CIB after it back into the input file")
+	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and store the CIB after it back into the file or shadow that it came from")
 	f.StringVarP(&r.at, "set-datetime", "t", "", "plan for this `time` (ISO 8601)")
 	values := make([]*[]string, len(kinds))
 	for i, k := range kinds {
@@ -103,13 +107,16 @@ func parse(args []string) (request, error) {
 	_ = f.MarkHidden("pending")
 	_ = f.MarkHidden("text-fancy")
 	help := f.BoolP("help", "h", false, "show this help")
-	f.BoolVar(help, "help-all", false, "show this help")
+	all := f.Bool("help-all", false, "show it with the options that are rarely needed")
 	_ = f.MarkHidden("help-all")
 	if err := f.Parse(args); err != nil {
 		return r, exit.Errorf(exit.Usage, "%v; see crm_simulate --help", err)
 	}
-	if *help {
-		r.help = about + "\n\nOptions:\n" + f.FlagUsages()
+	if *help || *all {
+		r.help = about + "\n\nOptions:\n" + call.Usages(f, *all)
+	}
+	if f.NArg() > 0 {
+		return r, call.Stray("crm_simulate", f.Arg(0))
 	}
 	for i, k := range kinds {
 		for _, v := range *values[i] {
@@ -131,18 +138,38 @@ func (r *request) complete() error {
 	if r.format != "text" && r.format != "xml" {
 		return exit.Errorf(exit.Usage, "output format %q: want text or xml", r.format)
 	}
+	if r.pipe && r.file != "" && r.file != "-" {
+		return exit.Errorf(exit.Usage, "--xml-file and --xml-pipe exclude each other: give one of them")
+	}
 	if r.pipe {
 		r.file = "-"
+	}
+	if r.profile != "" && r.format == "xml" {
+		return exit.Errorf(exit.Usage, "--profile prints text: leave out --output-as")
 	}
 	if r.repeat < 1 {
 		return exit.Errorf(exit.Usage, "--repeat %d: want at least 1", r.repeat)
 	}
 	r.execute = r.execute || r.inPlace || len(r.fail) > 0
 	r.run = r.run || r.execute || r.scores || r.capacity || r.graph != "" || r.dot != "" || len(r.changes) > 0
-	if r.inPlace && (r.file == "" || r.file == "-") {
-		return exit.Errorf(exit.Usage, "--in-place needs the file to store into: give it with --xml-file")
+	if r.format == "xml" && r.output == "-" && slices.Contains([]string{r.saveInput, r.saveOut, r.graph, r.dot}, "-") {
+		return exit.Errorf(exit.Usage, "standard output is taken by the answer in XML: save into a file instead of -")
 	}
 	return nil
+}
+
+// home is the file that --in-place stores into: the one that was named, or that of CIB_file or CIB_shadow.
+func (r *request) home(env func(string) string) (string, error) {
+	place := source.Locate(env)
+	switch {
+	case !r.inPlace:
+		return "", nil
+	case r.file == "" && place.Kind != source.Live:
+		return place.Path, nil
+	case r.file == "" || r.file == "-":
+		return "", exit.Errorf(exit.Usage, "--in-place needs the file to store into: give it with --xml-file, or work on a shadow")
+	}
+	return r.file, nil
 }
 
 // notice tells of the time planned for, when it is not the present.

@@ -16,6 +16,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/cli"
+	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/display"
 	"systole/crm/exit"
@@ -50,11 +51,19 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	default:
 		err = r.perform(ctx, stdio, args)
 	}
-	return (&call.Call{IO: stdio, Tool: "crm_simulate"}).End(err)
+	c := &call.Call{IO: stdio, Tool: "crm_simulate"}
+	if err != nil && r.format == "xml" && !r.answered && exit.Of(err) != exit.Usage { // who reads XML gets it as XML
+		c.AnswerInXML("crm_simulate " + strings.Join(args, " "))
+	}
+	return c.End(err)
 }
 
 // perform does one simulation from reading to printing.
 func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) error {
+	home, err := r.home(stdio.Getenv)
+	if err != nil {
+		return err
+	}
 	root, err := r.read(ctx, stdio)
 	if err != nil {
 		return err
@@ -76,7 +85,7 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	before := status.Unpack(root, now)
 	report.Before = r.view(before, now)
 	if len(r.changes) > 0 {
-		root, report.Events, err = simulate.Inject(root, r.changes, present)
+		root, report.Events, err = simulate.Inject(r.withNewNodes(root, before), r.changes, present)
 		if err != nil {
 			return err
 		}
@@ -103,15 +112,27 @@ func (r *request) perform(ctx context.Context, stdio *cli.IO, args []string) err
 	if err := r.save(stdio, r.saveOut, root); err != nil {
 		return err
 	}
-	if r.inPlace {
-		if err := r.save(stdio, r.file, root); err != nil {
-			return err
-		}
+	if err := r.save(stdio, home, root); err != nil {
+		return err
 	}
 	if report.Problem = stuck(report.Plan, report.Executed); report.Problem != nil {
 		defer fmt.Fprintln(stdio.Err, textStuck)
 	}
 	return errors.Join(r.print(stdio, &report, "crm_simulate "+strings.Join(args, " ")), report.Problem)
+}
+
+// withNewNodes configures the nodes that are to come online and are not there yet, as joining the cluster would.
+func (r *request) withNewNodes(root *cib.Element, s *status.Status) *cib.Element {
+	for _, c := range r.changes {
+		nodes := root.Path("configuration", "nodes")
+		if c.Kind != simulate.NodeUp || nodes == nil || change.Node(root, c.Value) != nil {
+			continue
+		}
+		if _, known := s.Node(c.Value); !known {
+			root = change.With(root, nodes, nodes.Append(cib.New("node", "id", c.Value, "uname", c.Value)))
+		}
+	}
+	return root
 }
 
 // textStuck is the line by which scripts know such a plan.
@@ -152,7 +173,11 @@ func stuck(plan *scheduler.Result, done *simulate.Execution) error {
 // read is the CIB to plan for.
 func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error) {
 	if r.file == "" {
-		c, err := source.Open(stdio.Getenv).ReadLocal(ctx)
+		src := source.Open(stdio.Getenv)
+		if r.inPlace { // what a user does not see would be lost
+			src = src.As("root")
+		}
+		c, err := src.ReadLocal(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -294,6 +319,7 @@ func write(stdio *cli.IO, path string, doc []byte) error {
 
 // print writes the report where it is wanted.
 func (r *request) print(stdio *cli.IO, report *display.Simulation, request string) error {
+	r.answered = true
 	out := stdio.Out
 	if r.output != "-" && r.output != "" {
 		var b bytes.Buffer

@@ -108,7 +108,7 @@ func TestUsage(t *testing.T) {
 		"-x testdata/pair.xml --output-as=html":         64,
 		"-x testdata/pair.xml -F bogus":                 64,
 		"-x testdata/pair.xml -i bogus":                 64,
-		"-x testdata/pair.xml -u n9":                    105,
+		"-x testdata/pair.xml -d n9":                    105,
 		"-x testdata/pair.xml -N 0":                     64,
 		"-X -p":                                         64,
 		"-x testdata/missing.xml -R":                    66,

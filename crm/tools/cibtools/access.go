@@ -1,0 +1,68 @@
+package cibtools
+
+import (
+	"cmp"
+	"strings"
+
+	"systole/crm/acl"
+	"systole/crm/cib"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/tools/call"
+)
+
+// accessMarks are the line that is printed where a right begins, as scripts look for it, and its colour.
+var accessMarks = map[string]struct{ line, colour string }{
+	"write": {"vvv---[ WRITABLE ]---vvv", "\x1b[32m"},
+	"read":  {"vvv---[ READABLE ]---vvv", "\x1b[34m"},
+	"deny":  {"vvv---[ ~DENIED~ ]---vvv", "\x1b[31m"},
+}
+
+// showAccess prints the CIB as the caller sees it, with marks for the rights of another user.
+func (a *admin) showAccess(r *call.Call) error {
+	coloured := a.access == "color" || a.access == "auto" && r.Terminal
+	name := cmp.Or(a.user, r.Getenv("CIB_user"))
+	switch {
+	case a.access != "auto" && a.access != "text" && a.access != "color":
+		return exit.Errorf(exit.Usage, "--show-access is text, color or auto, not %q", a.access)
+	case name == "":
+		return exit.Errorf(exit.Usage, "--show-access shows the rights of one user: name that user with --user")
+	}
+	src := source.Open(r.Getenv).As("root")
+	c, err := src.Read(r.Ctx)
+	if err != nil {
+		return a.failed(src, "query", err)
+	}
+	rights, err := acl.Rights(c, source.Account(name))
+	if err != nil {
+		return err
+	}
+	r.Printf("<!-- ACLs as evaluated for user %s -->\n", name)
+	last := ""
+	line := func(right string, depth int, text string) {
+		indent, mark := strings.Repeat("  ", depth), accessMarks[right]
+		switch {
+		case coloured:
+			text = mark.colour + text + "\x1b[0m"
+		case right != last:
+			r.Println(indent + mark.line)
+		}
+		last = right
+		r.Println(indent + text)
+	}
+	var print func(e *cib.Element, right string, depth int)
+	print = func(e *cib.Element, right string, depth int) {
+		right = cmp.Or(rights[e], right)
+		if len(e.Children()) == 0 {
+			line(right, depth, e.String())
+			return
+		}
+		line(right, depth, strings.TrimSuffix(e.WithChildren().String(), "/>")+">")
+		for _, child := range e.Children() {
+			print(child, right, depth+1)
+		}
+		line(right, depth, "</"+e.Name()+">")
+	}
+	print(c.Root(), "deny", 0)
+	return nil
+}

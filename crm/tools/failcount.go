@@ -1,0 +1,76 @@
+package tools
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"systole/crm/exit"
+	"systole/crm/score"
+	"systole/crm/tools/call"
+)
+
+// CrmFailcount is crm_failcount: how often a resource has failed on a node.
+var CrmFailcount = call.Tool{
+	Name:  "crm_failcount",
+	About: "ask for and clear a resource's fail count on a node",
+	Commands: []call.Command{
+		{Name: "query", Short: "G", Help: "print the fail count"},
+		{Name: "delete", Short: "D", Help: "clear it, and the resource's history"},
+		{Name: "update", Short: "v", Help: "set it to a `value`: only 0, which clears it"},
+	},
+	Default: "query",
+	Always:  "resource node operation interval quiet",
+	Flags: func(fs *pflag.FlagSet) call.Work {
+		var a resourceCall
+		fs.StringVarP(&a.resource, "resource", "r", "", "the resource")
+		fs.StringVarP(&a.node, "node", "N", "", "the node, by default this one")
+		fs.StringVarP(&a.operation, "operation", "n", "", "only of this operation")
+		fs.StringVarP(&a.interval, "interval", "I", "", "only with this interval")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print the number alone")
+		call.Alias(fs, "node-old", "U", "node")
+		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
+		return onCluster(func(p *program, _ []string) (err error) {
+			switch a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE")); {
+			case a.resource == "":
+				return exit.Errorf(exit.Usage, "name the resource with -r")
+			case p.Command == "update" && p.Value != "0":
+				return exit.Errorf(exit.Usage, "a fail count can be set to 0 only")
+			case a.node == "":
+				if a.node, err = p.localNode(); err != nil {
+					return err
+				}
+			}
+			if p.Command == "query" {
+				return a.failcount(p)
+			}
+			return a.cleanup(p, false)
+		})
+	},
+}.Run
+
+// failcount prints the sum over the operations that are meant.
+func (a *resourceCall) failcount(p *program) error {
+	interval, err := failures(a.operation, a.interval)
+	if err != nil {
+		return err
+	}
+	attrs, err := p.transient(a.node, "")
+	if err != nil {
+		return err
+	}
+	name := "fail-count-" + a.resource
+	if a.operation != "" {
+		name += fmt.Sprintf("#%s_%d", a.operation, interval.Milliseconds())
+	}
+	total := score.Score(0)
+	for _, t := range attrs {
+		if t.Name == name || strings.HasPrefix(t.Name, name+"#") {
+			total = total.Add(score.ParseOr(t.Value, 0))
+		}
+	}
+	(&attribute{typ: "status", quiet: a.quiet}).print(p, name, total.String())
+	return nil
+}

@@ -1,0 +1,88 @@
+package tools
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/exit"
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/crm/transition"
+)
+
+// digests prints the fingerprints by which changes of parameters are noticed, for the operation that the node's history has of
+// the resource. The history also says which parameters are private, and which need a restart.
+func (a *resourceCall) digests(p *program) error {
+	_, s, r, err := a.chosen(p)
+	if err != nil {
+		return err
+	}
+	node, ok := s.Node(a.node)
+	switch {
+	case !ok:
+		return exit.Errorf(exit.Usage, "name the node with -N")
+	case r.Kind != model.Primitive:
+		return exit.Errorf(exit.Unimplemented, "%s has no agent; name a primitive", a.resource)
+	}
+	ev := s.Evaluator()
+	op := digested(ev.History(node.Index, r.HistoryName()))
+	task, interval := op.Get("operation"), cmp.Or(a.overrides["CRM_meta_interval"], op.Get("interval"), "0")
+	ms, err := strconv.ParseUint(interval, 10, 32)
+	if err != nil {
+		return exit.Errorf(exit.Usage, "the interval %q is not a number of milliseconds", interval)
+	}
+	meta := ev.OpMeta(r.Index, task, uint32(ms), false)
+	params := map[string]string{}
+	for _, from := range []map[string]string{ev.Params(r.Index, node.Index), ev.OpParams(meta.Config, node.Index), a.overrides} {
+		maps.Copy(params, from)
+	}
+	maps.DeleteFunc(params, func(name, _ string) bool { return strings.HasPrefix(name, "CRM_meta_") })
+	if ms > 0 {
+		params["CRM_meta_timeout"] = cmp.Or(a.overrides["CRM_meta_timeout"], meta.Values["timeout"])
+	}
+
+	e := cib.New("digests", "resource", a.resource, "node", a.node, "task", task, "interval", interval+"ms")
+	digest := func(kind, words string, counts func(name string) bool) {
+		var attrs []cib.Attr
+		shown := cib.New("parameters")
+		for _, name := range slices.Sorted(maps.Keys(params)) {
+			if counts(name) {
+				attrs = append(attrs, cib.Attr{Name: name, Value: params[name]})
+				if cib.IsName(name) {
+					shown = shown.With(name, params[name])
+				}
+			}
+		}
+		hash := transition.Digest(attrs, true)
+		e = e.Append(cib.New("digest", "type", kind, "hash", hash).Append(shown))
+		p.Printf("%s (%s parameters)\n", hash, words)
+	}
+	listed := func(attr, name string) bool { return slices.Contains(strings.Fields(op.Get(attr)), name) }
+	digest("all", "all", func(string) bool { return true })
+	digest("nonprivate", "non-private", func(name string) bool {
+		return !listed("op-secure-params", name) && name != "CRM_meta_timeout" && !(r.FenceDevice && strings.HasPrefix(name, "pcmk_"))
+	})
+	if op.Get("op-restart-digest") != "" {
+		digest("nonreloadable", "non-reloadable", func(name string) bool { return listed("op-force-restart", name) })
+	}
+	if p.XML != nil {
+		p.XML.Add(e)
+	}
+	return nil
+}
+
+// digested is the entry of a history that says most about parameters; without a history it is a start.
+func digested(history *cib.Element) *cib.Element {
+	var ops []*cib.Element
+	if history != nil {
+		ops = status.SortedOps(history)
+	}
+	if i := slices.IndexFunc(ops, func(op *cib.Element) bool { return op.Get("op-restart-digest") != "" }); i >= 0 {
+		return ops[i]
+	}
+	return append(ops, cib.New("op", "operation", "start"))[0]
+}

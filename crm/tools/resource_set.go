@@ -1,0 +1,140 @@
+package tools
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/cli/change"
+	"systole/crm/effective"
+	"systole/crm/exit"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file sets and deletes parameters, meta attributes and utilization of resources.
+
+// overriding are the resources in a group, clone or bundle, at any depth, that have a value of their own for an attribute.
+func overriding(v *effective.View, e *cib.Element, tag, name string) (ids []string) {
+	for inner := range cib.All(e) {
+		if inner == e || !cib.IsResource(inner.Name()) {
+			continue
+		}
+		if _, pair := v.Origin(inner, tag, name, nil); pair != nil {
+			ids = append(ids, inner.ID())
+		}
+	}
+	return ids
+}
+
+// owners are the resources whose attribute has to change so that the change takes effect for the resource id; the last is the
+// resource itself, or the one that stands for it. A clone stands for what it copies, unless that has a value of its own. The
+// values of members would outweigh that of their group or clone, so they change too. With --force, and for attributes other
+// than meta attributes, only the resource itself is meant.
+func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([]string, error) {
+	e, in := change.Resource(root, id)
+	if e == nil {
+		return nil, exit.Errorf(exit.NoSuch, textNoResource, id)
+	}
+	v := effective.Read(root, p.now)
+	members := overriding(v, e, a.tag(), name)
+	if !a.meta || a.force {
+		if len(members) > 0 && !a.utilization && !a.quiet {
+			fmt.Fprintf(p.Err, "%s: the value that %s has for %s goes on counting there\n", p.Tool, strings.Join(members, ", "), name)
+		}
+		return []string{e.ID()}, nil
+	}
+	if _, own := v.Origin(e, a.tag(), name, nil); own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
+		if !a.quiet {
+			p.Printf("%s belongs to the whole of %s; with --force it is for %s alone\n", name, in.ID(), id)
+		}
+		e = in
+	}
+	return append(members, e.ID()), nil
+}
+
+// attr is the attribute of one of the owners. The ids of a set and a pair are those of the first resource alone.
+func (a *resourceCall) attr(id, name string, first bool) change.Attr {
+	at := change.ResourceAttr(a.tag(), id, name)
+	if first {
+		at.Set, at.ID = a.set, a.nvpair
+	}
+	return at
+}
+
+// editAttribute changes an attribute wherever that is needed for the resources. one changes it for one owner, and says what it did.
+func (a *resourceCall) editAttribute(p *program, name string, one func(*effective.View, *cib.Element, change.Attr, effective.Attributes) (*cib.Element, string)) error {
+	var lines []string
+	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
+		lines = nil // the edit may be tried again
+		on := a.where(status.Unpack(root, p.now))
+		ids := []string{a.resource}
+		if a.recursive {
+			ids = dependents(root, a.resource)
+		}
+		for i, id := range ids {
+			owners, err := a.owners(p, root, id, name)
+			if err != nil {
+				return nil, err
+			}
+			for j, id := range owners {
+				owner, _ := change.Resource(root, id)
+				changed, line := one(effective.Read(root, p.now), owner, a.attr(id, name, i == 0 && j == len(owners)-1), on)
+				root, lines = change.With(root, owner, changed), append(lines, line)
+			}
+		}
+		return root, nil
+	})
+	if err == nil && !a.quiet {
+		p.Printf("%s", strings.Join(lines, ""))
+	}
+	return err
+}
+
+func (a *resourceCall) setParameter(p *program, name string) error {
+	if a.value == "" {
+		return exit.Errorf(exit.Usage, "give the new value with -v")
+	}
+	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
+		at = at.Aim(v, owner, on)
+		changed, set, pair := change.Set(owner, at, a.value)
+		line := fmt.Sprintf(textSet, owner.ID(), pair)
+		if len(change.Find(owner, at)) == 0 {
+			line += " set=" + set
+		}
+		return changed, fmt.Sprintf("%s name=%s value=%s\n", line, name, a.value)
+	})
+}
+
+func (a *resourceCall) deleteParameter(p *program, name string) error {
+	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
+		at, _ = at.InForce(v, owner, on)
+		changed, gone, ok := change.Delete(owner, at)
+		if !ok {
+			return owner, ""
+		}
+		return changed, fmt.Sprintf(textDeleted, owner.ID(), gone.Pair.ID(), name)
+	})
+}
+
+// dependents are a resource and all that is placed with it, directly or not.
+func dependents(root *cib.Element, id string) []string {
+	out, constraints := []string{id}, model.Decode(root).Constraints
+	for i := 0; i < len(out); i++ {
+		_, in := change.Resource(root, out[i])
+		if in != nil && in.Name() == "group" { // a clone stands for what it copies, and a group does not
+			in = nil
+		}
+		for _, c := range constraints {
+			l, ok := c.(*model.Colocation)
+			if !ok || l.Primary != out[i] && (in == nil || l.Primary != in.ID()) || slices.Contains(out, l.Dependent) || strings.HasPrefix(l.Score, "-") {
+				continue
+			}
+			if e, _ := change.Resource(root, l.Dependent); e != nil {
+				out = append(out, l.Dependent)
+			}
+		}
+	}
+	return out
+}

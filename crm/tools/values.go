@@ -1,0 +1,39 @@
+package tools
+
+import (
+	"strings"
+	"time"
+
+	"systole/crm/effective"
+	"systole/crm/exit"
+)
+
+// span reads the value of an option that is a length of time; "" is 0.
+func span(text string) (time.Duration, error) {
+	ms, ok := effective.Millis(text)
+	if !ok && text != "" {
+		return 0, exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", text)
+	}
+	return time.Duration(max(ms, 0)) * time.Millisecond, nil
+}
+
+// assignments reads parameters from the command line.
+func assignments(words []string) (map[string]string, error) {
+	params := map[string]string{}
+	for _, word := range words {
+		name, value, ok := strings.Cut(word, "=")
+		if !ok || name == "" {
+			return nil, exit.Errorf(exit.Usage, "%q is not a parameter; write NAME=VALUE", word)
+		}
+		params[name] = value
+	}
+	return params, nil
+}
+
+// failures reads --operation and --interval, which choose among the failures of a resource.
+func failures(operation, interval string) (time.Duration, error) {
+	if operation == "" && interval != "" {
+		return 0, exit.Errorf(exit.Usage, "--interval is that of one operation: name it with --operation")
+	}
+	return span(interval)
+}
