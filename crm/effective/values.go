@@ -20,9 +20,6 @@ func TruthOr(s string, otherwise bool) bool {
 // milliseconds; ok is false for anything else.
 func Millis(s string) (ms int64, ok bool) {
 	d, err := isotime.ParseInterval(s)
-	if rest, iso := strings.CutPrefix(s, "P"); err != nil && iso { // P10S, without the T, is what some tools write
-		d, err = isotime.ParseInterval("PT" + rest)
-	}
 	return d.Milliseconds(), err == nil
 }
 

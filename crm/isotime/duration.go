@@ -21,7 +21,8 @@ const maxDurationField = 1_000_000_000
 
 // ParseDuration reads an ISO 8601 duration: P1Y2M3DT4H5M6S, P2W, PT90S. Parts
 // may come in any order, more than once, and be negative, as Pacemaker allows;
-// each is at most a thousand million.
+// each is at most a thousand million. The T may be left out before hours and
+// seconds (P1H, P1D2H30M, P5M10S); P5M alone is five months.
 func ParseDuration(text string) (Duration, error) {
 	fail := func(why string) (Duration, error) { return Duration{}, &SyntaxError{text, "duration", why} }
 	rest, ok := strings.CutPrefix(strings.TrimSpace(text), "P")
@@ -30,6 +31,9 @@ func ParseDuration(text string) (Duration, error) {
 	}
 	var d Duration
 	inTime, parts := false, 0
+	if !strings.Contains(rest, "T") {
+		rest = withT(rest)
+	}
 	for rest != "" {
 		if rest[0] == 'T' && !inTime {
 			inTime, rest = true, rest[1:]
@@ -57,6 +61,20 @@ func ParseDuration(text string) (Duration, error) {
 		return fail("it has no parts")
 	}
 	return d, nil
+}
+
+// withT puts the missing T before the hours or seconds of a duration. Minutes before them belong
+// to the time too, unless there is a date for them to be the months of.
+func withT(parts string) string {
+	at := strings.IndexAny(parts, "HS")
+	switch {
+	case at < 0:
+		return parts
+	case !strings.ContainsAny(parts, "YWD"):
+		return "T" + parts
+	}
+	at = strings.LastIndexAny(parts[:at], "YMWD") + 1
+	return parts[:at] + "T" + parts[at:]
 }
 
 func (d *Duration) field(unit byte, inTime bool) *int {

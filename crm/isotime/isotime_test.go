@@ -79,7 +79,7 @@ func TestDuration(t *testing.T) {
 			t.Errorf("%s: %s, %v, want %s", text, Format(d.AddTo(from)), err, want)
 		}
 	}
-	for _, text := range []string{"", "P", "PT", "1D", "P1", "PT5M30", "PT1.5S", "P0001-02-03T04:05:06", "P1H", "PT1D", "P99999999999D", "P1Y PT", "P--1D"} {
+	for _, text := range []string{"", "P", "PT", "1D", "P1", "PT5M30", "PT1.5S", "P0001-02-03T04:05:06", "P1H2", "PT1D", "P99999999999D", "P1Y PT", "P--1D"} {
 		if d, err := ParseDuration(text); err == nil {
 			t.Errorf("ParseDuration(%q) = %s", text, d)
 		}
@@ -187,4 +187,12 @@ func FuzzInterval(f *testing.F) {
 			t.Fatalf("%q is %v", text, d)
 		}
 	})
+}
+
+func TestDurationsWithoutT(t *testing.T) {
+	for text, want := range map[string]string{"P2H": "PT2H", "P90S": "PT90S", "P1H30M": "PT1H30M", "P5M10S": "PT5M10S", "P5M": "P5M", "P1Y2M3D4H5M": "P1Y2M3DT4H5M"} {
+		if d, err := ParseDuration(text); err != nil || d.String() != want {
+			t.Errorf("%s is %v (%v), want %s", text, d, err, want)
+		}
+	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ParsePast reads a moment of the past as people type it: 3:00 (the last time the clock showed that), yesterday,
+// ParsePast reads a moment of the past as people type it: 3:00 or 3pm (the last time the clock showed that), yesterday,
 // yesterday 3:00, today 3:00, -2h or -30min (so long ago), or anything that [Parse] reads.
 func ParsePast(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
@@ -16,7 +16,13 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		}
 		return now.Add(-length), nil
 	}
-	for _, layout := range []string{"2006-1-2 15:4:5", "2006-1-2 15:4"} { // also without leading zeros
+	for _, layout := range []string{"3pm", "3:04pm"} {
+		at := strings.LastIndexByte(text, ' ') + 1
+		if t, err := time.Parse(layout, strings.ToLower(text[at:])); err == nil {
+			text = text[:at] + t.Format("15:04")
+		}
+	}
+	for _, layout := range []string{"2006-1-2 15:4:5", "2006-1-2 15:4", "2006/1/2 15:4:5", "2006/1/2 15:4", "2006/1/2"} { // also without leading zeros
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			return t, nil
 		}
