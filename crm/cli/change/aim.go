@@ -21,20 +21,9 @@ func (a Attr) InForce(v *effective.View, owner *cib.Element, on effective.Attrib
 
 // Aim narrows an attribute to the place where [Set] takes effect on a node: the owner's pair that is in force, or else a set
 // without a rule that overrides all others. A value in a template or behind an id-ref is overridden, not edited, because other
-// objects share it. A set or a pair that the caller has named is left as it is. The ids that are made up are free.
+// objects share it. A set or a pair that the caller has named is left as it is.
 func (a Attr) Aim(v *effective.View, owner *cib.Element, on effective.Attributes) Attr {
-	at := a.aimAtSet(v, owner, on)
-	_, at.newID = at.ids()
-	for cib.FindID(v.Config.Source.Child("configuration"), at.newID) != nil {
-		at.newID += again
-	}
-	return at
-}
-
-// again is put behind an id that is taken, until it is free.
-const again = "-1"
-
-func (a Attr) aimAtSet(v *effective.View, owner *cib.Element, on effective.Attributes) Attr {
+	a.among = v.Config.Source
 	if at, own := a.InForce(v, owner, on); own || a.Set != "" || a.ID != "" {
 		return at
 	}
@@ -42,7 +31,7 @@ func (a Attr) aimAtSet(v *effective.View, owner *cib.Element, on effective.Attri
 	if rival, _ := v.Origin(owner, a.Tag, a.Name, on); rival != nil && score.ParseOr(rival.Get("score"), 0) > 0 {
 		at.score = rival.Get("score") // of equal scores the later set wins
 	}
-	for at.Set = a.Default; ; at.Set += again {
+	for at.Set = a.Default; ; at.Set += "-1" {
 		set := owner.Find(at.Set)
 		if set == nil && cib.FindID(v.Config.Source, at.Set) == nil {
 			return at

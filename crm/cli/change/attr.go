@@ -1,9 +1,7 @@
 package change
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/cib"
@@ -23,8 +21,8 @@ type Attr struct {
 	// Default is the id of a set that has to be made.
 	Default string
 
-	score string // of a set that has to be made
-	newID string // of a pair that has to be made
+	score string       // of a set that has to be made
+	among *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known
 }
 
 // Found is an attribute that is there.
@@ -58,7 +56,14 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 		set := replaceChild(f.Set, f.Pair, f.Pair.With("value", value))
 		return replaceChild(owner, f.Set, set), f.Set.ID(), f.Pair.ID()
 	}
-	setID, pairID = a.ids()
+	setID = a.Set
+	if setID == "" {
+		setID = a.Default
+	}
+	pairID = a.ID
+	if pairID == "" {
+		pairID = freeID(SanitizeID(setID+"-"+a.Name), owner, a.among)
+	}
 	pair := cib.New("nvpair", "id", pairID, "name", a.Name, "value", value)
 	for set := range owner.Each(a.Tag) {
 		if set.ID() == setID {
@@ -70,12 +75,6 @@ func Set(owner *cib.Element, a Attr, value string) (changed *cib.Element, setID,
 		set = set.With("score", a.score)
 	}
 	return owner.Append(set.Append(pair)), setID, pairID
-}
-
-// ids are those of the set and the pair for an attribute that is not there yet.
-func (a Attr) ids() (set, pair string) {
-	set = cmp.Or(a.Set, a.Default)
-	return set, cmp.Or(a.ID, a.newID, SanitizeID(set+"-"+a.Name))
 }
 
 // Delete takes the first matching attribute away; the set stays, perhaps empty.
@@ -93,17 +92,6 @@ func replaceChild(e, old, by *cib.Element) *cib.Element {
 	children := slices.Clone(e.Children())
 	children[slices.Index(children, old)] = by
 	return e.WithChildren(children...)
-}
-
-// SanitizeID makes an XML id of a text: what one may not have becomes a dot.
-func SanitizeID(s string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '-', r == '_', r == '.':
-			return r
-		}
-		return '.'
-	}, s)
 }
 
 // With replaces an owner that was found in root.

@@ -26,32 +26,27 @@ func (l Location) roleName() string {
 	return "Started"
 }
 
+// The constraints of move and ban are known by the beginning of their ids. The rest may be a former name of the resource.
+const (
+	preferPrefix = "cli-prefer-"
+	banPrefix    = "cli-ban-"
+)
+
 // PreferID is the id of the constraint move makes.
-func PreferID(rsc string) string { return "cli-prefer-" + rsc }
+func PreferID(rsc string) string { return preferPrefix + rsc }
 
 // BanID is the id of the constraint ban makes.
-func BanID(rsc, node string) string { return "cli-ban-" + rsc + "-on-" + node }
+func BanID(rsc, node string) string { return banPrefix + rsc + "-on-" + node }
 
 // Prefer makes the constraint of a move: a preference of INFINITY.
 func Prefer(root *cib.Element, l Location) *cib.Element {
-	id := l.id(root, PreferID(l.Resource))
-	name := strings.TrimPrefix(id, "cli-prefer-")
-	return addConstraint(root, l.element(id, "INFINITY", "cli-prefer-rule-"+name, "cli-prefer-expr-"+name, "cli-prefer-lifetime-end-"+name))
+	return addConstraint(root, l.element(PreferID(l.Resource), "INFINITY", "cli-prefer-rule-"+l.Resource, "cli-prefer-expr-"+l.Resource, "cli-prefer-lifetime-end-"+l.Resource))
 }
 
 // Ban makes the constraint of a ban: a score of -INFINITY.
 func Ban(root *cib.Element, l Location) *cib.Element {
-	id := l.id(root, BanID(l.Resource, l.Node))
+	id := BanID(l.Resource, l.Node)
 	return addConstraint(root, l.element(id, "-INFINITY", id+"-rule", id+"-expr", id+"-lifetime"))
-}
-
-// id is the usual id of the constraint, unless something else has that, as the constraint of a resource that was renamed has.
-func (l Location) id(root *cib.Element, usual string) string {
-	for id := usual; ; id += again {
-		if e := cib.FindID(root.Child("configuration"), id); e == nil || e.Name() == "rsc_location" && e.Get("rsc") == l.Resource {
-			return id
-		}
-	}
 }
 
 // UntilFormat is how the end of a constraint's life is written.
@@ -68,16 +63,20 @@ func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element
 	))
 }
 
-// addConstraint puts a constraint in the place of one with its id, or at the end.
+// addConstraint puts a constraint in the place of the one that it supersedes, or at the end. A move supersedes the
+// last move of the resource, a ban its ban from the same node.
 func addConstraint(root, e *cib.Element) *cib.Element {
 	root, section := ensure(root, "configuration", "constraints")
-	children := slices.Clone(section.Children())
-	if i := slices.IndexFunc(children, func(c *cib.Element) bool { return c.ID() == e.ID() }); i >= 0 {
-		children[i] = e
-	} else {
-		children = append(children, e)
+	same := Cleared{Resource: e.Get("rsc"), kind: preferPrefix}
+	if strings.HasPrefix(e.ID(), banPrefix) {
+		same.kind, same.Node = banPrefix, constraintNode(e)
 	}
-	return replace(root, section, section.WithChildren(children...))
+	at := section.IndexFunc(same.matches)
+	if at < 0 {
+		return replace(root, section, section.Append(WithFreeIDs(e, root.Child("configuration"))))
+	}
+	others := replace(root, section, section.RemoveChild(at)).Child("configuration")
+	return replace(root, section, section.ReplaceChild(at, WithFreeIDs(e, others)))
 }
 
 // Cleared says what Clear is to take away.
@@ -92,7 +91,7 @@ type Cleared struct {
 	// Expired, if not nil, takes only constraints it says have ended.
 	Expired func(rule *cib.Element) bool
 
-	prefer bool // only the constraint of a move
+	kind string // preferPrefix or banPrefix for only those constraints
 }
 
 // Clear takes away what move and ban made, and gives the ids.
@@ -119,10 +118,8 @@ func (c Cleared) matches(e *cib.Element) bool {
 	if e.Name() != "rsc_location" || e.Get("rsc") != c.Resource {
 		return false
 	}
-	rest, prefer := strings.CutPrefix(e.ID(), PreferID(c.Resource))
-	prefer = prefer && strings.ReplaceAll(rest, again, "") == ""
-	ban := strings.HasPrefix(e.ID(), "cli-ban-"+c.Resource+"-on-")
-	if !prefer && (!ban || c.prefer) {
+	prefer := strings.HasPrefix(e.ID(), preferPrefix)
+	if !prefer && !strings.HasPrefix(e.ID(), banPrefix) || !strings.HasPrefix(e.ID(), c.kind) {
 		return false
 	}
 	if c.Node != "" && !(prefer && c.AnyPrefer) && constraintNode(e) != c.Node {
@@ -160,4 +157,11 @@ func Made(root *cib.Element, rsc string) []*cib.Element {
 		}
 	}
 	return out
+}
+
+// Moved says whether a move holds the resource on the node, for good.
+func Moved(root *cib.Element, rsc, node string) bool {
+	return slices.ContainsFunc(Made(root, rsc), func(e *cib.Element) bool {
+		return strings.HasPrefix(e.ID(), preferPrefix) && e.Get("node") == node
+	})
 }

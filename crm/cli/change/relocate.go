@@ -2,6 +2,8 @@ package change
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
@@ -55,8 +57,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if len(at) == 1 && at[0] == node.Index && !r.Force {
 		return root, out, exit.Errorf(exit.Exists, "%s is on %s already", r.Resource, node.Name)
 	}
-	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name})
-	root, _ = Clear(root, Cleared{Resource: out.Resource, prefer: true})
+	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: banPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
@@ -90,9 +91,11 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 }
 
 func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
-	l := Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until}
-	r.Banned, r.BanID = node, l.id(root, BanID(r.Resource, node))
-	return Ban(root, l)
+	root = Ban(root, Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until})
+	made := Made(root, r.Resource)
+	at := slices.IndexFunc(made, Cleared{Resource: r.Resource, Node: node, kind: banPrefix}.matches)
+	r.Banned, r.BanID = node, made[at].ID()
+	return root
 }
 
 // begin finds the resource and the end of the constraint.
@@ -118,10 +121,11 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 
 // lifetimeEnd reads a duration from now, or a date.
 func lifetimeEnd(text string, now time.Time) (time.Time, error) {
-	if d, err := isotime.ParseDuration(text); err == nil {
-		return d.AddTo(now), nil
+	if !strings.HasPrefix(strings.TrimSpace(text), "P") {
+		return isotime.Parse(text, now)
 	}
-	return isotime.Parse(text, now)
+	d, err := isotime.ParseDuration(text)
+	return d.AddTo(now), err
 }
 
 // FindResource finds a resource by the id people use: the configured one, of a
