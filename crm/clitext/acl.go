@@ -52,21 +52,13 @@ func (b *builder) role(s *scan) (*cib.Element, error) {
 		if !fits(w, aclRights...) {
 			return nil, errorAt(w, "expected read, write or deny first, then the part of the configuration")
 		}
-		p := cib.New("acl_permission", "kind", w.text)
-		specs := 0
-		for s.more() && !s.is(aclRights...) {
-			specs++
-			if p, err = aclSpec(p, s.next()); err != nil {
-				return nil, err
-			}
+		all, err := permissions(w, s)
+		if err != nil {
+			return nil, err
 		}
-		switch _, typed := p.Lookup("object-type"); {
-		case specs == 0:
-			return nil, errorAt(w, "%s needs a part of the configuration after it, such as xpath:, ref:, type: or status", w.text)
-		case p.Get("attribute") != "" && !typed:
-			return nil, errorAt(w, "attribute: works only together with type:; add type:TAG")
+		for _, p := range all {
+			e = e.Append(p.With("id", b.freshNumber(id+"-", 0)))
 		}
-		e = e.Append(p.With("id", b.freshNumber(id+"-", 0)))
 	}
 	if len(e.Children()) == 0 {
 		return nil, errorAt(s.peek(), "role %s has no rule; add one such as read status", id)
@@ -74,20 +66,51 @@ func (b *builder) role(s *scan) (*cib.Element, error) {
 	return e, nil
 }
 
-// aclSpec reads one word of a permission.
-func aclSpec(p *cib.Element, w word) (*cib.Element, error) {
-	name, rest, colon := strings.Cut(w.text, ":")
-	if colon && rest != "" {
-		switch name {
-		case "xpath":
-			return p.With("xpath", rest), nil
-		case "tag", "type":
-			return p.With("object-type", rest), nil
-		case "ref":
-			return p.With("reference", rest), nil
-		case "attribute", "attr":
-			return p.With("attribute", rest), nil
+// selectors are the attributes by which a permission selects, in the order in which those of one rule are kept.
+var selectors = []string{"xpath", "reference", "object-type"}
+
+// permissions reads what follows read, write or deny. A permission has one selector, so a rule with several
+// becomes several permissions.
+func permissions(right word, s *scan) (all []*cib.Element, _ error) {
+	base := description(s, cib.New("acl_permission", "kind", right.text))
+	values := map[string][]string{}
+	for s.more() && !s.is(aclRights...) {
+		name, value, err := aclSpec(s.next())
+		if err != nil {
+			return nil, err
 		}
+		values[name] = append(values[name], value)
+	}
+	attributes := values["attribute"]
+	if attributes != nil && values["object-type"] == nil {
+		return nil, errorAt(right, "attribute: works only together with type:; add type:TAG")
+	}
+	for _, name := range selectors {
+		for _, value := range values[name] {
+			p := base.With(name, value)
+			if name != "object-type" || attributes == nil {
+				all = append(all, p)
+				continue
+			}
+			for _, a := range attributes {
+				all = append(all, p.With("attribute", a))
+			}
+		}
+	}
+	if all == nil {
+		return nil, errorAt(right, "%s needs a part of the configuration after it, such as xpath:, ref:, type: or status", right.text)
+	}
+	return all, nil
+}
+
+// aclPrefixes are the attributes of a permission, by the word before the colon.
+var aclPrefixes = map[string]string{"xpath": "xpath", "tag": "object-type", "type": "object-type", "ref": "reference", "attribute": "attribute", "attr": "attribute"}
+
+// aclSpec reads one word of a rule as an attribute of a permission.
+func aclSpec(w word) (attribute, value string, _ error) {
+	name, rest, _ := strings.Cut(w.text, ":")
+	if attribute := aclPrefixes[name]; attribute != "" && rest != "" {
+		return attribute, rest, nil
 	}
 	args := strings.Split(w.text, ":")[1:]
 	for _, sc := range shortcuts {
@@ -96,16 +119,16 @@ func aclSpec(p *cib.Element, w word) (*cib.Element, error) {
 			for i, a := range args {
 				x = strings.ReplaceAll(x, "%"+itoa(i+1), a)
 			}
-			return p.With("xpath", x), nil
+			return "xpath", x, nil
 		}
 	}
-	return nil, errorAt(w, "a role cannot select this; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib)")
+	return "", "", errorAt(w, "a role cannot select this; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib)")
 }
 
 func printRole(p *printer, e *cib.Element) []string {
 	parts := append([]string{p.keyword + " " + e.ID()}, printDescription(e)...)
 	for a := range e.Each("acl_permission") {
-		words := []string{a.Get("kind")}
+		words := append([]string{a.Get("kind")}, printDescription(a)...)
 		if x, ok := a.Lookup("xpath"); ok {
 			words = append(words, printXPath(x))
 		}

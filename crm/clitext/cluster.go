@@ -101,7 +101,7 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 	if _, value, ok := s.idOption(); ok {
 		return value
 	}
-	if w := s.peek(); !w.quoted && strings.HasSuffix(w.text, ":") && !isScore(strings.TrimSuffix(w.text, ":")) {
+	if w := s.peek(); strings.HasSuffix(w.text, ":") && !isScore(strings.TrimSuffix(w.text, ":")) {
 		if _, text, ok := s.label(); ok {
 			return text
 		}
@@ -202,8 +202,8 @@ func addedTo(node, e *cib.Element) *cib.Element {
 		node = node.With(a.Name, a.Value)
 	}
 	for _, set := range e.Children() {
-		i := node.IndexFunc(func(c *cib.Element) bool { return c.Name() == set.Name() && c.Child("rule") == nil })
-		if i < 0 || set.Child("rule") != nil {
+		i := node.IndexFunc(func(c *cib.Element) bool { return c.Name() == set.Name() && sameRules(c, set) })
+		if i < 0 {
 			node = node.Append(set)
 		} else {
 			node = node.ReplaceChild(i, mergeSet(node.Children()[i], set))
@@ -321,7 +321,7 @@ func topologyTarget(w word) []string {
 	if re, ok := strings.CutPrefix(w.text, "pattern:"); ok {
 		return []string{"target-pattern", re}
 	}
-	if node, ok := strings.CutSuffix(w.text, ":"); ok && !w.quoted {
+	if node, ok := strings.CutSuffix(w.text, ":"); ok {
 		return []string{"target", node}
 	}
 	return nil

@@ -19,18 +19,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 	if e, err = b.locationSubject(s, e); err != nil {
 		return nil, err
 	}
-	for {
-		name, value, ok := s.peek().pair()
-		name = strings.TrimPrefix(name, "$")
-		if !ok || name != "role" && name != "resource-discovery" {
-			break
-		}
-		s.next()
-		if name == "role" {
-			value = roleName(value)
-		}
-		e = e.With(name, value)
-	}
+	e = locationOptions(s, e)
 	if !s.is("rule") {
 		w, text, ok := s.label()
 		if !ok {
@@ -44,7 +33,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		if name != "score" {
 			return nil, errorAt(w, "%q is not a valid score: write a number, inf or -inf; an attribute's value is a score only in a rule", text)
 		}
-		e = e.With(name, value).With("node", node.text)
+		e = locationOptions(s, e.With(name, value).With("node", node.text))
 		return e, s.done("a location constraint has one node; write another constraint for another node")
 	}
 	for s.accept("rule") {
@@ -55,6 +44,22 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		e = e.Append(r)
 	}
 	return e, s.done("after a rule only another rule may follow")
+}
+
+// locationOptions reads role= and resource-discovery=, which may stand before the score or after the node.
+func locationOptions(s *scan, e *cib.Element) *cib.Element {
+	for {
+		name, value, ok := s.peek().pair()
+		name = strings.TrimPrefix(name, "$")
+		if !ok || name != "role" && name != "resource-discovery" {
+			return e
+		}
+		s.next()
+		if name == "role" {
+			value = roleName(value)
+		}
+		e = e.With(name, value)
+	}
 }
 
 // locationSubject reads a resource, /pattern/ or { set }.
@@ -160,6 +165,9 @@ func options(s *scan, e *cib.Element, allowed ...string) (*cib.Element, error) {
 		name, value, ok := w.pair()
 		if !ok || !slices.Contains(allowed, name) {
 			return nil, errorAt(w, "not expected here; what may follow is %s=", strings.Join(allowed, "=, "))
+		}
+		if canonical, ok := truth(value); ok && name == "symmetrical" {
+			value = canonical
 		}
 		e = e.With(name, value)
 	}

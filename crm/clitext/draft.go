@@ -70,14 +70,14 @@ type Mode int
 
 // The modes.
 const (
-	Create Mode = iota // the object must be new; options and nodes may exist, and the new values are added
+	Create Mode = iota // the object must be new, or as the statement has it; options and nodes may exist, and the new values are added
 	Update             // the object is created, or replaces the one with the same id
 )
 
 // Define carries out one statement that defines an object.
 func (d *Draft) Define(s Statement, mode Mode) error {
 	before := d.Configuration()
-	if err := d.define(s, mode); err != nil {
+	if err := d.define(s.unquoted(), mode); err != nil {
 		return err
 	}
 	if k := objects[s.Keyword()]; isContainer(k.tag) || s.Keyword() == "xml" {
@@ -103,7 +103,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	if !ok {
 		return errorAt(s.words[0], "unknown object; %s", nearest(s.Keyword(), slices.Collect(maps.Keys(objects))))
 	}
-	old, err := d.replaced(k, s, mode)
+	old, err := d.replaced(k, s)
 	if err != nil {
 		return err
 	}
@@ -111,15 +111,21 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	if err != nil {
 		return err
 	}
-	if k.keyword == "node" && mode == Create && old.elem != nil {
+	switch {
+	case mode == Update || old.elem == nil || k.isOptions() || k.keyword == "fencing_topology":
+	case k.keyword == "node":
 		e = commented(addedTo(old.elem, withoutComments(e)), s.comments)
+	case Equivalent(withoutComments(old.elem), withoutComments(e)):
+		return nil
+	default:
+		return errorAt(s.words[min(1, len(s.words)-1)], "%s %q exists already; change it with edit or load update, or choose another id", k.keyword, old.id())
 	}
 	d.put(k, old.at, e)
 	return nil
 }
 
 // replaced returns the object that the statement changes, if it exists.
-func (d *Draft) replaced(k kind, s Statement, mode Mode) (object, error) {
+func (d *Draft) replaced(k kind, s Statement) (object, error) {
 	id := d.subject(k, s)
 	if k.keyword != "node" && k.keyword != "fencing_topology" && d.ids[id] == 0 {
 		return object{}, nil // nothing but a node can have this name
@@ -133,8 +139,6 @@ func (d *Draft) replaced(k kind, s Statement, mode Mode) (object, error) {
 			return object{}, nil // a node and a resource may share a name
 		}
 		return object{}, errorAt(s.words[min(1, len(s.words)-1)], "%q is a %s already; choose another id", id, o.kind.keyword)
-	case mode == Create && k.read != nil && !k.isOptions() && k.keyword != "fencing_topology" && k.keyword != "node":
-		return object{}, errorAt(s.words[min(1, len(s.words)-1)], "%s %q exists already; change it with edit or load update, or choose another id", k.keyword, id)
 	}
 	return o, nil
 }
@@ -372,7 +376,7 @@ func (d *Draft) release(statements []Statement) {
 func (d *Draft) uncomment(statements []Statement) {
 	for _, s := range statements {
 		if k := objects[s.Keyword()]; k.isOptions() && len(s.comments) > 0 {
-			if o, err := d.replaced(k, s, Update); err == nil && o.elem != nil {
+			if o, err := d.replaced(k, s); err == nil && o.elem != nil {
 				d.put(k, o.at, withoutComments(o.elem))
 			}
 		}
@@ -422,14 +426,14 @@ func (d *Draft) clear(keepIDs bool) {
 	d.ids.add(d.Configuration(), 1)
 }
 
-// Erase removes all objects; the nodes only if nodes is true.
-func (d *Draft) Erase(nodes bool) {
-	d.clear(false)
-	if nodes {
-		d.setSection("nodes", nil)
-		d.ids = idPool{}
-		d.ids.add(d.Configuration(), 1)
-	}
+// Erase removes all objects except nodes.
+func (d *Draft) Erase() { d.clear(false) }
+
+// EraseNodes removes the nodes and nothing else.
+func (d *Draft) EraseNodes() {
+	d.setSection("nodes", nil)
+	d.ids = idPool{}
+	d.ids.add(d.Configuration(), 1)
 }
 
 // nearest returns a hint for an unknown word: a similar known one, if there is one.

@@ -108,6 +108,8 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	switch {
 	case m == nil || m.Name() != "primitive":
 		return fmt.Errorf("there is no primitive %q; define it first", id)
+	case in != nil && in.ID() == group && standsAt(g.elem, id, where, member):
+		return nil
 	case in != nil:
 		return fmt.Errorf("%s is already in %s %s; take it out first", id, in.Name(), in.ID())
 	}
@@ -126,6 +128,16 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	d.put(g.kind, g.at, g.elem.WithChildren(slices.Insert(children, at, m)...))
 	d.Notes = append(d.Notes, d.followIntoContainer(before, nil)...)
 	return nil
+}
+
+// standsAt says whether a member of a group is directly after or before another one; without where, any place will do.
+func standsAt(group *cib.Element, id, where, other string) bool {
+	var ids []string
+	for m := range group.Each("primitive") {
+		ids = append(ids, m.ID())
+	}
+	at := slices.Index(ids, other)
+	return where == "" || at >= 0 && slices.Index(ids, id)-at == map[string]int{"after": 1, "before": -1}[where]
 }
 
 // RemoveFromGroup removes a primitive from a group. The primitive itself stays.

@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -15,7 +16,7 @@ import (
 type word struct {
 	text   string
 	quoted bool // it began with a quotation mark, so it is not a keyword
-	eq     int  // position of the first = outside quotation marks, -1 without one
+	eq     int  // position of the first = outside quotation marks, else of the first inside; -1 without one
 	line   int
 }
 
@@ -56,6 +57,31 @@ func FromArgs(args []string) Statement {
 	for _, a := range args {
 		eq := strings.IndexByte(a, '=')
 		s.words = append(s.words, word{text: a[:eq+1] + plaintext.Value(a[eq+1:]), eq: eq})
+	}
+	return s
+}
+
+// unquoted returns a statement of [FromArgs] without quotation marks that enclose a value or a whole word. Programs write
+// them for crmsh, which reads arguments without blanks as it reads a line. Those around blanks belong to the value.
+func (s Statement) unquoted() Statement {
+	if s.Line() > 0 {
+		return s
+	}
+	s.words = slices.Clone(s.words)
+	for i, w := range s.words {
+		text := unenclosed(w.text)
+		eq := strings.IndexByte(text, '=')
+		s.words[i] = word{text: text[:eq+1] + unenclosed(text[eq+1:]), eq: eq}
+	}
+	return s
+}
+
+// unenclosed removes the quotation marks around a text that has neither blanks nor more of these marks.
+func unenclosed(s string) string {
+	for _, mark := range []string{`"`, `'`} {
+		if parts := strings.Split(s, mark); len(parts) == 3 && parts[0]+parts[2] == "" && !strings.ContainsFunc(s, unicode.IsSpace) {
+			return parts[1]
+		}
 	}
 	return s
 }
@@ -213,6 +239,9 @@ func (l *lexer) end() {
 		l.escape = false
 	}
 	l.word.text = l.buf.String()
+	if l.word.eq < 0 { // programs write 'name=value'
+		l.word.eq = strings.IndexByte(l.word.text, '=')
+	}
 	l.words = append(l.words, l.word)
 	l.buf.Reset()
 	l.inWord = false

@@ -225,6 +225,9 @@ func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode)
 		exists = false
 	}
 	if exists && mode == Create {
+		if Equivalent(o.elem, e) {
+			return nil
+		}
 		return errorAt(s.words[0], "%s %q exists already; use load update to change it", k.keyword, id)
 	}
 	if !exists {

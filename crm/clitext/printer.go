@@ -34,12 +34,15 @@ func itoa(n int) string { return strconv.Itoa(n) }
 const continuation = " \\\n\t"
 
 // text prints an object of the draft as a statement, without a line end. It uses XML if the statement would not have exactly
-// the same meaning.
-func (d *Draft) text(o object) (text string, asXML bool) {
+// the same meaning. The values that obscure names are hidden, but do not decide between the two forms.
+func (d *Draft) text(o object, obscure []string) (text string, asXML bool) {
+	e := Obscure(o.elem, obscure)
 	if text, ok := d.statement(o); ok {
+		if e != o.elem {
+			text = d.print(o.kind, e)
+		}
 		return o.comments() + text, false
 	}
-	e := o.elem
 	if o.kind.tag == "meta_attributes" { // two sections have such elements, so the section must be written too
 		e = cib.New(o.kind.section).WithChildren(e)
 	}
@@ -51,8 +54,7 @@ func (d *Draft) statement(o object) (string, bool) {
 	if o.elem.Text() != "" || o.kind.print == nil {
 		return "", false
 	}
-	p := &printer{keyword: o.kind.keyword, nodes: d.section("nodes"), used: map[string]bool{}}
-	text := strings.Join(o.kind.print(p, o.elem), continuation)
+	text := d.print(o.kind, o.elem)
 	ss, err := Statements(text)
 	if err != nil || len(ss) != 1 || ss[0].Keyword() != o.kind.keyword {
 		return "", false
@@ -63,6 +65,12 @@ func (d *Draft) statement(o object) (string, bool) {
 		return "", false
 	}
 	return text, true
+}
+
+// print returns the statement for an element, unchecked.
+func (d *Draft) print(k kind, e *cib.Element) string {
+	p := &printer{keyword: k.keyword, nodes: d.section("nodes"), used: map[string]bool{}}
+	return strings.Join(k.print(p, e), continuation)
 }
 
 // comments are the comment lines of the object, each with its line end.

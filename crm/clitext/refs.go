@@ -237,10 +237,11 @@ func (d *Draft) Rename(oldID, newID string) error {
 	case d.ids[newID] > 0:
 		return fmt.Errorf("the id %q is already in use; choose another", newID)
 	}
-	renamed := d.renameIn(o.elem, oldID, newID)
-	if again := newNamer(d.ids, o.elem); !unique(renamed) || slices.ContainsFunc(ownIDs(renamed), again.used) {
-		return fmt.Errorf("ids made from %q are already in use; choose another name", newID)
+	shared := map[string]bool{}
+	for e := range cib.All(d.Configuration()) {
+		shared[e.Get("id-ref")] = true
 	}
+	renamed := d.renameIn(o.elem, oldID, newID, shared).With("id", newID)
 	if isContainer(o.elem.Name()) { // the members are not part of the name
 		d.swap(o, renamed)
 	} else {
@@ -261,31 +262,19 @@ func (d *Draft) swap(o object, e *cib.Element) {
 	d.tree.set(o.at, e)
 }
 
-// renameIn changes the id of an element and those below it that begin with it.
-func (d *Draft) renameIn(e *cib.Element, oldID, newID string) *cib.Element {
-	if id, ok := e.Lookup("id"); ok && !isReference(e.Name()) {
-		switch rest, found := strings.CutPrefix(id, oldID); {
-		case found && (rest == "" || rest[0] == '-'):
-			e = e.With("id", newID+rest)
-		}
+// renameIn changes the ids that begin with the old id of an object. An id stays if the new one is in use, or if it is shared:
+// something refers to it.
+func (d *Draft) renameIn(e *cib.Element, oldID, newID string, shared map[string]bool) *cib.Element {
+	if rest, found := strings.CutPrefix(e.ID(), oldID+"-"); found && !isReference(e.Name()) && !shared[e.ID()] && d.ids[newID+"-"+rest] == 0 {
+		e = e.With("id", newID+"-"+rest)
 	}
 	children := slices.Clone(e.Children())
 	for i, c := range children {
 		if !cib.IsResource(c.Name()) {
-			children[i] = d.renameIn(c, oldID, newID)
+			children[i] = d.renameIn(c, oldID, newID, shared)
 		}
 	}
 	return e.WithChildren(children...)
-}
-
-func ownIDs(e *cib.Element) []string {
-	seen := idPool{}
-	seen.add(e, 1)
-	var ids []string
-	for id := range seen {
-		ids = append(ids, id)
-	}
-	return ids
 }
 
 // redirect changes references to oldID into references to newID.

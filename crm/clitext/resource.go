@@ -147,7 +147,7 @@ func (o *operations) op(b *builder, s *scan) error {
 	if err != nil {
 		return err
 	}
-	if name.quoted || slices.Contains(primitiveWords, name.text) || name.eq >= 0 {
+	if name.text == "" || slices.Contains(primitiveWords, name.text) || name.eq >= 0 {
 		return errorAt(name, "expected the name of an operation, such as op monitor interval=10s")
 	}
 	e := cib.New("op", "name", name.text)

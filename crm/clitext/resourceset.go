@@ -2,6 +2,7 @@ package clitext
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/crm/cib"
@@ -69,7 +70,7 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 			r.flush()
 			r.open = ""
 		case isPair && (name == "sequential" || name == "require-all"):
-			canonical, ok := fold(value, "true", "false")
+			canonical, ok := truth(value)
 			if !ok {
 				return refs{}, errorAt(w, "%s must be true or false", name)
 			}
@@ -92,6 +93,12 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 		s.next()
 	}
 	return r.finish(s, simpleMax)
+}
+
+// truth returns true or false for any spelling of them.
+func truth(text string) (canonical string, ok bool) {
+	value, ok := cib.ParseBool(text)
+	return strconv.FormatBool(value), ok
 }
 
 // splitBrackets splits words such as "(a" into the bracket and the resource.

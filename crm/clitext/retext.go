@@ -1,36 +1,24 @@
 package clitext
 
 import (
+	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 )
 
 // Edit replaces objects with a text that the user has edited. Objects in ids that the text no longer defines are deleted; all
-// others are created or changed. It returns the notes of Delete.
+// others are created or changed. The text may be XML, as Show prints it. It returns the notes of Delete.
 func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
-	statements, err := Statements(text)
-	if err != nil {
-		return nil, err
-	}
 	work := d.Clone()
-	defined := map[string]bool{}
-	for _, s := range statements {
-		k, ok := objects[s.Keyword()]
-		switch {
-		case ok:
-			defined[work.subject(k, s)] = true
-			if k.isOptions() { // the text is the whole set, not an addition to it
-				work.empty(work.subject(k, s))
-			}
-		case s.Keyword() == "xml":
-			for _, id := range xmlIDs(s) {
-				defined[id] = true
-			}
-		}
+	read := work.editText
+	if strings.HasPrefix(strings.TrimSpace(text), "<") {
+		read = work.editXML
 	}
-	if err := work.Load(text, LoadUpdate); err != nil {
+	defined, err := read(text)
+	if err != nil {
 		return nil, err
 	}
 	var gone []string
@@ -46,6 +34,46 @@ func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 	}
 	*d = *work
 	return notes, nil
+}
+
+// editXML loads edited XML, and returns the ids of its objects.
+func (d *Draft) editXML(text string) (defined map[string]bool, _ error) {
+	root, err := cib.Parse([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	if err := d.LoadXML(root, LoadUpdate); err != nil {
+		return nil, err
+	}
+	defined = map[string]bool{}
+	for _, o := range NewDraft(cmp.Or(root.Child("configuration"), root)).objects() {
+		defined[o.id()] = true
+	}
+	return defined, nil
+}
+
+// editText loads edited statements, and returns the ids of their objects.
+func (d *Draft) editText(text string) (defined map[string]bool, _ error) {
+	statements, err := Statements(text)
+	if err != nil {
+		return nil, err
+	}
+	defined = map[string]bool{}
+	for _, s := range statements {
+		k, ok := objects[s.Keyword()]
+		switch {
+		case ok:
+			defined[d.subject(k, s)] = true
+			if k.isOptions() { // the text is the whole set, not an addition to it
+				d.empty(d.subject(k, s))
+			}
+		case s.Keyword() == "xml":
+			for _, id := range xmlIDs(s) {
+				defined[id] = true
+			}
+		}
+	}
+	return defined, d.Load(text, LoadUpdate)
 }
 
 // empty removes everything from a set of options.

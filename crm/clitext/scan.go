@@ -58,7 +58,7 @@ func (s *scan) done(hint string) error {
 	return nil
 }
 
-// pair splits name=value at the first = that is not inside quotation marks.
+// pair splits name=value.
 func (w word) pair() (name, value string, ok bool) {
 	if w.eq <= 0 {
 		return "", "", false
@@ -79,7 +79,7 @@ func (s *scan) idOption() (w word, id string, ok bool) {
 // label takes a word that ends with a colon, without it.
 func (s *scan) label() (w word, text string, ok bool) {
 	w = s.peek()
-	if !s.more() || w.quoted || len(w.text) < 2 || !strings.HasSuffix(w.text, ":") {
+	if !s.more() || w.eq >= 0 || len(w.text) < 2 || !strings.HasSuffix(w.text, ":") {
 		return w, "", false
 	}
 	s.pos++

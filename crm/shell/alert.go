@@ -19,6 +19,9 @@ func alertCommands() []*command {
 
 // alertTest has the daemon tell everybody, since it has the secrets and the rights.
 func alertTest(ctx context.Context, c *call) ([]alerts.Outcome, error) {
+	if err := c.noDryRun(); err != nil {
+		return nil, err
+	}
 	client, err := c.src.Client()
 	if err != nil {
 		return nil, err

@@ -27,6 +27,9 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 	if err != nil {
 		return report, err
 	}
+	if root.Child("configuration") == nil {
+		return report, exit.Errorf(exit.Config, "the CIB has no <configuration>, so there is nothing to analyze")
+	}
 	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
 		c.warn("%s", apart)
 	}

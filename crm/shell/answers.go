@@ -42,7 +42,11 @@ func resourceStates(ctx context.Context, c *call) ([]display.ResourceState, erro
 	if err != nil || len(c.args) == 0 {
 		return b.Resources, err
 	}
-	for _, id := range c.args {
+	wanted, err := c.resourcesNamed(ctx, c.args)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range wanted {
 		if !slices.ContainsFunc(b.Resources, func(r display.ResourceState) bool { return r.ID == id }) {
 			var known []string
 			for _, r := range b.Resources {
@@ -51,7 +55,6 @@ func resourceStates(ctx context.Context, c *call) ([]display.ResourceState, erro
 			return nil, exit.Errorf(exit.NoSuch, "there is no resource %q%s", id, didYouMean(id, known))
 		}
 	}
-	wanted := slices.Clone(c.args)
 	var all []display.ResourceState
 	for _, r := range b.Resources { // parents come before their members
 		if slices.Contains(wanted, r.ID) || slices.Contains(wanted, r.In) {
@@ -121,6 +124,9 @@ func findings(found []verify.Finding) ([]finding, error) {
 }
 
 func verifyFindings(ctx context.Context, c *call) ([]finding, error) {
+	if len(c.args) > 0 {
+		return nil, exit.Errorf(exit.Usage, "JSON has only the findings: leave out %q; crm resource scores -o json has the scores", c.args[0])
+	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
 		return nil, err
@@ -165,6 +171,9 @@ func simulateAnswer(ctx context.Context, c *call) ([]planned, error) {
 }
 
 func editedPlan(ctx context.Context, c *call) ([]planned, error) {
+	if more := missing(c.args, []string{"actions", "nograph"}); len(more) > 0 {
+		return nil, exit.Errorf(exit.Usage, "JSON has only the actions: leave out %q", more[0])
+	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -137,6 +138,10 @@ func cibReset(ctx context.Context, c *call) error {
 
 // cibCommit makes a shadow CIB's configuration the live one.
 func cibCommit(ctx context.Context, c *call) error {
+	force := len(c.args) == 2
+	if force && c.args[1] != "force" {
+		return c.stray(c.args[1])
+	}
 	p, err := c.shadowNamed()
 	if err != nil {
 		return err
@@ -145,10 +150,14 @@ func cibCommit(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	_, _, err = c.live().Update(ctx, source.Change{Client: "crm cib commit", Comment: "shadow " + p.Name, DryRun: c.set.dryRun}, func(root *cib.Element) (*cib.Element, error) {
-		return withConfiguration(root, doc.Configuration()), nil
+	after, err := c.store(ctx, c.live(), proposal{
+		Change: source.Change{Client: "crm cib commit", Comment: "shadow " + p.Name},
+		edit: func(root *cib.Element) (*cib.Element, error) {
+			return withConfiguration(root, doc.Configuration()), nil
+		},
+		leeway: leeway{force: force || c.set.force, brought: true},
 	})
-	if err == nil {
+	if after != nil && !c.set.dryRun {
 		c.info("committed '%s' shadow CIB to the cluster", p.Name)
 	}
 	return err
@@ -229,10 +238,16 @@ func cibImport(ctx context.Context, c *call) error {
 
 // cibStatus prints the status section as the shell sees it.
 func cibStatus(ctx context.Context, c *call) error {
+	if len(c.args) > 0 && c.args[0] != "show" {
+		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", plain(tryFailures))
+	}
+	if len(c.args) > 1 {
+		return c.stray(c.args[1])
+	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
-	c.io.Println(base.Status())
+	c.io.Println(cmp.Or(base.Status(), cib.New("status")))
 	return nil
 }

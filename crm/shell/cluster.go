@@ -111,7 +111,8 @@ func notHere(ip string) bool {
 }
 
 func initFlags(fs *pflag.FlagSet) {
-	fs.String("name", "", "name of the cluster, for people")
+	fs.BoolP("yes", "y", false, "as in crmsh: the same as --start")
+	fs.StringP("name", "n", "", "name of the cluster, for people")
 	fs.Bool("start", false, "also enable and start systoled, and print a token for the next machine")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
@@ -135,13 +136,35 @@ func clusterInit(ctx context.Context, c *call) error {
 		name = "systole"
 	}
 	made, err := cluster.Init(cluster.InitOptions{Dir: cfg.ClusterDir, Cluster: name, Node: node, Addr: addr, More: more, User: who(), Now: c.now()})
-	if start, _ := c.flags.GetBool("start"); !start || err != nil {
+	if !c.starts() || err != nil {
 		return c.said(made, err)
 	}
 	if err := c.start(ctx, made); err != nil {
 		return err
 	}
 	return c.printToken(ctx, cluster.DefaultTokenLife, false)
+}
+
+// starts says whether init or join is to start the daemon.
+func (c *call) starts() bool {
+	start, _ := c.flags.GetBool("start")
+	yes, _ := c.flags.GetBool("yes")
+	return start || yes
+}
+
+// nodeOperand is the one node or host that join and remove are about. crmsh names it with -c.
+func (c *call) nodeOperand() (string, error) {
+	words := slices.Clone(c.args)
+	if word, _ := c.flags.GetString("cluster-node"); word != "" {
+		words = slices.Insert(words, 0, word)
+	}
+	switch len(words) {
+	case 0:
+		return "", exit.Errorf(exit.Usage, "an argument is missing; usage: %s", c.usage)
+	case 1:
+		return words[0], nil
+	}
+	return "", c.stray(words[1])
 }
 
 // startWithin is how long a new node may take to come online.
@@ -154,21 +177,29 @@ func (c *call) start(ctx context.Context, made cluster.Report) error {
 	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl enable --now systoled: %w: %s\nthe node is set up: start systoled yourself", err, bytes.TrimSpace(said))
 	}
+	node, err := c.online(ctx, startWithin)
+	if err == nil {
+		c.io.Printf("systoled is enabled, and %s is online.\n", node)
+	}
+	return err
+}
+
+// online waits until this node is online in a cluster that has a DC, and returns its name.
+func (c *call) online(ctx context.Context, within time.Duration) (string, error) {
 	client, err := c.src.Client()
 	if err != nil {
-		return err
+		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for {
 		s, _ := client.Status(ctx) // it does not answer yet
 		if s.DC != "" && slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == s.Node && n.Online }) {
-			c.io.Printf("systoled is enabled, and %s is online.\n", s.Node)
-			return nil
+			return s.Node, nil
 		}
 		select {
 		case <-ctx.Done():
-			return exit.Errorf(exit.Timeout, "systoled was started, but the node is not online; is port %d open for TCP and UDP? journalctl -u systoled says more", cluster.DefaultPort)
+			return "", exit.Errorf(exit.Timeout, "the node is not online; does systoled run on enough nodes, and is port %d open for TCP and UDP? journalctl -u systoled says more", cluster.DefaultPort)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
@@ -214,9 +245,15 @@ func joinFlags(fs *pflag.FlagSet) {
 	fs.String("node", "", "name of this node")
 	fs.Bool("witness", false, "vote, and run nothing")
 	fs.Bool("start", false, "also enable and start systoled")
+	fs.BoolP("yes", "y", false, "as in crmsh: the same as --start")
+	fs.StringP("cluster-node", "c", "", "as in crmsh: the `HOST`")
 }
 
 func clusterJoin(ctx context.Context, c *call) error {
+	host, err := c.nodeOperand()
+	if err != nil {
+		return err
+	}
 	cfg, err := c.daemonConf()
 	if err != nil {
 		return err
@@ -225,7 +262,7 @@ func clusterJoin(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: c.args[0], Token: token, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.now}
+	o := cluster.JoinOptions{Dir: cfg.ClusterDir, Host: host, Token: token, Node: cfg.NodeName, Version: release.Version(), Witness: cfg.Witness, User: who(), Now: c.now}
 	if c.flags.Changed("bind") || cfg.Advertise.IsValid() || cfg.Bind.IsValid() && !cfg.Bind.Addr().IsUnspecified() {
 		if o.Addr, o.More, err = c.addresses(ctx, cfg); err != nil {
 			return err
@@ -238,7 +275,7 @@ func clusterJoin(ctx context.Context, c *call) error {
 		o.Witness = true
 	}
 	joined, err := cluster.Join(ctx, o)
-	if start, _ := c.flags.GetBool("start"); !start || err != nil {
+	if !c.starts() || err != nil {
 		return c.said(joined, err)
 	}
 	return c.start(ctx, joined)
@@ -279,18 +316,24 @@ func clusterLeave(ctx context.Context, c *call) error {
 }
 
 func removeFlags(fs *pflag.FlagSet) {
-	fs.Bool("force", false, "also a node that is online, or a name that is not listed")
+	fs.StringP("cluster-node", "c", "", "as in crmsh: the `NODE`")
+	fs.BoolP("yes", "y", false, "accepted for crmsh's sake: nothing is asked")
+	fs.BoolP("force", "F", false, "also a node that is online, or a name that is not listed")
 	fs.Bool("distrust", false, "replace CA and key too: the node may have kept copies")
 }
 
 func clusterRemove(ctx context.Context, c *call) error {
+	node, err := c.nodeOperand()
+	if err != nil {
+		return err
+	}
 	a, err := c.admin()
 	if err != nil {
 		return err
 	}
 	force, _ := c.flags.GetBool("force")
 	distrust, _ := c.flags.GetBool("distrust")
-	return c.said(a.Remove(ctx, cluster.RemoveRequest{Node: c.args[0], Force: force || c.set.force, Distrust: distrust}))
+	return c.said(a.Remove(ctx, cluster.RemoveRequest{Node: node, Force: force || c.set.force, Distrust: distrust}))
 }
 
 func rotateFlags(fs *pflag.FlagSet) {

@@ -1,7 +1,9 @@
 package shell
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,8 +27,11 @@ type command struct {
 	raw bool
 	// changes says that the command changes something and takes --dry-run.
 	changes bool
-	flags   func(*pflag.FlagSet)
-	run     func(ctx context.Context, c *call) error
+	// harmless says that it changes nothing outside the session under crm --dry-run. The same is taken for granted of
+	// commands that have changes or shows; all others are refused then.
+	harmless bool
+	flags    func(*pflag.FlagSet)
+	run      func(ctx context.Context, c *call) error
 	// shows takes the place of run in a command that shows something: it has -o json.
 	shows *showing
 	// complete gives candidates for argument n (from 0), with those before it.
@@ -39,9 +44,16 @@ type command struct {
 // call is one use of a command.
 type call struct {
 	*Shell
+	name  string // the command with its level
+	usage string
 	args  []string
 	flags *pflag.FlagSet
 	stmt  clitext.Statement // as typed, with the words' places
+}
+
+// stray is the error for a word that the command does not take.
+func (c *call) stray(word string) error {
+	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.usage)
 }
 
 func (c *command) isLevel() bool { return c.sub != nil }
@@ -71,6 +83,9 @@ func (c *command) child(word string) (*command, error) {
 		if len(word) > 1 && word[0] == s.name[0] && subsequence(word, s.name) {
 			within = append(within, s)
 		}
+	}
+	if err := c.instead(word); err != nil {
+		return nil, err
 	}
 	for _, candidates := range [][]*command{begins, within} {
 		switch {
@@ -152,20 +167,29 @@ func (c *command) parse(sh *Shell, s clitext.Statement, args []string) (*call, e
 		}
 	} else {
 		if err := fs.Parse(args); err != nil {
+			if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+				if err := c.instead(dashed(unknown.GetSpecifiedName())); err != nil {
+					return nil, err
+				}
+			}
 			return nil, exit.With(exit.Usage, fmt.Errorf("%w; usage: %s", err, c.usage()))
 		}
 		args = fs.Args()
 	}
+	call := &call{Shell: sh, name: strings.Join(c.path(), " "), usage: c.usage(), args: args, flags: fs, stmt: s}
 	switch {
 	case len(args) < c.min:
 		return nil, exit.Errorf(exit.Usage, "an argument is missing; usage: %s", c.usage())
 	case c.max >= 0 && len(args) > c.max:
-		return nil, exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", args[c.max], c.usage())
+		return nil, cmp.Or(c.instead(args[0]), call.stray(args[c.max]))
 	}
 	if dry {
 		sh.set.dryRun = true
 	}
-	return &call{Shell: sh, args: args, flags: fs, stmt: s}, nil
+	if !c.changes && !c.harmless && c.shows == nil {
+		return call, sh.noDryRun()
+	}
+	return call, nil
 }
 
 // takeDryRun finds --dry-run among raw arguments.

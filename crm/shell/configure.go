@@ -59,7 +59,7 @@ func configureShow(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	text, err := e.draft.Show(c.args, e.from, clitext.ShowOptions{DocumentOrder: !c.set.sorted, Obscure: secret.Names})
+	text, err := e.draft.Show(c.args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Obscure: secret.Names})
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
@@ -74,13 +74,16 @@ func configureSave(ctx context.Context, c *call) error {
 		return err
 	}
 	selection, file := c.args[:len(c.args)-1], c.args[len(c.args)-1]
-	text, err := e.draft.Show(selection, e.from, clitext.ShowOptions{DocumentOrder: true})
+	text, err := e.draft.Show(selection, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: true})
 	switch {
 	case err != nil:
 		return exit.With(exit.NoSuch, err)
 	case file == "-":
 		c.io.Printf("%s", text)
 		return nil
+	}
+	if err := c.noDryRun(); err != nil {
+		return err
 	}
 	return source.WriteFile(file, []byte(text))
 }
@@ -156,23 +159,30 @@ func readInput(c *call, file string) ([]byte, error) {
 	return source.ReadFile(file)
 }
 
-// configureDelete deletes objects, not resources that run.
+// configureDelete deletes objects.
 func configureDelete(ctx context.Context, c *call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	force, _ := c.flags.GetBool("force")
-	if !force && !c.set.force && c.src.Live() { // what a file says of it is history
-		for _, id := range c.args {
-			if nodes := runningOn(e.base.Root(), id, c.now()); len(nodes) > 0 {
-				return exit.Errorf(exit.Unsafe, "%s is running on %s; stop it first (crm -w resource stop %s), or delete it with --force", id, strings.Join(nodes, ", "), id)
-			}
+	ids := slices.Clone(c.args)
+	for i, word := range ids {
+		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
+		switch {
+		case !clitext.IsPattern(word) || len(fit) == 0:
+		case len(fit) > 1:
+			return exit.Errorf(exit.Multiple, "%s fits %s; name what is to be deleted", word, strings.Join(fit, ", "))
+		default:
+			ids[i] = fit[0]
 		}
 	}
-	notes, err := e.draft.Delete(c.args...)
+	before := resourceIDs(e.root())
+	notes, err := e.draft.Delete(ids...)
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
+	}
+	if force, _ := c.flags.GetBool("force"); force {
+		e.doomed = append(e.doomed, missing(before, resourceIDs(e.root()))...)
 	}
 	for _, n := range notes {
 		c.info("%s", n)
@@ -186,9 +196,6 @@ func configureRename(ctx context.Context, c *call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
-	}
-	if nodes := runningOn(e.base.Root(), c.args[0], c.now()); len(nodes) > 0 && !c.set.force && c.src.Live() {
-		return exit.Errorf(exit.Unsafe, "%s is running on %s; stop it before you rename it (crm resource stop %s)", c.args[0], strings.Join(nodes, ", "), c.args[0])
 	}
 	if err := e.draft.Rename(c.args[0], c.args[1]); err != nil {
 		return exit.With(exit.NoSuch, err)
@@ -234,7 +241,11 @@ func configureErase(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	e.draft.Erase(len(c.args) == 1)
+	if len(c.args) == 1 {
+		e.draft.EraseNodes()
+	} else {
+		e.draft.Erase()
+	}
 	return nil
 }
 
@@ -276,6 +287,9 @@ func configureModgroup(ctx context.Context, c *call) error {
 
 // configureUpgrade brings the vocabulary of the CIB to the newest.
 func configureUpgrade(ctx context.Context, c *call) error {
+	if len(c.args) > 0 && c.args[0] != "force" {
+		return c.stray(c.args[0])
+	}
 	before, after, notes, err := c.src.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.set.dryRun})
 	if err != nil {
 		return err
@@ -285,7 +299,7 @@ func configureUpgrade(ctx context.Context, c *call) error {
 	if c.set.dryRun {
 		return preview.Write(c.io.Out, before.Root(), after.Root(), c.now())
 	}
-	return c.settle(ctx)
+	return c.await(ctx, c.src, before.Root())
 }
 
 // present is a document to be loaded in the present vocabulary.
@@ -358,7 +372,7 @@ func configureGetProperty(ctx context.Context, c *call) ([]property, error) {
 		value, set := have.Lookup(name)
 		switch {
 		case set:
-		case known:
+		case known || truth:
 			value = p.Default
 		default:
 			return nil, exit.Errorf(exit.NoSuch, "%q is neither set nor a known property; crm configure get-property lists the known ones", name)

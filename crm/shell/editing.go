@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"systole/crm/cib"
-	"systole/crm/cli/preview"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/clitext"
@@ -22,6 +21,8 @@ type editing struct {
 	draft *clitext.Draft
 	// brought is a configuration that ran elsewhere: what agents here say of it are warnings.
 	brought bool
+	// doomed are the resources that delete --force has taken away.
+	doomed []string
 	// foreseen is the configuration for which --dry-run has said what the cluster would do.
 	foreseen *cib.Element
 }
@@ -99,16 +100,15 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 	after, err := sh.write(ctx, e, force)
 	if sh.set.dryRun {
 		e.foreseen = e.draft.Configuration()
-		return err
 	}
-	if err != nil {
+	if sh.set.dryRun || after == nil {
 		return err
 	}
 	from := clitext.NewDraft(after.Configuration())
 	draft := from.Clone()
 	draft.Resolve = e.draft.Resolve
 	sh.edit = &editing{base: after, from: from, draft: draft}
-	return nil
+	return err
 }
 
 // errNotCommitted says that a commit was refused.
@@ -158,7 +158,7 @@ func (sh *Shell) warnings(found []verify.Finding) {
 // meanwhile, both changes stand if they are about different objects; else the
 // commit is refused, unless forced.
 func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, error) {
-	before, after, err := sh.src.Update(ctx, source.Change{Client: "crm configure", DryRun: sh.set.dryRun}, func(root *cib.Element) (*cib.Element, error) {
+	merge := func(root *cib.Element) (*cib.Element, error) {
 		now := clitext.NewDraft(root.Child("configuration"))
 		if cib.Equal(now.Configuration(), e.from.Configuration()) {
 			return withConfiguration(root, e.draft.Configuration()), nil
@@ -172,14 +172,8 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 			return nil, exit.With(exit.Old, fmt.Errorf("the configuration changed in the cluster while you edited, and your changes no longer fit: %w; refresh and edit again", err))
 		}
 		return withConfiguration(root, merged), nil
-	})
-	if err != nil {
-		return nil, err
 	}
-	if sh.set.dryRun {
-		return after, preview.Write(sh.io.Out, before.Root(), after.Root(), sh.now())
-	}
-	return after, sh.settle(ctx)
+	return sh.store(ctx, sh.src, proposal{Change: source.Change{Client: "crm configure"}, edit: merge, leeway: leeway{force, e.doomed, e.brought}})
 }
 
 // clashes are the objects that both this session and somebody else changed.
@@ -198,35 +192,4 @@ func clashes(e *editing, now *clitext.Draft) []string {
 		}
 	}
 	return both
-}
-
-// update changes the CIB past the editor: for the commands of other levels.
-func (sh *Shell) update(ctx context.Context, comment string, edit func(root *cib.Element) (*cib.Element, error)) error {
-	before, after, err := sh.src.Update(ctx, source.Change{Client: "crm " + comment, DryRun: sh.set.dryRun}, edit)
-	switch {
-	case err != nil:
-		return err
-	case sh.set.dryRun:
-		return preview.Write(sh.io.Out, before.Root(), after.Root(), sh.now())
-	}
-	return sh.settle(ctx)
-}
-
-// settle waits, when asked to, until the cluster has nothing more to do.
-func (sh *Shell) settle(ctx context.Context) error {
-	if !sh.set.wait || !sh.src.Live() {
-		return nil
-	}
-	client, err := sh.src.Client()
-	if err != nil {
-		return err
-	}
-	s, err := client.Settle(ctx, 0)
-	switch {
-	case err != nil:
-		return source.Coded(err)
-	case !s.Settled:
-		return exit.Errorf(exit.Timeout, "the cluster is still busy with %s", strings.Join(s.Pending, ", "))
-	}
-	return nil
 }

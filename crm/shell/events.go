@@ -20,14 +20,15 @@ const (
 	newest = 50
 )
 
-// spanFlags choose a stretch of time.
-func spanFlags(fs *pflag.FlagSet, from, to string) {
-	fs.String(from, "", "from this `time` on: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05")
-	fs.String(to, "", "up to this `time`")
-}
+// What the help says of the options that name the ends of a stretch of time.
+const (
+	fromUsage = "from this `time` on: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
+	toUsage   = "up to this `time`"
+)
 
 func eventFlags(fs *pflag.FlagSet) {
-	spanFlags(fs, "since", "until")
+	fs.String("since", "", fromUsage)
+	fs.String("until", "", toUsage)
 	fs.String("around", "", "five minutes before and after this `time`")
 	fs.String("node", "", "only what is about this `node`")
 	fs.String("resource", "", "only what is about this `resource`, or what is in it")

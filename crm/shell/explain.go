@@ -77,6 +77,9 @@ func (c *call) apart(ctx context.Context, root *cib.Element) string {
 func (c *call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
 	file, _ := c.flags.GetString("file")
 	if input, _ := c.flags.GetString("input"); input != "" {
+		if file != "" {
+			return nil, time.Time{}, exit.Errorf(exit.Usage, "two files are named, %s and %s; name one", file, input)
+		}
 		file = input
 	}
 	number, _ := c.flags.GetInt("transition")

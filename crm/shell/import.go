@@ -27,12 +27,12 @@ func importCommands() []*command {
 		"The report on standard error tells for every line of the source whether it was taken over, changed (and how), is not needed, or is not supported (and why). " +
 		"The exit status is 0 when nothing is lost, 113 when some line has no counterpart (0 with crm -F), 65 when the source breaks its own syntax."
 	return []*command{
-		{name: "keepalived", args: "[NODE=]FILE… [-o FILE|--load]", short: "Bring keepalived.conf", min: 1, max: -1, flags: importFlags, run: importWith(importKeepalived),
+		{name: "keepalived", args: "[NODE=]FILE… [-o FILE|--load]", short: "Bring keepalived.conf", min: 1, max: -1, flags: importFlags, harmless: true, run: importWith(importKeepalived),
 			long:    report + "\nGive the files of all directors with their nodes: the priorities become location scores, and other nodes are kept out.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
-		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Bring ldirectord.cf", min: 1, max: 1, flags: importFlags, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
-		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Bring a table that ipvsadm -S saved", min: 1, max: 1, flags: importFlags, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
-		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Bring Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
+		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Bring ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
+		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Bring a table that ipvsadm -S saved", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
+		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Bring Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
 	}
 }
 
@@ -48,6 +48,9 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		output, _ := c.flags.GetString("output")
 		if load && output != "" {
 			return exit.Errorf(exit.Usage, "--load and -o exclude each other: write the file, look at it, then load it with crm -f")
+		}
+		if err := c.noDryRun(); err != nil && output != "" {
+			return err
 		}
 		r, err := read(c)
 		if err != nil {

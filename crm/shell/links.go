@@ -56,6 +56,9 @@ func clusterLink(ctx context.Context, c *call) (none linkAnswer, _ error) {
 		return none, err
 	}
 	if verb != "list" {
+		if err := c.noDryRun(); err != nil {
+			return none, err
+		}
 		report, err := a.ChangeLinks(ctx, cluster.LinkRequest{Addrs: addrs, Remove: verb == "remove"})
 		return linkAnswer{Done: report.Done}, source.Coded(err)
 	}

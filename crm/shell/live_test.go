@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/agents"
 	"systole/crm/api"
@@ -25,6 +26,17 @@ type running struct {
 	doc     string
 	status  api.Status
 	commits int
+	// then is the CIB once the cluster has settled, and old the one in its history.
+	then, old string
+}
+
+func (r *running) Settle(context.Context, time.Duration) (api.Settled, error) {
+	r.doc = r.then
+	return api.Settled{Settled: true}, nil
+}
+
+func (r *running) HistoryShow(context.Context, string) (api.CIBReply, error) {
+	return api.CIBReply{XML: r.old}, nil
 }
 
 func (r *running) Status(context.Context) (api.Status, error) { return r.status, nil }
@@ -94,7 +106,9 @@ func crmAgainst(t *testing.T, h api.Handler, command string) (int, string) {
 	return code, errs
 }
 
+// outputAgainst gives the command what follows its first line as standard input.
 func outputAgainst(t *testing.T, h api.Handler, command string) (status int, stdout, stderr string) {
+	command, input, _ := strings.Cut(command, "\n")
 	socket := filepath.Join(t.TempDir(), "s")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
@@ -104,8 +118,8 @@ func outputAgainst(t *testing.T, h api.Handler, command string) (status int, std
 	go server.Serve(l)
 	defer server.Close()
 	var out, errs bytes.Buffer
-	io := cli.IO{In: bytes.NewReader(nil), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
-		return map[string]string{"SYSTOLE_SOCKET": socket, "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
+	io := cli.IO{In: strings.NewReader(input), Out: &out, Err: &errs, Name: "crm", Env: func(name string) string {
+		return map[string]string{"SYSTOLE_SOCKET": socket, "CIB_shadow_dir": filepath.Dir(socket), "HOME": t.TempDir(), "PATH": os.Getenv("PATH")}[name]
 	}}
 	code := shell.Run(t.Context(), &io, strings.Fields(command))
 	return int(code), out.String(), errs.String()

@@ -23,7 +23,7 @@ func lvsCommands() []*command {
 	return []*command{
 		{name: "list", args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", short: "List this node's IPVS table, connections or time-outs", flags: lvsListFlags, shows: showsBeside(lvsList, lvsTable),
 			long: "The text is ipvsadm's. Names are looked up unless -n is given.", example: "crm lvs list -n\ncrm lvs list -n -c\ncrm lvs list -o json"},
-		{name: "save", args: "[-n]", short: "Print this node's IPVS table as commands for restore", flags: numericFlag, run: lvsSave, example: "crm lvs save -n > table"},
+		{name: "save", args: "[-n]", short: "Print this node's IPVS table as commands for restore", flags: numericFlag, harmless: true, run: lvsSave, example: "crm lvs save -n > table"},
 		{name: "restore", args: "[FILE]", short: "Read IPVS commands from a file or standard input", max: 1, run: lvsRestore, long: "What a director of the cluster looks after comes back as it was configured."},
 		{name: "zero", args: "[tcp|udp|sctp|fwmark SERVICE]", short: "Set counters of this node's IPVS table to 0", max: 2, run: lvsZero, complete: words("tcp", "udp", "sctp", "fwmark"), example: "crm lvs zero\ncrm lvs zero tcp 192.0.2.10:80"},
 		{name: "status", args: "[RESOURCE] [-o json]", short: "Say what the cluster's directors think of their real servers, and why", max: 1, shows: shows(lvsStatus, tellDirectors), complete: theResources,
@@ -37,7 +37,7 @@ func lvsCommands() []*command {
 			long: "Every node is asked for its addresses, settings, routes and modules, and who on its links has the virtual addresses; services are tried from nodes that could be clients. " +
 				"What the site should be is read from the tables of the active directors. Nothing is changed. The exit status is 0 when nothing is wrong and 113 when something is.",
 			example: "crm lvs doctor\ncrm lvs doctor -o json"},
-		{name: "feed", short: "Print what each node is to take, now and after every change (for directors)", run: lvsFeed,
+		{name: "feed", short: "Print what each node is to take, now and after every change (for directors)", harmless: true, run: lvsFeed,
 			long: "A table is lines NODE WEIGHT, where WEIGHT is drain, a number, or - for the configured one; an empty line ends it."},
 		{name: "tell", args: "RESOURCE", min: 1, max: 1, short: "Hand changes of real servers to the cluster's alerts (for directors)", run: lvsTell,
 			long:    "Standard input has one JSON object a line: time, service, server (none for the quorum), up, reason.",
@@ -136,16 +136,18 @@ func tellWeights(c *call, ws []lvs.Weight) error {
 
 // lvsUndrain takes away what drain set, permanent and until the next reboot.
 func lvsUndrain(ctx context.Context, c *call) error {
-	err := c.update(ctx, "lvs undrain", c.without(lvs.AttrDrain, c.args))
+	err := c.unawaited(func() error { return c.update(ctx, "lvs undrain", c.without(lvs.AttrDrain, c.args)) })
 	if err != nil || c.set.dryRun {
 		return err
 	}
-	for _, n := range c.args {
-		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", lvs.AttrDrain, "-D"); err != nil {
-			return err
+	return c.awaiting(ctx, func() error {
+		for _, n := range c.args {
+			if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", lvs.AttrDrain, "-D"); err != nil {
+				return err
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // without edits nodes: they lose a permanent attribute.

@@ -76,14 +76,17 @@ func (c *call) nodesNamed(ctx context.Context) ([]string, error) {
 	return []string{name}, err
 }
 
-// nodeSwitch sets an attribute of nodes.
-func nodeSwitch(comment, name, value string) func(context.Context, *call) error {
+// nodeSwitch sets an attribute of nodes. wanted is what that is to bring about on each.
+func nodeSwitch(comment, name, value string, wanted ...func(node string) aim) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		lifetime := ""
 		if n := len(c.args); n > 0 && (c.args[n-1] == "reboot" || c.args[n-1] == "forever") {
 			lifetime, c.args = c.args[n-1], c.args[:n-1]
 		}
 		if all, _ := c.flags.GetBool("all"); all {
+			if len(c.args) > 0 {
+				return notWithAll(c.args[0])
+			}
 			base, err := c.src.Read(ctx)
 			if err != nil {
 				return err
@@ -94,32 +97,57 @@ func nodeSwitch(comment, name, value string) func(context.Context, *call) error 
 		if err != nil {
 			return err
 		}
+		var aims []aim
+		for _, w := range wanted {
+			aims = append(aims, each(&nodes, w))
+		}
 		if lifetime == "reboot" {
-			for _, n := range nodes {
-				if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", name, "-v", value); err != nil {
-					return err
-				}
-			}
-			return c.settle(ctx)
+			return c.awaiting(ctx, func() error { return c.untilReboot(ctx, nodes, name, value) }, aims...)
 		}
 		return c.update(ctx, comment, func(root *cib.Element) (*cib.Element, error) {
-			for _, name2 := range nodes {
-				n, err := mustBeNode(root, name2)
+			for _, node := range nodes {
+				n, err := mustBeNode(root, node)
 				if err != nil {
 					return nil, err
 				}
 				root = setEverywhere(root, n, name, value, c.now())
 			}
 			return root, nil
-		})
+		}, aims...)
 	}
+}
+
+// notWithAll is the error for a node that is named beside --all.
+func notWithAll(node string) error {
+	return exit.Errorf(exit.Usage, "--all means all nodes; leave out either --all or %s", node)
+}
+
+// untilReboot sets a transient attribute of nodes, or of none if one of them is unknown.
+func (c *call) untilReboot(ctx context.Context, nodes []string, name, value string) error {
+	base, err := c.src.Read(ctx)
+	if err != nil {
+		return err
+	}
+	s := status.Unpack(base.Root(), c.now())
+	for _, n := range nodes {
+		_, err := mustBeNode(base.Root(), n)
+		if _, known := s.Node(n); !known && err != nil { // a remote node need not be configured
+			return err
+		}
+	}
+	for _, n := range nodes {
+		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", n, "-l", "reboot", "-n", name, "-v", value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // nodeRelease ends what [nodeSwitch] began, for a while or for good.
 func nodeRelease(comment, name string) func(context.Context, *call) error {
 	forGood := nodeSwitch(comment, name, "off")
 	return func(ctx context.Context, c *call) error {
-		if err := forGood(ctx, c); err != nil || c.set.dryRun {
+		if err := c.unawaited(func() error { return forGood(ctx, c) }); err != nil || c.set.dryRun {
 			return err
 		}
 		nodes, err := c.nodesNamed(ctx)
@@ -139,7 +167,7 @@ func nodeRelease(comment, name string) func(context.Context, *call) error {
 				return err
 			}
 		}
-		return c.settle(ctx)
+		return c.await(ctx, c.src, base.Root())
 	}
 }
 
@@ -180,7 +208,7 @@ func nodeAttribute(kind ...string) func(context.Context, *call) error {
 		case verb == "delete" && len(c.args) == 3:
 			args = append(args, "--delete")
 		case verb == "show" && len(c.args) == 3:
-			args = append(args, "--query")
+			return c.tool(ctx, "crm_attribute", tools.CrmAttribute, append(args, "--query")...)
 		default:
 			return exit.Errorf(exit.Usage, "write NODE set NAME VALUE, NODE delete NAME, or NODE show NAME")
 		}
@@ -282,8 +310,10 @@ func nodeFence(ctx context.Context, c *call) error {
 	if !c.set.force && c.typed && c.ask("Fencing ends everything on "+c.args[0]+". Go on (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
-	err = c.change(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.args[0], "-n", "terminate", "-v", "true")
-	if err == nil && c.src.Live() {
+	err = c.awaiting(ctx, func() error {
+		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.args[0], "-n", "terminate", "-v", "true")
+	}, fenced(c.args[0]))
+	if err == nil && c.src.Live() && !c.set.wait {
 		c.info("the cluster fences %s now; how it ends: stonith_admin --history %[1]s", c.args[0])
 	}
 	return err
@@ -328,27 +358,42 @@ func nodeClearstate(ctx context.Context, c *call) error {
 			continue
 		}
 		if n.Online {
-			_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceRefresh, Node: n.Name})
-			return source.Coded(err)
+			return c.awaiting(ctx, func() error {
+				_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceRefresh, Node: n.Name})
+				return source.Coded(err)
+			})
 		}
 		if !c.set.force && c.ask("Is "+n.Name+" really down? If it still runs anything, data will be damaged. (y/n) ") != "y" {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
-		return source.Coded(client.ConfirmFence(ctx, n.Name))
+		return c.awaiting(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
 	}
 	return exit.Errorf(exit.NoSuch, "there is no node %q", c.args[0])
 }
 
 // nodeDelete takes a node out of the cluster, or out of a file.
 func nodeDelete(ctx context.Context, c *call) error {
+	base, err := c.src.Read(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range c.args { // none is deleted if one is misspelled; crm -F also removes a name that is not listed
+		if _, err := mustBeNode(base.Root(), name); err != nil && !c.set.force {
+			return err
+		}
+	}
 	for _, name := range c.args {
 		if c.src.Live() {
 			client, err := c.src.Client()
 			if err != nil {
 				return err
 			}
-			if _, err := (cluster.Admin{API: client}).Remove(ctx, cluster.RemoveRequest{Node: name, Force: c.set.force}); err != nil {
+			err = c.awaiting(ctx, func() error {
+				_, err := cluster.Admin{API: client}.Remove(ctx, cluster.RemoveRequest{Node: name, Force: c.set.force})
 				return source.Coded(err)
+			})
+			if err != nil {
+				return err
 			}
 			continue
 		}

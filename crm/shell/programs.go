@@ -23,13 +23,7 @@ func (sh *Shell) tool(ctx context.Context, name string, t cli.Program, args ...s
 
 // change is [Shell.tool] for one that changes something: its consequences are waited for when asked.
 func (sh *Shell) change(ctx context.Context, name string, t cli.Program, args ...string) error {
-	if sh.set.dryRun {
-		return exit.Errorf(exit.Usage, "what this would do cannot be shown beforehand; nothing was done")
-	}
-	if err := sh.tool(ctx, name, t, args...); err != nil {
-		return err
-	}
-	return sh.settle(ctx)
+	return sh.awaiting(ctx, func() error { return sh.tool(ctx, name, t, args...) })
 }
 
 // errTold is the error of a program that has said itself what went wrong.

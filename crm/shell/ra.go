@@ -46,7 +46,9 @@ func tellClasses(c *call, all []agentClass) error {
 func raList(ctx context.Context, c *call) ([]string, error) {
 	provider := ""
 	if len(c.args) > 1 {
-		provider = c.args[1]
+		if provider = c.args[1]; c.args[0] != "ocf" {
+			return nil, exit.Errorf(exit.Usage, "only the class ocf has providers; leave out %q", provider)
+		}
 	}
 	names, err := c.agents.List(ctx, c.args[0], provider)
 	if err != nil {
@@ -56,6 +58,9 @@ func raList(ctx context.Context, c *call) ([]string, error) {
 }
 
 func raProviders(ctx context.Context, c *call) ([]string, error) {
+	if len(c.args) > 1 && c.args[1] != "ocf" {
+		return nil, exit.Errorf(exit.Usage, "only the class ocf has providers; leave out %q", c.args[1])
+	}
 	list := c.agents.Providers(ctx, c.args[0])
 	if len(list) == 0 {
 		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent %q; crm ra list ocf shows what there is", c.args[0])
@@ -118,7 +123,7 @@ func describe(name string, m *resources.Metadata) agentInfo {
 
 // raInfo is an agent's metadata.
 func raInfo(ctx context.Context, c *call) (agentInfo, error) {
-	if d, ok := documents[c.args[0]]; ok {
+	if d, ok := documents[c.args[0]]; ok && len(c.args) == 1 {
 		return describe(string(d), options.Metadata(d)), nil
 	}
 	name := c.args[0]

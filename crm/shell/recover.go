@@ -11,8 +11,8 @@ import (
 	"systole/crm/transport"
 )
 
-// stopped opens this node's store while the daemon does not run.
-func stopped(path string, id cluster.Identity) store.Config {
+// closedStore opens this node's store while the daemon does not run.
+func closedStore(path string, id cluster.Identity) store.Config {
 	return store.Config{
 		Dir: path, Node: id.Node, Incarnation: id.ID,
 		Fabric: transport.Offline(id.Addr), Timing: lease.Default(), Clock: store.Boottime,
@@ -21,7 +21,7 @@ func stopped(path string, id cluster.Identity) store.Config {
 
 // servers are the raft servers the closed store of this node knows.
 func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
-	all, err := store.Configuration(stopped(path, id))
+	all, err := store.Configuration(closedStore(path, id))
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func servers(path string, id cluster.Identity) ([]cluster.Member, error) {
 func rebuild(dir *cluster.Dir) error {
 	file := events.File(dir.EventsPath())
 	recorder := events.NewRecorder(file, slog.New(slog.DiscardHandler))
-	cfg := stopped(dir.StorePath(), dir.Identity())
+	cfg := closedStore(dir.StorePath(), dir.Identity())
 	cfg.Applied = func(a store.Applied) {
 		recorder.See(events.Applied(a))
 		recorder.CatchUp()

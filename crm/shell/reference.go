@@ -30,7 +30,11 @@ func levelReference(b *strings.Builder, level *command) {
 	byName := func(x, y *command) int { return cmp.Compare(x.name, y.name) }
 	slices.SortFunc(commands, byName)
 	slices.SortFunc(levels, byName)
-	fmt.Fprintf(b, "## %s\n\n%s.\n\n| command | does |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.short, "Commands of the first level"))
+	more := ""
+	if level.parent != nil && level.long != "" {
+		more = " " + level.long
+	}
+	fmt.Fprintf(b, "## %s\n\n%s.%s\n\n| command | does |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.short, "Commands of the first level"), more)
 	for _, c := range commands {
 		fmt.Fprintf(b, "| %s | %s |\n", cell("`"+strings.TrimPrefix(c.usage(), "crm ")+"`"), cell(c.described()))
 	}

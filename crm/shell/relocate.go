@@ -2,19 +2,23 @@ package shell
 
 import (
 	"context"
-	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/exit"
+	"systole/crm/status"
 )
 
 // resourceMove and resourceBan make the constraints of crm_resource.
-func resourceMove(ctx context.Context, c *call) error { return relocate(ctx, c, change.Move) }
+func resourceMove(ctx context.Context, c *call) error { return relocate(ctx, c, false) }
 
-func resourceBan(ctx context.Context, c *call) error { return relocate(ctx, c, change.BanFrom) }
+func resourceBan(ctx context.Context, c *call) error { return relocate(ctx, c, true) }
 
-func relocate(ctx context.Context, c *call, move func(*cib.Element, change.Relocation, time.Time) (*cib.Element, change.Relocated, error)) error {
+func relocate(ctx context.Context, c *call, ban bool) error {
+	move := change.Move
+	if ban {
+		move = change.BanFrom
+	}
 	r := change.Relocation{Resource: c.args[0], Force: c.set.force}
 	for _, a := range c.args[1:] {
 		switch {
@@ -25,7 +29,7 @@ func relocate(ctx context.Context, c *call, move func(*cib.Element, change.Reloc
 		case r.Lifetime == "":
 			r.Lifetime = a
 		default:
-			return exit.Errorf(exit.Usage, "unexpected argument %q; write RESOURCE [NODE] [LIFETIME] [force]", a)
+			return c.stray(a)
 		}
 	}
 	var done change.Relocated
@@ -37,8 +41,15 @@ func relocate(ctx context.Context, c *call, move func(*cib.Element, change.Reloc
 			return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", r.Node, didYouMean(r.Node, nodeNames(root)))
 		}
 		next, d, err := move(root, r, c.now())
-		done = d
+		if done = d; exit.Of(err) == exit.Exists && r.Lifetime == "" && change.Moved(root, r.Resource, r.Node) {
+			return root, nil // the same command once more
+		}
 		return next, err
+	}, func(s *status.Status) []string {
+		if missed := keptOff(r.Resource, done.Banned)(s); missed != nil || ban {
+			return missed
+		}
+		return movedTo(r.Resource, r.Node)(s)
 	})
 	if err != nil || c.set.dryRun {
 		return err
@@ -62,23 +73,26 @@ func isLifetime(s string) bool {
 }
 
 func resourceClear(ctx context.Context, c *call) error {
-	cl := change.Cleared{Resource: c.args[0]}
+	node := ""
 	if len(c.args) > 1 {
-		cl.Node = c.args[1]
+		node = c.args[1]
 	}
 	var ids []string
 	err := c.update(ctx, "resource clear", func(root *cib.Element) (*cib.Element, error) {
-		if _, err := mustExist(root, cl.Resource); err != nil {
+		ids = nil
+		if _, err := mustBeNode(root, node); node != "" && err != nil {
 			return nil, err
 		}
-		if cl.Node != "" && change.Node(root, cl.Node) == nil {
-			return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", cl.Node, didYouMean(cl.Node, nodeNames(root)))
+		for _, id := range expanded(root, c.args[:1]) {
+			if _, err := mustExist(root, id); err != nil {
+				return nil, err
+			}
+			next, removed := change.Clear(root, change.Cleared{Resource: id, Node: node})
+			root, ids = next, append(ids, removed...)
 		}
-		var next *cib.Element
-		next, ids = change.Clear(root, cl)
-		return next, nil
+		return root, nil
 	})
-	if err == nil {
+	if err == nil && !c.set.dryRun {
 		for _, id := range ids {
 			c.info("removed constraint %s", id)
 		}

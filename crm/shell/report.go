@@ -9,13 +9,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/exit"
+	"systole/crm/isotime"
 	"systole/crm/report"
 )
 
@@ -24,12 +28,62 @@ const reportSpan = 24 * time.Hour
 
 // reportFlags are the options of crm report.
 func reportFlags(fs *pflag.FlagSet) {
-	spanFlags(fs, "from", "to")
-	fs.StringP("file", "f", "", "write to `FILE` instead of systole-report-DATE.tar.gz here")
+	fs.String("from", "", fromUsage)
+	fs.StringP("to", "t", "", toUsage)
+	fs.String("file", "", "write to `FILE` instead of systole-report-DATE.tar.gz here")
+	fs.StringP("from-or-file", "f", "", "--from if `WORD` is a time, else --file")
+	fs.StringArrayP("nodes", "n", nil, "ask only these `nodes`, separated by blanks")
+	fs.BoolP("single-node", "S", false, "ask only this node")
+}
+
+// endsInClock matches what is meant as a time, even if it cannot be read as one.
+var endsInClock = regexp.MustCompile(`(^|\s)\d+:\d+(:\d+)?$`)
+
+// reportWords gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
+func (c *call) reportWords() error {
+	set := func(name, value string) error {
+		if c.flags.Changed(name) {
+			return exit.Errorf(exit.Usage, "both --%s and %q say the same; leave one out", name, value)
+		}
+		return c.flags.Set(name, value)
+	}
+	if len(c.args) > 0 {
+		if err := set("file", strings.TrimSuffix(c.args[0], ".tar.gz")+".tar.gz"); err != nil {
+			return err
+		}
+	}
+	word, _ := c.flags.GetString("from-or-file")
+	_, err := isotime.ParsePast(word, c.now())
+	switch {
+	case word == "":
+		return nil
+	case c.flags.Changed("file"), !c.flags.Changed("from") && (err == nil || endsInClock.MatchString(word)):
+		return set("from", word)
+	}
+	return set("file", word)
+}
+
+// reportNodes are the nodes to ask.
+func (c *call) reportNodes(st api.Status) (nodes []string, _ error) {
+	for _, n := range st.Nodes {
+		nodes = append(nodes, n.Name)
+	}
+	lists, _ := c.flags.GetStringArray("nodes")
+	named := strings.Fields(strings.Join(lists, " "))
+	if single, _ := c.flags.GetBool("single-node"); single {
+		named = append(named, st.Node)
+	}
+	if unknown := missing(named, nodes); len(unknown) > 0 {
+		return nil, exit.Errorf(exit.NoSuch, "there is no node %q%s", unknown[0], didYouMean(unknown[0], nodes))
+	}
+	return slices.DeleteFunc(nodes, func(n string) bool { return len(named) > 0 && !slices.Contains(named, n) }), nil
 }
 
 // makeReport writes an archive of what all nodes have about a stretch of time.
 func makeReport(ctx context.Context, c *call) error {
+	if err := c.reportWords(); err != nil {
+		return err
+	}
 	from, to, err := c.span("from", "to")
 	if err != nil {
 		return err
@@ -52,9 +106,9 @@ func makeReport(ctx context.Context, c *call) error {
 	if err != nil {
 		return source.Coded(err)
 	}
-	var nodes []string
-	for _, n := range st.Nodes {
-		nodes = append(nodes, n.Name)
+	nodes, err := c.reportNodes(st)
+	if err != nil {
+		return err
 	}
 	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
@@ -118,7 +172,7 @@ func CrmReport(ctx context.Context, stdio *cli.IO, args []string) int {
 		do = append(do, "--to", *to)
 	}
 	if dest := fs.Arg(0); dest != "" {
-		do = append(do, "--file", strings.TrimSuffix(dest, ".tar.gz")+".tar.gz")
+		do = append(do, "--", dest)
 	}
 	return Run(ctx, stdio, do)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -15,165 +14,65 @@ import (
 	"systole/crm/cli/verify"
 	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/model"
+	"systole/crm/score"
 	"systole/crm/status"
 	"systole/crm/tools"
 )
 
-// runningOn are the nodes a resource is active on.
-func runningOn(root *cib.Element, id string, now time.Time) []string {
-	return change.RunningOn(status.Unpack(root, now), id)
-}
-
-// mustExist refuses resources that are not configured, naming the nearest.
-func mustExist(root *cib.Element, id string) (*cib.Element, error) {
-	if e, _ := change.Resource(root, id); e != nil {
-		return e, nil
-	}
-	return nil, exit.Errorf(exit.NoSuch, "there is no resource %q%s", id, didYouMean(id, resourceIDs(root)))
-}
-
-// setMeta sets a meta attribute of resources; of containers, members lose
-// theirs, which would outweigh it.
-func setMeta(comment, name, value string, rivals ...string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		return c.update(ctx, comment, func(root *cib.Element) (*cib.Element, error) {
-			for _, id := range c.args {
-				var err error
-				if root, err = withMeta(root, id, name, value, rivals, c.now()); err != nil {
-					return nil, err
-				}
-			}
-			return root, nil
-		})
-	}
-}
-
-func withMeta(root *cib.Element, id, name, value string, rivals []string, now time.Time) (*cib.Element, error) {
-	e, err := mustExist(root, id)
-	if err != nil {
-		return nil, err
-	}
-	if _, in := change.Resource(root, id); in != nil && (in.Name() == "clone" || in.Name() == "master") {
-		e = in // the instances of a clone have no will of their own
-	}
-	owner := e.ID()
-	for _, p := range change.Primitives(e) {
-		if p.ID() != owner {
-			root = dropMeta(root, p.ID(), name)
-		}
-	}
-	if e.Name() == "clone" || e.Name() == "master" {
-		for _, c := range e.Children() {
-			if c.Name() == "group" {
-				root = dropMeta(root, c.ID(), name)
-			}
-		}
-	}
-	for _, r := range rivals {
-		root = dropMeta(root, owner, r)
-	}
-	v := effective.Read(root, now)
-	for _, r := range v.Resources() {
-		if r.ID != owner && !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == owner }) {
-			continue
-		}
-		// A member may still have a value from its template or an id-ref, which only a value of its own overrides.
-		if _, pair := v.Origin(r.Source, "meta_attributes", name, nil); r.ID != owner && (pair == nil || v.Meta(r)[name] == value) {
-			continue
-		}
-		e, _ = change.Resource(root, r.ID)
-		at := change.ResourceAttr("meta_attributes", r.ID, name)
-		for set := range e.Each("meta_attributes") { // an existing set, if it holds always
-			if set.Child("rule") == nil && set.ID() != "" {
-				at.Default = set.ID()
-				break
-			}
-		}
-		changed, _, _ := change.Set(e, at.Aim(v, e, nil), value)
-		root = change.With(root, e, changed)
-	}
-	return root, nil
-}
-
-// dropMeta takes a meta attribute of a resource away.
-func dropMeta(root *cib.Element, id, name string) *cib.Element {
-	e, _ := change.Resource(root, id)
-	for {
-		changed, _, ok := change.Delete(e, change.Attr{Tag: "meta_attributes", Name: name})
-		if !ok {
-			return root
-		}
-		root = change.With(root, e, changed)
-		e = changed
-	}
-}
-
-// promote and demote set the role of a promotable clone.
-func setRole(comment, role string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		return c.update(ctx, comment, func(root *cib.Element) (*cib.Element, error) {
-			e, err := mustExist(root, c.args[0])
-			if err != nil {
-				return nil, err
-			}
-			v := effective.Read(root, c.now())
-			r, ok := v.Resource(e.ID())
-			if ok {
-				r, _ = v.Resource(r.Outermost().ID)
-			}
-			if !ok || r.Kind != model.Clone || !effective.ReadClone(r.Resource, v.Meta(r), 0).Promotable {
-				return nil, exit.Errorf(exit.Usage, "%s is not promotable; only a clone with promotable=true has roles", c.args[0])
-			}
-			return withMeta(root, r.ID, "target-role", role, nil, c.now())
-		})
-	}
-}
-
-func resourceMaintenance(ctx context.Context, c *call) error {
-	value := "true"
-	if len(c.args) == 2 {
-		on, ok := onOff(c.args[1])
-		if !ok {
-			return exit.Errorf(exit.Usage, "write on or off after the resource")
-		}
-		value = fmt.Sprint(on)
-	}
-	c.args = c.args[:1]
-	return setMeta("resource maintenance", "maintenance", value, "is-managed")(ctx, c)
-}
-
-// onOff reads a switch.
-func onOff(s string) (on, ok bool) {
-	switch strings.ToLower(s) {
-	case "on", "true", "yes", "1", "y":
-		return true, true
-	case "off", "false", "no", "0", "n":
-		return false, true
-	}
-	return false, false
-}
-
-// resourceTool runs crm_resource with the resource and node of the arguments.
+// resourceTool runs crm_resource for the resources and the node that the arguments name.
 func resourceTool(option string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
-		args := []string{option}
-		rest := slices.DeleteFunc(slices.Clone(c.args), func(a string) bool { return a == "force" })
-		if len(rest) < len(c.args) || c.set.force {
-			args = append(args, "--force")
-		}
-		names := append(slices.Clone(rest), "", "")
-		if err := c.known(ctx, names[0], names[1]); err != nil {
+		_, do, err := c.forEach(ctx, c.args, option)
+		if err != nil {
 			return err
 		}
-		if len(rest) > 0 {
-			args = append(args, "--resource", rest[0])
-		}
-		if len(rest) > 1 {
-			args = append(args, "--node", rest[1])
-		}
-		return c.change(ctx, "crm_resource", tools.CrmResource, args...)
+		return do()
 	}
+}
+
+// resourceForget is cleanup and refresh.
+func resourceForget(option string) func(context.Context, *call) error {
+	return func(ctx context.Context, c *call) error {
+		options := []string{option}
+		rest := missing(c.args, []string{"force"})
+		if len(rest) < len(c.args) || c.set.force {
+			options = append(options, "--force")
+		}
+		if len(rest) > 2 {
+			return c.stray(rest[2])
+		}
+		ids, do, err := c.forEach(ctx, rest, options...)
+		if err != nil {
+			return err
+		}
+		return c.awaiting(ctx, do, each(&ids, mended))
+	}
+}
+
+// forEach checks the words [RESOURCE [NODE]]. do runs crm_resource for each of the ids; the id "" stands for all resources.
+func (c *call) forEach(ctx context.Context, words []string, options ...string) (ids []string, do func() error, err error) {
+	words = append(slices.Clone(words), "", "")
+	if ids, err = c.resourcesNamed(ctx, words[:1]); err != nil {
+		return nil, nil, err
+	}
+	if err := c.known(ctx, ids[0], words[1]); err != nil {
+		return nil, nil, err
+	}
+	if words[1] != "" {
+		options = append(options, "--node", words[1])
+	}
+	return ids, func() error {
+		for _, id := range ids {
+			args := slices.Clone(options)
+			if id != "" {
+				args = append(args, "--resource", id)
+			}
+			if err := c.tool(ctx, "crm_resource", tools.CrmResource, args...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil
 }
 
 // resourceStatus lists resources, or says where some are.
@@ -185,13 +84,13 @@ func resourceStatus(ctx context.Context, c *call) error {
 }
 
 func resourceLocate(ctx context.Context, c *call) error {
-	ids := c.args
-	if len(ids) == 0 {
-		base, err := c.src.ReadLocal(ctx)
-		if err != nil {
-			return err
-		}
-		for _, e := range base.Section("resources").Children() {
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return err
+	}
+	ids := expanded(base.Root(), c.args)
+	if section := base.Section("resources"); len(ids) == 0 && section != nil {
+		for _, e := range section.Children() {
 			if cib.IsResource(e.Name()) {
 				ids = append(ids, e.ID())
 			}
@@ -209,6 +108,9 @@ func resourceLocate(ctx context.Context, c *call) error {
 func resourceAttribute(kind ...string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		rsc, verb, name := c.args[0], c.args[1], c.args[2]
+		if err := c.known(ctx, rsc, ""); err != nil {
+			return err
+		}
 		args := append(slices.Clone(kind), "--resource", rsc)
 		switch {
 		case verb == "set" && len(c.args) == 4:
@@ -220,7 +122,7 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 		case verb == "delete" && len(c.args) == 3:
 			args = append(args, "--delete-parameter", name)
 		case verb == "show" && len(c.args) == 3:
-			args = append(args, "--get-parameter", name)
+			return c.tool(ctx, "crm_resource", tools.CrmResource, append(args, "--get-parameter", name)...)
 		default:
 			return exit.Errorf(exit.Usage, "write RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
 		}
@@ -261,14 +163,21 @@ func (c *call) known(ctx context.Context, rsc, node string) error {
 		return exit.Errorf(exit.NoSuch, "there is no node %q%s", node, didYouMean(node, nodeNames(base.Root())))
 	}
 	if rsc != "" && change.FindResource(s, rsc) == nil {
-		return exit.Errorf(exit.NoSuch, "there is no resource %q%s", rsc, didYouMean(rsc, resourceIDs(base.Root())))
+		return noResource(base.Root(), rsc)
 	}
 	return nil
 }
 
-// resourceSecret is secret.
+var secretVerbs = []string{"set", "get", "check", "stash", "unstash", "delete", "sync"}
+
+// resourceSecret is secret. The verb may stand before or after the resource, and crmsh says show for get.
 func resourceSecret(ctx context.Context, c *call) error {
-	return c.tool(ctx, "cibsecret", tools.Cibsecret, tools.SecretArgs(c.args)...)
+	args := slices.Clone(c.args)
+	if at := slices.Index(args, "show"); len(args) == 3 && (at == 0 || at == 1) && !slices.Contains(secretVerbs, args[1-at]) {
+		args[at] = "get"
+	}
+	args = tools.SecretArgs(args)
+	return c.awaiting(ctx, func() error { return c.tool(ctx, "cibsecret", tools.Cibsecret, args...) })
 }
 
 // resourceFailcount is failcount show, set and delete.
@@ -283,13 +192,16 @@ func resourceFailcount(ctx context.Context, c *call) error {
 	case verb == "delete" && len(c.args) == 3:
 		return c.change(ctx, "crm_failcount", tools.CrmFailcount, "-D", "-r", rsc, "-N", node)
 	case verb == "set" && len(c.args) >= 4:
-		return c.setFailcount(ctx, rsc, node, c.args[3], c.args[4:])
+		return c.awaiting(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.args[3], c.args[4:]) })
 	}
 	return exit.Errorf(exit.Usage, "write RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
 }
 
 // setFailcount writes the fail count of the operation that has one, or of the one named.
 func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []string) error {
+	if count, err := score.Parse(value); err != nil || count < 0 {
+		return exit.Errorf(exit.Usage, "%q is not a fail count; write a number from 0 up, or INFINITY", value)
+	}
 	client, err := c.src.Client()
 	if err != nil {
 		return err
@@ -318,6 +230,8 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 		name = fmt.Sprintf("%s%s_%d", prefix, op[0], ms)
 	case len(found) == 1:
 		name = found[0]
+	case len(found) == 0 && value == "0":
+		return nil
 	case len(found) == 0:
 		return exit.Errorf(exit.NoSuch, "%s has no fail count on %s; name the operation: failcount %s set %s %s monitor 10", rsc, node, rsc, node, value)
 	default:
@@ -328,12 +242,23 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 
 // resourceRestart stops resources and starts them again.
 func resourceRestart(ctx context.Context, c *call) error {
-	for _, id := range c.args {
-		if err := c.tool(ctx, "crm_resource", tools.CrmResource, "--restart", "--resource", id); err != nil {
+	ids, err := c.resourcesNamed(ctx, c.args)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids { // none is restarted if one is misspelled
+		if err := c.known(ctx, id, ""); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.awaiting(ctx, func() error {
+		for _, id := range ids {
+			if err := c.tool(ctx, "crm_resource", tools.CrmResource, "--restart", "--resource", id); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, each(&ids, func(id string) aim { return movedTo(id, "") }))
 }
 
 func resourceScores(ctx context.Context, c *call) error {
@@ -342,13 +267,4 @@ func resourceScores(ctx context.Context, c *call) error {
 		return err
 	}
 	return c.simulate(ctx, base.String(), []string{"-x", "-", "-s", "-U"})
-}
-
-// maintenanceMode sets the property that keeps the cluster off everything.
-func maintenanceMode(value string) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		return c.update(ctx, "maintenance", func(root *cib.Element) (*cib.Element, error) {
-			return change.SetProperty(root, "maintenance-mode", value, c.now()), nil
-		})
-	}
 }

@@ -19,10 +19,14 @@ func (c *call) selected(ctx context.Context, selection []string) (e *editing, id
 	if e, err = c.editing(ctx); err != nil {
 		return nil, nil, "", err
 	}
-	if ids, err = e.draft.Select(selection, e.from); err != nil {
+	terms := selection
+	if len(terms) > 0 && terms[0] == "xml" {
+		terms = terms[1:]
+	}
+	if ids, err = e.draft.Select(terms, e.from); err != nil {
 		return nil, nil, "", exit.With(exit.NoSuch, err)
 	}
-	text, err = e.draft.Show(selection, e.from, clitext.ShowOptions{})
+	text, err = e.draft.Show(selection, e.from, clitext.ShowOptions{Root: e.base.Root()})
 	return e, ids, text, err
 }
 

@@ -74,7 +74,7 @@ func (sh *Shell) find(from *command, words []string) (target *command, skip int,
 		}
 		next, err := target.child(words[skip])
 		if err != nil && skip == 0 && target.parent != nil {
-			if up, upErr := sh.root.child(words[skip]); upErr == nil && (up.isLevel() || up.name == "quit") {
+			if up, upErr := sh.root.child(words[skip]); upErr == nil && target.instead(words[skip]) == nil && (up.isLevel() || up.name == "quit") {
 				next, err = up, nil // a level's name works from anywhere
 			}
 		}
@@ -88,7 +88,7 @@ func (sh *Shell) find(from *command, words []string) (target *command, skip int,
 
 // helpCommand is `help` in a level.
 func (sh *Shell) helpCommand(level *command) *command {
-	return &command{name: "help", parent: level, max: -1, raw: true, run: func(ctx context.Context, c *call) error {
+	return &command{name: "help", parent: level, max: -1, raw: true, harmless: true, run: func(ctx context.Context, c *call) error {
 		if len(c.args) == 0 {
 			return sh.help(level)
 		}
@@ -110,9 +110,15 @@ func (c *command) inside(level string) bool {
 	return false
 }
 
+// moveArguments says how many arguments the words of [Shell.moves] take.
+var moveArguments = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end": 0, "..": 0, "cd": 1, "ls": 1}
+
 // moves handles the words that walk through levels.
 func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err error) {
 	var to *command
+	if most, is := moveArguments[words[0]]; is && len(words) > most+1 {
+		return true, exit.Errorf(exit.Usage, "unexpected argument %q after %s", words[most+1], words[0])
+	}
 	switch words[0] {
 	case "quit", "exit", "bye":
 		if err := sh.leave(ctx, sh.root); err != nil {
@@ -131,7 +137,10 @@ func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err erro
 			return true, err
 		}
 	case "ls":
-		sh.io.Println(strings.Join(sh.here.visible(), "  "))
+		if to, err = sh.walk(strings.Join(words[1:], "")); err != nil {
+			return true, err
+		}
+		sh.io.Println(strings.Join(to.visible(), "  "))
 		return true, nil
 	default:
 		return false, nil
@@ -195,11 +204,11 @@ func (sh *Shell) leave(ctx context.Context, to *command) error {
 			return errors.New("still in configure; commit, or refresh to drop the changes")
 		}
 	}
-	if err := sh.commit(ctx, sh.set.force); err != nil {
-		return err
+	err := sh.commit(ctx, sh.set.force)
+	if err == nil || !sh.here.inside("configure") { // else the next command, in any level, would commit what was refused
+		sh.edit = nil
 	}
-	sh.edit = nil
-	return nil
+	return err
 }
 
 // levelOf tells whether the words lead to a level and no further.

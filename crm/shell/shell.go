@@ -79,6 +79,13 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 		}
 		return nil, exit.With(exit.Usage, fmt.Errorf("%w; crm --help lists the options", err))
 	}
+	display, _ := fs.GetString("display")
+	switch {
+	case len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0:
+		return nil, exit.Errorf(exit.Usage, "--display %s: crm prints only plain text; leave the option out", display)
+	case sh.set.cibFile != "" && sh.set.socket != "":
+		return nil, exit.Errorf(exit.Usage, "--cib-file and --socket exclude each other: name the file or the running cluster")
+	}
 	return fs.Args(), nil
 }
 
@@ -89,13 +96,13 @@ func globalFlags(s *settings) *pflag.FlagSet {
 	fs.Usage = func() {}
 	s.sorted = true
 	fs.BoolVarP(&s.force, "force", "F", false, "go on where crm would refuse or ask")
-	fs.BoolVarP(&s.wait, "wait", "w", false, "wait until the cluster has nothing more to do")
+	fs.BoolVarP(&s.wait, "wait", "w", false, "wait until the cluster has nothing more to do; status 113 if what was asked for did not come about")
 	fs.StringVarP(&s.file, "file", "f", "", "read commands from `FILE`, - for standard input")
 	fs.StringVarP(&s.shadow, "cib", "c", "", "work on the shadow CIB `NAME`")
 	fs.StringVar(&s.cibFile, "cib-file", "", "work on the CIB in `FILE` (or set CIB_file)")
 	fs.StringVar(&s.socket, "socket", "", "the daemon's socket (or set SYSTOLE_SOCKET)")
 	fs.BoolVar(&s.dryRun, "dry-run", false, "commit nothing, show what the cluster would do")
-	fs.StringP("display", "D", "", "plain, color or uppercase; color is used on terminals only")
+	fs.StringP("display", "D", "", "plain or color, accepted for crmsh's sake: the text is always plain")
 	fs.BoolVar(&s.version, "version", false, "print the version")
 	fs.BoolP("regression-tests", "R", false, "accepted for crmsh's sake")
 	fs.BoolP("debug", "d", false, "accepted for crmsh's sake")
@@ -156,6 +163,9 @@ func (sh *Shell) single(ctx context.Context, args []string) error {
 	if level, ok := sh.levelOf(args); ok {
 		sh.here = level
 		return sh.session(ctx)
+	}
+	if sh.set.file != "" {
+		return exit.Errorf(exit.Usage, "the commands are in %s, so only a level may follow; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
 	}
 	return sh.run(ctx, clitext.FromArgs(args))
 }

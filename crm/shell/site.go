@@ -18,6 +18,9 @@ func siteTicket(ctx context.Context, c *call) error {
 		return exit.Errorf(exit.Usage, "%q is not a command for tickets; use grant, revoke, standby, activate, show, time or delete", verb)
 	}
 	args = append([]string{"-t", ticket}, args...)
+	if verb == "show" || verb == "time" {
+		return c.tool(ctx, "crm_ticket", tools.CrmTicket, args...)
+	}
 	if c.set.force {
 		args = append(args, "--force")
 	}

@@ -9,7 +9,6 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
-	"systole/crm/exit"
 	"systole/crm/tools/mon"
 )
 
@@ -69,13 +68,19 @@ func withoutQuorum(root *cib.Element) bool { return root.Get("have-quorum") == "
 
 // verifyCluster checks the configuration the cluster has.
 func verifyCluster(ctx context.Context, c *call) error {
+	if len(c.args) > 0 && c.args[0] != "scores" {
+		return c.stray(c.args[0])
+	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
 		return err
 	}
 	found := verify.Check(ctx, base.Root(), c.agents)
 	c.warnings(found)
-	return verify.Error(found)
+	if err := verify.Error(found); err != nil || len(c.args) == 0 {
+		return err
+	}
+	return resourceScores(ctx, c)
 }
 
 // simulateLive shows what the cluster would do now.
@@ -89,47 +94,4 @@ func simulateLive(ctx context.Context, c *call) error {
 		args = append(args, "-S")
 	}
 	return c.simulate(ctx, base.String(), args)
-}
-
-// setOption changes a preference for the rest of the session.
-func setOption(ctx context.Context, c *call) error {
-	on, ok := true, true
-	if len(c.args) > 1 {
-		on, ok = onOff(c.args[1])
-	}
-	name := c.args[0]
-	switch {
-	case name == "sort-elements" || name == "sort_elements":
-		if !ok {
-			return exit.Errorf(exit.Usage, "write yes or no after %s", name)
-		}
-		c.set.sorted = on
-	case name == "wait":
-		if !ok {
-			return exit.Errorf(exit.Usage, "write yes or no after %s", name)
-		}
-		c.set.wait = on
-	case name == "force":
-		c.set.force = on
-	case c.here.name == "options" || len(c.args) > 0:
-		// crmsh's other preferences (colours, pager, skill level…) have no meaning here.
-	}
-	return nil
-}
-
-// preferences are what options changes for a session.
-type preferences struct {
-	Force  bool `json:"force"`
-	Sorted bool `json:"sort_elements"`
-	Wait   bool `json:"wait"`
-}
-
-func showOptions(ctx context.Context, c *call) (preferences, error) {
-	return preferences{c.set.force, c.set.sorted, c.set.wait}, nil
-}
-
-func tellOptions(c *call, p preferences) error {
-	yes := map[bool]string{true: "yes", false: "no"}
-	c.io.Printf("force %s\nsort-elements %s\nwait %s\n", yes[p.Force], yes[p.Sorted], yes[p.Wait])
-	return nil
 }

@@ -52,7 +52,7 @@ func templateCommand(t *template.Template) *command {
 	}
 	c := &command{
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
-		flags: templateFlags, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
+		flags: templateFlags, harmless: true, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
 		long: "Asks for the variables that are not given, on a terminal; else they have their defaults (crm template show " + t.Name + "). " +
 			"Nothing is written that does not verify in a cluster of those nodes. Load it by crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,

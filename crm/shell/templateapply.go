@@ -248,8 +248,11 @@ func carryOut(ctx context.Context, step template.Step) error {
 // load commits the configuration and waits until the site runs.
 func (s *setup) load(ctx context.Context, site template.Site) error {
 	s.io.Println("Loading the configuration, and waiting for the site to start.")
-	sh := &Shell{io: s.io, src: s.src, agents: s.agents, root: s.root, here: s.root, now: s.now, set: settings{wait: true}}
+	sh := &Shell{io: s.io, src: s.src, agents: s.agents, root: s.root, here: s.root, now: s.now}
 	if err := sh.batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
+		return err
+	}
+	if err := idle(ctx, s.src); err != nil {
 		return err
 	}
 	if err := s.running(ctx, site); err != nil {

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -9,57 +10,37 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/effective"
 	"systole/crm/exit"
-	"systole/crm/model"
 )
 
-// resourceTrace has an agent's operations write traces, or ends that.
-func resourceTrace(on bool) func(context.Context, *call) error {
-	return func(ctx context.Context, c *call) error {
-		op, interval, dir := "", "", ""
-		for i, a := range c.args[1:] {
-			switch i {
-			case 0:
-				op = a
-			case 1:
-				interval = a
-			case 2:
-				dir = a
-			}
-		}
-		if op == "probe" {
-			op, interval = "monitor", "0"
-		}
-		if actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}; op != "" && !slices.Contains(actions, op) {
-			return exit.Errorf(exit.Usage, "%q is not an operation of an agent%s", op, didYouMean(op, actions))
-		}
-		if _, ok := effective.Millis(interval); interval != "" && !ok {
-			return exit.Errorf(exit.Usage, "%q is not an interval; write 10s, or 10", interval)
-		}
-		var mute []string // resources whose agents write no traces
-		err := c.update(ctx, "resource trace", func(root *cib.Element) (*cib.Element, error) {
-			mute = nil
-			e, err := mustExist(root, c.args[0])
-			if err != nil {
-				return nil, err
-			}
-			v := effective.Read(root, c.now())
-			for _, p := range change.Primitives(e) {
-				r, ok := v.Resource(p.ID())
-				if !ok {
-					continue
-				}
-				root = change.With(root, p, traced(v, p, r.Ops, op, interval, dir, on))
-				if r.Class != "ocf" || r.Provider == "systole" {
-					mute = append(mute, p.ID())
-				}
-			}
-			return root, nil
-		})
-		if err == nil && on && len(mute) > 0 {
-			c.warn("%s: only shell agents write traces; journalctl -u systoled has what this one says", strings.Join(mute, ", "))
-		}
-		return err
+// tracing is what trace and untrace are about. What is not named is "".
+type tracing struct{ op, interval, dir string }
+
+// tracingOf reads [OP [INTERVAL] [DIR]].
+func tracingOf(words []string) (t tracing, _ error) {
+	if n := len(words); n == 3 || n == 2 && strings.HasPrefix(words[1], "/") {
+		t.dir, words = words[n-1], words[:n-1]
 	}
+	words = append(slices.Clone(words), "", "")
+	if t.op, t.interval = words[0], words[1]; t.op == "probe" {
+		t.op, t.interval = "monitor", cmp.Or(t.interval, "0")
+	}
+	if actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}; t.op != "" && !slices.Contains(actions, t.op) {
+		return t, exit.Errorf(exit.Usage, "%q is not an operation of an agent%s", t.op, didYouMean(t.op, actions))
+	}
+	if _, ok := effective.Millis(t.interval); t.interval != "" && !ok {
+		return t, exit.Errorf(exit.Usage, "%q is not an interval; write 10s, or 10", t.interval)
+	}
+	return t, nil
+}
+
+// covers says whether an operation is meant.
+func (t tracing) covers(op *cib.Element) bool {
+	return op.Name() == "op" && op.Get("id-ref") == "" && (t.op == "" || op.Get("name") == t.op) && (t.interval == "" || sameInterval(op.Get("interval"), t.interval))
+}
+
+// recurs says whether only recurring operations are meant. Those run only if they are configured.
+func (t tracing) recurs() bool {
+	return t.interval == "" && t.op == "monitor" || t.interval != "" && !sameInterval(t.interval, "0")
 }
 
 // sameInterval compares times: 10, 10s and 10000ms are one interval.
@@ -69,67 +50,156 @@ func sameInterval(a, b string) bool {
 	return ok1 && ok2 && x == y
 }
 
-// traced sets or takes away the trace parameters of operations. inForce are all operations of the primitive. One that it shares
-// with others, by a template or an id-ref, is copied first, so that it keeps its settings and the others are not traced.
-func traced(v *effective.View, p *cib.Element, inForce []model.Op, op, interval, dir string, on bool) *cib.Element {
-	ops := p.Child("operations")
-	if ops == nil {
-		if !on {
-			return p
+// resourceTrace has an agent's operations write traces.
+func resourceTrace(ctx context.Context, c *call) error {
+	t, err := tracingOf(c.args[1:])
+	if err != nil {
+		return err
+	}
+	ids, after, err := c.changeEach(ctx, c.args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
+		e, err := mustExist(root, id)
+		if err != nil {
+			return nil, err
 		}
+		v, found := effective.Read(root, c.now()), false
+		for _, p := range change.Primitives(e) {
+			if r, ok := v.Resource(p.ID()); ok {
+				if ops := t.operations(v, r, p, root); slices.ContainsFunc(ops.Children(), t.covers) {
+					root, found = change.With(root, p, withOperations(p, t.traced(v, ops))), true
+				}
+			}
+		}
+		if !found {
+			return nil, exit.Errorf(exit.NoSuch, "%s has no operation %s; crm configure show %[1]s lists them, and probe traces the first monitor", id, strings.TrimSpace(t.op+" "+t.interval))
+		}
+		return root, nil
+	}, nil)
+	if err == nil {
+		c.warnOfMuteAgents(after, ids)
+	}
+	return err
+}
+
+// warnOfMuteAgents names the primitives in resources whose agents write no traces.
+func (c *call) warnOfMuteAgents(root *cib.Element, ids []string) {
+	var mute []string
+	v := effective.Read(root, c.now())
+	for _, id := range ids {
+		e, _ := change.Resource(root, id)
+		for _, p := range change.Primitives(e) {
+			if r, ok := v.Resource(p.ID()); ok && (r.Class != "ocf" || r.Provider == "systole") {
+				mute = append(mute, p.ID())
+			}
+		}
+	}
+	if len(mute) > 0 {
+		c.warn("%s: only shell agents write traces; journalctl -u systoled has what this one says", strings.Join(mute, ", "))
+	}
+}
+
+// operations returns the operations of the primitive p, with an entry of its own for each that is to be traced. One that it shares
+// with others, by a template or an id-ref, is copied, so that it keeps its settings and the others are not traced.
+func (t tracing) operations(v *effective.View, r effective.Resource, p, root *cib.Element) *cib.Element {
+	ops := cmp.Or(p.Child("operations"), cib.New("operations"))
+	borrowed := ops.Get("id-ref") != ""
+	if borrowed {
 		ops = cib.New("operations")
-		p = p.Append(ops)
 	}
-	list := slices.Clone(ops.Children())
-	wanted := []string{op}
-	if op == "" {
-		wanted = []string{"start", "stop"}
-	}
-	for _, shared := range inForce {
-		own := slices.ContainsFunc(list, func(o *cib.Element) bool { return o.ID() == shared.ID })
-		if !on || own || ops.Get("id-ref") == "" && op != "" && shared.Name != op {
+	add := func(op *cib.Element) { ops = ops.Append(change.WithFreeIDs(op, root.Child("configuration"), ops)) }
+	for _, shared := range r.Ops {
+		if ops.Find(shared.ID) != nil || !borrowed && !t.covers(shared.Source) {
 			continue
 		}
-		list = slices.DeleteFunc(list, func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID })
-		list = append(list, copied(shared.Source, p.ID()+"-"))
+		if at := ops.IndexFunc(func(o *cib.Element) bool { return o.Get("id-ref") == shared.ID }); at >= 0 {
+			ops = ops.RemoveChild(at)
+		}
+		add(copied(shared.Source, r.ID+"-"))
+	}
+	wanted := []string{t.op}
+	if t.op == "" {
+		wanted = []string{"start", "stop"}
+		if clone, _ := v.Cloned(r); clone.Promotable {
+			wanted = append(wanted, "promote", "demote")
+		}
 	}
 	for _, name := range wanted {
-		has := slices.ContainsFunc(list, func(o *cib.Element) bool {
-			return o.Get("name") == name && (interval == "" || sameInterval(o.Get("interval"), interval))
-		})
-		if on && !has {
-			at := interval
-			if at == "" {
-				at = "0"
-			}
-			list = append(list, cib.New("op", "id", p.ID()+"-"+name+"-"+at, "name", name, "interval", at))
+		if !t.recurs() && ops.IndexFunc(tracing{op: name, interval: t.interval}.covers) < 0 {
+			add(cib.New("op", "id", r.ID+"-"+name+"-0", "name", name, "interval", "0"))
 		}
 	}
-	for i, o := range list {
-		if o.Get("id-ref") != "" || op != "" && o.Get("name") != op || interval != "" && !sameInterval(o.Get("interval"), interval) {
-			continue
-		}
-		at := change.Attr{Tag: "instance_attributes", Default: o.ID() + "-instance_attributes"}
-		for name, value := range map[string]string{"trace_ra": "1", "trace_dir": dir} {
-			at.Name = name
-			if on && value != "" {
-				o, _, _ = change.Set(o, at.Aim(v, o, nil), value)
-			} else if !on {
-				o, _, _ = change.Delete(o, at)
+	return ops
+}
+
+// traced gives the operations that are meant the parameters for tracing.
+func (t tracing) traced(v *effective.View, ops *cib.Element) *cib.Element {
+	for i, op := range ops.Children() {
+		for _, p := range []pair{{"trace_ra", "1"}, {"trace_dir", t.dir}} {
+			if t.covers(op) && p.Value != "" {
+				at := change.Attr{Tag: "instance_attributes", Name: p.Name, Default: op.ID() + "-instance_attributes"}
+				op, _, _ = change.Set(op, at.Aim(v, op, nil), p.Value)
 			}
 		}
-		if set := o.Child("instance_attributes"); !on && set != nil && len(set.Children()) == 0 {
-			o = o.WithChildren(slices.DeleteFunc(slices.Clone(o.Children()), func(c *cib.Element) bool { return c == set })...)
+		ops = ops.ReplaceChild(i, op)
+	}
+	return ops
+}
+
+// resourceUntrace ends tracing.
+func resourceUntrace(ctx context.Context, c *call) error {
+	t, err := tracingOf(c.args[1:])
+	if err != nil {
+		return err
+	}
+	if t.dir != "" {
+		return c.stray(t.dir)
+	}
+	_, _, err = c.changeEach(ctx, c.args[:1], func(root *cib.Element, id string) (*cib.Element, error) {
+		e, err := mustExist(root, id)
+		if err != nil {
+			return nil, err
 		}
-		list[i] = o
+		for _, p := range change.Primitives(e) {
+			if ops := p.Child("operations"); ops != nil {
+				root = change.With(root, p, withOperations(p, t.untraced(ops)))
+			}
+		}
+		return root, nil
+	}, nil)
+	return err
+}
+
+// untraced takes the parameters for tracing away, and with them the sets and operations that were there only for them.
+func (t tracing) untraced(ops *cib.Element) *cib.Element {
+	for i, op := range slices.Backward(ops.Children()) {
+		bare := op
+		for _, name := range []string{"trace_ra", "trace_dir"} {
+			if changed, f, ok := change.Delete(bare, change.Attr{Tag: "instance_attributes", Name: name}); ok && len(f.Set.Children()) == 1 {
+				bare = bare.RemoveChild(slices.Index(bare.Children(), f.Set))
+			} else {
+				bare = changed
+			}
+		}
+		switch {
+		case bare == op || !t.covers(op):
+		case len(bare.Children()) == 0 && len(bare.AttrList()) == 3 && sameInterval(bare.Get("interval"), "0"): // id, name and interval
+			ops = ops.RemoveChild(i)
+		default:
+			ops = ops.ReplaceChild(i, bare)
+		}
 	}
-	children := slices.Clone(p.Children())
-	i := slices.Index(children, ops)
-	if on && ops.Get("id-ref") != "" {
-		ops = cib.New("operations")
+	return ops
+}
+
+// withOperations returns a primitive with other operations; without the element if that has lost all that it had.
+func withOperations(p, ops *cib.Element) *cib.Element {
+	switch at := slices.Index(p.Children(), p.Child("operations")); {
+	case at < 0:
+		return p.Append(ops)
+	case ops != p.Children()[at] && len(ops.Children())+len(ops.AttrList()) == 0:
+		return p.RemoveChild(at)
+	default:
+		return p.ReplaceChild(at, ops)
 	}
-	children[i] = ops.WithChildren(list...)
-	return p.WithChildren(children...)
 }
 
 // copied is an element with a prefix before all of its ids.

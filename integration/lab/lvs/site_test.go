@@ -138,7 +138,7 @@ func (s site) load(example string) {
 func (s site) clear() {
 	s.Helper()
 	on := s.directors[0]
-	s.sh(on, "crm -w configure property stop-all-resources=true && crm configure erase")
+	s.sh(on, "crm -w configure property stop-all-resources=true && crm -F configure erase")
 	s.table.fencing = false
 	for _, n := range s.Nodes {
 		left := s.sh(n, "ipvsadm -Sn; ipvsadm -L --daemon; ip -o addr show | grep -E '10.77.0.100|fd77::100|10.7[78].0.254' || true; ip rule | grep -v -E 'lookup (local|main|default)' || true")

@@ -14,6 +14,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/metrics"
 	"systole/crm/options"
+	"systole/crm/shell"
 	"systole/resources"
 )
 
@@ -33,6 +34,7 @@ func references(bin string) (map[string]string, error) {
 	}
 	pages := map[string]string{
 		"crm.md":          commands,
+		"crmsh.md":        shell.CrmshPage(),
 		"json.md":         json,
 		"tools.md":        programs,
 		"systole.conf.md": confPage(),
@@ -159,7 +161,7 @@ func exitPage() string {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
 	return "# Exit statuses\n\nAll command line tools end with one of these. `crm_error --exit 105` prints the meaning of one.\n" +
-		"`crm import`, `crm analyze failures` and `crm lvs doctor` end with 113 when they have found something.\n\n" + table(rows...)
+		"`crm import`, `crm analyze failures` and `crm lvs doctor` end with 113 when they have found something, and `crm -w` when [a change did not have its effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
 func metricsPage() string {

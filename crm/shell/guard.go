@@ -1,0 +1,83 @@
+package shell
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/cli/change"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/status"
+)
+
+// leeway is what a change may do that the guard would refuse.
+type leeway struct {
+	force bool // any resource may go while it runs
+	// doomed are the resources that may: delete --force has named them, or what they depend on.
+	doomed []string
+	// brought is a whole document from elsewhere. It need not have the members, which the cluster keeps.
+	brought bool
+}
+
+// guard refuses a configuration that lacks a resource that runs, or a member of the cluster. It looks at
+// the result, so it is the same for delete, rename, edit, erase, load, rollback and the commit of a copy.
+func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *cib.Element, may leeway) error {
+	if !to.Live() { // what a file says of running resources is history
+		return nil
+	}
+	if gone := missing(nodeNames(before), nodeNames(after)); len(gone) > 0 && !may.brought {
+		if err := keepsMembers(ctx, to, gone); err != nil {
+			return err
+		}
+	}
+	gone := missing(resourceIDs(before), append(resourceIDs(after), may.doomed...))
+	if len(gone) == 0 || may.force {
+		return nil
+	}
+	s := status.Unpack(before, sh.now())
+	var running, places []string
+	for _, id := range gone { // containers come before their members
+		if nodes := change.RunningOn(s, id); len(nodes) > 0 && !slices.ContainsFunc(running, func(outer string) bool { return holds(s, outer, change.FindResource(s, id)) }) {
+			running, places = append(running, id), append(places, id+" is running on "+strings.Join(nodes, ", "))
+		}
+	}
+	if len(running) == 0 {
+		return nil
+	}
+	them := "it"
+	if len(running) > 1 {
+		them = "them"
+	}
+	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or take %[2]s out of the configuration anyway with crm -F or commit force",
+		strings.Join(places, "; "), them, strings.Join(running, " ")), errNotCommitted)
+}
+
+// keepsMembers returns an error if one of the nodes is a member: the cluster would put it back at once.
+func keepsMembers(ctx context.Context, live *source.Source, nodes []string) error {
+	client, err := live.Client()
+	if err != nil {
+		return err
+	}
+	st, err := client.Status(ctx)
+	if err != nil {
+		return source.Coded(err)
+	}
+	for _, n := range st.Nodes {
+		if slices.Contains(nodes, n.Name) {
+			return errors.Join(exit.Errorf(exit.Unsafe, "node %s is a member of the cluster; take it out with crm cluster remove %[1]s", n.Name), errNotCommitted)
+		}
+	}
+	return nil
+}
+
+// missing returns those of the names that are not among the others.
+func missing(names, others []string) []string {
+	has := map[string]bool{}
+	for _, name := range others {
+		has[name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return has[name] })
+}

@@ -1,0 +1,93 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/exit"
+)
+
+// substitute says what to do in place of some words of crmsh that crm does not have.
+type substitute struct {
+	after  string // the level or command before them, "" at the top
+	words  string // commands or options, separated by blanks
+	advice string // commands stand between backticks
+}
+
+const tryFailures = "try failures with `crm simulate` or `crm analyze failures`"
+
+// substitutes has all such words. Errors and the page of the reference are made from it.
+var substitutes = []substitute{
+	{"", "corosync", "there is no Corosync: `crm cluster status` shows the members, `crm cluster link` the links, and systole.conf has the settings"},
+	{"", "script", "`crm template` sets up whole sites"},
+	{"", "cibstatus", tryFailures},
+	{"", "assist", "write the rsc_template or the colocation with `crm configure edit`"},
+	{"cluster", "copy", "use scp or rsync"},
+	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},
+	{"cluster", "health", "use `crm cluster status` and `crm verify`"},
+	{"cluster", "crash_test", tryFailures + ", and fencing with `crm node fence`"},
+	{"cluster", "add", "run `crm cluster token` here, and `crm cluster join` on the new machine"},
+	{"cluster", "rename", "a cluster keeps the name that `crm cluster init --name` gave it"},
+	{"cluster", "geo_init geo_join geo_init_arbitrator geo-init geo-join geo-init-arbitrator", "there is no booth: grant tickets with `crm site ticket`"},
+	{"cluster init", "-i --interface -I --ipv6 -M --multi-heartbeats", "name this node's address with `--bind`, once for each link"},
+	{"cluster init", "-u --unicast -U --multicast", "nodes always talk by unicast: leave it out"},
+	{"cluster init", "-N --nodes", "run `crm cluster join` on each of the other machines"},
+	{"cluster init", "-s --sbd-device -S --enable-sbd -w --watchdog", "there is no sbd: set watchdog in systole.conf, or configure a fence device"},
+	{"cluster init", "-A --admin-ip", "add the address afterwards: `crm template vip`"},
+	{"cluster init", "--qnetd-hostname", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
+	{"cluster join", "-i --interface", "name this node's address with `--bind`, once for each link"},
+	{"cluster join", "-w --watchdog", "set watchdog in systole.conf"},
+	{"configure", "cibstatus", tryFailures},
+	{"configure", "graph", "`crm explain` says what depends on what; `crm_simulate --save-dotfile` draws a transition"},
+	{"configure", "rsctest", "run the agent by hand: `crm_resource --force-start`, `--force-check` and `--force-stop`"},
+	{"configure", "template assist", "`crm template` sets up whole sites; rsc_template is a template for primitives"},
+	{"configure", "validate-all validate_all", "use `crm_resource --validate --resource RESOURCE`, or `crm ra validate`"},
+	{"history", "log latest info limit timeframe detail exclude refresh source session setnodes", "use `crm history events --since TIME`; `journalctl -u systoled` has the log, and `crm report` collects it from all nodes"},
+	{"history", "resource", "use `crm history events --resource RESOURCE`"},
+	{"history", "node", "use `crm history events --node NODE`"},
+	{"history", "transition transitions peinputs graph", "`crm history events` has the transitions, and `crm explain RESOURCE --transition N` their reasons"},
+	{"history", "show diff wdiff", "use `crm configure show @VERSION` and `crm configure diff VERSION`"},
+	{"maintenance", "action", "run the agent by hand: `crm_resource --force-start`, `--force-check` and `--force-stop`"},
+	{"options", "editor", "set the variable EDITOR"},
+	{"options", "pager output colorscheme", "crm prints plain text: send it through a pager yourself"},
+	{"options", "user skill-level", "roles say who may do what: `crm configure role` and `crm configure acl_target`"},
+	{"options", "check-frequency check-mode", "every commit is checked; `crm -F` commits in spite of errors"},
+	{"options", "add-quotes manage-children save reset", "there are only force, sort-elements and wait, and they last for one session"},
+	{"report", "-u -X", "the daemons collect the report, without ssh: leave it out"},
+	{"report", "-l -E -M -L", "the report has the journal of systoled: add other logs by hand"},
+	{"report", "-p -s", "secret values are always replaced: leave it out"},
+	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},
+}
+
+// instead returns an error with the substitute for a word after this level or command; nil if there is none.
+func (c *command) instead(word string) error {
+	path := strings.Join(c.path(), " ")
+	for _, s := range substitutes {
+		if s.after == path && slices.Contains(strings.Fields(s.words), word) {
+			return exit.Errorf(exit.Usage, "%s is crmsh's; %s", strings.TrimSpace(path+" "+word), plain(s.advice))
+		}
+	}
+	return nil
+}
+
+// plain is an advice without its markup.
+func plain(advice string) string { return strings.ReplaceAll(advice, "`", "") }
+
+// dashed is the name of an option as it is typed.
+func dashed(name string) string {
+	if len(name) == 1 {
+		return "-" + name
+	}
+	return "--" + name
+}
+
+// CrmshPage is the page of the reference that lists the substitutes.
+func CrmshPage() string {
+	var b strings.Builder
+	b.WriteString("# Words of crmsh that crm does not have\n\n`crm` answers each of these with status 64 and the advice beside it. " +
+		"[Where the words that it has differ](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| after | words | instead |\n|---|---|---|\n")
+	for _, s := range substitutes {
+		b.WriteString("| `" + strings.TrimSpace("crm "+s.after) + "` | `" + strings.ReplaceAll(s.words, " ", "`, `") + "` | " + cell(s.advice) + " |\n")
+	}
+	return b.String()
+}

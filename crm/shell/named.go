@@ -1,0 +1,58 @@
+package shell
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/cli/change"
+	"systole/crm/clitext"
+	"systole/crm/exit"
+)
+
+// mustExist refuses resources that are not configured, naming the nearest.
+func mustExist(root *cib.Element, id string) (*cib.Element, error) {
+	if e, _ := change.Resource(root, id); e != nil {
+		return e, nil
+	}
+	return nil, noResource(root, id)
+}
+
+// noResource is the error for a word that is not the id of a resource.
+func noResource(root *cib.Element, word string) error {
+	if ids := standsFor(root, word); len(ids) > 0 {
+		return exit.Errorf(exit.Usage, "%s stands for %s, but this command takes one resource; name it", word, strings.Join(ids, ", "))
+	}
+	return exit.Errorf(exit.NoSuch, "there is no resource %q%s", word, didYouMean(word, resourceIDs(root)))
+}
+
+// standsFor returns the resources in a tag, or those that fit a pattern.
+func standsFor(root *cib.Element, word string) []string {
+	tag := root.Path("configuration", "tags").Find(word)
+	if tag == nil && !clitext.IsPattern(word) {
+		return nil
+	}
+	return slices.DeleteFunc(resourceIDs(root), func(id string) bool { return tag.Find(id) == nil && !clitext.Matches(word, id) })
+}
+
+// expanded replaces tags and patterns by their resources. Other words stay, also if they name nothing.
+func expanded(root *cib.Element, words []string) (ids []string) {
+	for _, w := range words {
+		more := standsFor(root, w)
+		if len(more) == 0 {
+			more = []string{w}
+		}
+		ids = append(ids, missing(more, ids)...)
+	}
+	return ids
+}
+
+// resourcesNamed is [expanded] for the CIB as this node has it.
+func (c *call) resourcesNamed(ctx context.Context, words []string) ([]string, error) {
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return expanded(base.Root(), words), nil
+}

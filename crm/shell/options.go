@@ -1,0 +1,75 @@
+package shell
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/exit"
+)
+
+// switches are the preferences of a session, by name.
+func (s *settings) switches() map[string]*bool {
+	return map[string]*bool{"force": &s.force, "sort-elements": &s.sorted, "wait": &s.wait}
+}
+
+// crmshOptions are preferences of crmsh that have no meaning here. Scripts set them, so that is no error.
+var crmshOptions = strings.Fields("editor pager user skill-level check-frequency check-mode add-quotes manage-children ptest dotty dot debug " +
+	"ignore-missing-metadata report-tool-options obscure-pattern output colorscheme")
+
+// optionName is a preference without its section in crmsh's file.
+func optionName(word string) string {
+	return strings.ReplaceAll(strings.TrimPrefix(word, "core."), "_", "-")
+}
+
+// setOption changes a preference for the rest of the session.
+func setOption(ctx context.Context, c *call) error {
+	name := optionName(c.args[0])
+	setting := c.set.switches()[name]
+	switch {
+	case setting == nil && (slices.Contains(crmshOptions, name) || strings.HasPrefix(name, "color.") || strings.HasPrefix(name, "path.")):
+		c.warn("%s is a preference of crmsh, and has no effect here", c.args[0])
+		return nil
+	case setting == nil:
+		return noOption(c.args[0])
+	case len(c.args) == 1:
+		*setting = true
+		return nil
+	}
+	on, ok := cib.ParseBool(c.args[1])
+	if !ok {
+		return exit.Errorf(exit.Usage, "write yes or no after %s", name)
+	}
+	*setting = on
+	return nil
+}
+
+func noOption(word string) error {
+	return exit.Errorf(exit.Usage, "%q is not a preference; there are force, sort-elements and wait", word)
+}
+
+// preferences are what options changes for a session.
+type preferences struct {
+	Force  bool `json:"force"`
+	Sorted bool `json:"sort_elements"`
+	Wait   bool `json:"wait"`
+}
+
+func showOptions(ctx context.Context, c *call) (preferences, error) {
+	if len(c.args) > 0 && c.args[0] != "all" && c.set.switches()[optionName(c.args[0])] == nil {
+		return preferences{}, noOption(c.args[0])
+	}
+	return preferences{c.set.force, c.set.sorted, c.set.wait}, nil
+}
+
+func tellOptions(c *call, _ preferences) error {
+	all := c.set.switches()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if len(c.args) == 0 || c.args[0] == "all" || optionName(c.args[0]) == name {
+			c.io.Println(name, map[bool]string{true: "yes", false: "no"}[*all[name]])
+		}
+	}
+	return nil
+}

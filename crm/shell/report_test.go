@@ -1,0 +1,30 @@
+package shell
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/clitext"
+)
+
+// report -f is the beginning if it is a time, and else the file.
+func TestReportWords(t *testing.T) {
+	for args, want := range map[string]string{
+		"-f 0:00": "0:00||", "-f 2pm -t 3pm night": "2pm|3pm|night.tar.gz", "-f out.tar.gz": "||out.tar.gz", "-f at-12:00.tar.gz": "||at-12:00.tar.gz",
+		"--from 1:00 -f today": "1:00||today", "--file today": "||today", "-f 25:00": "25:00||", "-f soon night.tar.gz": "soon||night.tar.gz", "--file a b": "refused",
+	} {
+		sh := &Shell{root: tree(), now: time.Now}
+		c, err := leaves(sh.root)["report"].parse(sh, clitext.Statement{}, strings.Fields(args))
+		if err != nil {
+			t.Fatalf("%s: %v", args, err)
+		}
+		got := "refused"
+		if c.reportWords() == nil {
+			got = c.flags.Lookup("from").Value.String() + "|" + c.flags.Lookup("to").Value.String() + "|" + c.flags.Lookup("file").Value.String()
+		}
+		if got != want {
+			t.Errorf("report %s: from, to and file are %s, want %s", args, got, want)
+		}
+	}
+}

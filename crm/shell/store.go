@@ -1,0 +1,50 @@
+package shell
+
+import (
+	"context"
+
+	"systole/crm/cib"
+	"systole/crm/cli/preview"
+	"systole/crm/cli/source"
+)
+
+// proposal is a change of the configuration on its way to a CIB.
+type proposal struct {
+	source.Change
+	edit func(root *cib.Element) (*cib.Element, error)
+	leeway
+	aims []aim
+}
+
+// store is the only way by which the shell writes a configuration. It guards what runs, and it carries out --dry-run and
+// -w. after is nil unless the change was made or foreseen; an error beside it is about the consequences.
+func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (after *cib.CIB, err error) {
+	p.DryRun = sh.set.dryRun
+	var refused error
+	before, after, err := to.Update(ctx, p.Change, func(root *cib.Element) (*cib.Element, error) {
+		next, err := p.edit(root)
+		if err != nil {
+			return nil, err
+		}
+		if refused = sh.guard(ctx, to, root, next, p.leeway); !p.DryRun {
+			return next, refused
+		}
+		return next, nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case !p.DryRun:
+		return after, sh.await(ctx, to, before.Root(), p.aims...)
+	}
+	if err := preview.Write(sh.io.Out, before.Root(), after.Root(), sh.now()); err != nil {
+		return nil, err
+	}
+	return after, refused
+}
+
+// update changes the CIB past the editor: for the commands of other levels.
+func (sh *Shell) update(ctx context.Context, comment string, edit func(root *cib.Element) (*cib.Element, error), aims ...aim) error {
+	_, err := sh.store(ctx, sh.src, proposal{Change: source.Change{Client: "crm " + comment}, edit: edit, aims: aims})
+	return err
+}
