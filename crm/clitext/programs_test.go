@@ -117,3 +117,15 @@ func TestRenameKeepsInnerIDs(t *testing.T) {
 		}
 	}
 }
+
+// param{NAME} and meta{NAME} in a rule stand for a value of the resource, unless they are in quotation marks.
+func TestValueSources(t *testing.T) {
+	for word, want := range map[string]string{"param{size}": "param size", "meta{size}": "meta size", "literal{size}": "literal size", `"param{size}"`: " param{size}", `"x{size}"`: " x{size}"} {
+		text := "location l a \\\n\trule 5: room gt " + word + "\n"
+		d := load(t, text)
+		x := cib.FindID(d.Configuration(), "l-rule-expression")
+		if got := x.Get("value-source") + " " + x.Get("value"); got != want || shown(t, d) != text {
+			t.Errorf("%s has source and value %q, want %q; it is shown as\n%s", word, got, want, shown(t, d))
+		}
+	}
+}

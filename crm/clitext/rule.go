@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -119,8 +120,15 @@ func (b *builder) expression(s *scan, ruleID string) (*cib.Element, error) {
 	if typ != "" {
 		e = e.With("type", typ)
 	}
-	return e.With("value", value.text).With("id", id), nil
+	e = e.With("value", value.text)
+	if m := sourced.FindStringSubmatch(value.text); m != nil && !value.quoted {
+		e = e.With("value", m[2]).With("value-source", m[1])
+	}
+	return e.With("id", id), nil
 }
+
+// sourced matches a value with its source, such as param{size} for a parameter of the resource.
+var sourced = regexp.MustCompile(`^(param|meta|literal)\{(.+)\}$`)
 
 // dateExpression reads what follows the word date.
 func (b *builder) dateExpression(s *scan, id string) (*cib.Element, error) {
@@ -270,7 +278,11 @@ func printExpression(e *cib.Element) []string {
 		if t := e.Get("type"); t != "" {
 			op = t + ":" + op
 		}
-		return []string{printName(e.Get("attribute")), op, quote(e.Get("value"))}
+		value := quote(e.Get("value"))
+		if source, ok := e.Lookup("value-source"); ok {
+			value = source + "{" + e.Get("value") + "}"
+		}
+		return []string{printName(e.Get("attribute")), op, value}
 	case "date_expression":
 		return printDate(e)
 	}
