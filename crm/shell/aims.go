@@ -92,7 +92,7 @@ func keptOff(id, node string) aim {
 func mended(id string) aim {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range partsOf(s, id) {
-			if p.broken() {
+			if p.down() && p.failures() > 0 {
 				missed = append(missed, explained(p.id, "has failed again"))
 			}
 		}
@@ -122,14 +122,14 @@ func fenced(node string) aim {
 	}
 }
 
-// setbacks are what no change wants: a resource that is new or worked is down by a failure, or one
+// setbacks are what no change wants: a resource that is new or worked is down by a new failure, or one
 // that was switched off or deleted runs on. Trouble that was there before is not the fault of the change.
 func setbacks(was, is *status.Status) (missed []string) {
 	before := partsOf(was, "").byID()
 	for _, p := range partsOf(is, "") {
 		old, known := before[p.id]
 		switch {
-		case p.broken() && (!known || old.works() || old.disabled()):
+		case p.down() && !old.down() && p.failures() > old.failures():
 			missed = append(missed, explained(p.id, "has failed"))
 		case p.unwanted() && known && !old.unwanted():
 			missed = append(missed, p.id+" still runs on "+strings.Join(parts{p}.nodes(), ", ")+"; crm status says why")

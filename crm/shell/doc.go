@@ -4,6 +4,6 @@
 //
 // A [Shell] belongs to one goroutine. It owns the configuration being edited,
 // which reaches the CIB only when it is committed: at once for a single
-// command, on leaving the level in a session. Every change of a configuration
-// passes through [Shell.store].
+// command, on leaving the level in a session. It gets there by [Shell.store],
+// like the changes of the other levels.
 package shell

@@ -95,6 +95,14 @@ func TestGuard(t *testing.T) {
 	}
 }
 
+// A resource that is stopped on purpose has not failed because it failed once before.
+func TestWaitingIgnoresOldFailures(t *testing.T) {
+	r := &running{doc: stage("up:n1:start:0", "up:n2:stop:count"), then: stage("up:n2:stop:count")}
+	if code, errs := crmAgainst(t, serving(r), "-w configure property stop-all-resources=true"); code != 0 {
+		t.Errorf("status %d\n%s", code, errs)
+	}
+}
+
 // With -w the status is 0 only if the cluster has done what was asked for.
 func TestWaitingTellsTheOutcome(t *testing.T) {
 	const fresh = `<primitive id="new" class="ocf" provider="systole" type="Dummy"/>`

@@ -86,18 +86,23 @@ func (p part) unwanted() bool {
 	return p.disabled() && slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (r.Managed || r.Failed) })
 }
 
-// broken says whether it should run, has failed, and works nowhere.
-func (p part) broken() bool {
-	if p.disabled() || p.works() {
-		return false
+// down says whether it should run, and works nowhere.
+func (p part) down() bool { return !p.disabled() && !p.works() }
+
+// failures is a number that grows with every failure on any node.
+func (p part) failures() (sum int64) {
+	if len(p.instances) == 0 {
+		return 0
 	}
 	ev := p.s.Evaluator()
 	for _, r := range p.instances {
 		for _, n := range p.s.Nodes {
-			if count, _ := ev.FailCount(r.Index, n.Index, true, false, nil); count > 0 || r.Failed {
-				return true
-			}
+			count, _ := ev.FailCount(r.Index, n.Index, true, false, nil)
+			sum += int64(count)
+		}
+		if r.Failed {
+			sum++
 		}
 	}
-	return false
+	return sum
 }

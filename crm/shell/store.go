@@ -16,7 +16,7 @@ type proposal struct {
 	aims []aim
 }
 
-// store is the only way by which the shell writes a configuration. It guards what runs, and it carries out --dry-run and
+// store writes every configuration that the shell has edited, whatever the command. It guards what runs, and it carries out --dry-run and
 // -w. after is nil unless the change was made or foreseen; an error beside it is about the consequences.
 func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (after *cib.CIB, err error) {
 	p.DryRun = sh.set.dryRun
