@@ -98,7 +98,7 @@ func (s *Server) preview(r *http.Request, _ *session) (any, error) {
 			err := preview.Write(&out, root, forgotten(root, w.Resource), now)
 			return out.String(), err
 		}
-		plan, err := s.crm(ctx, append([]string{"--dry-run"}, args...)...)
+		plan, err := s.deed(ctx, append([]string{"--dry-run"}, args...)...)
 		if w.Version == "" || err != nil {
 			return plan, err
 		}
@@ -111,7 +111,7 @@ func (s *Server) preview(r *http.Request, _ *session) (any, error) {
 // act does it, in the person's name.
 func (s *Server) act(r *http.Request, x *session) (any, error) {
 	return s.grant(r, func(ctx context.Context, _ Wish, _ *cib.Element, args []string) (string, error) {
-		out, err := s.crm(ctx, args...)
+		out, err := s.deed(ctx, args...)
 		s.Log.Info("asked for at the console", "user", x.name, "command", strings.Join(args, " "), "err", err)
 		return out, err
 	})
@@ -152,18 +152,34 @@ func forgotten(root *cib.Element, resource string) *cib.Element {
 
 // crm runs a command of crm as the person whom the context names. Its error is what crm complained of.
 func (s *Server) crm(ctx context.Context, args ...string) (string, error) {
+	output, _, err := s.run(ctx, args)
+	return output, err
+}
+
+// deed is [Server.crm] for a change: the person is also told crm's warnings.
+func (s *Server) deed(ctx context.Context, args ...string) (string, error) {
+	output, warnings, err := s.run(ctx, args)
+	return output + warnings, err
+}
+
+func (s *Server) run(ctx context.Context, args []string) (output, warnings string, _ error) {
 	select {
 	case s.thinking <- struct{}{}:
 		defer func() { <-s.thinking }()
 	case <-ctx.Done():
-		return "", context.Cause(ctx)
+		return "", "", context.Cause(ctx)
 	}
 	var out, complaints bytes.Buffer
 	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &complaints, Env: s.Env, Name: "crm"}, args)
 	if code != 0 && (out.Len() == 0 || complaints.Len() > 0) { // alone it says that two things differ, say
-		return "", errors.New(strings.Join(lines(out.String()+complaints.String()), " "))
+		return "", "", errors.New(strings.Join(lines(out.String()+complaints.String()), " "))
 	}
-	return out.String(), nil
+	for line := range strings.Lines(complaints.String()) {
+		if strings.HasPrefix(line, "WARNING: ") {
+			warnings += line
+		}
+	}
+	return out.String(), warnings, nil
 }
 
 // lines are what crm printed, without the marks that are for terminals.

@@ -50,6 +50,16 @@ func TestActing(t *testing.T) {
 	}
 }
 
+// The end of a maintenance leaves an unmanaged resource so, and the person is told.
+func TestWarningsAreShown(t *testing.T) {
+	p := open(t, operator[0], operator[1], operator[2], strings.Replace(operator[3], "//constraints", "//resources", 1), `</resources>`,
+		`<primitive id="apart" class="ocf" provider="systole" type="Dummy"><meta_attributes id="am"><nvpair id="an" name="is-managed" value="false"/></meta_attributes></primitive></resources>`)
+	p.signIn()
+	if status, text := p.ask(http.MethodPost, "/preview", Wish{Do: "manage", Resource: "apart"}, nil); status != http.StatusOK || !strings.Contains(text, "crm resource manage apart") {
+		t.Errorf("%d %s", status, text)
+	}
+}
+
 func TestCleaningUpIsShownFirst(t *testing.T) {
 	p := open(t, operator...)
 	p.signIn()
