@@ -43,7 +43,7 @@ func seeds(f *testing.F) (out [][]byte) {
 		}
 		for _, c := range strings.Split(string(text), "\nplan\n")[1:] {
 			world, _, _ := strings.Cut(c, "\n----")
-			out = append(out, []byte(parseWorld(f, world+"\n").root().String()))
+			out = append(out, []byte(parseWorld(f, world+"\n").String()))
 		}
 	}
 	return out

@@ -25,7 +25,7 @@ func TestGolden(t *testing.T) {
 			datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
 				switch d.Cmd {
 				case "plan":
-					last = scheduler.Schedule(parseWorld(t, d.Input).root(), now, scheduler.Options{})
+					last = scheduler.Schedule(parseWorld(t, d.Input), now, scheduler.Options{})
 					return lines(last)
 				case "explain":
 					e, ok := scheduler.NewExplainer(last).Explain(d.CmdArgs[0].Key)

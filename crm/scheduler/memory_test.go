@@ -14,13 +14,14 @@ import (
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/status"
+	"systole/integration/scheduler/world"
 )
 
 // TestPropMemory: what is kept from one run to the next changes no answer, whatever happens to the cluster in between.
 func TestPropMemory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		text := drawWorld(t)
-		root, at, memory := located(ruled(parseWorld(t, text).root())), now, &status.Memory{}
+		text := world.Draw(t)
+		root, at, memory := located(ruled(parseWorld(t, text))), now, &status.Memory{}
 		for range 6 {
 			want, got := scheduler.Schedule(root, at, scheduler.Options{}), scheduler.Schedule(root, at, scheduler.Options{Memory: memory})
 			if a, b := graphText(t, want)+lines(want), graphText(t, got)+lines(got); a != b {

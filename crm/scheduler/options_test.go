@@ -49,7 +49,7 @@ func TestEveryOptionHasAnEffect(t *testing.T) {
 	}
 	worlds := goldenWorlds(t)
 	plan := func(world string) string {
-		return lines(scheduler.Schedule(parseWorld(t, world).root(), now, scheduler.Options{}))
+		return lines(scheduler.Schedule(parseWorld(t, world), now, scheduler.Options{}))
 	}
 	for _, p := range rows {
 		set := regexp.MustCompile(" " + p.Name + `=\S+`)

@@ -13,6 +13,7 @@ import (
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/transition"
+	"systole/integration/scheduler/world"
 	"systole/resources"
 )
 
@@ -20,8 +21,8 @@ import (
 // blocked, for a reason that is told.
 func TestPropSettles(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		text := drawWorld(t)
-		if err := settles(parseWorld(t, text).root()); err != "" {
+		text := world.Draw(t)
+		if err := settles(parseWorld(t, text)); err != "" {
 			t.Fatalf("%s\n%s", text, err)
 		}
 	})

@@ -1,0 +1,150 @@
+// Command differential lets things happen to clusters, and compares each plan with that of another crm_simulate, which it runs as a
+// black box. `make differential` runs it; README.md says how to read the result.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+func main() {
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "differential:", err)
+		os.Exit(1)
+	}
+}
+
+// trial is one run of the command.
+type trial struct {
+	judge
+	seed   uint64
+	each   int
+	keep   string
+	reduce bool
+	out    io.Writer
+
+	plans, alike, crashes, leftOut int
+}
+
+func run(args []string, out io.Writer) error {
+	t := trial{out: out}
+	f := flag.NewFlagSet("differential", flag.ContinueOnError)
+	reference := f.String("reference", "", "the other crm_simulate: a `program`, or the root directory of a Debian that has it")
+	ours := f.String("ours", "bin/crm_simulate", "our `program`")
+	cases := f.String("cases", "", "`directory` with recorded clusters, as xml/NAME.xml")
+	grown := f.Int("random", 0, "`number` of random configurations that are started first")
+	drawn := f.Int("drawn", 0, "`number` of the property tests' clusters, whose histories are random too")
+	only := f.String("only", "", "only the clusters whose names match this `pattern`")
+	depth := f.String("view", "plan", "compare up to this `view`: "+strings.Join(viewNames[:], ", "))
+	floor := f.Float64("floor", 0, "fail below this `percentage` of plans alike")
+	f.Uint64Var(&t.seed, "seed", 1, "chooses clusters and events")
+	f.IntVar(&t.each, "each", 2, "stories for each cluster")
+	f.StringVar(&t.keep, "keep", "", "write the CIBs with different plans into this `directory`")
+	f.BoolVar(&t.reduce, "reduce", false, "make each of those CIBs as small as possible")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if t.depth = view(slices.Index(viewNames[:], *depth)); t.depth < 0 || *reference == "" || f.NArg() > 0 {
+		return errors.New("give -reference, a known -view, and no other words; see -help")
+	}
+	wanted, err := regexp.Compile(*only)
+	if err != nil {
+		return err
+	}
+	if t.scratch, err = os.MkdirTemp("", "differential-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(t.scratch)
+	t.ours, t.reference = program{words: []string{*ours}}, referenceAt(*reference)
+	clusters, err := recorded(*cases)
+	if err != nil {
+		return err
+	}
+	for _, c := range slices.Concat(clusters, randomClusters(t.seed, *grown), drawnClusters(t.seed, *drawn)) {
+		if !wanted.MatchString(c.name) {
+			continue
+		}
+		if err := t.try(c); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
+	share := 100 * float64(t.alike) / float64(max(t.plans, 1))
+	fmt.Fprintf(out, "%d of %d plans alike (%.1f %%), %d crashes; %d left out\n", t.alike, t.plans, share, t.crashes, t.leftOut)
+	if t.plans == 0 || t.crashes > 0 || share < *floor {
+		return fmt.Errorf("wanted: at least %.1f %% alike, and no crash", *floor)
+	}
+	return nil
+}
+
+// try compares the plans for one cluster. A recorded one is left out if the two differ before anything has happened: what was recorded
+// counts, and make parity compares with that.
+func (t *trial) try(c cluster) error {
+	start, err := c.load()
+	if err != nil {
+		return err
+	}
+	if c.recorded {
+		if d, err := t.compare(start); err != nil || d.outcome != alike {
+			t.leftOut++
+			return err
+		}
+	}
+	for i := range t.each {
+		name := fmt.Sprintf("%s.%d.%d", c.name, t.seed, i)
+		if err := t.score(name, start.unfold(dice(name))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// score compares the plans at the end of a story, and reports a difference.
+func (t *trial) score(name string, s story) error {
+	d, err := t.compare(s)
+	if err != nil {
+		return err
+	}
+	switch d.outcome {
+	case unanswered:
+		t.leftOut++
+		return nil
+	case alike:
+		t.plans++
+		t.alike++
+		return nil
+	case crashed:
+		t.crashes++
+	}
+	t.plans++
+	if t.reduce {
+		if s, d, err = t.smallest(s, d); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(t.out, "%s: %s\n%s", name, strings.Join(s.events, "; "), d)
+	if t.keep == "" {
+		return nil
+	}
+	if err := os.MkdirAll(t.keep, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(t.keep, name+".xml"), s.document(), 0o644)
+}
+
+// dice gives the same numbers for the same name, so that one story can be repeated without the others.
+func dice(name string) *rand.Rand {
+	h := fnv.New64a()
+	io.WriteString(h, name)
+	return rand.New(rand.NewPCG(h.Sum64(), 0))
+}
+
+func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
