@@ -12,6 +12,8 @@ type belief struct {
 	// due is the most severe reaction to failures that nothing has settled; failed the last of them.
 	due    OnFail
 	failed *entry
+	// ceiling is the failure that limits the next role, for as long as nothing has settled it.
+	ceiling mishap
 }
 
 // read lets one entry change the belief.
@@ -84,7 +86,7 @@ func (h *historian) succeed(rsc *Resource, b *belief, e *entry) {
 		}
 	}
 	if o.brings >= consequences[b.due].endsWith && !(b.due == OnFailResetRemote && rsc.ReconnectInterval > 0 && o.brings == recovery) {
-		b.due = OnFailIgnore
+		b.due, b.ceiling = OnFailIgnore, mishap{}
 	}
 }
 
@@ -144,7 +146,7 @@ func (h *historian) suffer(r ResID, n NodeID, b *belief, m mishap) {
 		b.role = m.role
 	}
 	if m.next != RoleUnknown {
-		rsc.NextRole, rsc.NextRoleReason = m.next, m.why
+		b.ceiling = m
 	}
 	if m.avoid {
 		h.ban(r, n, m.why)

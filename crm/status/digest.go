@@ -71,7 +71,7 @@ func (ev *Evaluator) CompareDigests(r ResID, n NodeID, op *cib.Element) Digests 
 	case reloads && listedThen && restart != DigestOf(only(params, forcing, true)):
 		d.Change = NeedRestart
 	case then == d.All:
-	case ms == 0 && len(own) > 0:
+	case ms == 0 && (len(own) > 0 || reloads && !listedThen && restart != d.All): // without a list, every parameter needs a restart
 		d.Change = NeedRestart
 	default:
 		d.Change = Changed

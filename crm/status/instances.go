@@ -99,6 +99,7 @@ func (h *historian) orphan(entry *cib.Element) ResID {
 		pairs("meta_attributes", entry.ID()+"-meta_attributes", "container", container)), NoRes, "")
 	r := &h.Resources[id]
 	r.Orphan = true
+	h.HaveFencing = h.HaveFencing || r.FenceDevice // so the last device is stopped, too
 	if r.RemoteConnection {
 		kind := Remote
 		if _, known := h.names.resources[container]; known { // else nothing tells what the guest lives in

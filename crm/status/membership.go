@@ -92,6 +92,7 @@ func (m *maker) membership() {
 		case n.IsRemote():
 		case n.State == nil:
 			n.Unseen, n.Unclean = true, n.Kind != Ping && m.Options.StartupFencing
+			n.Standby, n.Maintenance = false, false // these are modes of a node that the cluster has seen
 		case n.Kind == Member:
 			m.judge(n, testify(n.State))
 		}
@@ -114,8 +115,6 @@ func (m *maker) judge(n *Node, t testimony) {
 	asked := n.Attributes["shutdown"]
 	n.Shutdown = asked != "" && asked != "0"
 	n.Expected = t.expected == yes && !n.Shutdown
-	terminate := n.Attributes["terminate"]
-	seconds, _ := strconv.ParseInt(terminate, 10, 64)
 	switch {
 	case cib.True(n.State.Get("unproven")):
 		n.Unproven = true
@@ -128,7 +127,7 @@ func (m *maker) judge(n *Node, t testimony) {
 		if t.member == yes && t.controller == no && n.Expected {
 			m.fence(n, "its daemon ended, and it had not left")
 		}
-	case cib.True(terminate) || seconds > 0:
+	case trueOrTime(n.Attributes["terminate"]):
 		n.Online = t.member == yes
 		if t.member == yes || t.controller == yes || t.join != joining {
 			m.fence(n, fencingAsked)
@@ -189,9 +188,15 @@ func (m *maker) attributes(n *Node) {
 	n.Attributes, n.Utilization = own, amounts(amount)
 	n.Standby = cib.True(own["standby"])
 	n.Maintenance = effective.InMaintenance(own)
-	n.RemoteWasFenced = n.IsRemote() && n.State != nil && cib.True(n.State.Get("node_fenced"))
+	n.RemoteWasFenced = n.IsRemote() && n.State != nil && trueOrTime(n.State.Get("node_fenced"))
 	n.Feature = own["#feature-set"]
 	if off, set := cib.ParseBool(own["resource-discovery-enabled"]); set && !off {
 		n.DiscoveryOff = n.Kind == Guest || n.Kind == Remote && m.Options.Fencing || cib.True(own["witness"])
 	}
+}
+
+// trueOrTime reads a value that says yes either in a word, or by telling since when.
+func trueOrTime(text string) bool {
+	seconds, _ := strconv.ParseInt(text, 10, 64)
+	return seconds > 0 || cib.True(text)
 }

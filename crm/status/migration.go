@@ -29,7 +29,7 @@ var traces = []traceRow{
 	{left: yes, news: yes},
 	{sent: yes, arrived: yes, left: yes},
 	{sent: yes, arrived: yes, source: RoleStopped, dangling: true},
-	{arrived: no, news: yes, source: RoleStarted},
+	{arrived: no, news: yes, source: RoleStarted, failed: true},
 	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
 	{sent: yes, arrived: never, left: no, online: no, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted, unfinished: true},
@@ -89,7 +89,7 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 		rsc.Dangling = append([]NodeID{n}, rsc.Dangling...)
 	}
 	if row.failed {
-		b.due, rsc.AllowMigrate = max(b.due, OnFailRestart), false
+		rsc.Failed, rsc.StopIfFailed, rsc.AllowMigrate = true, true, false
 	}
 }
 

@@ -10,6 +10,9 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 	if hidden {
 		due = OnFailIgnore
 	}
+	if m := b.ceiling; m.next != RoleUnknown && rsc.NextRole != RoleStopped {
+		rsc.NextRole, rsc.NextRoleReason = m.next, m.why
+	}
 	c := consequences[due]
 	if b.role > RoleStopped || c.outlasts {
 		rsc.Failed = rsc.Failed || c.failed
@@ -49,7 +52,9 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 		}
 	}
 	for _, kind := range c.wants {
-		h.want(Want{Kind: kind, Res: r, Node: n})
+		if b.role > RoleStopped {
+			h.want(Want{Kind: kind, Res: r, Node: n})
+		}
 	}
 	if b.role > RoleStopped && !rsc.Managed {
 		h.want(Want{Kind: WantScore, Res: r, Node: n, Score: int32(score.Infinity), Reason: "unmanaged and active here"})
@@ -63,14 +68,16 @@ func (h *historian) activate(r ResID, n NodeID, role Role) {
 		rsc.Role = max(rsc.Role, role)
 		return
 	}
-	rsc.Role = role
+	if rsc.Role != RolePromoted { // what is promoted on one of several nodes has to be demoted
+		rsc.Role = role
+	}
 	node.Active = append(node.Active, r)
 	for p := r; p != NoRes; p = h.Resources[p].Parent {
 		if !h.Resources[p].ActiveOn(n) {
 			h.Resources[p].Active = append(h.Resources[p].Active, n)
 		}
 	}
-	if node.Maintenance && rsc.Managed {
+	if node.Maintenance {
 		rsc.Managed, rsc.Maintenance = false, true
 	}
 }

@@ -63,7 +63,7 @@ var hopeless = map[resources.Code]struct {
 	resources.ErrInstalled:     {reach: here},
 	resources.ErrUnimplemented: {here, []resources.Action{probe, resources.ActionStart, resources.ActionStop}},
 	resources.ErrConfigured: {everywhere, []resources.Action{probe, resources.ActionStart, resources.ActionMonitor,
-		resources.ActionPromote, resources.ActionDemote}},
+		resources.ActionPromote, resources.ActionDemote, resources.ActionStop}},
 }
 
 // hopelessness says how far a failure matters beyond its moment.
@@ -118,6 +118,7 @@ type mishap struct {
 var mishaps = []mishap{
 	{task: resources.ActionStop, due: OnFailRestartContainer, role: RoleStopped, over: true}, // it goes down with its container
 	{task: resources.ActionStop, avoid: true, why: "stop failed here"},
+	{task: resources.ActionPromote, due: OnFailDemote, role: RolePromoted},
 	{task: resources.ActionPromote, role: RolePromoted, next: RoleUnpromoted, why: "failure"},
 	{task: resources.ActionDemote, due: OnFailBlock, role: RolePromoted, next: RoleStopped, why: "demote with on-fail=block"},
 	{task: resources.ActionDemote, role: RoleUnpromoted},

@@ -49,10 +49,7 @@ func (p *planner) changed(r *status.Resource, n status.NodeID, entry *cib.Elemen
 		}
 		x := p.get(r.Index, forget, n)
 		p.steps[x].needed, p.steps[x].impossible = true, p.willBeFenced(n)
-		if p.s.Unfencing && r.FenceDevice && r.Meta["provides"] == "unfencing" {
-			p.switchOn(n)
-			p.need(p.on[n], deviceChanged)
-		}
+		p.switchOnAgain(r, n, deviceChanged)
 	}
 	if !r.ActiveOn(n) || p.willBeFenced(n) || p.ev.Agrees(r.Index, n, entry) {
 		return
@@ -100,6 +97,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 		}
 		if r.Managed {
 			p.need(x, reason)
+			p.switchOnAgain(r, n, parametersChanged)
 		}
 		p.steps[x].impossible = p.steps[x].impossible || place == status.NoNode
 	}
@@ -121,10 +119,13 @@ func otherAgent(r *status.Resource, entry *cib.Element) bool {
 
 // forgetFailures clears the failures of what is not configured any more.
 func (p *planner) forgetFailures() {
-	for i := range p.steps {
-		if s := p.steps[i]; s.verb == forget && s.needed && p.s.Resources[s.res].Orphan {
-			if count, _ := p.ev.FailCount(s.res, s.node, false, false, nil); count > 0 {
-				p.need(p.get(s.res, clearFailures, s.node), "it is orphaned")
+	for _, r := range p.s.Listing {
+		if !p.s.Resources[r].Orphan || !p.s.Resources[r].Managed {
+			continue
+		}
+		for _, n := range p.s.NodesByName {
+			if count, _ := p.ev.FailCount(r, n, false, false, nil); count > 0 && answers(&p.s.Nodes[n]) {
+				p.need(p.get(r, clearFailures, n), "it is orphaned")
 			}
 		}
 	}

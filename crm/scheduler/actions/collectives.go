@@ -27,7 +27,7 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 			}
 			p.relateAll(ends, []id{end}, waits|completes|counts)
 			if one {
-				p.relateAll(ends, []id{begin}, counts)
+				p.relateAll(p.members(side{c, v, none}), []id{begin}, counts)
 			}
 			if v == stop {
 				p.relateAll(p.looks(c), []id{end}, waits|courtesy)
@@ -55,6 +55,9 @@ func (p *planner) chain(r *status.Resource) {
 	}
 	for i, c := range r.Children[1:] {
 		b := r.Children[i]
+		if p.s.Resources[b].Blocked {
+			p.missing(b, start, false) // so what is behind it stops
+		}
 		for _, v := range verbsOf(r) {
 			for _, x := range p.all(b, v) {
 				if v.up() {
@@ -71,8 +74,15 @@ func (p *planner) chain(r *status.Resource) {
 				p.relate(x, y, waits|courtesy)
 			}
 		}
-		if !p.s.Resources[b].IsActive() {
-			p.relateAll(p.all(c, stop), []id{p.at(b, start)}, waits|sticks|breaks)
+		if p.s.Resources[b].IsActive() {
+			continue
+		}
+		p.relateAll(p.all(c, stop), []id{p.at(b, start)}, waits|sticks|breaks)
+		for _, earlier := range slices.Backward(r.Children[:i]) { // the stops keep their order across members that are down
+			if p.s.Resources[earlier].IsActive() {
+				p.relateAll(p.all(c, stop), p.all(earlier, stop), waits)
+				break
+			}
 		}
 	}
 }

@@ -37,8 +37,11 @@ func (p *planner) counted(a side, m id, e effects) {
 func (p *planner) link(a, b side, e effects, mirror bool) {
 	one, other := &p.s.Resources[a.res], &p.s.Resources[b.res]
 	ends, first, order := p.last(a, true), p.all(b.res, b.verb), e&mild|waits
-	if mirror {
+	switch {
+	case mirror && (other.Kind == model.Primitive || e&breaks == 0):
 		order |= unlessLive
+	case mirror && p.moves[a.res].live:
+		order |= courtesy // the migration waits for what the collective starts, and that for what it stops
 	}
 	for _, x := range ends {
 		for _, y := range first {
@@ -57,9 +60,10 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	}
 	early := p.early(one)
 	if many(one) && many(other) && interleaves(dependent) && !(early && a.verb.down()) {
-		for _, i := range p.copies(one, a.verb, !early) {
-			if j := p.partner(i.at, p.copies(other, b.verb, false)); j != status.NoRes {
-				p.link(side{i.res, a.verb, none}, side{j, b.verb, none}, e, mirror)
+		firsts := p.copies(one, a.verb, !early)
+		for _, j := range p.copies(other, b.verb, false) {
+			if i := p.partner(j.at, firsts); i != status.NoRes {
+				p.link(side{i, a.verb, none}, side{j.res, b.verb, none}, e, mirror)
 			}
 		}
 		if b.verb == start && !mirror && e&pulls != 0 {
@@ -71,10 +75,12 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		if e&sticks != 0 {
 			p.relateAll(ends, p.members(b), sticks)
 		}
-		if many(primary) {
-			p.beside(p.members(a), p.members(b), e&breaks, first)
-		} else {
-			p.relateAll(p.members(a), p.members(b), e&breaks)
+		switch {
+		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
+		case primary.Kind == model.Primitive || b.verb == demote || p.relocates(primary):
+			p.relateAll(ends, first, e&breaks)
+		default: // a part that stops for good does so when the migration is over; one that restarts beside it cannot wait for that
+			p.beside(ends, slices.DeleteFunc(p.members(b), func(x id) bool { return p.node[p.steps[x].res] == status.NoNode }), e&breaks, first)
 		}
 		return
 	}
@@ -85,6 +91,13 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	p.carry(ends, b, e&^waits&^pulls)
 	// An instance that starts or restarts elsewhere does not disturb what depends on the clone.
 	p.beside(p.members(a), p.heads(b), e&pulls, ends)
+}
+
+// relocates tells whether a part of a collective goes from one node to another.
+func (p *planner) relocates(r *status.Resource) bool {
+	return slices.ContainsFunc(p.primitives(r), func(c status.ResID) bool {
+		return p.s.Resources[c].IsActive() && p.node[c] != status.NoNode && p.node[c] != p.s.CurrentNode(c)
+	})
 }
 
 // beside relates steps on the same node. Reasons name the collective's step, the first of those told.
@@ -133,6 +146,11 @@ func (p *planner) carry(ends []id, b side, e effects) {
 		// The milestone at which they begin asks for its members, one by one: first what they need, then what they cannot do.
 		begin := p.at(b.res, b.verb)
 		members := p.members(b)
+		for _, c := range r.Children {
+			if p.s.Resources[c].Kind == model.Group {
+				p.relate(x, p.at(c, b.verb), e&gates)
+			}
+		}
 		for _, part := range [...]effects{^waits &^ pulls, pulls} {
 			for _, y := range slices.Backward(members) {
 				p.relateFor(begin, x, y, e&part)

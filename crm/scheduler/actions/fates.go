@@ -46,15 +46,17 @@ func (p *planner) decideFates() {
 		c := &p.s.Resources[n.Connection]
 		placed := p.node[c.Index] != status.NoNode
 		hostLost := c.IsActive() && p.willBeFenced(p.s.CurrentNode(c.Index))
-		p.fates[i].recovered = placed && (c.Failed || hostLost || !c.IsActive())
+		p.fates[i].recovered = placed && (c.Failed || hostLost || !c.IsActive() || c.PartialTarget != status.NoNode)
 		switch {
 		case n.Unclean:
 			decide(n.Index, n.RemoteReset && c.IsActive() || !placed, n.UncleanReason)
 		case placed || !c.IsActive() || !c.Managed:
 		case c.Failed:
 			decide(n.Index, true, connectionLost)
+		case hostLost && len(n.Active) > 0:
+			decide(n.Index, true, activeBehindLost)
 		case hostLost:
-			decide(n.Index, len(n.Active) > 0, activeBehindLost)
+			decide(n.Index, p.unprobed(n), unknownBehindLost)
 		}
 	}
 }

@@ -154,7 +154,8 @@ func (p *planner) graphAction(x id) *transition.Action {
 		node := &p.s.Nodes[s.node]
 		a.Node, a.NodeID = node.Name, node.ID
 		if node.Connection != status.NoRes && s.verb != fence && s.verb != unfence {
-			a.Router = p.hostOf(node.Connection, s.verb.down() || s.verb == cancel || s.verb == leave || s.verb == arrive)
+			early := s.verb.down() || s.verb == cancel || s.verb == leave || s.verb == arrive
+			a.Router = p.hostOf(node.Connection, early && p.s.Resources[node.Connection].PartialTarget == status.NoNode)
 		}
 	}
 	if r != nil && !s.pseudo {

@@ -52,7 +52,7 @@ func (p *planner) precede(first, second id, e effects) {
 	}
 	a, b := &p.steps[first], &p.steps[second]
 	from, to := &p.moves[a.res], &p.moves[b.res]
-	if a.res == b.res || !to.live || a.verb.down() != b.verb.down() {
+	if a.res == b.res || !to.live || a.down() != b.down() {
 		return
 	}
 	begins := to.leave

@@ -68,8 +68,16 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if r.PartialTarget != status.NoNode && (r.PartialTarget != place || !r.ActiveOn(r.PartialSource)) {
 		return false // a live migration broke off: neither node has the whole of it
 	}
+	if p.miscast(r) {
+		return false
+	}
 	places := p.s.Places(r)
 	return places == 1 || places == 0 && len(r.Active) == 1
+}
+
+// miscast tells of a resource that has a role which only instances of promotable clones can have: it was one. Only a stop ends that.
+func (p *planner) miscast(r *status.Resource) bool {
+	return r.Role > status.RoleStarted && !p.s.Resources[p.s.Top(r.Index)].Promotable
 }
 
 // asleep tells of a resource whose history is that of an active one, though it does not run.
@@ -78,10 +86,13 @@ func asleep(r *status.Resource) bool { return r.Role <= status.RoleStopped }
 // goDown makes the stops and demotions, wherever a resource is.
 func (p *planner) goDown(r *status.Resource, place status.NodeID, here bool) {
 	several := len(r.Active) > 1
-	for _, n := range append(slices.Clone(r.Dangling), r.Active...) {
+	nodes := append(slices.Clone(r.Dangling), r.Active...)
+	for _, n := range nodes {
 		if r.Role == status.RolePromoted {
 			p.down(r, demote, n, p.in.Role[r.Index] != status.RolePromoted || !here)
 		}
+	}
+	for _, n := range nodes {
 		spared := n == place && (p.moves[r.Index].live || goesOn(r))
 		if n == place && (spared && several || asleep(r)) && p.find(r.Index, stop, n) == none {
 			continue // it stays there, and only the others stop
@@ -93,9 +104,7 @@ func (p *planner) goDown(r *status.Resource, place status.NodeID, here bool) {
 			p.need(x, severalTimes)
 		}
 	}
-	for _, x := range p.all(r.Index, demote) {
-		p.relate(x, p.find(r.Index, stop, p.steps[x].node), waits|calls)
-	}
+	p.relateAll(p.all(r.Index, demote), p.all(r.Index, stop), waits|calls)
 }
 
 // goesOn tells of a resource that is not stopped where it should be when it is found elsewhere, too. Of one that was half
@@ -147,14 +156,15 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 // cleanUp puts what happens to a resource's history and operations into its place between stop and start.
 func (p *planner) cleanUp(r *status.Resource) {
 	if r.Orphan {
-		for _, x := range p.all(r.Index, clearFailures) {
-			p.relate(x, p.find(r.Index, stop, p.steps[x].node), waits)
-		}
+		p.relateAll(p.all(r.Index, clearFailures), p.all(r.Index, stop), waits)
 	}
 	if r.RemoteConnection {
 		p.relateAll(p.all(r.Index, clearFailures), []id{p.at(r.Index, start)}, waits)
 	}
 	p.relateAll(p.all(r.Index, stop), p.all(r.Index, forget), waits)
+	for _, x := range p.all(r.Index, forget) {
+		p.relate(p.find(r.Index, stop, p.steps[x].node), x, sticks) // the history is all that tells of what cannot be stopped
+	}
 	p.relateAll(p.all(r.Index, forget), []id{p.at(r.Index, start)}, waits)
 	for _, x := range p.all(r.Index, cancel) {
 		p.relate(p.find(r.Index, stop, p.steps[x].node), x, waits)
@@ -180,7 +190,7 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 	case p.willBeFenced(n):
 		return false
 	case node.Kind == status.Remote:
-		return node.Unclean && p.node[node.Connection] == status.NoNode
+		return node.Connection == status.NoRes || node.Unclean && p.node[node.Connection] == status.NoNode
 	case node.Kind == status.Guest:
 		host := p.s.CurrentNode(p.s.Resources[node.Connection].Container)
 		return host != status.NoNode && p.outOfReach(host)

@@ -69,6 +69,9 @@ func (p *planner) tell(r *status.Resource) {
 				after = []status.NodeID{p.node[c]}
 			}
 			if v == promote {
+				if p.willStop(c, p.node[c]) && !p.happens(p.at(c, start)) {
+					continue // it is down by then
+				}
 				before = after
 			}
 			for _, n := range before {

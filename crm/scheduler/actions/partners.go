@@ -1,6 +1,10 @@
 package actions
 
-import "systole/crm/status"
+import (
+	"slices"
+
+	"systole/crm/status"
+)
 
 // settlePartners takes their places from instances that may only be where another clone's instance is, and have none beside them.
 // It comes before the steps are made, so that nobody counts on them; one that loses its place may be another's partner.
@@ -8,16 +12,16 @@ func (p *planner) settlePartners() {
 	for again := true; again; {
 		again = false
 		for _, o := range p.orders {
-			if o.mirror || o.effects&gates == 0 || o.second.verb != start || o.first.step != none || o.second.step != none {
+			if o.mirror || o.effects&gates == 0 || !o.second.verb.up() || o.first.step != none || o.second.step != none {
 				continue
 			}
 			one, other := &p.s.Resources[o.first.res], &p.s.Resources[o.second.res]
 			if !many(one) || !many(other) || !interleaves(other) {
 				continue
 			}
-			partners := p.copies(one, o.first.verb, true)
-			for _, i := range p.copies(other, start, false) {
-				if i.at == status.NoNode || p.partner(i.at, partners) != status.NoRes {
+			partners := slices.DeleteFunc(p.copies(one, o.first.verb, true), func(c copied) bool { return p.anyBlocked(&p.s.Resources[c.res]) })
+			for _, i := range p.copies(other, o.second.verb, false) {
+				if p.where(i.res, start) == status.NoNode || p.partner(i.at, partners) != status.NoRes {
 					continue
 				}
 				for _, r := range p.primitives(&p.s.Resources[i.res]) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/model"
 	"systole/crm/scheduler/placement"
 	"systole/crm/status"
 	"systole/crm/transition"
@@ -96,16 +97,17 @@ type planner struct {
 	orders          []order
 }
 
-// freeze takes the resources that a lost ticket freezes out of management.
+// freeze takes out of management what the placement has left alone: what a lost ticket freezes, and everything while fencing is on and
+// has no device.
 func (in *Input) freeze() {
-	if !slices.Contains(in.Frozen, true) {
+	if !slices.ContainsFunc(in.Status.Resources, func(r status.Resource) bool { return in.Frozen[r.Index] || r.Managed != in.Managed(r.Index) }) {
 		return
 	}
 	s := *in.Status
 	s.Resources = slices.Clone(s.Resources)
-	for i, frozen := range in.Frozen {
-		if frozen {
-			s.Resources[i].Managed, s.Resources[i].Blocked = false, true
+	for i := range s.Resources {
+		if r := &s.Resources[i]; r.Kind == model.Primitive {
+			r.Managed, r.Blocked = in.Managed(r.Index), r.Blocked || in.Frozen[i]
 		}
 	}
 	in.Status = &s

@@ -34,9 +34,16 @@ func (p *planner) probe(r *status.Resource, node *status.Node) {
 			p.probe(&p.s.Resources[c], node)
 		}
 	case !p.known(r, node.Index) && p.probed(r, node):
-		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: node.Pending})
+		p.new(step{verb: probe, res: r.Index, node: node.Index, needed: true, impossible: node.Pending || p.willBeFenced(node.Index) && p.node[node.Connection] == status.NoNode})
 		p.switchOn(node.Index)
 	}
+}
+
+// unprobed tells whether anything is still to be probed on a node.
+func (p *planner) unprobed(node *status.Node) bool {
+	return p.s.Options.Probes && !node.DiscoveryOff && slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool {
+		return r.Kind == model.Primitive && !p.known(&r, node.Index) && p.probed(&r, node)
+	})
 }
 
 // probed tells whether a resource could be on a node at all, so that it is worth asking.
@@ -121,7 +128,7 @@ func (p *planner) afterProbes(r *status.Resource) {
 		p.relateAll([]id{x}, starts, e)
 		for _, c := range copies { // what runs nowhere may be what cannot be probed yet
 			if p.steps[x].impossible && !c.IsActive() {
-				p.relate(x, p.at(c.Index, start), gates)
+				p.relate(x, p.at(c.Index, start), waits|gates)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (p *planner) throughConnections(r *status.Resource) {
 			if c.Container != status.NoRes {
 				p.relate(p.at(c.Container, start), x, waits|pulls|gates)
 			}
-			if s.verb == start && !c.IsActive() {
+			if s.verb == start && (!c.IsActive() || c.PartialTarget != status.NoNode) {
 				for _, y := range p.all(r.Index, stop) {
 					if p.steps[y].node != s.node {
 						p.relate(up, y, waits|unlessMoved|courtesy)
@@ -54,7 +54,9 @@ func (p *planner) throughConnections(r *status.Resource) {
 				p.relate(up, x, waits|gates)
 				continue
 			}
-			p.relateAll([]id{x}, down, waits)
+			if !s.impossible {
+				p.relateAll([]id{x}, down, waits)
+			}
 		case stop, demote:
 			switch {
 			case p.outOfReach(s.node):

@@ -82,6 +82,11 @@ type step struct {
 	cause cause
 }
 
+// down tells whether the step, or what it tells of, makes a resource do less.
+func (s *step) down() bool {
+	return s.verb.down() || s.told.operation == tasks[stop] || s.told.operation == tasks[demote]
+}
+
 // notice is a notification: "pre" or "post" (with "confirmed-" when all know), of which operation, and that under the name of
 // the milestone before it.
 type notice struct{ when, operation, key string }

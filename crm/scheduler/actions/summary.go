@@ -58,7 +58,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	}
 	place, role := p.node[r.Index], p.in.Role[r.Index]
 	from, live := p.s.CurrentNode(r.Index), p.moves[r.Index].live && !p.moves[r.Index].broken
-	if !live && r.PartialSource != status.NoNode {
+	if !p.moves[r.Index].live && r.PartialSource != status.NoNode {
 		from = p.s.Foremost(r.Index) // the migration has broken off
 	}
 	at := func(v verb, n status.NodeID) *step {
@@ -146,10 +146,12 @@ var missingStep = step{node: status.NoNode, awaits: status.NoRes}
 
 // label is the role as far as people have to know it.
 func (p *planner) label(r *status.Resource, role status.Role) string {
-	if !p.s.Resources[p.s.Top(r.Index)].Promotable {
+	switch {
+	case p.miscast(r):
+		return role.String()
+	case !p.s.Resources[p.s.Top(r.Index)].Promotable:
 		return ""
-	}
-	if role == status.RolePromoted {
+	case role == status.RolePromoted:
 		return "Promoted"
 	}
 	return "Unpromoted"

@@ -3,6 +3,8 @@ package actions
 // The words in which transition summaries give these reasons. Other programs read them, so they stay as they are.
 const (
 	deviceChanged     = "Device definition changed"
+	parametersChanged = "Device parameters changed"
+	unknownBehindLost = "resources are in unknown state and connection is unrecoverable"
 	definitionChanged = "resource definition change"
 	nodeUnclean       = "node is unclean"
 	guestUnclean      = "guest is unclean"

@@ -26,6 +26,14 @@ func (p *planner) switchOn(n status.NodeID) {
 	}
 }
 
+// switchOnAgain repeats it for a node on which a device that does it has changed.
+func (p *planner) switchOnAgain(r *status.Resource, n status.NodeID, reason string) {
+	if p.s.Unfencing && r.FenceDevice && r.Meta["provides"] == "unfencing" {
+		p.switchOn(n)
+		p.need(p.on[n], reason)
+	}
+}
+
 // afterUnfencing ties a resource's steps to the switching on of their nodes.
 func (p *planner) afterUnfencing(r *status.Resource) {
 	if !r.FenceDevice && !r.NeedsUnfencing {

@@ -70,6 +70,9 @@ func (p *run) translate() {
 func (p *run) constraint(c *model.Colocation) {
 	points, sets := int32(score.ParseOr(c.Score, 0)), c.Sets
 	if len(sets) == 0 {
+		if p.s.Several(c.Dependent) && p.s.Several(c.Primary) {
+			return // status.Problems has it
+		}
 		sets = []model.Set{{Members: []string{c.Dependent}, Role: c.DependentRole}, {Members: []string{c.Primary}, Role: c.PrimaryRole}}
 	}
 	for i, set := range sets {
@@ -144,7 +147,7 @@ func limit(role string) status.Role {
 
 // implied binds the members of a group, and the parts of a bundle's replicas.
 func (p *run) implied(r *status.Resource) {
-	if c := r.Container; c != status.NoRes && !p.s.Resources[c].ReplicaContainer && !p.s.Resources[c].RemoteConnection {
+	if c := r.Container; c != status.NoRes && !p.s.Resources[c].ReplicaContainer && p.livesOn(r) == status.NoNode {
 		p.imply(containerBond, r.Index, c, infinity, true)
 	}
 	switch r.Kind {
@@ -210,7 +213,7 @@ func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
 				}
 			}
 		}
-	case dependent && slices.ContainsFunc(members[:slices.Index(members, r)], func(m status.ResID) bool { return !p.managed(m) }):
+	case dependent && slices.ContainsFunc(members[:slices.Index(members, r)], func(m status.ResID) bool { return !p.Managed(m) }):
 		// what comes after a member that stays put goes where the group has to be all the same
 		return append(own, slices.DeleteFunc(above, func(b *Bond) bool { return b.Score < infinity })...)
 	}

@@ -130,7 +130,7 @@ func (p *run) together(r status.ResID) []status.ResID {
 			}
 		}
 		for _, b := range p.pulling[all[i]] {
-			onTheWay := i > 0 && p.s.Resources[b.Primary].Kind == model.Clone && p.s.Resources[b.Dependent].Kind != model.Clone
+			onTheWay := b.Primary != p.outermost(r) && p.s.Resources[b.Primary].Kind == model.Clone && p.s.Resources[b.Dependent].Kind != model.Clone
 			if b.Score >= infinity && b.DependentRole == status.RoleUnknown && !onTheWay {
 				put(b.Dependent)
 			}

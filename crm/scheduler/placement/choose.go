@@ -29,7 +29,7 @@ func (p *run) choose(r status.ResID) {
 	}
 	p.record(stagePrimitive, r)
 	switch {
-	case !p.managed(r):
+	case !p.Managed(r):
 		p.put(r, p.s.CurrentNode(r))
 		p.chosen[r] = infinity
 	case p.s.Options.StopAll:
@@ -72,7 +72,7 @@ func (p *run) count(r status.ResID, n status.NodeID, more int) {
 // connected tells what is placed later whether the node behind a connection can be used. One that is unclean only because its
 // connection is down will be clean again. A guest whose machine has failed stays down if nobody manages that.
 func (p *run) connected(r status.ResID, placed bool) {
-	if c := p.s.Resources[r].Container; c != status.NoRes && p.s.Resources[c].Failed && !p.managed(c) {
+	if c := p.s.Resources[r].Container; c != status.NoRes && p.s.Resources[c].Failed && !p.Managed(c) {
 		placed = false
 	}
 	for i := range p.s.Nodes {

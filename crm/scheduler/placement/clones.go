@@ -158,7 +158,7 @@ func (m *matcher) leaveOut(i status.ResID) {
 	for _, r := range m.parts(i) {
 		m.banEverywhere(r, "all instances are in use")
 		n := status.NoNode
-		if !m.managed(r) {
+		if !m.Managed(r) {
 			n = m.s.CurrentNode(r)
 		}
 		m.put(r, n)

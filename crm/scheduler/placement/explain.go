@@ -51,9 +51,9 @@ func (p *Placement) why(r status.ResID, nodes []NodeExplanation) string {
 		return ""
 	case rsc.Orphan:
 		return "it is no longer configured"
-	case !p.managed(r) && at != status.NoNode:
+	case !p.Managed(r) && at != status.NoNode:
 		return "it is not managed, so it stays"
-	case !p.managed(r):
+	case !p.Managed(r):
 		return "it is not managed, so it is not started"
 	case s.Options.StopAll:
 		return "everything is to stop (stop-all-resources)"

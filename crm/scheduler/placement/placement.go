@@ -117,8 +117,8 @@ func (p *Placement) Scores() (out []ScoreRecord) {
 // Considered tells whether a resource could be on a node, wanted there or not: in an opt-in cluster only where a constraint says so.
 func (p *Placement) Considered(r status.ResID, n status.NodeID) bool { return p.tables[r][n] != absent }
 
-// managed tells whether the cluster may start and stop a resource. Without a fence device it may touch nothing.
-func (p *Placement) managed(r status.ResID) bool {
+// Managed tells whether the cluster may start and stop a resource. Without a fence device it may touch nothing.
+func (p *Placement) Managed(r status.ResID) bool {
 	return p.s.Resources[r].Managed && !p.Frozen[r] && !(p.s.Options.Fencing && !p.s.HaveFencing)
 }
 

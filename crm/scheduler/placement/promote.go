@@ -109,7 +109,7 @@ func (p *run) promote(k status.ResID) {
 		}
 	}
 	for _, i := range instances {
-		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.managed(i) {
+		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.Managed(i) {
 			p.claims[i] = totals[at]
 		}
 	}
@@ -124,10 +124,17 @@ func (p *run) promote(k status.ResID) {
 		p.Role[i] = status.RoleUnpromoted
 		if o := p.s.Resources[k].Clone; p.promotable(i, n) && promoted < o.PromotedMax && there[n] < o.PromotedNodeMax {
 			p.Role[i] = status.RolePromoted
+		}
+		if p.Role[i] == status.RolePromoted || p.stuckPromoted(i) {
 			promoted++
 			there[n]++
 		}
 	}
+}
+
+// stuckPromoted tells of an instance that stays promoted because nobody may demote it. It counts, whatever the state of its node.
+func (p *run) stuckPromoted(i status.ResID) bool {
+	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return !p.Managed(r) && p.s.Resources[r].Role == status.RolePromoted })
 }
 
 // claimOf adds up an instance's own claim on the node it has.
@@ -136,9 +143,9 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 	switch {
 	case n == status.NoNode:
 		return banned
-	case !p.managed(i) && r.Role == status.RolePromoted: // it keeps its role
+	case p.stuckPromoted(i):
 		return infinity
-	case !p.managed(i) && r.Role == status.RoleUnpromoted, r.NextRole == status.RoleStopped, r.NextRole == status.RoleUnpromoted:
+	case !p.Managed(i) && r.Role == status.RoleUnpromoted, r.NextRole == status.RoleStopped, r.NextRole == status.RoleUnpromoted:
 		return banned
 	}
 	points, said := p.promotionScore(k, i, n)
@@ -178,7 +185,7 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 		return false
 	case !p.s.Quorum && (p.s.Options.NoQuorum == status.NoQuorumDemote || p.s.Options.NoQuorum == status.NoQuorumFreeze && !already):
 		return false
-	case !already && !p.managed(i):
+	case !already && !p.Managed(i):
 		return false
 	}
 	return !slices.ContainsFunc(r.Children, func(m status.ResID) bool { return p.Node[m] == status.NoNode })
@@ -206,11 +213,13 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 		return 0
 	case p.inRole(b):
 		return meaning(false)
-	case p.pairs(b):
+	case p.pairs(b) && p.partnered(b, n):
 		return meaning(true)
+	case p.pairs(b):
+		return 0
 	case kind == model.Clone || kind == model.Bundle:
 		total := int32(0)
-		if !b.mandatory() {
+		if b.Score < infinity {
 			for _, i := range p.Instances[b.Primary] {
 				total = sum(total, meaning(p.matches(b, p.nodeOf(i), n)))
 			}
@@ -224,13 +233,18 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	return meaning(p.matches(b, at, n))
 }
 
+// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
+func (p *run) partnered(b *Bond, n status.NodeID) bool {
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.s.Resources[i].Blocked })
+}
+
 // findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there.
 func (p *run) findPartner(i status.ResID, b *Bond) {
 	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) {
 		return
 	}
 	n := p.ground(p.nodeOf(i))
-	if n == status.NoNode || slices.ContainsFunc(p.Instances[b.Primary], func(o status.ResID) bool { return p.nodeOf(o) == n }) {
+	if n == status.NoNode || p.partnered(b, n) {
 		return
 	}
 	for _, r := range p.parts(i) {
@@ -251,7 +265,7 @@ func (p *run) roles() {
 			}
 		case p.Node[i] == status.NoNode:
 			*role = status.RoleStopped
-		case !p.managed(r.Index):
+		case !p.Managed(r.Index):
 			if *role = r.Role; r.Promotable && r.Role == status.RoleStarted {
 				*role = status.RoleUnpromoted
 			}

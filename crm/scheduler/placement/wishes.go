@@ -169,9 +169,18 @@ func (p *run) failures() {
 			}
 			cleared := func(w status.Want) bool { return w.Kind == status.WantClear && w.Res == r.Index && w.Node == n }
 			if count, _ := p.ev.FailCount(r.Index, n, true, true, nil); count >= r.MigrationThreshold && !slices.ContainsFunc(p.s.Wants, cleared) {
-				p.wish(p.s.Whole(r.Index), n, banned, p.s.Nodes[n].Score, "failed too often here (migration-threshold)")
+				p.banAll(p.s.Whole(r.Index), n, "failed too often here (migration-threshold)")
 			}
 		}
+	}
+}
+
+// banAll bans a resource from a node, and each of its parts: unlike a location, a failure counts for all members of a group.
+func (p *run) banAll(r status.ResID, n status.NodeID, source string) {
+	p.tables[r][n] = banned
+	p.note(r, n, banned, source)
+	for _, c := range p.choosers(r) {
+		p.banAll(c, n, source)
 	}
 }
 
@@ -215,7 +224,7 @@ func (p *run) remotes() {
 			case node.BundleOnly && p.s.Resources[p.outermost(r.Index)].Kind != model.Bundle:
 				p.add(r.Index, status.NodeID(n), banned, "the node is a bundle's")
 			}
-			if r.Container == node.Connection && r.Container != status.NoRes {
+			if p.livesOn(r) == node.Index {
 				for o := range p.s.Nodes {
 					if o != n {
 						p.add(r.Index, status.NodeID(o), banned, "lives in "+node.Name)
@@ -228,4 +237,14 @@ func (p *run) remotes() {
 
 func (p *run) hostsGuest(r *status.Resource) bool {
 	return slices.ContainsFunc(r.Fillers, func(f status.ResID) bool { return p.s.Resources[f].RemoteConnection }) && !r.ReplicaContainer
+}
+
+// livesOn is the remote or guest node that a resource's container is, NoNode if it is none. The connection to a guest is outside of it.
+func (p *run) livesOn(r *status.Resource) status.NodeID {
+	if r.Container == status.NoRes || r.RemoteConnection {
+		return status.NoNode
+	}
+	return status.NodeID(slices.IndexFunc(p.s.Nodes, func(n status.Node) bool {
+		return n.Connection != status.NoRes && (n.Connection == r.Container || p.s.Resources[n.Connection].Container == r.Container)
+	}))
 }

@@ -43,11 +43,11 @@ type worldNode struct {
 //	@removed NAME
 //	@node NAME [lost|unproven|crashed|gone|left|remote]
 //	@attr NODE NAME VALUE
-//	@op NODE RESOURCE TASK[=INTERVAL_MS] RC [pending|changed|reloadable|from=NODE|to=NODE]
+//	@op NODE RESOURCE TASK[=INTERVAL_MS] RC [pending|remembered|changed|reloadable|from=NODE|to=NODE]
 //	@lock NODE RESOURCE SECONDS_AGO
 //	@ticket NAME [granted|revoked|standby]
 //
-// "changed" says the parameters were others then, "reloadable" that only such as the agent can reload were; "from" and "to"
+// "remembered" keeps a failure beside later results. "changed" says the parameters were others then, "reloadable" that only such as the agent can reload were; "from" and "to"
 // name the other node of a migration. Quorum "lost" was there once, a resource removed from the configuration has a history
 // only. Everything else is configuration; "node NAME ..." gives a node its attributes.
 func Parse(text string) (*cib.Element, error) {
@@ -196,6 +196,9 @@ func (w *world) op(node, resource, task, ms, rc, extra string) error {
 	if ms == "0" && !strings.HasPrefix(task, "migrate_") {
 		id = resource + "_last_0" // the newest of these is all that a node remembers
 	}
+	if extra == "remembered" {
+		id = resource + "_last_failure_0"
+	}
 	entry := cib.New("lrm_rsc_op", "id", id,
 		"operation", task, "interval", ms, "call-id", strconv.Itoa(w.call), "rc-code", rc, "op-status", opStatus,
 		"crm_feature_set", "3.19.0", "op-digest", status.DigestOf(params), "last-rc-change", strconv.FormatInt(Now.Unix()-1000+int64(w.call), 10),
@@ -260,8 +263,8 @@ func (w *world) document() *cib.Element {
 	nodes := cib.New("nodes")
 	states := cib.New("status")
 	for _, n := range w.nodes {
-		if !slices.Contains(n.state, "remote_node") {
-			nodes = nodes.Append(w.described(n.name))
+		if e := w.described(n.name); !slices.Contains(n.state, "remote_node") || e.Get("type") == "remote" {
+			nodes = nodes.Append(e)
 		}
 		if n.state == nil {
 			continue
