@@ -41,9 +41,7 @@ import (
 	"systole/crm/node"
 	"systole/crm/recheck"
 	"systole/crm/report"
-	"systole/crm/scheduler"
 	"systole/crm/secret"
-	"systole/crm/status"
 	"systole/crm/store"
 	"systole/crm/transport"
 	"systole/crm/validate"
@@ -220,7 +218,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	tell := alerts.Deliverer{Lend: d.secrets.Lend}.Deliver
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
-		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(planner()), Log: d.log,
+		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings,
@@ -522,15 +520,6 @@ func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	return f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
 		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port})
 	})
-}
-
-// planner is the scheduler as the controller asks it: for one plan after the other.
-func planner() controller.Planner {
-	options := scheduler.Options{Memory: &status.Memory{}}
-	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		r := scheduler.Schedule(c.Root(), now, options)
-		return controller.Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents()}, nil
-	}
 }
 
 // addressGuard is nil as an interface when there is no guard.

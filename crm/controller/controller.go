@@ -23,9 +23,11 @@ type Plan struct {
 	RecheckBy time.Time
 	// Intents say what is planned, for people.
 	Intents []transition.Intent
+	// Faults are sentences about what the scheduler did wrong; the graph is safe all the same.
+	Faults []string
 }
 
-// Planner makes a plan; it is crm/scheduler's function in the daemon.
+// Planner makes a plan; in the daemon it is [Scheduler].
 type Planner func(c *cib.CIB, now time.Time) (Plan, error)
 
 // State is what the controller is doing.
@@ -76,6 +78,7 @@ type Controller struct {
 	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
+	faults        []string // and tellFaults
 
 	now     time.Time // of the Step under way
 	effects []Effect  // of the Step under way
@@ -272,6 +275,7 @@ func (c *Controller) makePlan() {
 		c.recheck = c.now.Add(holdOff)
 		return
 	}
+	c.tellFaults(p.Faults, input)
 	c.recheck = c.now.Add(c.options().Span("cluster-recheck-interval"))
 	if p.RecheckBy.After(c.now) && p.RecheckBy.Before(c.recheck) {
 		c.recheck = p.RecheckBy

@@ -28,14 +28,14 @@ func (c *Controller) forgetMisses(node string) {
 // planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
 // has a ban for each miss. The misses of a resource that would then run less often are forgotten.
 func (c *Controller) planAroundMisses() (Plan, *cib.CIB, error) {
-	usual, err := c.plan(c.cib, c.now)
+	usual, err := c.ask(c.cib)
 	if err != nil || len(c.misses) == 0 {
 		return usual, c.cib, err
 	}
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return c.record(b.Node).History(b.Resource).Last().Running() })
 	for want := c.gains(usual); c.repeatsMiss(usual); {
 		input := command.WithBans(c.cib, slices.Collect(maps.Keys(c.misses)))
-		p, err := c.plan(input, c.now)
+		p, err := c.ask(input)
 		if err != nil {
 			break
 		}

@@ -26,6 +26,7 @@ func TestGolden(t *testing.T) {
 				switch d.Cmd {
 				case "plan":
 					last = scheduler.Schedule(parseWorld(t, d.Input), now, scheduler.Options{})
+					safe(t, d.Pos, last)
 					return lines(last)
 				case "explain":
 					e, ok := scheduler.NewExplainer(last).Explain(d.CmdArgs[0].Key)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/crm/audit"
 	"systole/crm/cib"
 	"systole/crm/isotime"
 	"systole/crm/scheduler"
@@ -83,6 +84,9 @@ func compare(t *testing.T, dir string, c parityCase, a *tally) {
 		return
 	}
 	r := scheduler.Schedule(root, moment(t, root, c.at), scheduler.Options{Sanitized: true, TransitionID: 1})
+	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+		t.Errorf("%s: unsafe: %v", c.name, objections)
+	}
 	if same(planLines(read(t, filepath.Join(dir, "summary", c.name+".summary"))), changeLines(r)) {
 		a.plan++
 	}

@@ -26,6 +26,7 @@ func TestPropPlans(t *testing.T) {
 		r := scheduler.Schedule(root, now, scheduler.Options{})
 		t.Logf("world:\n%s\nplan:\n%s", text, lines(r))
 		acyclic(t, r)
+		safe(t, "", r)
 		sameAgain(t, root, r)
 		neverBanned(t, root, r)
 		cloneMax(t, r)

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"systole/crm/audit"
 	"systole/crm/cib"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
@@ -34,6 +35,9 @@ func settles(root *cib.Element) string {
 	for range 10 {
 		r := scheduler.Schedule(root, at, scheduler.Options{})
 		all = append(all, lines(r))
+		if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+			return "unsafe: " + objections[0].Text + "\n" + strings.Join(all, "---\n")
+		}
 		at = at.Add(time.Minute)
 		if !busy(r) {
 			if what := unexplained(r); what != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/crm/audit"
 	"systole/crm/cib"
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -87,4 +88,12 @@ func lines(r *scheduler.Result) string {
 		return "nothing to do\n"
 	}
 	return b.String()
+}
+
+// safe fails if the second opinion objects to a plan.
+func safe(t fataler, what string, r *scheduler.Result) {
+	t.Helper()
+	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+		t.Fatalf("%s\nunsafe: %v\n%s", what, objections, lines(r))
+	}
 }

@@ -17,8 +17,6 @@ import (
 	"systole/crm/node"
 	"systole/crm/pair"
 	"systole/crm/right"
-	"systole/crm/scheduler"
-	"systole/crm/status"
 	"systole/crm/store"
 	"systole/integration/sim/fabric"
 	"systole/resources"
@@ -236,7 +234,7 @@ func (m *machine) start(first *cib.CIB) {
 	}
 	dead, dismissed := new(atomic.Bool), new(atomic.Bool)
 	nc := node.Config{
-		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: planner(),
+		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: c.planner(),
 		Log:      slog.New(&listener{m: m}),
 		Store:    sc,
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
@@ -287,12 +285,16 @@ func (m *machine) died(err error) {
 	m.kill()
 }
 
-// planner calls the scheduler as systoled does.
-func planner() controller.Planner {
-	options := scheduler.Options{Memory: &status.Memory{}}
-	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		r := scheduler.Schedule(c.Root(), now, options)
-		return controller.Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents()}, nil
+// planner calls the scheduler as systoled does. The DC survives a fault of the scheduler, but the simulation fails.
+func (c *cluster) planner() controller.Planner {
+	ask := controller.Scheduler()
+	return func(input *cib.CIB, now time.Time) (p controller.Plan, err error) {
+		defer func() {
+			if p.Graph == nil || len(p.Faults) > 0 {
+				c.fail("the scheduler panicked or planned something unsafe: %q", p.Faults)
+			}
+		}()
+		return ask(input, now)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // core has the packages that only compute: they use no files, no network and no clock.
 var core = []string{
-	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler",
+	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler", "audit",
 	"options", "acl", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair",
 }
 

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"systole/crm/audit"
+	"systole/crm/scheduler"
 )
 
 // A view is one way to look at what a program has decided. Each is finer than the one before it.
@@ -121,7 +124,7 @@ type outcome uint8
 const (
 	alike outcome = iota
 	different
-	crashed    // ours gave no plan
+	faulty     // ours gave no plan, or one that crm/audit objects to
 	unanswered // the reference gave none
 )
 
@@ -155,13 +158,17 @@ func (j *judge) compare(s story) (difference, error) {
 	if err := os.WriteFile(file, s.document(), 0o600); err != nil {
 		return difference{}, err
 	}
+	got, instead, err := j.ours.ask(file, s.now)
+	if got == nil || err != nil {
+		return difference{outcome: faulty, lines: []string{"none: " + instead}}, err
+	}
+	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
+	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+		return difference{outcome: faulty, lines: []string{"unsafe: " + objections[0].Text}}, nil
+	}
 	want, _, err := j.reference.ask(file, s.now)
 	if want == nil || err != nil {
 		return difference{outcome: unanswered}, err
-	}
-	got, instead, err := j.ours.ask(file, s.now)
-	if got == nil || err != nil {
-		return difference{outcome: crashed, lines: []string{"none: " + instead}}, err
 	}
 	return differ(want, got, j.depth), nil
 }

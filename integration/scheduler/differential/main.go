@@ -32,7 +32,7 @@ type trial struct {
 	reduce bool
 	out    io.Writer
 
-	plans, alike, crashes, leftOut int
+	plans, alike, faults, leftOut int
 }
 
 func run(args []string, out io.Writer) error {
@@ -78,9 +78,9 @@ func run(args []string, out io.Writer) error {
 		}
 	}
 	share := 100 * float64(t.alike) / float64(max(t.plans, 1))
-	fmt.Fprintf(out, "%d of %d plans alike (%.1f %%), %d crashes; %d left out\n", t.alike, t.plans, share, t.crashes, t.leftOut)
-	if t.plans == 0 || t.crashes > 0 || share < *floor {
-		return fmt.Errorf("wanted: at least %.1f %% alike, and no crash", *floor)
+	fmt.Fprintf(out, "%d of %d plans alike (%.1f %%), %d crashed or unsafe; %d left out\n", t.alike, t.plans, share, t.faults, t.leftOut)
+	if t.plans == 0 || t.faults > 0 || share < *floor {
+		return fmt.Errorf("wanted: at least %.1f %% alike, and none that crashed or is unsafe", *floor)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (t *trial) try(c cluster) error {
 		return err
 	}
 	if c.recorded {
-		if d, err := t.compare(start); err != nil || d.outcome != alike {
+		if d, err := t.compare(start); err != nil || d.outcome == different || d.outcome == unanswered {
 			t.leftOut++
 			return err
 		}
@@ -121,8 +121,8 @@ func (t *trial) score(name string, s story) error {
 		t.plans++
 		t.alike++
 		return nil
-	case crashed:
-		t.crashes++
+	case faulty:
+		t.faults++
 	}
 	t.plans++
 	if t.reduce {

@@ -1,0 +1,136 @@
+// Package audit gives a second opinion on a plan. It knows what is believed to run (crm/status) and the finished graph, and nothing of how
+// the scheduler came to it: no scores, no constraints, no groups. It asks of each action only whether it can do harm, given what the action
+// waits for:
+//
+//   - Nothing starts, arrives or is promoted while as many copies as are allowed may be active, or promoted, elsewhere.
+//   - Nothing that runs once starts before its probes have answered.
+//   - No history is deleted of what may still run on that node.
+//   - Nothing is done to what is not managed, except that it is watched.
+//
+// It does not judge whether a plan is good or complete, and it believes the status. The package is pure.
+package audit
+
+import (
+	"fmt"
+	"slices"
+
+	"systole/crm/status"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// Objection is an action that must not be carried out.
+type Objection struct {
+	Action   transition.ActionID
+	Resource string
+	// Text names the action and what speaks against it.
+	Text string
+}
+
+// Check returns the objections to a graph, in its order; none for a safe one.
+func Check(s *status.Status, g *transition.Graph) (objections []Objection) {
+	a := read(s, g)
+	for _, op := range a.operations {
+		if why := a.against(op); why != "" {
+			objections = append(objections, Objection{op.ID, op.rsc.ID, fmt.Sprintf("%s of %s on %s: %s", op.Task, op.rsc.ID, op.Node, why)})
+		}
+	}
+	return objections
+}
+
+// against says what speaks against an operation, "" if nothing does.
+func (a *auditor) against(op operation) string {
+	switch {
+	case op.is(resources.ActionMonitor, resources.ActionNotify, transition.TaskCancel) || op.Interval() > 0:
+	case !op.rsc.Managed:
+		return "it is not managed"
+	case op.is(transition.TaskDelete):
+		if op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
+			return "it may still be active there"
+		}
+	case op.is(resources.ActionStart, resources.ActionMigrateTo, resources.ActionMigrateFrom):
+		return a.againstStart(op)
+	case op.is(resources.ActionPromote):
+		return a.againstPromotion(op)
+	}
+	return ""
+}
+
+func (a *auditor) againstStart(op operation) string {
+	if op.is(resources.ActionStart) && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
+		return "" // it repeats a start that is under way
+	}
+	copies, most := []*status.Resource{op.rsc}, 1
+	if whole := &a.s.Resources[a.s.Whole(op.rsc.Index)]; whole != op.rsc {
+		copies, most = a.copies(op.rsc), whole.Clone.Max
+	}
+	var held []string
+	for _, c := range copies {
+		for _, n := range c.Active {
+			handedOver := c == op.rsc && a.s.NameOf(n) == op.Meta("migrate_source")
+			if n != op.node && !handedOver && !a.ended(op, c, n, resources.ActionStop) {
+				held = append(held, a.s.NameOf(n))
+			}
+		}
+		for _, other := range a.of[c.Index] {
+			switch {
+			case other.node == op.node || c == op.rsc && !op.is(resources.ActionStart) && other.is(resources.ActionMigrateFrom):
+			case other.is(resources.ActionStart, resources.ActionMigrateFrom):
+				held = append(held, other.Node)
+			case other.is(resources.ActionMonitor) && other.Interval() == 0 && len(copies) == 1 && !c.IsActive() && !a.follows(op, other.ID):
+				return "it does not wait for the probe on " + other.Node
+			}
+		}
+	}
+	return beyond(most, "active", held)
+}
+
+func (a *auditor) againstPromotion(op operation) string {
+	if op.rsc.Role == status.RolePromoted && op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionDemote, resources.ActionStop) {
+		return "" // it is promoted already
+	}
+	clone := a.s.Resources[a.s.Top(op.rsc.Index)].Clone
+	if clone == nil {
+		return "it is not promotable"
+	}
+	var held []string
+	for _, c := range a.copies(op.rsc) {
+		for _, n := range c.Active {
+			if c.Role == status.RolePromoted && !a.ended(op, c, n, resources.ActionDemote, resources.ActionStop) {
+				held = append(held, c.ID+" on "+a.s.NameOf(n))
+			}
+		}
+		for _, other := range a.of[c.Index] {
+			if other.is(resources.ActionPromote) && other.ID != op.ID {
+				held = append(held, c.ID+" on "+other.Node)
+			}
+		}
+	}
+	return beyond(clone.PromotedMax, "promoted", held)
+}
+
+// beyond objects to one more copy if as many as are allowed are held already.
+func beyond(most int, state string, held []string) string {
+	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
+		return ""
+	}
+	return fmt.Sprintf("it may be %s elsewhere %v, and the limit is %d", state, held, most)
+}
+
+// Without is a graph without the actions that are objected to, and without all that waits for them.
+func Without(g *transition.Graph, objections []Objection) *transition.Graph {
+	gone := map[transition.ActionID]bool{}
+	for _, o := range objections {
+		gone[o.Action] = true
+	}
+	less := *g
+	less.Synapses = slices.Clone(g.Synapses)
+	for before := -1; before != len(less.Synapses); {
+		before = len(less.Synapses)
+		less.Synapses = slices.DeleteFunc(less.Synapses, func(s transition.Synapse) bool {
+			gone[s.Action.ID] = gone[s.Action.ID] || slices.ContainsFunc(s.Inputs, func(id transition.ActionID) bool { return gone[id] })
+			return gone[s.Action.ID]
+		})
+	}
+	return &less
+}

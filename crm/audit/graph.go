@@ -1,0 +1,88 @@
+package audit
+
+import (
+	"slices"
+
+	"systole/crm/status"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// operation is an action that a node carries out for a resource.
+type operation struct {
+	*transition.Action
+	rsc  *status.Resource
+	node status.NodeID
+}
+
+func (op operation) is(tasks ...resources.Action) bool {
+	return slices.Contains(tasks, resources.Action(op.Task))
+}
+
+// auditor is a graph, sorted for the questions that the rules ask.
+type auditor struct {
+	s          *status.Status
+	inputs     map[transition.ActionID][]transition.ActionID
+	operations []operation
+	of         map[status.ResID][]operation
+	fencings   map[string]transition.ActionID // by the name of the node
+}
+
+func read(s *status.Status, g *transition.Graph) *auditor {
+	a := &auditor{s: s, inputs: map[transition.ActionID][]transition.ActionID{}, of: map[status.ResID][]operation{}, fencings: map[string]transition.ActionID{}}
+	for _, synapse := range g.Synapses {
+		x := synapse.Action
+		a.inputs[x.ID] = synapse.Inputs
+		if x.Task == transition.TaskFence && x.Meta("stonith_action") != "on" {
+			a.fencings[x.Node] = x.ID
+		}
+		name, _, _, _ := transition.SplitOpKey(x.UniqueKey())
+		rsc, known := s.Resource(name)
+		if node, there := s.Node(x.Node); x.Kind == transition.KindResource && known && there {
+			op := operation{x, rsc, node.Index}
+			a.operations, a.of[rsc.Index] = append(a.operations, op), append(a.of[rsc.Index], op)
+		}
+	}
+	return a
+}
+
+// copies are the primitives that one definition gives in all instances of a clone.
+func (a *auditor) copies(r *status.Resource) (all []*status.Resource) {
+	for _, instance := range a.s.Resources[a.s.Top(r.Index)].Children {
+		for _, i := range append([]status.ResID{instance}, a.s.Resources[instance].Children...) {
+			if c := &a.s.Resources[i]; c.BaseID == r.BaseID {
+				all = append(all, c)
+			}
+		}
+	}
+	return all
+}
+
+// ended tells whether, by the time of an operation, a resource has been through one of some tasks on a node, or that node is fenced. What
+// does not require fencing is given up with its node, unless the cluster waits for a proof in its place.
+func (a *auditor) ended(by operation, r *status.Resource, n status.NodeID, tasks ...resources.Action) bool {
+	node := &a.s.Nodes[n]
+	fencing, planned := a.fencings[node.Name]
+	givenUp := !r.NeedsFencing && (planned || (node.Unclean || !node.Online) && !node.Unproven)
+	if givenUp || planned && a.follows(by, fencing) {
+		return true
+	}
+	return slices.ContainsFunc(a.of[r.Index], func(op operation) bool { return op.node == n && op.is(tasks...) && a.follows(by, op.ID) })
+}
+
+// follows tells whether an operation waits for an action, directly or not. The search goes by distance, as the action is mostly near.
+func (a *auditor) follows(op operation, first transition.ActionID) bool {
+	seen := map[transition.ActionID]bool{}
+	for queue := []transition.ActionID{op.ID}; len(queue) > 0; queue = queue[1:] {
+		inputs := a.inputs[queue[0]]
+		if slices.Contains(inputs, first) {
+			return true
+		}
+		for _, id := range inputs {
+			if !seen[id] {
+				seen[id], queue = true, append(queue, id)
+			}
+		}
+	}
+	return false
+}
