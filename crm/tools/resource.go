@@ -48,7 +48,7 @@ var resourceCommands = []call.Command{
 	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as it is", Takes: "resource"},
 	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute},
 	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's element", Takes: "resource"},
-	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's element, with -t and -v", Takes: "resource resource-type parameter-value"},
+	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's element, with -t and -v", Takes: "resource parameter-value"},
 	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node"},
 	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
 	{Name: "stack", Short: "A", Help: "the same, and of what it is placed with", Takes: "resource recursive"},
@@ -61,7 +61,7 @@ var resourceCommands = []call.Command{
 	{Name: "move", Short: "M", Help: "make the resource go to a node", Takes: ofMove},
 	{Name: "ban", Short: "B", Help: "keep the resource off a node", Takes: ofMove},
 	{Name: "clear", Short: "U", Help: "take away what move and ban made", Takes: "resource node promoted expired"},
-	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource resource-type"},
+	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource"},
 	{Name: "fail", Short: "F", Help: "tell the cluster that the resource has failed", Takes: "resource node"},
 	{Name: "restart", Help: "stop and start the resource; with -N only on that node", Takes: "resource node timeout"},
 	{Name: "wait", Help: "wait until the cluster has nothing to do", Takes: "timeout resource node"},
@@ -82,7 +82,7 @@ var CrmResource = call.Tool{
 	Optional: []string{"--force-check", "--validate"},
 	Commands: resourceCommands,
 	Default:  "list",
-	Always:   "quiet force xml-file",
+	Always:   "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
 	Rivals:   []string{"meta utilization", "resource class", "resource provider", "resource agent"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &resourceCall{}

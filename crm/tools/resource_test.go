@@ -116,3 +116,11 @@ func TestResourceNeedsCluster(t *testing.T) {
 		step{"--wait", 102, "unset it"},
 	)
 }
+
+// Scripts from Heartbeat 2 give the type with every command.
+func TestTypeGoesWithEveryCommand(t *testing.T) {
+	newStory(t).play(CrmResource,
+		step{"-r web -t primitive -m -p target-role -v Stopped", 0, "Set 'web' option: id=web-meta_attributes-target-role set=web-meta_attributes name=target-role value=Stopped\n"},
+		step{"-r web -t primitive -m -g target-role", 0, "Stopped\n"},
+	)
+}

@@ -43,7 +43,7 @@ var usages = map[string]usage{
 			"live --force-promote --resource=db", "live --force-check --resource=web",
 		},
 		values: "--resource=near --node=b --lifetime=PT1H --timeout=7 --interval=10s --option=ip=1 --xml-file=empty.xml --output-as=xml",
-		modest: "quiet force xml-file",
+		modest: "quiet force xml-file resource-type",
 		idle: map[string]string{
 			"stack recursive": "it is that already", "wait resource": "the whole cluster settles", "wait node": "the whole cluster settles",
 		},
