@@ -112,8 +112,8 @@ check: ## formatting, vet, staticcheck, tidy modules
 	$(STATICCHECK) ./...
 	go mod tidy -diff
 
-test: build ## unit, golden, property, fuzz-seed, script and namespace tests
-	go test $(TESTFLAGS) ./...
+test: build ## unit, golden, property, fuzz-seed, script and namespace tests (PKG=./crm/node for one package)
+	go test $(TESTFLAGS) $(or $(PKG),./...)
 
 race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
 	CGO_ENABLED=1 go test -race -timeout 30m $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
