@@ -41,7 +41,7 @@ func Check(s *status.Status, g *transition.Graph) (objections []Objection) {
 // against says what speaks against an operation, "" if nothing does.
 func (a *auditor) against(op operation) string {
 	switch {
-	case op.is(resources.ActionMonitor, resources.ActionNotify, transition.TaskCancel) || op.Interval() > 0:
+	case op.is(resources.ActionMonitor, transition.TaskCancel) || op.Interval() > 0:
 	case !op.rsc.Managed:
 		return "it is not managed"
 	case op.is(transition.TaskDelete):

@@ -124,7 +124,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 			why = "agent is not installed"
 		}
 		h.ban(h.Whole(r), where, why)
-		if e.task == resources.ActionStop && !h.CanFence(n) {
+		if e.task == resources.ActionStop && reach == here && !h.CanFence(n) {
 			due = OnFailBlock // nobody can tell whether it still runs
 		} else if due == OnFailIgnore {
 			due = OnFailBan

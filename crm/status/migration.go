@@ -30,7 +30,10 @@ var traces = []traceRow{
 	{sent: yes, arrived: yes, left: yes},
 	{sent: yes, arrived: yes, source: RoleStopped, dangling: true},
 	{arrived: no, news: yes, source: RoleStarted, failed: true},
+	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // what may be on a target that is gone, its own history tells
+	{arrived: no, online: no},
 	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
+	{sent: yes, arrived: never, left: no, news: yes, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: no, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted, unfinished: true},
 	{sent: yes, arrived: never, left: yes, online: yes, known: yes, news: no, target: RoleStarted, unfinished: true},

@@ -9,8 +9,8 @@ func (h *historian) reached(n *Node) bool {
 	}
 	conn := &h.Resources[n.Connection]
 	up := conn.IsActive()
+	n.Maintenance = n.Maintenance || !conn.Managed && (up || n.Kind == Remote)
 	if up {
-		n.Maintenance = n.Maintenance || !conn.Managed
 		if asked := n.Attributes["shutdown"]; asked != "" && asked != "0" || conn.Orphan {
 			conn.NextRole, conn.NextRoleReason = RoleStopped, "remote shutdown"
 		}

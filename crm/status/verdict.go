@@ -62,8 +62,7 @@ var hopeless = map[resources.Code]struct {
 	resources.ErrPerm:          {reach: here},
 	resources.ErrInstalled:     {reach: here},
 	resources.ErrUnimplemented: {here, []resources.Action{probe, resources.ActionStart, resources.ActionStop}},
-	resources.ErrConfigured: {everywhere, []resources.Action{probe, resources.ActionStart, resources.ActionMonitor,
-		resources.ActionPromote, resources.ActionDemote, resources.ActionStop}},
+	resources.ErrConfigured:    {reach: everywhere},
 }
 
 // hopelessness says how far a failure matters beyond its moment.

@@ -89,6 +89,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 			x := p.get(r.Index, reload, n)
 			p.steps[x].cause.text = definitionChanged
 			p.reloads = append(p.reloads, x)
+			p.switchOnAgain(r, n, parametersChanged+" (reload)")
 		}
 	default:
 		x, reason := p.get(r.Index, start, place), definitionChanged

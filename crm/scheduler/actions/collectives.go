@@ -22,6 +22,9 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 		for _, c := range parts {
 			p.relateAll([]id{begin}, p.all(c, v), waits|calls)
 			ends := p.last(side{c, v, none}, false)
+			if part := &p.s.Resources[c]; !one && v.down() && !part.Managed && !part.Blocked {
+				continue // the group has stopped when the others have
+			}
 			if len(ends) > 0 || v.up() {
 				members++
 			}

@@ -49,6 +49,9 @@ var (
 func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs status.Role) {
 	if p.s.Resources[a].Kind != model.Primitive || p.s.Resources[b].Kind != model.Primitive {
 		p.relateAll(p.last(side{b, goes[bs], none}, false), p.all(a, comes[as]), waits|unlessLive)
+		if bs == status.RoleUnpromoted { // a stop ends that role, too
+			p.relateAll(p.last(side{b, stop, none}, false), p.all(a, comes[as]), waits|courtesy)
+		}
 		if as == status.RolePromoted {
 			for _, c := range p.primitives(&p.s.Resources[b]) {
 				p.relateAll(p.all(c, probe), p.all(a, promote), waits)

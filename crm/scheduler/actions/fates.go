@@ -33,6 +33,8 @@ func (p *planner) decideFates() {
 			decide(n.Index, n.RemoteReset && container != status.NoRes && !p.s.Resources[container].Blocked, guestUnclean)
 		case status.Member:
 			decide(n.Index, n.Unclean, n.UncleanReason)
+		case status.Remote: // with a connection, see below
+			decide(n.Index, n.Unclean && n.Connection == status.NoRes, n.UncleanReason)
 		}
 	}
 	for _, f := range p.in.Fence {

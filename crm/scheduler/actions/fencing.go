@@ -41,6 +41,11 @@ func (p *planner) fenceConnections() {
 // the DC ends the transition.
 func (p *planner) leavers() {
 	var fenced, leaving []id
+	for _, n := range p.s.NodesByName { // their place in the summary is behind the others
+		if p.fates[n].reason == activeBehindLost {
+			p.fence(n, activeBehindLost)
+		}
+	}
 	for _, n := range p.s.NodesByName {
 		node := &p.s.Nodes[n]
 		switch {

@@ -122,7 +122,7 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 	s := &p.steps[up]
 	denied := place != p.node[r.Index]
 	s.needed = s.needed || r.Managed && (!here || asleep(r) || denied || p.stops(r))
-	if goesOn(r) && len(r.Active) > 1 && r.ActiveOn(place) {
+	if (goesOn(r) && len(r.Active) > 1 || !r.Managed && !r.Failed) && r.ActiveOn(place) {
 		s.pseudo = true // it goes on; what depends on it restarts
 	}
 	s.underway = here && r.StartPending && r.PendingNode == place && r.Managed // not one that a lost node never ended

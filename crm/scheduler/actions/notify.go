@@ -93,8 +93,12 @@ func (p *planner) tellOfFencing() {
 	for _, fencing := range p.fenced {
 		n := p.steps[fencing].node
 		for _, i := range p.s.Nodes[n].Active {
-			if c := p.cloneOf(i); c != nil && c.Notify && p.willStop(i, n) {
-				p.tellOfLoss(&p.s.Resources[i], fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
+			switch r, c := &p.s.Resources[i], p.cloneOf(i); {
+			case !p.willStop(i, n):
+			case c != nil && c.Notify:
+				p.tellOfLoss(r, fencing, p.primitives(c), p.rounds[side{c.Index, stop, none}])
+			case c == nil && r.Notify: // such as the container of a bundle with notify=true: there is nobody to tell
+				p.tellOfLoss(r, fencing, nil, round{})
 			}
 		}
 	}
@@ -145,7 +149,7 @@ func (p *planner) inform(r *status.Resource, n status.NodeID, when string, v ver
 		begin, end, about.key = t.post, t.postDone, tasks[v.end()]
 	}
 	first := p.steps[begin]
-	if n == status.NoNode || p.willBeFenced(n) || !p.usable(&p.s.Nodes[n]) || v != stop && !first.needed || first.impossible {
+	if n == status.NoNode || !r.Managed || p.willBeFenced(n) || !p.usable(&p.s.Nodes[n]) || v != stop && !first.needed || first.impossible {
 		return none
 	}
 	key := r.ID + "_" + when + "_notify_" + tasks[v] + "_0"

@@ -252,7 +252,7 @@ func (v *solver) stuck(first, second *step) bool {
 	}
 	r := &v.s.Resources[first.res]
 	if first.pseudo && first.atLeast > 0 {
-		return first.needed || v.anyBlocked(r)
+		return v.anyBlocked(r) || first.needed && !slices.ContainsFunc(v.primitives(r), func(c status.ResID) bool { return !v.s.Resources[c].Managed })
 	}
 	return r.Blocked || r.Managed || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent
 }

@@ -45,7 +45,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 			continue
 		}
 		on := p.on[s.node]
-		if p.s.Nodes[s.node].Attributes["#node-unfenced"] == "" {
+		if since := p.s.Nodes[s.node].Attributes["#node-unfenced"]; since == "" || since == "0" {
 			o := &p.steps[on]
 			o.needed, o.cause.text = o.needed || s.needed, cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)
 		}

@@ -42,7 +42,7 @@ func (p *planner) write() *Result {
 	edges := make([][]edge, len(p.steps))
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
-		if r.effects&waits == 0 || !p.drawn(r.first) || !p.drawn(r.second) ||
+		if r.effects&waits == 0 || !p.drawn(r.first) || !p.drawn(r.second) || second.impossible && slices.Contains(p.room, r.first) ||
 			second.impossible && second.verb == recurring && first.told.when != "" && first.told.operation != "demote" {
 			continue
 		}

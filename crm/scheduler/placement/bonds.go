@@ -68,7 +68,13 @@ func (p *run) translate() {
 }
 
 func (p *run) constraint(c *model.Colocation) {
-	points, sets := int32(score.ParseOr(c.Score, 0)), c.Sets
+	points, sets := int32(score.ParseOr(c.Score, 0)), slices.Clone(c.Sets)
+	for i, set := range sets { // in a set, a tag or template is as if its resources were listed
+		sets[i].Members = nil
+		for _, t := range p.subjects("", set) {
+			sets[i].Members = append(sets[i].Members, p.s.Resources[t.r].ID)
+		}
+	}
 	if len(sets) == 0 {
 		if p.s.Several(c.Dependent) && p.s.Several(c.Primary) {
 			return // status.Problems has it

@@ -36,7 +36,7 @@ func (p *run) obey(d status.ResID, b *Bond) {
 	case b.Score >= infinity:
 		p.change(d, b, timid, func(n status.NodeID) int32 {
 			for _, i := range instances {
-				if at := p.nodeOf(i); at != status.NoNode && p.matches(b, at, n) && !p.s.Resources[i].Blocked && !p.Frozen[i] {
+				if at := p.nodeOf(i); at != status.NoNode && p.matches(b, at, n) && !p.blocked(i) {
 					return 0
 				}
 			}

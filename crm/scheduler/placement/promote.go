@@ -188,7 +188,9 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	case !already && !p.Managed(i):
 		return false
 	}
-	return !slices.ContainsFunc(r.Children, func(m status.ResID) bool { return p.Node[m] == status.NoNode })
+	return !slices.ContainsFunc(r.Children, func(m status.ResID) bool {
+		return p.Node[m] == status.NoNode || !p.Managed(m) && p.s.Resources[m].Role != status.RolePromoted
+	})
 }
 
 // roleBond is what a colocation of the clone in a role means for an instance on a node.
@@ -235,7 +237,12 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 
 // partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
 func (p *run) partnered(b *Bond, n status.NodeID) bool {
-	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.s.Resources[i].Blocked })
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
+}
+
+// blocked tells whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
+func (p *run) blocked(i status.ResID) bool {
+	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return p.s.Resources[r].Blocked || p.Frozen[r] })
 }
 
 // findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there.

@@ -141,7 +141,7 @@ func Draw(t *rapid.T) string {
 				line("@op %s %s monitor=10000 7", n, p)
 				line("@attr %s fail-count-%s#monitor_10000 %s", n, p, pick("count", "1", "3", "INFINITY"))
 			case "starting":
-				line("@op %s %s start -1 pending", n, p)
+				line("@op %s %s start 193 pending", n, p)
 			case "promoted":
 				line("@op %s %s start 0", n, p)
 				if p == "s" {

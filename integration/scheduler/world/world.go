@@ -43,11 +43,12 @@ type worldNode struct {
 //	@removed NAME
 //	@node NAME [lost|unproven|crashed|gone|left|remote]
 //	@attr NODE NAME VALUE
-//	@op NODE RESOURCE TASK[=INTERVAL_MS] RC [pending|remembered|changed|reloadable|from=NODE|to=NODE]
+//	@op NODE RESOURCE TASK[=INTERVAL_MS] RC [pending|remembered|changed|reloadable|unlisted|from=NODE|to=NODE]
 //	@lock NODE RESOURCE SECONDS_AGO
 //	@ticket NAME [granted|revoked|standby]
 //
-// "remembered" keeps a failure beside later results. "changed" says the parameters were others then, "reloadable" that only such as the agent can reload were; "from" and "to"
+// "remembered" keeps a failure beside later results. "changed" says the parameters were others then, "reloadable" that only such as the agent can reload were,
+// "unlisted" the same without saying which those are; "from" and "to"
 // name the other node of a migration. Quorum "lost" was there once, a resource removed from the configuration has a history
 // only. Everything else is configuration; "node NAME ..." gives a node its attributes.
 func Parse(text string) (*cib.Element, error) {
@@ -212,6 +213,8 @@ func (w *world) op(node, resource, task, ms, rc, extra string) error {
 		entry = entry.With("op-digest", "0")
 	case "reloadable":
 		entry = entry.With("op-digest", "0").With("op-force-restart", " none ").With("op-restart-digest", status.DigestOf(nil))
+	case "unlisted":
+		entry = entry.With("op-digest", "0").With("op-restart-digest", status.DigestOf(nil))
 	case "from":
 		entry = entry.With("migrate_source", other).With("migrate_target", node)
 	case "to":
