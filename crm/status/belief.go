@@ -104,6 +104,9 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		return
 	}
 	due := h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail
+	if e.task == resources.ActionStop && hopelessness(e) == here && !h.CanFence(n) {
+		due = OnFailBlock // nobody can tell whether it still runs
+	}
 	if due == OnFailIgnore && !missing {
 		rsc.FailureIgnored = true
 		switch e.code = e.expected; {
@@ -124,9 +127,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 			why = "agent is not installed"
 		}
 		h.ban(h.Whole(r), where, why)
-		if e.task == resources.ActionStop && reach == here && !h.CanFence(n) {
-			due = OnFailBlock // nobody can tell whether it still runs
-		} else if due == OnFailIgnore {
+		if due == OnFailIgnore {
 			due = OnFailBan
 		}
 	}

@@ -100,7 +100,7 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 			p.need(x, reason)
 			p.switchOnAgain(r, n, parametersChanged)
 		}
-		p.steps[x].impossible = p.steps[x].impossible || place == status.NoNode
+		p.steps[x].impossible = p.steps[x].impossible || place == status.NoNode || r.Blocked
 	}
 }
 

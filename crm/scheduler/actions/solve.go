@@ -209,13 +209,13 @@ func (v *solver) forward(r *relation) {
 	}
 }
 
-// pointless tells of a promotion that its resource cannot even start, which is known late.
+// pointless tells of a promotion whose resource is not managed, or cannot even start, which is known late.
 func (v *solver) pointless(s *step) bool {
 	if s.verb != promote || s.pseudo {
 		return false
 	}
 	up := v.find(s.res, start, s.node)
-	return !v.late || up != none && v.steps[up].impossible
+	return !v.late || !v.s.Resources[s.res].Managed || up != none && v.steps[up].impossible
 }
 
 // backward carries what is known of the second to the first.

@@ -94,7 +94,7 @@ func (p *run) choosers(r status.ResID) []status.ResID {
 func (p *run) history() {
 	for _, w := range p.s.Wants {
 		for n := range p.s.Nodes {
-			here := w.Node == status.NodeID(n) || w.Node == status.NoNode && p.tables[w.Res][n] != absent
+			here := w.Node == status.NodeID(n) || w.Node == status.NoNode && (p.tables[w.Res][n] != absent || !p.s.Options.Symmetric)
 			if w.Kind == status.WantBanAll || w.Kind == status.WantScore && here {
 				p.wish(w.Res, status.NodeID(n), w.Score, w.NodeScore, w.Reason)
 			}
