@@ -167,6 +167,11 @@ parity: build ## score the scheduler against the reference's cases in CASES
 	@test -d $(CASES) || { echo "parity: no cases in $(CASES); the project's own golden cases still run: go test ./crm/scheduler"; exit 0; }; \
 	test ! -d $(CASES) || go run ./integration/scheduler/parity -cases $(CASES) -cmd bin/crm_simulate -floor integration/scheduler/parity/floor
 
+differential: build ## plans after random events, beside Debian 13's crm_simulate (SEED= COUNT= CASES=; REFERENCE=program, or root to install one)
+	reference=$(or $(REFERENCE),$$(integration/debian-root trixie pacemaker-cli-utils)); \
+	go run ./integration/scheduler/differential -reference $$reference $(if $(wildcard $(CASES)),-cases $(CASES)) -random $(COUNT) \
+		-seed $(or $(SEED),1) -floor 96 -keep build/differential
+
 gen: build ## reference, manual pages and completion scripts, from the tables and commands in the code
 	go generate ./conf
 	go run ./integration/namespaces/manual
@@ -212,4 +217,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: debian-root long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: debian-root long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"systole/crm/audit"
+	"systole/crm/scheduler"
+)
+
+func TestDiffer(t *testing.T) {
+	const (
+		state = "Current cluster status:\n  * a\t(ocf:x:y):\t Started n1\n\nTransition Summary:\n"
+		move  = state + "  * Move   a:0  ( n1 -> n2 )  due to one thing\n"
+		deeds = `"a_stop_0 n1" [ style=bold color="green" fontcolor="black"]` + "\n" + `"a_start_0 n2" [ style=bold color="green" fontcolor="black"]` + "\n"
+		order = deeds + `"a_stop_0 n1" -> "a_start_0 n2" [ style = bold]` + "\n"
+		via   = deeds + `"a_stop_0 n1" -> "g_stopped_0" [ style = bold]` + "\n" + `"g_stopped_0" -> "a_start_0 n2" [ style = bold]` + "\n"
+	)
+	for _, c := range []struct {
+		name, out, drawing string
+		want               []string
+	}{
+		{"other reason, number and milestones", state + "  * Move a:1 ( n1 -> n2 ) due to another\n", via, nil},
+		{"blocked", state + "  * Move a:0 ( n1 -> n2 ) due to one thing (blocked)\n", order, []string{"- Move a ( n1 -> n2 )", "+ Move a ( n1 -> n2 ) blocked"}},
+		{"no order", move, deeds, []string{"- a_stop_0 n1 -> a_start_0 n2"}},
+	} {
+		if got := differ(read(move, order), read(c.out, c.drawing), orderView).lines; !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// The stories need no reference to be of use: the second opinion must accept the plan at the end of each.
+func TestStoriesEndSafely(t *testing.T) {
+	eventful := 0
+	for _, c := range randomClusters(1, 300) {
+		start, err := c.load()
+		if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+		for i := range 3 {
+			name := fmt.Sprintf("%s.1.%d", c.name, i)
+			s := start.unfold(dice(name))
+			r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
+			if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
+				t.Errorf("%s: %q: %v", name, s.events, objections)
+			}
+			if !r.Graph.Empty() {
+				eventful++
+			}
+		}
+	}
+	if eventful < 450 {
+		t.Errorf("only %d of 900 stories end with something to do", eventful)
+	}
+}
