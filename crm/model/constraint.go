@@ -133,3 +133,8 @@ func (s Set) Attribute(name string) string {
 	}
 	return s.Source.Get(name)
 }
+
+// JoinsTemplates says whether a colocation has a template on both sides. Pacemaker gives such a constraint no effect.
+func (c *Config) JoinsTemplates(k *Colocation) bool {
+	return c.Templates[k.Dependent] != nil && c.Templates[k.Primary] != nil
+}

@@ -40,11 +40,6 @@ func (m *maker) make() {
 		m.HaveFencing = m.HaveFencing || m.Resources[i].FenceDevice
 		m.contain(&m.Resources[i])
 	}
-	for _, c := range m.Config.Constraints {
-		if c, ok := c.(*model.Colocation); ok && len(c.Sets) == 0 && m.Several(c.Dependent) && m.Several(c.Primary) {
-			m.problem("colocation %s has a tag or template on both sides, left out: write it with resource sets", c.ID)
-		}
-	}
 }
 
 var nodeKinds = map[string]NodeKind{"remote": Remote, "ping": Ping}

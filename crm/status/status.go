@@ -128,12 +128,6 @@ func (s *Status) Resource(id string) (*Resource, bool) {
 	return nil, false
 }
 
-// Several tells whether a name in a constraint is that of a tag or a template.
-func (s *Status) Several(name string) bool {
-	_, single := s.names.resources[name]
-	return !single && (s.Config.Tags[name] != nil || slices.ContainsFunc(s.Resources, func(r Resource) bool { return r.Config.Template == name }))
-}
-
 // Top is the topmost ancestor of a resource, not counting bundles: the clone or group it is in, or itself.
 func (s *Status) Top(r ResID) ResID {
 	for p := s.Resources[r].Parent; p != NoRes && s.Resources[p].Kind != model.Bundle; p = s.Resources[p].Parent {

@@ -35,6 +35,11 @@ func (c *checker) constraints() {
 			}
 		}
 	}
+	for _, k := range c.view.Config.Constraints {
+		if k, ok := k.(*model.Colocation); ok && c.view.Config.JoinsTemplates(k) {
+			c.add(cib.Warning, k.ID, "a colocation between two templates has no effect; put their resources into two tags, and colocate those")
+		}
+	}
 	for level := range c.conf.Child("fencing-topology").Each("fencing-level") {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
 			if d := c.rsc[dev]; d == nil {
@@ -49,7 +54,7 @@ func (c *checker) constraints() {
 func (c *checker) names(e *cib.Element, id string) {
 	kind := strings.TrimPrefix(e.Name(), "rsc_")
 	switch {
-	case c.rsc[id] == nil && c.tags[id] == nil:
+	case c.rsc[id] == nil && c.tags[id] == nil && c.view.Config.Templates[id] == nil:
 		known := map[string]bool{}
 		for r := range c.rsc {
 			known[r] = true

@@ -72,6 +72,8 @@ func TestCheck(t *testing.T) {
 		{"interval that is not a time", "primitive x Dummy op monitor interval=often", []string{`error: x: op monitor: interval "often" is not a time`}},
 		{"equal intervals", "primitive x Dummy op monitor interval=10s op monitor interval=10s", []string{"warning: x: the operations"}},
 		{"constraint to nothing", "location l nosuch 5: a", []string{`error: l: the location constraint names the resource "nosuch", which does not exist`}},
+		{"colocation of two templates", "rsc_template T Dummy\nrsc_template U Dummy\ncolocation c inf: T U", []string{"warning: c: a colocation between two templates has no effect"}},
+		{"constraint to a template", "rsc_template T Dummy\nprimitive x @T\norder o T d", nil},
 		{"constraint to a tag", "tag t d e\nlocation l t 5: a", nil},
 		{"constraint to no node", "location l d 5: aa", []string{`warning: l: there is no node "aa"`}},
 		{"constraint on a member", "group g d e\nlocation l d 5: a", []string{"warning: l: d is in the group g"}},

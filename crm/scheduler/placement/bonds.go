@@ -76,8 +76,8 @@ func (p *run) constraint(c *model.Colocation) {
 		}
 	}
 	if len(sets) == 0 {
-		if p.s.Several(c.Dependent) && p.s.Several(c.Primary) {
-			return // status.Problems has it
+		if p.s.Config.JoinsTemplates(c) {
+			return
 		}
 		sets = []model.Set{{Members: []string{c.Dependent}, Role: c.DependentRole}, {Members: []string{c.Primary}, Role: c.PrimaryRole}}
 	}
