@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -322,6 +323,63 @@ func TestPairMeetsAgain(t *testing.T) {
 				t.Errorf("%s: %d announcements, calls %v", heals, a.announced.Load(), c.world.calls)
 			}
 		})
+	}
+}
+
+// A machine whose cable is back may reach the tie-breaker a moment before it hears its peer.
+func TestPairTakesNothingWhenItsCableIsBack(t *testing.T) {
+	for _, lag := range []time.Duration{0, 150 * time.Millisecond, 400 * time.Millisecond, 750 * time.Millisecond} {
+		for _, addresses := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+				if !addresses {
+					c.configure("constraints", `<rsc_location id="no-vip" rsc="vip"><rule id="no-vip-r" score="-INFINITY"><expression id="no-vip-e" attribute="#uname" operation="defined"/></rule></rsc_location>`)
+					c.stays("db", "a")
+				}
+				c.unplug(a, b)
+				time.Sleep(lag)
+				a.unplugged.Store(false)
+				time.Sleep(time.Second) // until ARP is asked again
+				c.net.HealAll()
+				c.together()
+				c.stays("db", "b")
+				c.neverTwice()
+			})
+		}
+	}
+}
+
+// unplug pulls the cable of the active machine, and returns when the other has taken the database.
+func (c *testCluster) unplug(active, other *testNode) {
+	active.unplugged.Store(true)
+	c.sever()
+	c.until("db on "+other.name, func() bool { return slices.Equal(c.world.where("db"), []string{other.name}) })
+	c.world.change(func() { c.world.twice = nil }) // nobody could reach the first address
+}
+
+// The log does not know yet what a machine has taken on its branch. If its peer went on alone now, it would start that a second time.
+func TestPairLeavesRightAfterAMeeting(t *testing.T) {
+	for _, moment := range []pair.State{pair.Meeting, pair.Together} {
+		for _, jitter := range []time.Duration{0, 7 * time.Millisecond} {
+			t.Run(fmt.Sprint(moment, jitter), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+					c.unplug(a, b)
+					a.unplugged.Store(false)
+					c.net.SetFaults(fabric.Faults{Delay: 2 * time.Millisecond, Jitter: jitter})
+					c.net.HealAll()
+					b.reaches(moment)
+					if err := b.Leave(t.Context()); err != nil {
+						t.Fatal(err)
+					}
+					b.powerOff()
+					c.runsOn("db", "a")
+					c.runsOn("vip", "a")
+					a.reaches(pair.Alone)
+					c.neverTwice()
+				})
+			})
+		}
 	}
 }
 

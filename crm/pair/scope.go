@@ -102,6 +102,11 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 			{Name: "maintenance", Value: "true"}, {Name: "shutdown", Delete: true}, {Name: "terminate", Delete: true}}}
 		online := command.NodeUpdate{Node: s.Peer, NodeID: peer.ID, Standing: command.Standing{Online: true, Expected: true}}
 		entries = append(append(entries, frozen), online.Entries(stamp)...)
+		for _, id := range peer.MayRun() { // what an earlier branch has taken would be in maintenance with the peer, and never stop here
+			if r, ok := v.Resource(id); ok && s.GivesUp.Covers(v, r) {
+				entries = append(entries, command.ForgetHistory(peer.ID, id, stamp))
+			}
+		}
 	}
 	for _, e := range entries {
 		c, _ = command.Apply(c, e) // whatever is planned, Allows has the last word

@@ -127,8 +127,11 @@ func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s 
 // Forsaken says that the peer has had its time to boot, and is not heard.
 func (f Facts) Forsaken() bool { return f.Idle && f.Contact == Silent }
 
-// mayTake is rule P7.
-func (f Facts) mayTake() bool {
+// resigns says that the vote is to be given up. A dirty machine keeps it, because a peer that is alone plans from the log as it is (rule P9).
+func (f Facts) resigns() bool { return f.Leaving && !f.Dirty }
+
+// MayTake is rule P7.
+func (f Facts) MayTake() bool {
 	return f.Takeover > Nothing && f.Contact == Silent && f.TieBreaker == Answered && (f.Addresses == Unanswered || f.Without == AskTheWire)
 }
 
@@ -165,15 +168,15 @@ func (s State) After(f Facts) State {
 		return meeting(f)
 	case s == Unpaired && f.Dirty: // the last run of the daemon ended on a branch
 		return Meeting
-	case f.Leaving && f.Armed && f.Without != DisarmFirst:
+	case f.resigns() && f.Armed && f.Without != DisarmFirst:
 		return Resigning
-	case f.Leaving:
+	case f.resigns():
 		return Resigned
 	case f.Armed && (f.Contact != InTouch || f.Stuck):
 		return Waiting
 	case f.Armed && (f.Peer.Apart() || f.Peer == Alone):
 		return Meeting
-	case !f.Armed && f.Idle && f.mayTake():
+	case !f.Armed && f.Idle && f.MayTake():
 		return Provisional
 	}
 	return f.home()
@@ -188,7 +191,7 @@ func (s State) apart(f Facts) State {
 		return Isolated
 	case s == Isolated, f.Outclaimed && f.Takeover > Nothing:
 		return Yielded
-	case f.mayTake():
+	case f.MayTake():
 		return Provisional
 	}
 	return s

@@ -34,8 +34,14 @@ func (p *Partner) keepBranch(now time.Duration, s pair.State, f pair.Facts, n ne
 			return
 		}
 	}
-	ripe := now-p.parted >= p.cfg.Timing.DetectWithin+command.RecordOf(p.cfg.Store.Snapshot().CIB, peer).Promise.GiveUp
+	giveUp := func(node string) time.Duration {
+		return command.RecordOf(p.cfg.Store.Snapshot().CIB, node).Promise.GiveUp
+	}
+	ripe := was.Takes == pair.Everything || now-p.barred >= p.cfg.Timing.DetectWithin+giveUp(peer)+p.ceded
 	scope := s.Scope(pair.Scope{Self: was.Self, Peer: peer, Own: was.Own}, f, ripe)
+	if scope.GivesUp > pair.Nothing {
+		p.ceded = max(p.ceded, giveUp(was.Self))
+	}
 	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp {
 		return
 	}

@@ -100,6 +100,8 @@ type loop struct {
 	stepped  time.Duration // when the last step was made
 	parted   time.Duration // when the machine was last secluded
 	joined   time.Duration // when that last ended
+	barred   time.Duration // when rule P7 last kept it from taking anything
+	ceded    time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
 	worked   time.Duration // when the shared log last worked
 	applied  uint64        // its index then
 	weight   pair.Weight

@@ -60,6 +60,12 @@ func (p *Partner) step() time.Duration {
 		p.leave(was, state, now)
 		f.Talk = pair.Untried
 	}
+	if !state.Apart() || !f.MayTake() {
+		p.barred = now
+	}
+	if f.Covered {
+		p.ceded = 0
+	}
 	duties := state.Duties(f)
 
 	p.mu.Lock()

@@ -61,13 +61,16 @@ func (p *Partner) addresses(peer string) (all []address) {
 // look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
 func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 	t := p.cfg.Timing
-	quiet := p.cfg.Clock() // when nobody else claimed an address
+	quiet := p.cfg.Clock()    // when nobody else claimed an address
+	var trusted time.Duration // from when an answer of the tie-breaker counts again
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
-		var s sight
-		var both sync.WaitGroup
-		both.Go(func() { s.tieBreaker = p.ping(ctx, tieBreakers) })
-		s.addresses, s.vacant, s.claimed = p.ask(ctx, p.addresses(peer))
-		if both.Wait(); !s.claimed {
+		s := sight{tieBreaker: p.ping(ctx, tieBreakers)} // first, because silence for an address means nothing without a network
+		if s.tieBreaker == pair.Unanswered {
+			trusted = p.cfg.Clock() + t.Patience
+		} else if p.cfg.Clock() < trusted { // the cable may be back, and the peer is not heard yet
+			s.tieBreaker = pair.Unanswered
+		}
+		if s.addresses, s.vacant, s.claimed = p.ask(ctx, p.addresses(peer)); !s.claimed {
 			quiet = p.cfg.Clock()
 		}
 		s.stubborn = p.cfg.Clock()-quiet > pair.ClaimWait(t)

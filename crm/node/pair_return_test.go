@@ -1,0 +1,109 @@
+package node
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/pair"
+	"systole/integration/sim/fabric"
+)
+
+// This file lets a second thing happen in the few milliseconds in which a pair comes together again. The simulation's faults rarely hit them.
+
+// mishap happens to one machine of a pair.
+type mishap struct {
+	name string
+	do   func(c *testCluster, n *testNode)
+}
+
+var (
+	cableOut = mishap{"cable", func(c *testCluster, n *testNode) { n.unplugged.Store(true); c.sever() }}
+	powerCut = mishap{"power", func(_ *testCluster, n *testNode) { n.powerOff() }}
+	shutDown = mishap{"shutdown", func(c *testCluster, n *testNode) {
+		if err := n.Leave(c.t.Context()); err != nil {
+			c.t.Error(err)
+		}
+		if runs := c.world.where("db"); slices.Contains(runs, n.name) {
+			c.t.Errorf("%s has left, and db is on %v", n.name, runs)
+		}
+		n.powerOff()
+	}}
+	reload = mishap{"reload", func(c *testCluster, n *testNode) {
+		if n.Restart(c.t.Context(), 30*time.Second) == nil {
+			n.kill()
+			time.Sleep(time.Second)
+			n.daemon(nil)
+		}
+	}}
+)
+
+// repair plugs in and boots whatever needs it.
+func (c *testCluster) repair() {
+	c.net.HealAll()
+	for _, n := range c.nodes {
+		if n.unplugged.Store(false); n.stop == nil {
+			n.start(nil)
+		}
+	}
+}
+
+func TestPairIsHitAgainWhileItMeets(t *testing.T) {
+	modes := map[string][]string{
+		"device":     {"two-node-tiebreaker", "192.0.2.1"},
+		"nothing":    noFencing,
+		"addresses":  takeover("addresses", "two-node-tiebreaker", "192.0.2.1"),
+		"everything": takeover("everything", "two-node-tiebreaker", "192.0.2.1"),
+	}
+	rounds := uint64(6)
+	if os.Getenv("SYSTOLE_LONG") != "" {
+		rounds = 150
+	}
+	for mode, options := range modes {
+		for seed := range rounds {
+			r := rand.New(rand.NewPCG(seed, uint64(len(mode))))
+			first, second := []mishap{cableOut, cableOut, powerCut, shutDown}[r.IntN(4)], []mishap{cableOut, powerCut, shutDown, shutDown, reload}[r.IntN(5)]
+			one, other, after := string("aab"[r.IntN(3)]), string("ab"[r.IntN(2)]), time.Duration(r.IntN(1<<r.IntN(9)))*time.Millisecond
+			t.Run(fmt.Sprint(mode, " ", seed), func(t *testing.T) { hitTwice(t, options, first, one, after, second, other) })
+		}
+	}
+}
+
+// Each machine in turn is the one without a network, and the log never hears what the other has taken.
+func TestPairSwapsItsCables(t *testing.T) {
+	for _, after := range []time.Duration{0, 2 * time.Millisecond, 20 * time.Millisecond, 45 * time.Millisecond} {
+		for _, order := range [][2]string{{"a", "b"}, {"b", "a"}} {
+			hitTwice(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1"), cableOut, order[0], after, cableOut, order[1])
+		}
+	}
+}
+
+// hitTwice repairs a first mishap, and lets the second happen some time after the two have begun to meet.
+func hitTwice(t *testing.T, options []string, first mishap, one string, after time.Duration, second mishap, other string) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Logf("%s of %s, and after %v %s of %s", first.name, one, after, second.name, other)
+		c, _, _ := couple(t, options...)
+		c.switches()
+		c.net.SetFaults(fabric.Faults{Delay: time.Millisecond, Jitter: 5 * time.Millisecond})
+		first.do(c, c.nodes[one])
+		time.Sleep(8 * time.Second)
+		c.repair()
+		c.until("they meet", func() bool {
+			return slices.Contains([]pair.State{pair.Meeting, pair.Newcomer, pair.Together}, c.nodes[one].partner.State())
+		})
+		time.Sleep(after)
+		second.do(c, c.nodes[other])
+		time.Sleep(8 * time.Second)
+		c.repair()
+		c.together()
+		c.until("each runs once", func() bool { return len(c.world.where("db")) == 1 && len(c.world.where("vip")) == 1 && c.settled() })
+		if slices.ContainsFunc(c.world.twice, func(call string) bool { return strings.Contains(call, "db") }) {
+			t.Errorf("active twice at %v of %v", c.world.twice, c.world.calls)
+		}
+	})
+}
