@@ -98,8 +98,8 @@ func (c *Config) decodeResource(e *cib.Element, ops *idIndex) *Resource {
 			}
 		}
 	}
-	if r.Kind == Clone && len(r.Members) == 0 {
-		c.problem("clone %s has nothing to clone, left out", r.ID)
+	if (r.Kind == Clone || r.Kind == Group) && len(r.Members) == 0 {
+		c.problem("%s %s is empty, left out", r.Kind, r.ID)
 		return nil
 	}
 	return r
