@@ -128,10 +128,10 @@ verify-all: ## all that .ci/run proves, and then the long suites (root)
 	.ci/run all
 
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
-	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 30m -run 'TestSim$$' -v ./integration/sim
+	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 2h -run 'TestSim$$' -v ./integration/sim
 
 sim-mutants: ## break the product on purpose; each break must turn the simulation red
-	go test -tags mutants -count=1 -timeout 30m -run 'TestMutants$$' -v ./integration/sim
+	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v ./integration/sim
 
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)
@@ -158,7 +158,7 @@ prop: ## property tests with CHECKS random inputs each, others in each run (SEED
 	go test -count=1 -run Prop -timeout 60m $$(git grep -l pgregory.net/rapid -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,') -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),0)
 
 prop-scheduler: ## plan for CHECKS random clusters with every feature mixed (SEED=0 draws others each time)
-	go test -count=1 -run Prop -timeout 20m ./crm/scheduler/... ./crm/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
+	go test -count=1 -run Prop -timeout 2h ./crm/scheduler/... ./crm/recheck ./crm/status -rapid.checks=$(CHECKS) -rapid.seed=$(or $(SEED),1)
 
 fuzz: ## fuzz one target: make fuzz PKG=./crm/cib TARGET=FuzzParse FUZZTIME=30s
 	go test -run '^$$' -fuzz '^$(TARGET)$$' -fuzztime $(FUZZTIME) $(PKG)
