@@ -34,7 +34,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
 	defer cancel()
-	for d.right.Remaining() <= pause-pause/8 {
+	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
 		case d.partner.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
 			d.log.Info("restarting without a restart grant: no DC answers this node")
@@ -46,10 +46,11 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			d.askFor(0)
-			if d.othersStay() {
+			if time.Since(follows) > 2*d.timing.Beat && d.othersStay() { // the last DC may have handed over to ask for one
 				d.handOver(ctx)
 			}
 		default:
+			follows = time.Now()
 			d.askFor(pause)
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
