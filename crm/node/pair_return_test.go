@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,7 +37,9 @@ var (
 		n.powerOff()
 	}}
 	reload = mishap{"reload", func(c *testCluster, n *testNode) {
-		if n.Restart(c.t.Context(), 30*time.Second) == nil {
+		ctx, cancel := context.WithTimeout(c.t.Context(), 30*time.Second)
+		defer cancel()
+		if n.Restart(ctx, 30*time.Second) == nil {
 			n.kill()
 			time.Sleep(time.Second)
 			n.daemon(nil)
@@ -106,4 +110,35 @@ func hitTwice(t *testing.T, options []string, first mishap, one string, after ti
 			t.Errorf("active twice at %v of %v", c.world.twice, c.world.calls)
 		}
 	})
+}
+
+// The log still shows on the peer what this machine has taken, when the peer dies during their meeting.
+func TestPairLeavesWhileAMeetingBreaks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c.unplug(a, b)
+		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
+		c.repair()
+		b.reaches(pair.Meeting)
+		a.powerOff()
+		shutDown.do(c, b)
+	})
+}
+
+func TestPairReloadsBothAtOnce(t *testing.T) {
+	for after := range 12 {
+		synctest.Test(t, func(t *testing.T) {
+			c, _, _ := couple(t)
+			dc, began := c.dc(), time.Now()
+			var both sync.WaitGroup
+			both.Go(func() { reload.do(c, dc) })
+			time.Sleep(time.Duration(after) * 5 * time.Millisecond)
+			both.Go(func() { reload.do(c, c.others(dc)[0]) })
+			both.Wait()
+			c.together()
+			if took := time.Since(began); took > 20*time.Second || c.world.count("start db a") != 1 {
+				t.Errorf("the reloads took %v, calls: %v", took, c.world.calls)
+			}
+		})
+	}
 }

@@ -69,6 +69,9 @@ func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
 // depends on them stays. Resources outside the scope are unmanaged, and those that are given up are disabled.
 func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	v := effective.Read(c.Root(), now)
+	if command.RecordOf(c, s.Self).Attribute("shutdown") != "" { // what would be unmanaged here must stop too
+		s.Takes, s.GivesUp = Nothing, Everything
+	}
 	own := map[string]bool{}
 	for instance, promoted := range s.Own {
 		if r, ok := v.Resource(instance); ok {
