@@ -52,6 +52,7 @@ type gate struct {
 
 	// These fields keep raft from sending needless messages; see quiet.go.
 	work, pulse wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
+	answered    wake.Bell     // rings for each answer by datagram
 	beats       uint64        // renewals sent; used only by the goroutine that sends them
 	renewals    uint64        // renewals received; used only by the goroutine that receives them
 	heartbeats  chan raft.RPC // one place: heartbeats made from datagrams
@@ -259,7 +260,7 @@ func (g *gate) intercept(rpc *raft.RPC, look func(raft.RPCResponse) raft.RPCResp
 	})
 }
 
-// appendOnce sends a message of the leader. A success renews the DC lease from when the message was sent (rule D1).
+// appendOnce sends a message of the leader, unless it is needless.
 func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if g.stalled() {
 		return errStalled
@@ -276,6 +277,14 @@ func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.Append
 		}
 		return nil
 	}
+	if heartbeat(q) && !g.rules.chatty {
+		return g.sendHeartbeat(id, a, *q, r)
+	}
+	return g.send(id, a, q, r)
+}
+
+// send sends a message of the leader on a stream. A success renews the DC lease from when the message was sent (rule D1).
+func (g *gate) send(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	sent, whole := g.clock(), lastOf(q) >= g.lastIndex()
 	if !heartbeat(q) {
 		g.follow(id, q.Term, func(f *follower) { f.owes(sent) })

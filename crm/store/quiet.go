@@ -57,6 +57,26 @@ func (g *gate) answerFor(id raft.ServerID, q *raft.AppendEntriesRequest, r *raft
 	return true
 }
 
+// sendHeartbeat waits for the peer's answer on the stream, or for its next answer by datagram. The stream may be on a link that
+// has just failed, and raft would step down long before the stream is closed.
+func (g *gate) sendHeartbeat(id raft.ServerID, a raft.ServerAddress, q raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	var answer raft.AppendEntriesResponse
+	done := make(chan error, 1)
+	go func() { done <- g.send(id, a, &q, &answer) }()
+	for {
+		select {
+		case err := <-done:
+			*r = answer
+			return err
+		case <-g.answered.Wait():
+			if g.upToDate(id, &q) {
+				*r = raft.AppendEntriesResponse{Term: q.Term, Success: true}
+				return nil
+			}
+		}
+	}
+}
+
 // idle waits until raft may send a message again; false when the store stops. It needs no timer: Renew
 // wakes it. If Renew is not called any more, this node must not lead any more either.
 func (g *gate) idle(q *raft.AppendEntriesRequest) bool {
@@ -108,6 +128,7 @@ func (g *gate) noteRenewed(m lease.Renewed) {
 		return
 	}
 	g.contacts[id] = contact{m.Term, m.Sent, m.Commit}
+	g.answered.Ring()
 	if m.Commit < before.commit {
 		g.wakeWaiting()
 	}

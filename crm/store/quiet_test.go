@@ -95,3 +95,28 @@ func TestQuietTimers(t *testing.T) {
 		}
 	})
 }
+
+// After a few late datagrams raft's heartbeats take the streams. If those are on a link that has just failed, the leader
+// must not step down, because its datagrams pass over another link.
+func TestHeartbeatHangsOnADeadLink(t *testing.T) {
+	for phase := range time.Duration(8) {
+		synctest.Test(t, func(t *testing.T) {
+			c := grow(t, 3, rules{})
+			dc := c.dc()
+			term, timing := dc.raft.CurrentTerm(), dc.cfg.Timing
+			time.Sleep(time.Second + phase*timing.Beat/4)
+			for _, n := range c.running() {
+				if n != dc {
+					defer c.net.Hold(dc.addr(), n.addr())()
+				}
+			}
+			c.net.Filter(func(string, []byte) bool { return true })
+			time.Sleep(3 * timing.Beat)
+			c.net.Filter(nil)
+			time.Sleep(3 * timing.Heartbeat)
+			if now := dc.DC(); !now.Active || now.Term != term {
+				t.Errorf("phase %d: the DC of term %d is now %+v", phase, term, now)
+			}
+		})
+	}
+}
