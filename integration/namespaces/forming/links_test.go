@@ -80,6 +80,16 @@ func countIn(path, text string) int {
 	return strings.Count(string(b), text)
 }
 
+// logsAround returns the lines around the last one with a text, from each daemon's log.
+func (w wired) logsAround(text string) (out string) {
+	for _, n := range w.c.Nodes {
+		b, _ := os.ReadFile(filepath.Join(n.Dir, "systoled.log"))
+		at := max(0, strings.LastIndex(string(b), text))
+		out += fmt.Sprintf("--- %s\n%s\n", n.Name, b[max(0, at-4000):min(len(b), at+2000)])
+	}
+	return out
+}
+
 // twoLinks gives the cluster an IPv6 network beside its IPv4 one, a web server, and an alert that writes to a file.
 func (w wired) twoLinks() (networks [2][]string, told string) {
 	a := w.c.Nodes[0]
@@ -144,8 +154,9 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 	networks, told := w.twoLinks()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+	go w.c.Wire.Run(ctx)
 	go w.c.Client.Run(ctx)
-	w.until("the page is served", func() bool { _, ok := w.c.Client.Last(); return ok })
+	w.until("the page is served", func() bool { _, ok := w.c.Client.Last(); return ok && w.c.Owner() != nil })
 	time.Sleep(time.Second)
 	disturbances := func() (n int) {
 		for _, node := range w.c.Nodes {
@@ -172,14 +183,15 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 			route("del", network)
 			w.until("an alert says that the link is back", func() bool { return countIn(told, link+"works again") == round })
 			w.awaitLinks(12)
-			t.Logf("round %d, %s: %d leases have ended", round, link, disturbances()-before)
+			if ended := disturbances() - before; ended > 0 {
+				t.Fatalf("round %d, %s: %d leases have ended\n%s", round, link, ended, w.logsAround("lease ended"))
+			}
 		}
 	}
 	asked, _ := w.c.Client.Counts()
 	starts, _, _ := w.c.StartsSince(began)
-	if failed = w.c.Client.Failed() - failed; failed > 0 || starts > 0 || disturbances() != before || w.c.Owner() != owner {
-		t.Errorf("%d of %d requests failed, %d leases ended, %d resources were started, the address went from %s to %v",
-			failed, asked, disturbances()-before, starts, owner.Name, w.c.Owner())
+	if failed = w.c.Client.Failed() - failed; failed > 0 || starts > 0 || w.c.Owner() != owner {
+		t.Errorf("%d of %d requests failed, %d resources were started, the address went from %s to %v", failed, asked, starts, owner.Name, w.c.Owner())
 	}
 }
 
