@@ -63,7 +63,7 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		firsts := p.copies(one, a.verb, !early)
 		for _, j := range p.copies(other, b.verb, false) {
 			if i := p.partner(j.at, firsts); i != status.NoRes {
-				p.link(side{i, a.verb, none}, side{j.res, b.verb, none}, e, mirror)
+				p.link(side{i, a.verb, none}, side{j.res, b.verb, none}, e&^sticks, mirror)
 			}
 		}
 		if b.verb == start && !mirror && e&pulls != 0 {
@@ -72,8 +72,8 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		return
 	}
 	if mirror {
-		if e&sticks != 0 {
-			p.relateAll(ends, p.members(b), sticks)
+		if one.Kind == model.Primitive && other.Kind == model.Primitive {
+			p.relateAll(ends, first, e&sticks)
 		}
 		switch {
 		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on

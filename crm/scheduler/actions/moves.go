@@ -206,7 +206,7 @@ func (p *planner) possible(r *status.Resource, s *step) {
 	p.awaitProof(r, s)
 	switch node := &p.s.Nodes[s.node]; {
 	case s.impossible:
-	case node.Pending:
+	case node.Pending, node.Kind == status.Member && !node.Online:
 		s.impossible = true
 	case p.s.Options.NoQuorum == status.NoQuorumDemote && s.verb == start && r.IsActive() && p.s.Resources[p.s.Top(r.Index)].Promotable: // it lives on unpromoted
 	case p.s.Quorum || !r.NeedsQuorum && !r.NeedsFencing:

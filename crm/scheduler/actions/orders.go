@@ -52,7 +52,7 @@ type order struct {
 //
 // That a start which is needed, or impossible, makes its own resource stop is said in comeUp (moves.go).
 //
-// The mirror image alone stops nothing. It lets b stop before a, and keeps a up if b cannot stop. An order that has none (symmetrical=false)
+// The mirror image alone stops nothing. It lets b stop before a, and keeps a up if b is blocked and both are primitives. An order that has none (symmetrical=false)
 // is oneway: it spares a b that runs already. What each word carries stands in relations.go.
 var orderEffects = [...]struct{ forward, oneway, backward effects }{
 	mandatory: {forward: waits | pulls | gates, oneway: waits | spares, backward: waits | sticks | breaks},

@@ -11,7 +11,7 @@ const (
 	spares                          // gates, but only a second that is not done yet; see [planner.weakGate]
 	calls                           // if the second is needed, so is the first
 	forces                          // if the second is impossible, the first is needed
-	sticks                          // if the first is needed and impossible, the second is impossible
+	sticks                          // if the first cannot stop, a needed second is impossible; see [solver.stuck]
 	keeps                           // gates, with the reason that the two have to be together
 	breaks                          // if the second is needed and not live, the first is no part of a live migration
 	counts                          // the second is a milestone that needs the first to be possible

@@ -244,17 +244,11 @@ func (v *solver) keepDown(x id, with string) {
 	v.mark(x, impossible, none)
 }
 
-// stuck tells whether a stop that cannot be done keeps a second step, which is needed, from happening. One that is merely unmanaged does so for
-// the resource's own start alone.
+// stuck tells whether a stop that cannot be done keeps a second step, which is needed, from happening. Within a resource or a group it
+// always does. Across an order it does only if the resource is blocked, or may still run on a lost node.
 func (v *solver) stuck(first, second *step) bool {
-	if first.res == second.res || first.res == status.NoRes {
-		return true
-	}
 	r := &v.s.Resources[first.res]
-	if first.pseudo && first.atLeast > 0 {
-		return v.anyBlocked(r) || first.needed && !slices.ContainsFunc(v.primitives(r), func(c status.ResID) bool { return !v.s.Resources[c].Managed })
-	}
-	return r.Blocked || r.Managed || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent
+	return first.res == second.res || r.Parent != status.NoRes && r.Parent == v.s.Resources[second.res].Parent || r.Blocked || v.unproven(first.node)
 }
 
 // anyBlocked tells whether a part of a collective may not be touched.
