@@ -28,8 +28,11 @@ func (p *planner) colocations() {
 			do = promote
 		}
 		ends := p.last(side{b.Primary, with, none}, false)
-		if p.s.Resources[b.Primary].Kind == model.Group {
-			ends = p.members(side{b.Primary, with, none})
+		switch p.s.Resources[b.Primary].Kind { // one member that can is enough
+		case model.Group:
+			ends = p.heads(side{b.Primary, with, none})
+		case model.Clone:
+			ends = p.all(b.Primary, with)
 		}
 		kept := p.members(side{b.Dependent, do, none})
 		if d := p.s.Resources[b.Dependent].Bundle; d != nil && do == start && d.Member != status.NoRes {
