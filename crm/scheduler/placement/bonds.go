@@ -158,10 +158,7 @@ func (p *run) implied(r *status.Resource) {
 	}
 	switch r.Kind {
 	case model.Group:
-		if together, set := r.Meta["collocated"]; set && !cib.True(together) {
-			return
-		}
-		for i := 1; i < len(r.Children); i++ {
+		for i := 1; i < len(r.Children) && together(r); i++ {
 			m := r.Children[i]
 			p.imply(groupBond, m, r.Children[i-1], infinity, p.s.Resources[m].Critical)
 		}
@@ -171,6 +168,15 @@ func (p *run) implied(r *status.Resource) {
 			p.imply(containerBond, rep.Remote, rep.Container, connectionPull, false)
 		}
 	}
+}
+
+// together tells of a group whose members share a node.
+func together(r *status.Resource) bool {
+	if r.Kind != model.Group {
+		return false
+	}
+	value, set := r.Meta["collocated"]
+	return !set || cib.True(value)
 }
 
 // imply adds such a bond if the dependent exists.

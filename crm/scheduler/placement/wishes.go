@@ -72,7 +72,7 @@ func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source 
 	}
 	p.add(r, n, points, source)
 	for i, c := range p.choosers(r) {
-		if i > 0 && p.s.Resources[r].Kind == model.Group {
+		if i > 0 && together(&p.s.Resources[r]) {
 			points = 0 // the other members of a group follow the first
 		}
 		p.wish(c, n, points, entry, source)
