@@ -25,6 +25,7 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 	case OnFailBan:
 		h.ban(r, n, "failed here with on-fail=migrate")
 	case OnFailStop:
+		rsc.NextRole, rsc.NextRoleReason = RoleStopped, "failed with on-fail=stop"
 		h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Reason: "failed with on-fail=stop"})
 	case OnFailStandby:
 		node.Standby, node.StandbyOnFail = true, true
@@ -64,12 +65,9 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 // activate notes that a resource is active on a node, and with it what it is in.
 func (h *historian) activate(r ResID, n NodeID, role Role) {
 	rsc, node := &h.Resources[r], &h.Nodes[n]
+	rsc.Role = max(rsc.Role, role) // what is promoted on one of several nodes has to be demoted
 	if rsc.ActiveOn(n) {
-		rsc.Role = max(rsc.Role, role)
 		return
-	}
-	if rsc.Role != RolePromoted { // what is promoted on one of several nodes has to be demoted
-		rsc.Role = role
 	}
 	node.Active = append(node.Active, r)
 	for p := r; p != NoRes; p = h.Resources[p].Parent {

@@ -117,7 +117,6 @@ type mishap struct {
 var mishaps = []mishap{
 	{task: resources.ActionStop, due: OnFailRestartContainer, role: RoleStopped, over: true}, // it goes down with its container
 	{task: resources.ActionStop, avoid: true, why: "stop failed here"},
-	{task: resources.ActionPromote, due: OnFailDemote, role: RolePromoted},
 	{task: resources.ActionPromote, role: RolePromoted, next: RoleUnpromoted, why: "failure"},
 	{task: resources.ActionDemote, due: OnFailBlock, role: RolePromoted, next: RoleStopped, why: "demote with on-fail=block"},
 	{task: resources.ActionDemote, role: RoleUnpromoted},

@@ -21,7 +21,7 @@ func (p *planner) summary() (out []Change) {
 		out = append(out, Change{Verb: "Fence (" + p.fenceAction(s.node) + ")", Subject: subject, Resource: status.NoRes, Reason: s.cause.text})
 	}
 	for _, n := range slices.Backward(p.s.NodesByName) {
-		if x := p.on[n]; x != none && p.steps[x].needed {
+		if x := p.on[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {
 			out = append(out, Change{Verb: "Fence (on)", Subject: p.s.Nodes[n].Name, Resource: status.NoRes, Reason: p.steps[x].cause.text})
 		}
 	}
@@ -103,14 +103,14 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		detail = here + " -> " + spaced(there, will)
 	case was != will:
 		detail = was + " -> " + will + " " + there
-	case down.needed || raise.needed:
+	case down.needed || raise.needed || at(reload, place).needed:
 		detail = spaced(will, there)
 	}
 	lowered := at(demote, from)
 	switch {
 	case from != place && live:
 		add("Migrate", detail, up, up.cause.text)
-	case down.needed && r.Failed:
+	case down.needed && r.Failed && r.StopIfFailed:
 		add("Recover", detail, up, "")
 	case down.needed && from != place:
 		add("Move", detail, up, down.cause.text)

@@ -183,13 +183,13 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	switch {
 	case p.claims[i] < 0 || !p.usable[n]:
 		return false
-	case !p.s.Quorum && (p.s.Options.NoQuorum == status.NoQuorumDemote || p.s.Options.NoQuorum == status.NoQuorumFreeze && !already):
+	case !p.s.Quorum && p.s.Options.NoQuorum == status.NoQuorumFreeze && !already:
 		return false
 	case !already && !p.Managed(i):
 		return false
 	}
 	return !slices.ContainsFunc(r.Children, func(m status.ResID) bool {
-		return p.Node[m] == status.NoNode || !p.Managed(m) && p.s.Resources[m].Role != status.RolePromoted
+		return p.Node[m] == status.NoNode || p.s.Resources[m].NextRole == status.RoleUnpromoted || !p.Managed(m) && p.s.Resources[m].Role != status.RolePromoted
 	})
 }
 
@@ -250,8 +250,7 @@ func (p *run) findPartner(i status.ResID, b *Bond) {
 	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) {
 		return
 	}
-	n := p.ground(p.nodeOf(i))
-	if n == status.NoNode || p.partnered(b, n) {
+	if n := p.ground(p.nodeOf(i)); n != status.NoNode && p.partnered(b, n) {
 		return
 	}
 	for _, r := range p.parts(i) {
@@ -280,6 +279,9 @@ func (p *run) roles() {
 			*role = p.Role[r.Parent] // a promotable group's members
 		case *role == status.RoleUnknown:
 			*role = status.RoleStarted
+		}
+		if *role == status.RolePromoted && !p.s.Quorum && p.s.Options.NoQuorum == status.NoQuorumDemote && r.IsActive() && p.Managed(r.Index) {
+			*role = status.RoleUnpromoted // it lives on; what is not active cannot start at all
 		}
 	}
 }
