@@ -49,6 +49,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 			o := &p.steps[on]
 			o.needed, o.cause.text = o.needed || s.needed, cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)
 		}
+		p.steps[on].needed = p.steps[on].needed || p.outdated(&p.s.Nodes[s.node])
 		e := waits
 		if s.verb == start && r.ActiveOn(s.node) {
 			e |= pulls
@@ -58,6 +59,20 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 		}
 		p.relate(on, x, e)
 	}
+}
+
+// outdated tells of a node that was switched on when a device had other parameters, or did not exist. If only secrets differ, a report
+// may have masked them.
+func (p *planner) outdated(node *status.Node) bool {
+	if node.Attributes["#digests-all"] == "" {
+		return false
+	}
+	covers := func(attribute, digests string) bool {
+		then := strings.Split(node.Attributes[attribute], ",")
+		return !slices.ContainsFunc(strings.Split(digests, ","), func(d string) bool { return d != "" && !slices.Contains(then, d) })
+	}
+	all, secure := p.digests()
+	return !covers("#digests-all", all) && !(p.in.Sanitized && covers("#digests-secure", secure))
 }
 
 // digests are the fingerprints of the devices that switch nodes on: by them a later plan sees that one has changed.
