@@ -137,7 +137,7 @@ func (p *planner) graphAction(x id) *transition.Action {
 	if r != nil && r.HistoryID != "" {
 		a.Key, a.InternalKey = strings.Replace(s.key, r.ID+"_", r.HistoryID+"_", 1), s.key
 	}
-	if t := s.told; t.when != "" && r.Kind == model.Primitive {
+	if t := s.told; t.when != "" && r.Kind == model.Primitive && (!s.pseudo || p.cloneOf(r.Index) != nil) {
 		a.Key = r.HistoryName() + "_" + t.when + "_notify_" + t.operation + "_0"
 		if s.task == "notified" {
 			a.Key = r.HistoryName() + "_notified_0"
