@@ -31,7 +31,7 @@ func (p *run) choose(r status.ResID) {
 	switch {
 	case !p.Managed(r):
 		p.put(r, p.s.CurrentNode(r))
-		p.chosen[r] = infinity
+		p.chosen[r] = 0 // it had no choice
 	case p.s.Options.StopAll:
 		p.put(r, status.NoNode)
 	default:

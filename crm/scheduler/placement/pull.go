@@ -70,11 +70,11 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 			continue
 		}
 		points := sum(was, next[i])
-		left = left || points >= 0 && k.usable[k.nodes[i]]
 		if k.soft && points < 0 && was >= 0 {
 			k.closed[i] = was > 0
 			points = min(was, 1)
 		}
+		left = left || points >= 0 && !k.closed[i] && k.usable[k.nodes[i]]
 		next[i] = points
 	}
 	if left || k.loud && factor == b.factor() {

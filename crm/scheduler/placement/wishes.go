@@ -95,8 +95,15 @@ func (p *run) history() {
 	for _, w := range p.s.Wants {
 		for n := range p.s.Nodes {
 			here := w.Node == status.NodeID(n) || w.Node == status.NoNode && (p.tables[w.Res][n] != absent || !p.s.Options.Symmetric)
-			if w.Kind == status.WantBanAll || w.Kind == status.WantScore && here {
-				p.wish(w.Res, status.NodeID(n), w.Score, w.NodeScore, w.Reason)
+			switch n := status.NodeID(n); {
+			case w.Kind == status.WantBanAll: // a clone's own table is enough to keep its instances away
+				p.tables[w.Res][n] = banned
+				p.note(w.Res, n, banned, w.Reason)
+			case w.Kind != status.WantScore || !here:
+			case w.Score == banned:
+				p.banAll(w.Res, n, w.Reason)
+			default:
+				p.wish(w.Res, n, w.Score, w.NodeScore, w.Reason)
 			}
 		}
 	}
