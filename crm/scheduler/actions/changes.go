@@ -38,7 +38,7 @@ func (p *planner) changes() {
 
 func (p *planner) changed(r *status.Resource, n status.NodeID, entry *cib.Element) {
 	if r.Orphan {
-		if r.Parent == status.NoRes {
+		if r.Parent == status.NoRes && !r.Failed { // the history of a failed one stays until it has stopped
 			p.steps[p.get(r.Index, forget, n)].needed = r.Managed
 		}
 		return
