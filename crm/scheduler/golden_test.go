@@ -13,7 +13,7 @@ import (
 )
 
 // TestGolden runs the files under testdata: "plan" prints what is to happen in a world (see parseWorld), "explain RESOURCE"
-// why, in the world planned for last. The comment above each case says why the answer is right.
+// why, and "attributes ACTION NAME..." what an action is given, in the world planned for last. The comment above each case says why the answer is right.
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "*.plan"))
 	if err != nil || len(files) == 0 {
@@ -28,6 +28,8 @@ func TestGolden(t *testing.T) {
 					last = scheduler.Schedule(parseWorld(t, d.Input), now, scheduler.Options{})
 					safe(t, d.Pos, last)
 					return lines(last)
+				case "attributes":
+					return attributes(last, d.CmdArgs[0].Key, d.CmdArgs[1:])
 				case "explain":
 					e, ok := scheduler.NewExplainer(last).Explain(d.CmdArgs[0].Key)
 					if !ok {
@@ -42,6 +44,18 @@ func TestGolden(t *testing.T) {
 			})
 		})
 	}
+}
+
+func attributes(r *scheduler.Result, key string, names []datadriven.CmdArg) string {
+	var b strings.Builder
+	for _, s := range r.Graph.Synapses {
+		for _, name := range names {
+			if s.Action.Key == key {
+				fmt.Fprintf(&b, "%s=%q\n", name.Key, s.Action.Attribute(name.Key))
+			}
+		}
+	}
+	return b.String()
 }
 
 func explained(b *strings.Builder, e *scheduler.Explanation, indent string) {
