@@ -37,7 +37,7 @@ func (h *historian) expired(r ResID, n NodeID, e *entry) bool {
 	if left, _ := h.ev.FailCount(r, n, true, false, e.op); left > 0 {
 		return false
 	}
-	if remote, ok := h.names.nodes[rsc.ID]; ok && rsc.RemoteConnection && e.recurring() && h.Options.Fencing &&
+	if remote, ok := h.names.nodes[rsc.ID]; ok && rsc.ReconnectInterval > 0 && e.recurring() && h.Options.Fencing &&
 		h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail == OnFailResetRemote && !h.Nodes[remote].RemoteWasFenced {
 		return false // its node has to be fenced first
 	}
