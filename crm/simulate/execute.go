@@ -195,8 +195,10 @@ func (w *world) fence(a *transition.Action) {
 	}
 	if a.Meta("stonith_action") == "on" {
 		s.attribute("#node-unfenced", func(string) string { return w.seconds() })
-		s.attribute("#digests-all", func(string) string { return a.Meta("digests_all") })
-		s.attribute("#digests-secure", func(string) string { return a.Meta("digests_secure") })
+		if all := a.Meta("digests_all"); all != "" {
+			s.attribute("#digests-all", func(string) string { return all })
+			s.attribute("#digests-secure", func(string) string { return a.Meta("digests_secure") })
+		}
 		return
 	}
 	s.forget()
