@@ -235,9 +235,10 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	return meaning(p.matches(b, at, n))
 }
 
-// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
+// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner, and for a mandatory bond all
+// of a group has to be there.
 func (p *run) partnered(b *Bond, n status.NodeID) bool {
-	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n && !p.blocked(i) })
 }
 
 // blocked tells whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
