@@ -216,7 +216,7 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	case p.inRole(b):
 		return meaning(false)
 	case p.pairs(b) && p.partnered(b, n):
-		return meaning(true)
+		return meaning(p.complete(b, n))
 	case p.pairs(b):
 		return 0
 	case kind == model.Clone || kind == model.Bundle:
@@ -235,10 +235,14 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	return meaning(p.matches(b, at, n))
 }
 
-// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner, and for a mandatory bond all
-// of a group has to be there.
+// partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
 func (p *run) partnered(b *Bond, n status.NodeID) bool {
-	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n && !p.blocked(i) })
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.nodeOf(i) == n && !p.blocked(i) })
+}
+
+// complete tells whether a node has as much of an instance as a bond asks for: a mandatory one needs all members of a cloned group.
+func (p *run) complete(b *Bond, n status.NodeID) bool {
+	return slices.ContainsFunc(p.Instances[b.Primary], func(i status.ResID) bool { return p.Node[p.member(i, b.Score >= infinity)] == n })
 }
 
 // blocked tells whether an instance, or a member of it, must be left alone because of a failure or a lost ticket.
