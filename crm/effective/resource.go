@@ -101,13 +101,17 @@ func ReadClone(c *model.Resource, meta map[string]string, nodes int) Clone {
 		Ordered: cib.True(meta["ordered"]), Interleave: cib.True(meta["interleave"]),
 		Promotable: cib.True(meta["promotable"]) || c.OldPromotable,
 	}
-	out.Unique = TruthOr(meta["globally-unique"], out.NodeMax > 1) &&
-		!Any(c.Members, func(r *model.Resource) bool { return r.Class == "lsb" }) // init scripts cannot tell two instances apart
+	out.Unique = TruthOr(meta["globally-unique"], out.NodeMax > 1) && !Any(c.Members, anonymous)
 	if out.Promotable {
 		out.PromotedMax = Limit(cmp.Or(meta["promoted-max"], meta["master-max"]), 1)
 		out.PromotedNodeMax = Limit(cmp.Or(meta["promoted-node-max"], meta["master-node-max"]), 1)
 	}
 	return out
+}
+
+// anonymous tells whether the agent of a resource never learns which instance it runs for, as an init script or a unit.
+func anonymous(r *model.Resource) bool {
+	return slices.Contains([]string{"lsb", "systemd", "service", "upstart", "nagios"}, r.Class)
 }
 
 // Cloned reads the clone that a resource is in; false if it is in none.

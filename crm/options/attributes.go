@@ -13,7 +13,7 @@ var metaAttributes = []resources.Parameter{
 	choice("container-attribute-target", "", "Whose attributes count for a bundle's scores: the container's, or the host's", "", "host"),
 	truth("critical", "true", "Whether what is placed with this resource moves with it when it fails; false lets the others stay where they are"),
 	span("failure-timeout", "0", "After how long a failure is forgotten; 0 is never"),
-	truth("globally-unique", "false", "Whether each instance of a clone does something of its own, so that several may be on one node"),
+	truth("globally-unique", "false", "Whether each instance of a clone does something of its own, so that several may be on one node. Init scripts and systemd units cannot tell instances apart, and ignore it"),
 	truth("interleave", "false", "Whether an instance of a clone waits only for the instance on its own node, not for all"),
 	truth("is-managed", "true", "Whether the cluster starts and stops the resource"),
 	truth("maintenance", "false", "Whether the cluster leaves the resource alone and does not watch it either"),

@@ -34,6 +34,8 @@ func TestAbilities(t *testing.T) {
 		{"promotable group with a script", "primitive x lsb:nginx\ngroup g d x\nms c g", []string{"error: x: c is promotable"}},
 		{"member that is not to be promoted", "primitive x lsb:nginx meta promotable=false\ngroup g d x\nms c g", nil},
 		{"unique scripts", "primitive x lsb:nginx\nclone c x meta globally-unique=true", []string{"warning: c: globally-unique=true is ignored"}},
+		{"unique units", "primitive x systemd:nginx\ngroup g d x\nclone c g meta globally-unique=true", []string{"warning: c: globally-unique=true is ignored"}},
+		{"unique agents", "clone c d meta globally-unique=true", nil},
 		{"anonymous twice on a node", "clone c d meta globally-unique=false clone-node-max=2", []string{"warning: c: clone-node-max=2 is ignored"}},
 		{"notified unit", "primitive x systemd:nginx\nclone c x meta notify=true", []string{"warning: x: notify=true has no effect"}},
 		{"migrating unit", "primitive x systemd:nginx meta allow-migrate=true", []string{"warning: x: allow-migrate=true, and only OCF agents"}},
