@@ -55,7 +55,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	switch {
 	case r.Class == "ocf" && r.Provider == "pacemaker" && name == "remote":
 		c.notHere(r.ID, "it connects a remote node, and %s", noRemote)
-	case slices.Contains([]string{"external/sbd", "fence_sbd", "sbd"}, name):
+	case slices.Contains([]string{"external/sbd", "fence_sbd", "fence_watchdog", "sbd"}, name):
 		c.notHere(r.ID, "%s", noSBD)
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
 		c.notHere(r.ID, "the fence plugin %s is not supported: choose a fence_ agent (crm ra list stonith)", r.Type)
@@ -80,9 +80,15 @@ func Moving(root *cib.Element) []Finding {
 	if conf == nil {
 		return nil
 	}
-	if o := options.Read(conf, time.Now()); !asksForWatchdog(o) || !o.Truth("have-watchdog") {
+	var sign string
+	switch o := options.Read(conf, time.Now()); {
+	case asksForWatchdog(o):
+		sign = "stonith-watchdog-timeout"
+	case o.Truth("have-watchdog"):
+		sign = "have-watchdog=true"
+	default:
 		return nil
 	}
 	return []Finding{{Severity: cib.Warning, Object: "property", Foreign: true,
-		Msg: "stonith-watchdog-timeout counts on a watchdog, and sbd does not run here: set watchdog in systole.conf on every node, unless that is done already"}}
+		Msg: sign + " counts on a watchdog, and sbd does not run here: set watchdog in systole.conf on every node, unless that is done already"}}
 }
