@@ -2,6 +2,7 @@ package tools
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -18,94 +19,84 @@ var AttrdUpdater = call.Tool{
 	Name:  "attrd_updater",
 	About: "change and ask for transient attributes of nodes",
 	Notes: "\nExample: count a reachable host, writing no more often than every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
+	Commands: []call.Command{
+		{Name: "update", Short: "U", Help: "set the `value`, written after the delay", Takes: "pattern node"},
+		{Name: "update-both", Short: "B", Help: "set the `value` and, with -d, the delay", Takes: "pattern node"},
+		{Name: "update-delay", Short: "Y", Help: "set only the delay, to this `time` or that of -d", Bare: " ", Takes: "pattern node"},
+		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all"},
+		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node"},
+		{Name: "refresh", Short: "R", Help: "accepted; the CIB has every value, or gets it after its delay", Takes: "node"},
+	},
+	// Agents give the same options to every call.
+	Always:   "name delay set private section quiet wait lifetime",
+	Rivals:   []string{"name pattern", "node all"},
+	Optional: []string{"-Y", "--update-delay", "--update-delay-only"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
-		name := fs.StringP("name", "n", "", "name of the attribute")
-		pattern := fs.StringP("pattern", "P", "", "all attributes whose names match")
-		update := fs.StringP("update", "U", "", "set the value, written after the delay")
-		updateOld := fs.StringP("value", "v", "", "")
-		both := fs.StringP("update-both", "B", "", "set value and delay")
-		delayOnly := fs.StringP("update-delay", "Y", "", "set the delay")
-		query := fs.BoolP("query", "Q", false, "print the value")
-		del := fs.BoolP("delete", "D", false, "delete the attribute")
-		refresh := fs.BoolP("refresh", "R", false, "write everything to the CIB again")
-		delay := fs.StringP("delay", "d", "", "how long to wait for further changes before writing")
-		set := fs.StringP("set", "s", "", "")
-		fs.StringP("section", "S", "", "")
-		node := fs.StringP("node", "N", "", "the node, by default this one")
-		all := fs.BoolP("all", "A", false, "of all nodes")
-		private := fs.BoolP("private", "p", false, "never write it to the CIB")
-		fs.BoolP("quiet", "q", false, "")
-		fs.StringP("wait", "W", "", "")
-		fs.StringP("lifetime", "l", "", "")
-		for _, h := range []string{"value", "set", "section", "quiet", "wait", "lifetime"} {
-			fs.Lookup(h).Hidden = true
-		}
+		var a attrdCall
+		fs.StringVarP(&a.Name, "name", "n", "", "name of the attribute")
+		fs.StringVarP(&a.pattern, "pattern", "P", "", "all attributes whose names match")
+		fs.StringVarP(&a.delay, "delay", "d", "", "how long to wait for further changes before writing")
+		fs.StringVarP(&a.Node, "node", "N", "", "the node, by default this one")
+		fs.BoolVarP(&a.all, "all", "A", false, "of all nodes")
+		fs.BoolVarP(&a.Private, "private", "p", false, "never write it to the CIB")
+		fs.StringVarP(&a.Set, "set", "s", "", "id of the set")
+		fs.StringP("section", "S", "", "accepted; the attributes are in the status section")
+		fs.StringP("lifetime", "l", "", "accepted; the attributes last until the node restarts")
+		fs.StringP("wait", "W", "", "accepted; the call ends when the daemon has the value")
+		fs.BoolP("quiet", "q", false, "accepted; changes print nothing")
+		call.Hide(fs, "set", "section", "lifetime", "wait", "quiet")
+		call.Alias(fs, "value", "v", "update")
 		fs.SetNormalizeFunc(renamed(map[string]string{"update-delay-only": "update-delay"}))
-		return onCluster(func(p *program, _ []string) error {
-			u := api.AttrUpdate{Node: *node, Name: *name, Private: *private, Set: *set}
-			if *refresh {
-				_, err := p.client()
-				return err // everything is in the CIB already, or waits its time
-			}
-			if *name == "" && *pattern == "" {
-				return exit.Errorf(exit.Usage, "name the attribute with -n, or several with -P PATTERN")
-			}
-			switch {
-			case *name != "" && *pattern != "":
-				return exit.Errorf(exit.Usage, "give either -n NAME or -P PATTERN")
-			case *all && !*query:
-				return exit.Errorf(exit.Usage, "--all is only for --query; to change another node's attribute, name it with -N")
-			case *all:
-				u.Node = ""
-			case u.Node == "" || u.Node == "localhost":
-				n, err := p.localNode()
-				if err != nil {
-					return err
-				}
-				u.Node = n
-			}
-			if *query {
-				return askAttrd(p, u, *pattern)
-			}
-			value := *update
-			hasDelay := fs.Changed("delay")
-			switch {
-			case fs.Changed("value"):
-				value = *updateOld
-			case fs.Changed("update-both"):
-				value = *both
-			case fs.Changed("update-delay"):
-				u.DampenOnly, hasDelay = true, true
-				if *delay == "" {
-					*delay = *delayOnly
-				}
-			}
-			if hasDelay {
-				ms, ok := effective.Millis(*delay)
-				if !ok {
-					return exit.Errorf(exit.Usage, "%q is not a time; write 5s or a number of seconds", *delay)
-				}
-				d := api.FromDuration(time.Duration(ms) * time.Millisecond)
-				u.Dampen = &d
-			}
-			if !*del && !u.DampenOnly {
-				if !fs.Changed("update") && !fs.Changed("value") && !fs.Changed("update-both") {
-					return exit.Errorf(exit.Usage, "say what to do: -U VALUE, -D or -Q")
-				}
-				u.Value = &value
-			}
-			if *pattern == "" {
-				return p.updateAttrd(u)
-			}
-			list, err := p.chosenAttributes(u, *pattern)
-			for i := 0; err == nil && i < len(list); i++ {
-				u.Name = list[i].Name
-				err = p.updateAttrd(u)
-			}
-			return err
-		})
+		return onCluster(func(p *program, _ []string) error { return a.run(p) })
 	},
 }.Run
+
+// attrdCall is a parsed call of attrd_updater.
+type attrdCall struct {
+	api.AttrUpdate
+	pattern, delay string
+	all            bool
+}
+
+func (a *attrdCall) run(p *program) (err error) {
+	switch {
+	case p.Command == "refresh":
+		_, err := p.client()
+		return err
+	case a.Name == "" && a.pattern == "":
+		return exit.Errorf(exit.Usage, "name the attribute with -n, or several with -P PATTERN")
+	case p.Command == "":
+		return exit.Errorf(exit.Usage, "say what to do: -U VALUE, -D or -Q")
+	case !a.all && (a.Node == "" || a.Node == "localhost"):
+		if a.Node, err = p.localNode(); err != nil {
+			return err
+		}
+	}
+	switch p.Command {
+	case "query":
+		return askAttrd(p, a.AttrUpdate, a.pattern)
+	case "update", "update-both":
+		a.Value = &p.Value
+	case "update-delay":
+		a.DampenOnly, a.delay = true, cmp.Or(a.delay, strings.TrimSpace(p.Value))
+	}
+	if a.delay != "" || a.DampenOnly {
+		ms, ok := effective.Millis(a.delay)
+		if !ok {
+			return exit.Errorf(exit.Usage, "%q is not a time; write -d 5s or a number of seconds", a.delay)
+		}
+		a.Dampen = new(api.FromDuration(time.Duration(ms) * time.Millisecond))
+	}
+	if a.pattern == "" {
+		return p.updateAttrd(a.AttrUpdate)
+	}
+	list, err := p.chosenAttributes(a.AttrUpdate, a.pattern)
+	for i := 0; err == nil && i < len(list); i++ {
+		a.Name = list[i].Name
+		err = p.updateAttrd(a.AttrUpdate)
+	}
+	return err
+}
 
 // updateAttrd needs the daemon: a file has no attribute manager.
 func (p *program) updateAttrd(u api.AttrUpdate) error {

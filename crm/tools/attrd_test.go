@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"systole/crm/api"
 )
@@ -44,8 +45,10 @@ func TestAttrdUpdater(t *testing.T) {
 		step{"-Q -n lsn", 105, "no attribute lsn on a"},
 		step{"-Q -n lsn -A", 0, `name="lsn" host="b" value="4"` + "\n"},
 		step{"-Q -P gw-.*", 0, `name="gw-1" host="a" value="1"` + "\n"},
-		step{"-D -n load -A", 64, "only for --query"},
-		step{"-D -n load -P gw-.*", 64, "either"},
+		step{"-D -n load -A", 64, "it is for --query"},
+		step{"-D -n load -P gw-.*", 64, "exclude each other"},
+		step{"-U 1 -D -n load", 64, "different commands"},
+		step{"-Y -n load", 64, "-d 5s"},
 		step{"-U 9 -P gw-.* -d 5s", 0, ""},
 	)
 	if len(k.updates) != 1 {
@@ -53,5 +56,13 @@ func TestAttrdUpdater(t *testing.T) {
 	}
 	if u := <-k.updates; u.Node != "a" || u.Name != "gw-1" || *u.Value != "9" || u.Dampen == nil {
 		t.Errorf("got %+v", u)
+	}
+	for _, args := range []string{"-n load -Y -d 5s", "-n load -d 5 --update-delay", "-Y 5s -n load"} {
+		if code, _, errs := s.call(AttrdUpdater, args); code != 0 {
+			t.Fatalf("%s: %s", args, errs)
+		}
+		if u := <-k.updates; !u.DampenOnly || u.Value != nil || *u.Dampen != api.FromDuration(5*time.Second) {
+			t.Errorf("%s: got %+v", args, u)
+		}
 	}
 }

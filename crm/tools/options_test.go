@@ -35,7 +35,7 @@ var idleEverywhere = map[string]string{"text-fancy": "text is always arranged", 
 
 // notTried are tools that read their arguments in another way, and have tests of their own for it.
 var notTried = []string{
-	"attrd_updater", "cibsecret", "corosync-cfgtool", "corosync-cmapctl", "corosync-quorumtool", "crm_master", "drbd-fence-peer", "drbd-unfence-peer",
+	"cibsecret", "corosync-cfgtool", "corosync-cmapctl", "corosync-quorumtool", "crm_master", "drbd-fence-peer", "drbd-unfence-peer",
 	"pacemaker-based", "pacemaker-controld", "pacemaker-fenced", "pacemaker-schedulerd", "pacemakerd",
 }
 

@@ -58,6 +58,19 @@ var usages = map[string]usage{
 		modest: "quiet default",
 		idle:   map[string]string{"inhibit-policy-engine": "the cluster reacts to every change"},
 	},
+	"attrd_updater": {
+		lines: []string{
+			"live --update=5 --name=rack", "live --update=5 --pattern=^ra", "live --update-both=5 --name=rack --delay=3", "live --update-both=5 --pattern=^ra",
+			"live --update-delay --name=rack --delay=3", "live --update-delay=3 --pattern=^ra", "live --delete --name=rack", "live --delete --pattern=^ra",
+			"live --query --name=rack", "live --query --pattern=^ra", "live --query --name=none", "live --refresh",
+		},
+		values: "--node=b --delay=7 --output-as=xml",
+		modest: "name delay set private",
+		idle: map[string]string{
+			"section": "agents name the only one", "lifetime": "agents name the only one", "wait": "every call waits", "quiet": "changes print nothing",
+			"refresh node": "no node has anything to write again",
+		},
+	},
 	"crm_standby": {
 		lines:  []string{"--query --node=nobody --lifetime=forever", "--query", "--update=on", "--delete --node=b", "--delete --lifetime=forever"},
 		values: "--node=b --lifetime=reboot --output-as=xml",
