@@ -19,6 +19,9 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	if ban {
 		move = change.BanFrom
 	}
+	if err := c.emptyNode(); err != nil {
+		return err
+	}
 	r := change.Relocation{Resource: c.args[0], Force: c.set.force}
 	for _, a := range c.args[1:] {
 		switch {
@@ -67,12 +70,23 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	return nil
 }
 
+// emptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
+func (c *call) emptyNode() error {
+	if len(c.args) > 1 && c.args[1] == "" {
+		return exit.Errorf(exit.Usage, "the name of the node is empty; usage: %s", c.usage)
+	}
+	return nil
+}
+
 // isLifetime tells a duration (PT5M, P1D) or date from the name of a node.
 func isLifetime(s string) bool {
 	return len(s) > 1 && s[0] == 'P' && (s[1] == 'T' || s[1] >= '0' && s[1] <= '9') || len(s) >= 10 && s[4] == '-' && s[7] == '-'
 }
 
 func resourceClear(ctx context.Context, c *call) error {
+	if err := c.emptyNode(); err != nil {
+		return err
+	}
 	node := ""
 	if len(c.args) > 1 {
 		node = c.args[1]

@@ -43,9 +43,10 @@ var crmAttribute = call.Tool{
 		{Name: "update", Short: "v", Help: "set the `value`"},
 		{Name: "delete", Short: "D", Help: "delete it"},
 	},
-	Default: "query",
-	Always:  "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
-	Rivals:  []string{"name pattern promotion", "id pattern"},
+	Default:   "query",
+	Always:    "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
+	Rivals:    []string{"name pattern promotion", "id pattern"},
+	Narrowing: "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attribute
 		fs.StringVarP(&a.name, "name", "n", "", "name of the attribute or option")

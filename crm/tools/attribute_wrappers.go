@@ -47,8 +47,9 @@ var CrmStandby = call.Tool{
 		{Name: "update", Short: "v", Help: "set it to a `value`, on or off"},
 		{Name: "delete", Short: "D", Help: "let the node run resources again"},
 	},
-	Default: "query",
-	Always:  "lifetime node id quiet",
+	Default:   "query",
+	Always:    "lifetime node id quiet",
+	Narrowing: "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := attribute{name: "standby"}
 		a.lifetime(fs)

@@ -84,6 +84,9 @@ property enable-acl=true
 	if _, out, _ := s.call(cibtools.Cibadmin, "-Q -U joe --show-access"); !strings.Contains(out, "vvv---[ ~DENIED~ ]---vvv\n        <instance_attributes id=\"secret\">") {
 		t.Errorf("the rights are not marked:\n%s", out)
 	}
+	if _, out, _ := s.call(cibtools.Cibadmin, "-Q -U joe --show-access -o resources"); !strings.Contains(out, "-->\nvvv---[ READABLE ]---vvv\n<resources>\n  vvv---[ WRITABLE ]") {
+		t.Errorf("the section lacks the right that it inherits:\n%s", out)
+	}
 	s.play(cibtools.Cibadmin, step{"-U joe -D -A //primitive[@id='db']", 4, "Permission denied"}, step{"-U joe -B", 4, "Permission denied"})
 	s.env["CIB_user"] = "joe"
 	s.play(CrmResource, step{"-r web -g passwd", 0, ""}, step{"-r db -p x -v 1", 4, "joe"}, step{"-r web -m -p priority -v 1 -Q", 0, ""})
@@ -138,5 +141,39 @@ func TestMonitorFilters(t *testing.T) {
 	}
 	if _, out, _ := s.call(mon.Run, "-1 --resource box --node b"); strings.Count(out, "192.0.2.") != 1 {
 		t.Errorf("--node b:\n%s", out)
+	}
+}
+
+// The tools note in a file who has changed it, and when. That is part of its version.
+func TestDiffWithoutVersion(t *testing.T) {
+	s := newSite(t, "")
+	before := newStory(t)
+	before.write(s.cib())
+	s.play(cibtools.Cibadmin, step{"--bump", 0, ""})
+	s.play(cibtools.CrmDiff, step{"-u -o " + before.path + " -n " + s.path, 0, ""}, step{"-o " + before.path + " -n " + s.path, 1, ""})
+}
+
+func TestStateBesideTheAnswer(t *testing.T) {
+	s := newSite(t, "primitive web ocf:test:Toy\nprimitive old ocf:test:Toy\ngroup site web\n")
+	if _, out, _ := s.call(CrmResource, "-r web -q --output-as=xml"); !strings.Contains(out, `<resource_config>`+"\n"+`    <resource id="web" resource_agent="ocf:test:Toy" role="Started"`) {
+		t.Errorf("the state of the resource is missing:\n%s", out)
+	}
+	s.play(CrmResource, step{"-r old -D -t primitive", 0, ""})
+	if _, out, _ := s.call(CrmResource, "-r old -O"); !strings.Contains(out, "ORPHANED Started: old_start_0") {
+		t.Errorf("a deleted resource is not marked:\n%s", out)
+	}
+}
+
+// An unset variable in a script must not let the default step in.
+func TestEmptyNames(t *testing.T) {
+	s := newSite(t, "primitive web ocf:test:Toy\nlocation cli-ban-web-on-b web role=Started -inf: b\n")
+	before := s.cib()
+	const empty = "is empty, so nothing was done"
+	s.play(CrmResource, step{"-r web --ban --node=", 64, empty}, step{"-r web --clear --host-uname=", 64, empty}, step{"--refresh --resource=", 64, empty})
+	s.play(Programs["crm_attribute"], step{"--node= -n stonith-enabled -D", 64, empty})
+	s.play(Programs["crm_standby"], step{"--node= -v on", 64, empty})
+	s.play(cibtools.Cibadmin, step{"-D --xpath= -X <rsc_location/>", 64, empty})
+	if s.cib() != before {
+		t.Errorf("the CIB has changed:\n%s", s.cib())
 	}
 }

@@ -79,11 +79,12 @@ var CrmResource = call.Tool{
 	About: "everything about resources",
 	Notes: "\nAfter --validate, --digests and --force-ACTION, words of the form NAME=VALUE take the place of configured parameters.\n" +
 		"\nExample: keep a resource off a node for five minutes\n  crm_resource --resource web --ban --node a --lifetime PT5M\n",
-	Optional: []string{"--force-check", "--validate"},
-	Commands: resourceCommands,
-	Default:  "list",
-	Always:   "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
-	Rivals:   []string{"meta utilization", "resource class", "resource provider", "resource agent"},
+	Optional:  []string{"--force-check", "--validate"},
+	Commands:  resourceCommands,
+	Default:   "list",
+	Always:    "quiet force xml-file resource-type", // scripts from Heartbeat 2 give the type with every command
+	Rivals:    []string{"meta utilization", "resource class", "resource provider", "resource agent"},
+	Narrowing: "resource node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &resourceCall{}
 		fs.StringVarP(&a.resource, "resource", "r", "", "the resource")

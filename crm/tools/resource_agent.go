@@ -154,17 +154,17 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if err != nil {
 			return err
 		}
-		p.lines("standards", "standard", inOrder(classes, "ocf", "lsb", "service", "systemd", "stonith"))
+		p.lines(cib.New("standards"), "standard", inOrder(classes, "ocf", "lsb", "service", "systemd", "stonith"))
 		return nil
 	case "list-ocf-providers":
-		p.lines("providers", "provider", agents.Providers(p.Ctx, ""))
+		p.lines(cib.New("providers", "standard", "ocf"), "provider", agents.Providers(p.Ctx, ""))
 		return nil
 	case "list-ocf-alternatives":
 		list := agents.Providers(p.Ctx, param)
 		if len(list) == 0 {
 			return exit.Errorf(exit.NoSuch, "no provider has an OCF agent %s", param)
 		}
-		p.lines("providers", "provider", list)
+		p.lines(cib.New("providers", "for", param), "provider", list)
 		return nil
 	case "list-agents":
 		class, provider, _ := strings.Cut(param, ":")
@@ -175,7 +175,11 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 		if provider == ownProvider { // pcs refuses the short name of an agent that it finds under two providers
 			list = slices.DeleteFunc(list, func(name string) bool { return len(agents.Providers(p.Ctx, name)) > 1 })
 		}
-		p.lines("agents", "agent", list)
+		e := cib.New("agents", "standard", class)
+		if provider != "" {
+			e = e.With("provider", provider)
+		}
+		p.lines(e, "agent", list)
 		return nil
 	}
 	id, err := agents.ParseID(p.Ctx, param)

@@ -63,6 +63,9 @@ func (p *program) operation(s *status.Status, r *status.Resource, h, op *cib.Ele
 		if len(r.Children) == 0 && !r.IsActive() {
 			state = "Stopped"
 		}
+		if r.Orphan {
+			state = "ORPHANED " + state
+		}
 	}
 	key := op.Get("operation_key")
 	if key == "" {

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,7 +127,7 @@ func (a *resourceCall) queryXML(p *program, expanded bool) error {
 		e = r.Config.Source
 	}
 	if p.XML != nil {
-		p.XML.Add(cib.New("resource_config").Append(cib.New("xml").WithText(e.String())))
+		p.XML.Add(cib.New("resource_config").Append(stateElements(s, r)...).Append(cib.New("xml").WithText(e.String())))
 		return nil
 	}
 	if !a.quiet && r.Kind != model.Group {
@@ -136,6 +137,16 @@ func (a *resourceCall) queryXML(p *program, expanded bool) error {
 		e = e.With("clone", r.Instance)
 	}
 	p.Printf(textXML, e)
+	return nil
+}
+
+// stateElements is the state of a resource as crm_mon writes it in XML; of a clone's member, that of the first instance.
+func stateElements(s *status.Status, r *status.Resource) []*cib.Element {
+	for _, section := range resourceView(s, r.BaseID).Elements() {
+		if e := cmp.Or(cib.FindID(section, r.ID), cib.FindID(section, r.BaseID)); e != nil {
+			return []*cib.Element{e}
+		}
+	}
 	return nil
 }
 
@@ -236,8 +247,7 @@ func places(s *status.Status, r *status.Resource) func(yield func(place) bool) {
 }
 
 // lines prints a list, one to a line.
-func (p *program) lines(outer, inner string, list []string) {
-	e := cib.New(outer)
+func (p *program) lines(e *cib.Element, inner string, list []string) {
 	for _, x := range list {
 		if p.XML == nil {
 			p.Println(x)

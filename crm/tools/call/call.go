@@ -36,6 +36,9 @@ type Tool struct {
 	Always string
 	// Rivals are lists of options of which only one may be given.
 	Rivals []string
+	// Narrowing are the options without which a command does more, or acts on something else. An empty value, as from an unset
+	// variable of a script, is refused for them.
+	Narrowing string
 	// Words says that a tool without commands reads the words that are no options.
 	Words bool
 	// Flags defines the tool's other options; what it returns does the work.

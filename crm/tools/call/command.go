@@ -80,6 +80,11 @@ func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {
 			return chosen, exit.Errorf(exit.Usage, "--%s and --%s exclude each other: give one of them", both[0], both[1])
 		}
 	}
+	for option := range strings.FieldsSeq(t.Narrowing) {
+		if fs.Changed(option) && fs.Lookup(option).Value.String() == "" {
+			return chosen, exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value, or leave it out", option)
+		}
+	}
 	if len(words) > 0 && !chosen.Words {
 		return chosen, Stray(t.Name, words[0])
 	}

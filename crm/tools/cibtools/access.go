@@ -18,7 +18,7 @@ var accessMarks = map[string]struct{ line, colour string }{
 	"deny":  {"vvv---[ ~DENIED~ ]---vvv", "\x1b[31m"},
 }
 
-// showAccess prints the CIB as the caller sees it, with marks for the rights of another user.
+// showAccess prints the CIB or a section as the caller sees it, with marks for the rights of another user.
 func (a *admin) showAccess(r *call.Call) error {
 	coloured := a.access == "color" || a.access == "auto" && r.Terminal
 	name := cmp.Or(a.user, r.Getenv("CIB_user"))
@@ -36,6 +36,12 @@ func (a *admin) showAccess(r *call.Call) error {
 	rights, err := acl.Rights(c, source.Account(name))
 	if err != nil {
 		return err
+	}
+	top := c.Root()
+	if a.scope != "" {
+		if top = c.Section(a.scope); top == nil {
+			return a.failed(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
+		}
 	}
 	r.Printf("<!-- ACLs as evaluated for user %s -->\n", name)
 	last := ""
@@ -63,6 +69,21 @@ func (a *admin) showAccess(r *call.Call) error {
 		}
 		line(right, depth, "</"+e.Name()+">")
 	}
-	print(c.Root(), "deny", 0)
+	print(top, rightOn(top, c.Root(), "deny", rights), 0)
 	return nil
+}
+
+// rightOn is the right that counts for an element in a tree: its own, or else that of the nearest element around it. It is "" if
+// the element is not in the tree.
+func rightOn(e, tree *cib.Element, outer string, rights map[*cib.Element]string) string {
+	right := cmp.Or(rights[tree], outer)
+	if tree == e {
+		return right
+	}
+	for _, child := range tree.Children() {
+		if found := rightOn(e, child, right, rights); found != "" {
+			return found
+		}
+	}
+	return ""
 }

@@ -59,11 +59,12 @@ var Cibadmin = call.Tool{
 	About: "ask for and change the CIB as XML",
 	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
-	OnCIB:    true,
-	TextOnly: true,
-	Commands: adminCommands,
-	Always:   "force timeout user sync-call local node no-bcast",
-	Rivals:   []string{withData, "show-access scope", "show-access xpath"},
+	OnCIB:     true,
+	TextOnly:  true,
+	Commands:  adminCommands,
+	Always:    "force timeout user sync-call local node no-bcast",
+	Rivals:    []string{withData, "show-access xpath"},
+	Narrowing: "xpath",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "do what may do harm")

@@ -69,12 +69,12 @@ func (d *differ) run(r *call.Call) error {
 	return call.Ended(exit.Error)
 }
 
-// versioned is a document with the version of the original, if versions are to take no part.
+// versioned is a document with the version of the original, if versions are to take no part. Who wrote a version, and when, belongs to it.
 func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 	if !d.noVersion {
 		return e
 	}
-	for _, name := range []string{"admin_epoch", "epoch", "num_updates"} {
+	for _, name := range []string{"admin_epoch", "epoch", "num_updates", "cib-last-written", "update-origin", "update-client", "update-user"} {
 		if value, had := original.Lookup(name); had {
 			e = e.With(name, value)
 		} else {
