@@ -47,7 +47,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		return 0
 	}
 	c := &call.Call{IO: stdio, Tool: "crm_mon"}
-	if r.format == "xml" && exit.Of(err) != exit.Usage { // who reads XML gets it as XML
+	if r.format == "xml" { // who reads XML gets it as XML
 		c.AnswerInXML(command)
 	}
 	return c.End(err)

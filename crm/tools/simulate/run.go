@@ -52,7 +52,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		err = r.perform(ctx, stdio, args)
 	}
 	c := &call.Call{IO: stdio, Tool: "crm_simulate"}
-	if err != nil && r.format == "xml" && !r.answered && exit.Of(err) != exit.Usage { // who reads XML gets it as XML
+	if err != nil && r.format == "xml" && !r.answered { // who reads XML gets it as XML
 		c.AnswerInXML("crm_simulate " + strings.Join(args, " "))
 	}
 	return c.End(err)
