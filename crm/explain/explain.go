@@ -111,6 +111,9 @@ func Ask(q Question) (Answer, error) {
 	result := scheduler.Schedule(q.Root, q.Now, scheduler.Options{})
 	subject := find(result.Status, q.Resource)
 	if len(subject) == 0 {
+		if e := cib.FindID(q.Root.Path("configuration", "resources"), q.Resource); e != nil && cib.IsResource(e.Name()) {
+			return Answer{}, exit.Errorf(exit.NoSuch, "the %s %s has nothing that could run; crm verify says what it lacks", e.Name(), q.Resource)
+		}
 		return Answer{}, exit.Errorf(exit.NoSuch, "there is no resource %q", q.Resource)
 	}
 	if _, ok := result.Status.Node(q.Node); q.Node != "" && !ok {

@@ -44,7 +44,7 @@ func resourceIDs(root *cib.Element) []string {
 }
 
 func didYouMean(word string, known []string) string {
-	if near := clitext.Nearest(word, known); near != "" {
+	if near := clitext.Nearest(word, known); near != "" && !slices.Contains(known, word) {
 		return "; did you mean " + near + "?"
 	}
 	return ""
