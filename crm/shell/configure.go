@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/cib"
+	"systole/crm/cli/change"
 	"systole/crm/cli/preview"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
@@ -19,6 +20,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/crm/secret"
+	"systole/resources"
 )
 
 // objectCommand is one statement of the configuration language as a command.
@@ -420,6 +422,7 @@ func configureTimeouts(ctx context.Context, c *call) error {
 			return err
 		}
 		ops := slices.Collect(prim.Child("operations").Each("op"))
+		ops = append(ops, missingOperations(v, r, m, e.draft.Configuration())...)
 		for i, op := range ops {
 			if t := verify.Advised(m, op.Get("name"), op.Get("role"), v.Values(op, "instance_attributes")["OCF_CHECK_LEVEL"]); t != "" {
 				ops[i] = op.With("timeout", t)
@@ -428,10 +431,30 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		changed := slices.Clone(prim.Children())
 		if i := slices.Index(changed, prim.Child("operations")); i >= 0 {
 			changed[i] = changed[i].WithChildren(ops...)
+		} else if len(ops) > 0 {
+			changed = append(changed, cib.New("operations").WithChildren(ops...))
 		}
 		if err := e.draft.Define(clitext.XMLStatement(prim.WithChildren(changed...)), clitext.Update); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// missingOperations makes an operation for each action that changes the role of a primitive, if the agent advises a timeout for it
+// and neither the primitive nor its template has one.
+func missingOperations(v *effective.View, r effective.Resource, m *resources.Metadata, conf *cib.Element) (ops []*cib.Element) {
+	actions := []string{"start", "stop"}
+	if clone, _ := v.Cloned(r); clone.Promotable {
+		actions = append(actions, "promote", "demote")
+	}
+	for op := range r.Source.Child("operations").Each("op") {
+		actions = missing(actions, []string{op.Get("name")})
+	}
+	for _, action := range actions {
+		if verify.Advised(m, action, "", "") != "" {
+			ops = append(ops, change.WithFreeIDs(cib.New("op", "name", action, "interval", "0", "id", r.ID+"-"+action+"-0"), conf))
+		}
+	}
+	return ops
 }

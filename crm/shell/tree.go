@@ -115,7 +115,7 @@ func configureCommands() []*command {
 		{name: "schema", args: "[NAME]", short: "Print or set the schema", max: 1, harmless: true, run: configureSchema},
 		{name: "get-property", aliases: []string{"get_property"}, args: "[-t] [NAME]", short: "Print a property, or its default", max: 1, shows: showsBeside(tellProperty, configureGetProperty),
 			flags: func(fs *pflag.FlagSet) { fs.BoolP("true", "t", false, "print true or false") }, complete: words()},
-		{name: "default-timeouts", args: "RESOURCE…", short: "Set the time-outs the agents advise", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
+		{name: "default-timeouts", args: "RESOURCE…", short: "Set the time-outs the agents advise", long: "Operations for start and stop are added where they are missing; in a promotable clone also those for promote and demote.", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
 		{name: "simulate", aliases: []string{"ptest"}, args: "[nograph] [scores] [utilization] [actions]", short: "Show what a commit would make the cluster do", max: -1, shows: showsBeside(configureSimulate, editedPlan), complete: words("scores", "utilization", "actions", "nograph")},
 		{name: "cib", short: "Work on copies of the CIB", sub: cibCommands()},
 		{name: "ra", short: "Look at resource agents", sub: raCommands()},
