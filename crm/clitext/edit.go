@@ -149,6 +149,9 @@ func (d *Draft) RemoveFromGroup(group, id string) error {
 	children := slices.Clone(g.elem.Children())
 	at := slices.IndexFunc(children, func(c *cib.Element) bool { return cib.IsResource(c.Name()) && c.ID() == id })
 	if at < 0 {
+		if e := d.Configuration().Child("resources").Find(id); e != nil && e.Name() == "primitive" {
+			return nil // it stands alone already
+		}
 		return fmt.Errorf("%s is not in group %s", id, group)
 	}
 	children = slices.Delete(children, at, at+1)

@@ -73,6 +73,12 @@ func (d *Draft) Delete(ids ...string) (notes []string, err error) {
 	return notes, nil
 }
 
+// Has says whether there is an object with this id.
+func (d *Draft) Has(id string) bool {
+	_, ok := d.find(id)
+	return ok
+}
+
 // deletedWithOther says whether an object of the original was deleted because of another one.
 func (d *Draft) deletedWithOther(original *Draft, id string) bool {
 	_, was := original.find(id)

@@ -161,21 +161,25 @@ func readInput(c *call, file string) ([]byte, error) {
 	return source.ReadFile(file)
 }
 
-// configureDelete deletes objects.
+// configureDelete deletes objects. One that is not there may be a typing error, or deleted by an earlier run of a script: force says which.
 func configureDelete(ctx context.Context, c *call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
 	}
-	ids := slices.Clone(c.args)
-	for i, word := range ids {
+	force, _ := c.flags.GetBool("force")
+	var ids []string
+	for _, word := range c.args {
 		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
 		switch {
+		case len(fit) == 0 && !e.draft.Has(word) && (force || c.set.force):
+			c.info("there is no object %q, so it need not be deleted", word)
 		case !clitext.IsPattern(word) || len(fit) == 0:
+			ids = append(ids, word)
 		case len(fit) > 1:
 			return exit.Errorf(exit.Multiple, "%s fits %s; name what is to be deleted", word, strings.Join(fit, ", "))
 		default:
-			ids[i] = fit[0]
+			ids = append(ids, fit[0])
 		}
 	}
 	before := resourceIDs(e.root())
@@ -183,7 +187,7 @@ func configureDelete(ctx context.Context, c *call) error {
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
-	if force, _ := c.flags.GetBool("force"); force {
+	if force {
 		e.doomed = append(e.doomed, missing(before, resourceIDs(e.root()))...)
 	}
 	for _, n := range notes {
@@ -198,6 +202,10 @@ func configureRename(ctx context.Context, c *call) error {
 	e, err := c.editing(ctx)
 	if err != nil {
 		return err
+	}
+	if old, now := c.args[0], c.args[1]; c.set.force && !e.draft.Has(old) && e.draft.Has(now) {
+		c.info("there is no object %q and there is %q, so nothing is renamed", old, now)
+		return nil
 	}
 	if err := e.draft.Rename(c.args[0], c.args[1]); err != nil {
 		return exit.With(exit.NoSuch, err)
