@@ -3,8 +3,6 @@ package shell
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -167,12 +165,7 @@ func (c *command) parse(sh *Shell, s clitext.Statement, args []string) (*call, e
 		}
 	} else {
 		if err := fs.Parse(args); err != nil {
-			if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-				if err := c.instead(dashed(unknown.GetSpecifiedName())); err != nil {
-					return nil, err
-				}
-			}
-			return nil, exit.With(exit.Usage, fmt.Errorf("%w; usage: %s", err, c.usage()))
+			return nil, cmp.Or(c.insteadOfOption(err), exit.Errorf(exit.Usage, "%w; usage: %s", err, c.usage()))
 		}
 		args = fs.Args()
 	}

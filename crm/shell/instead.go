@@ -1,9 +1,11 @@
 package shell
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
 	"systole/crm/exit"
 )
 
@@ -14,7 +16,10 @@ type substitute struct {
 	advice string // commands stand between backticks
 }
 
-const tryFailures = "try failures with `crm simulate` or `crm analyze failures`"
+const (
+	tryFailures = "try failures with `crm simulate` or `crm analyze failures`"
+	beQuiet     = "send standard output to /dev/null"
+)
 
 // substitutes has all such words. Errors and the page of the reference are made from it.
 var substitutes = []substitute{
@@ -22,6 +27,10 @@ var substitutes = []substitute{
 	{"", "script", "`crm template` sets up whole sites"},
 	{"", "cibstatus", tryFailures},
 	{"", "assist", "write the rsc_template or the colocation with `crm configure edit`"},
+	{"", "-n --no", "crm asks only on a terminal, and refuses otherwise: take standard input from /dev/null"},
+	{"", "-H --history", "`crm history events` asks the cluster; unpack a report and read its files"},
+	{"", "-o --opt", "use `crm options set` in a session"},
+	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: leave it out"},
 	{"cluster", "copy", "use scp or rsync"},
 	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},
 	{"cluster", "health", "use `crm cluster status` and `crm verify`"},
@@ -34,7 +43,13 @@ var substitutes = []substitute{
 	{"cluster init", "-N --nodes", "run `crm cluster join` on each of the other machines"},
 	{"cluster init", "-s --sbd-device -S --enable-sbd -w --watchdog", "there is no sbd: set watchdog in systole.conf, or configure a fence device"},
 	{"cluster init", "-A --admin-ip", "add the address afterwards: `crm template vip`"},
-	{"cluster init", "--qnetd-hostname", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
+	{"cluster init", "--qnetd-hostname --qdevice-port --qdevice-algo --qdevice-tie-breaker --qdevice-tls --qdevice-heuristics --qdevice-heuristics-mode", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
+	{"cluster init", "-o --ocfs2-device -C --cluster-lvm2 -m --mount-point", "there is no cluster-wide locking: mount a local file system on one node at a time and export it with NFS"},
+	{"cluster init", "--no-overwrite-sshkey", "no ssh key is made: leave it out"},
+	{"cluster init", "-q --quiet", beQuiet},
+	{"cluster join", "-q --quiet", beQuiet},
+	{"cluster remove", "-q --quiet", beQuiet},
+	{"cluster remove", "--qdevice", "there is no quorum device: remove a witness by its name, like any other node"},
 	{"cluster join", "-i --interface", "name this node's address with `--bind`, once for each link"},
 	{"cluster join", "-w --watchdog", "set watchdog in systole.conf"},
 	{"configure", "cibstatus", tryFailures},
@@ -66,6 +81,14 @@ func (c *command) instead(word string) error {
 		if s.after == path && slices.Contains(strings.Fields(s.words), word) {
 			return exit.Errorf(exit.Usage, "%s is crmsh's; %s", strings.TrimSpace(path+" "+word), plain(s.advice))
 		}
+	}
+	return nil
+}
+
+// insteadOfOption is [command.instead] for the option that a parser's error calls unknown.
+func (c *command) insteadOfOption(err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		return c.instead(dashed(unknown.GetSpecifiedName()))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +78,7 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 		if errors.Is(err, pflag.ErrHelp) {
 			return []string{"help"}, nil
 		}
-		return nil, exit.With(exit.Usage, fmt.Errorf("%w; crm --help lists the options", err))
+		return nil, cmp.Or(sh.root.insteadOfOption(err), exit.Errorf(exit.Usage, "%w; crm --help lists the options", err))
 	}
 	display, _ := fs.GetString("display")
 	switch {
