@@ -103,10 +103,17 @@ func (c *call) span(from, to string) (since, until time.Time, err error) {
 	if since, until = read(from), read(to); err != nil {
 		return since, until, err
 	}
-	if !until.IsZero() && until.Before(since) {
-		return since, until, exit.Errorf(exit.Usage, "--%s is before --%s", to, from)
+	if until.IsZero() || !until.Before(since) {
+		return since, until, nil
 	}
-	return since, until, nil
+	// A time of day that is still to come was taken for yesterday's. After a beginning of today it is today's.
+	text, _ := c.flags.GetString(to)
+	year, month, day := c.now().Date()
+	today, err := isotime.ParsePast(text, time.Date(year, month, day, 23, 59, 59, 0, c.now().Location()))
+	if err == nil && today.Equal(until.AddDate(0, 0, 1)) && !today.Before(since) {
+		return since, today, nil
+	}
+	return since, until, exit.Errorf(exit.Usage, "--%s is before --%s", to, from)
 }
 
 // within says in words which time a query is about.

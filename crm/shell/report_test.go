@@ -28,3 +28,23 @@ func TestReportWords(t *testing.T) {
 		}
 	}
 }
+
+func TestEndLaterToday(t *testing.T) {
+	noon := time.Date(2026, 3, 9, 12, 0, 0, 0, time.Local)
+	for args, want := range map[string]string{
+		"--from 0:00 -t 23:59": "03-09 23:59", "--from 22:00 -t 23:00": "03-08 23:00", "--from 11:00 -t 10:00": "refused", "--from=-1h --to=-2h": "refused",
+	} {
+		sh := &Shell{root: tree(), now: func() time.Time { return noon }}
+		c, err := leaves(sh.root)["report"].parse(sh, clitext.Statement{}, strings.Fields(args))
+		if err != nil {
+			t.Fatalf("%s: %v", args, err)
+		}
+		got := "refused"
+		if _, until, err := c.span("from", "to"); err == nil {
+			got = until.Format("01-02 15:04")
+		}
+		if got != want {
+			t.Errorf("report %s ends at %s, want %s", args, got, want)
+		}
+	}
+}
