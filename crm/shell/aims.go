@@ -11,6 +11,11 @@ import (
 // aim is what a command wants of the cluster. It returns a sentence for everything that is otherwise.
 type aim func(*status.Status) []string
 
+// roleAims are what a target-role wants.
+var roleAims = map[status.Role]func(id string) aim{
+	status.RoleStarted: started, status.RoleStopped: stopped, status.RolePromoted: promoted, status.RoleUnpromoted: demoted,
+}
+
 // explained is a sentence about a resource, with the command that tells more.
 func explained(id, what string) string { return id + " " + what + "; crm explain " + id + " says why" }
 

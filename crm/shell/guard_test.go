@@ -116,6 +116,7 @@ func TestWaitingTellsTheOutcome(t *testing.T) {
 		{"resource start g", "one:n1:start:0 two:n1:start:0", "one:n1:start:0", "two does not run"},
 		{"resource start k", "db:n1:start:0", "", "db does not run"},
 		{"resource stop up", "up:n1:stop:0", "up:n1:stop:1", "up still runs on n1"},
+		{"resource meta down set target-role Started", "down:n2:start:0", "", "down does not run"},
 		{"resource promote k", "db:n1:promote:0", "db:n1:start:0", "k is not promoted"},
 		{"resource demote db", "db:n1:start:0", "db:n1:promote:0", "db is still promoted"},
 		{"resource move up n2", "up:n2:start:0", "up:n1:start:0", "up does not run on n2"},

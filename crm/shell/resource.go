@@ -112,6 +112,7 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 			return err
 		}
 		args := append(slices.Clone(kind), "--resource", rsc)
+		var aims []aim
 		switch {
 		case verb == "set" && len(c.args) == 4:
 			tag := map[string]string{"": "instance_attributes", "--meta": "meta_attributes", "--utilization": "utilization"}[strings.Join(kind, "")]
@@ -119,6 +120,9 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 				return err
 			}
 			args = append(args, "--set-parameter", name, "--parameter-value="+c.args[3])
+			if wanted := roleAims[effective.ParseRole(c.args[3])]; wanted != nil && tag == "meta_attributes" && name == "target-role" {
+				aims = append(aims, wanted(rsc))
+			}
 		case verb == "delete" && len(c.args) == 3:
 			args = append(args, "--delete-parameter", name)
 		case verb == "show" && len(c.args) == 3:
@@ -126,7 +130,7 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 		default:
 			return exit.Errorf(exit.Usage, "write RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
 		}
-		return c.change(ctx, "crm_resource", tools.CrmResource, args...)
+		return c.awaiting(ctx, func() error { return c.tool(ctx, "crm_resource", tools.CrmResource, args...) }, aims...)
 	}
 }
 
