@@ -46,6 +46,14 @@ var ErrNoDevice = errors.New("no fence device can reach it; configure one, or wh
 // delegate is the node that ran the last successful device.
 func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string, err error) {
 	f := fencing{Request: r, setup: s, run: run, wait: r.Delay}
+	if r.Action == "on" {
+		switch used, err := f.unfence(ctx); {
+		case err != nil:
+			return "", fmt.Errorf("unfence %s: %w", r.Target, err)
+		case used:
+			return f.delegate, nil
+		}
+	}
 	var problems, unsure []error
 	for _, l := range s.Levels {
 		if err = f.level(ctx, l); err == nil {
@@ -84,6 +92,48 @@ type fencing struct {
 	delegate string
 }
 
+// unfence gives the target its disks back. It uses every device that can cut the target off, whatever the topology says, and
+// tells whether there is one.
+func (f *fencing) unfence(ctx context.Context) (used bool, _ error) {
+	for _, own := range f.setup.storage {
+		ways := f.setup.ways(own.ID)
+		if !slices.ContainsFunc(ways, func(d Device) bool {
+			if f.setup.Topology {
+				return d.Knows(f.Target) != No
+			}
+			able, _ := f.able(ctx, d)
+			return able
+		}) {
+			continue
+		}
+		anywhere := own
+		anywhere.Nodes = slices.Concat(own.Nodes, ways[0].Nodes)
+		agent, err := f.agent(ctx, anywhere)
+		switch {
+		case err != nil:
+			err = fmt.Errorf("device %s: %w", own.ID, err)
+		case slices.ContainsFunc(agent.Actions, func(a resources.ActionSpec) bool { return a.Name == "on" && a.OnTarget }):
+			err = f.device(ctx, own, "on") // a SCSI key belongs to the node that registers it
+		default:
+			err = f.named(ctx, own.ID, "on")
+		}
+		if err != nil {
+			return true, err
+		}
+		used = true
+	}
+	return used, nil
+}
+
+// agent asks a device's agent for its metadata.
+func (f *fencing) agent(ctx context.Context, d Device) (*resources.Metadata, error) {
+	res, _ := f.run(ctx, Call{Device: d, Action: actionMetadata, Timeout: d.Timeout(actionMetadata, f.Timeout)})
+	if !ok(res) {
+		return nil, errors.New(res.Reason)
+	}
+	return resources.ParseMetadata(res.Stdout)
+}
+
 // able asks whether a device can fence the target. The error says what to configure where that stays open.
 func (f *fencing) able(ctx context.Context, d Device) (bool, error) {
 	knows := d.Knows(f.Target)
@@ -98,11 +148,7 @@ func (f *fencing) able(ctx context.Context, d Device) (bool, error) {
 // mostly one machine's own controller, which gives the same answer whoever it is asked for: it would
 // switch off one node, and another would count as fenced.
 func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
-	res, _ := f.run(ctx, Call{Device: d, Action: actionMetadata, Timeout: d.Timeout(actionMetadata, f.Timeout)})
-	if !ok(res) {
-		return false, errors.New(res.Reason)
-	}
-	agent, err := resources.ParseMetadata(res.Stdout)
+	agent, err := f.agent(ctx, d)
 	if err != nil {
 		return false, err
 	}
@@ -176,7 +222,9 @@ func (f *fencing) level(ctx context.Context, l Level) error {
 	}
 	if action != f.Action {
 		for _, id := range l.Devices {
-			_ = f.named(ctx, id, "on")
+			if !f.setup.ways(id)[0].storage { // disks come back when the target has joined again
+				_ = f.named(ctx, id, "on")
+			}
 		}
 	}
 	return nil
@@ -204,6 +252,9 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 	}
 	f.wait = 0
 	call := Call{Device: d, Action: d.Action(action), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout(action, f.Timeout)}
+	if d.storage && call.Action == "reboot" { // off and on again would give a running node its disks back
+		call.Action = d.Action("off")
+	}
 	var res resources.Result
 	for range d.Tries(action) {
 		var node string

@@ -23,6 +23,9 @@ type Setup struct {
 	Levels []Level
 	// Nodes is the size of the cluster.
 	Nodes int
+
+	// storage are the devices that cut nodes off from shared disks, as the target itself would run them.
+	storage []Device
 }
 
 // Level is one level of the topology: all of its devices must succeed.
@@ -44,7 +47,12 @@ func Read(v *effective.View, target string, online []string) Setup {
 	for _, r := range v.Resources() {
 		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {
 			storage := v.Meta(r)["provides"] == "unfencing" || r.Type == "fence_scsi" || r.Type == "fence_mpath"
-			s.Devices = append(s.Devices, ways(v, r, Device{ID: r.ID, Agent: r.Type, exact: exact, storage: storage}, v.Bans(r, nodes), runners)...)
+			d := Device{ID: r.ID, Agent: r.Type, exact: exact, storage: storage}
+			s.Devices = append(s.Devices, ways(v, r, d, v.Bans(r, nodes), runners)...)
+			if storage {
+				d.Params, d.Nodes = v.Params(r, v.Node(target)), []string{target}
+				s.storage = append(s.storage, d)
+			}
 		}
 	}
 	for _, l := range levelsOf(v, target, exact) {

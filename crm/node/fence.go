@@ -18,7 +18,7 @@ import (
 )
 
 // This file carries out a fencing for the DC: it runs the fence device here, or on another node that can. The target
-// itself must never run it.
+// itself runs a device only to get its disks back.
 
 // byWatchdog stands in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
