@@ -14,6 +14,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/options"
 	"systole/crm/score"
 	"systole/crm/tools/call"
 )
@@ -204,7 +205,17 @@ func (a *attribute) on(v *effective.View, owner *cib.Element) effective.Attribut
 func (a *attribute) ask(p *program) error {
 	type found struct{ name, value string }
 	var list []found
-	if a.typ == "status" {
+	switch {
+	case a.typ == "crm_config" && a.name == "dc-version" && p.src.Live():
+		// Scripts poll it to learn whether the cluster is up. It is not stored, so that no election changes the configuration.
+		st, err := p.status()
+		if err != nil {
+			return err
+		}
+		if st.DC != "" {
+			list = []found{{a.name, options.Version}}
+		}
+	case a.typ == "status":
 		attrs, err := p.transient(a.node, a.name)
 		if err != nil {
 			return err
@@ -217,7 +228,7 @@ func (a *attribute) ask(p *program) error {
 		for _, t := range attrs {
 			list = append(list, found{t.Name, t.Value})
 		}
-	} else {
+	default:
 		c, err := a.source(p).Read(p.Ctx)
 		if err != nil {
 			return err

@@ -12,8 +12,8 @@ import (
 	"systole/crm/pair"
 )
 
-// CorosyncCmapctl is corosync-cmapctl with the keys that "pcs quorum unblock" uses. pcs asks whether this node waits and which
-// nodes have joined, confirms with stonith_admin that the others are off, and then cancels the wait.
+// CorosyncCmapctl is corosync-cmapctl with the keys that pcs and fence_scsi use. "pcs quorum unblock" asks whether this node waits
+// and which nodes have joined, confirms with stonith_admin that the others are off, and then cancels the wait.
 func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cmapctl", args, func(st api.Status) error {
 		option, names := "", args
@@ -57,20 +57,21 @@ type cmapKey struct {
 
 func (k cmapKey) String() string { return fmt.Sprintf("%s (%s) = %v", k.name, k.kind, k.value) }
 
-// cmapKeys returns the keys, which have the names of cmap_keys(7).
+// cmapKeys returns the keys, which have the names of cmap_keys(7). fence_scsi makes a node's reservation key from the cluster's
+// name and the node's place in the list, so that place must stay the same when other nodes come and go.
 func cmapKeys(st api.Status) []cmapKey {
 	var nodes, members []cmapKey
-	for i, n := range st.Nodes {
+	for _, n := range st.Nodes {
 		id, status := number(st, n.Name), "left"
 		if n.Name == st.Node || n.Online && !waits(st) { // a machine that waits shows its peer as it last heard it
 			status = "joined"
 		}
-		nodes = append(nodes, cmapKey{fmt.Sprintf("nodelist.node.%d.name", i), "str", n.Name}, cmapKey{fmt.Sprintf("nodelist.node.%d.nodeid", i), "u32", id})
+		nodes = append(nodes, cmapKey{fmt.Sprintf("nodelist.node.%d.name", id-1), "str", n.Name}, cmapKey{fmt.Sprintf("nodelist.node.%d.nodeid", id-1), "u32", id})
 		members = append(members, cmapKey{fmt.Sprintf("runtime.members.%d.status", id), "str", status})
 	}
 	waiting := 0
 	if waits(st) {
 		waiting = 1
 	}
-	return append(slices.Concat(nodes, members), cmapKey{"runtime.votequorum.wait_for_all_status", "u8", waiting})
+	return append(slices.Concat(nodes, members), cmapKey{"runtime.votequorum.wait_for_all_status", "u8", waiting}, cmapKey{"totem.cluster_name", "str", st.Cluster})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/crm/api"
@@ -96,7 +97,7 @@ func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 // corosyncHelp is what these tools say of themselves.
 var corosyncHelp = map[string]string{
 	"corosync-quorumtool": "corosync-quorumtool - who votes, and whether there is quorum\n\nOptions:\n  -s   print quorum and members (the default)\n  -l   print the members alone\n",
-	"corosync-cmapctl":    "corosync-cmapctl - the members as keys of Corosync, for pcs quorum unblock\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
+	"corosync-cmapctl":    "corosync-cmapctl - the cluster's name and members as keys of Corosync, for pcs and fence_scsi\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
 	"corosync-cfgtool":    "corosync-cfgtool - the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
 }
 
@@ -116,14 +117,24 @@ func corosync(ctx context.Context, stdio *cli.IO, name string, args []string, pr
 	})(c, nil))
 }
 
-// number is a node's small number: its place among the names, from 1.
+// number is a node's id, as crm_node prints it. Members have numbers for ids; a node that was only configured may have
+// a word, and then gets a number above the others. An unknown node has 0.
 func number(st api.Status, name string) int {
+	highest, place := 0, 0
 	for i, n := range st.Nodes {
+		id, _ := strconv.Atoi(n.ID)
 		if n.Name == name {
-			return i + 1
+			if id > 0 {
+				return id
+			}
+			place = i + 1
 		}
+		highest = max(highest, id)
 	}
-	return 0
+	if place == 0 {
+		return 0
+	}
+	return highest + place
 }
 
 // votes counts the voters: all, and those online.
