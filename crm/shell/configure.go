@@ -126,6 +126,9 @@ func configureLoad(ctx context.Context, c *call) error {
 			err = e.draft.LoadXML(root, mode)
 			e.brought = true
 		}
+		if err == nil {
+			c.takeOver(e, root)
+		}
 		return exit.With(exit.DataErr, named(args[1], err))
 	}
 	before := e.root()
@@ -135,7 +138,22 @@ func configureLoad(ctx context.Context, c *call) error {
 	if mode == clitext.LoadUpdate && modest(string(doc)) {
 		c.keep(e, before)
 	}
+	c.takeOver(e, nil)
 	return nil
+}
+
+// takeOver fits what was loaded to a running cluster, in case it comes from another cluster manager. doc is nil for a text.
+func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
+	if !sh.src.Live() {
+		return
+	}
+	if conf := change.WithoutOldManager(e.root()).Child("configuration"); conf != e.draft.Configuration() {
+		e.draft.Replace(conf)
+	}
+	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.now()) {
+		e.predecessor = doc
+		sh.info("the old cluster is in maintenance, so its transient node attributes are taken over")
+	}
 }
 
 // named puts the file before an error; nil stays nil.

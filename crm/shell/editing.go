@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/cli/change"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/clitext"
@@ -21,6 +22,8 @@ type editing struct {
 	draft *clitext.Draft
 	// brought is a configuration that ran elsewhere: what agents here say of it are warnings.
 	brought bool
+	// predecessor is the CIB of the cluster whose running services this one takes over, or nil.
+	predecessor *cib.Element
 	// doomed are the resources that delete --force has taken away.
 	doomed []string
 	// foreseen is the configuration for which --dry-run has said what the cluster would do.
@@ -158,7 +161,12 @@ func (sh *Shell) warnings(found []verify.Finding) {
 // meanwhile, both changes stand if they are about different objects; else the
 // commit is refused, unless forced.
 func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, error) {
-	merge := func(root *cib.Element) (*cib.Element, error) {
+	merge := func(root *cib.Element) (_ *cib.Element, err error) {
+		if e.predecessor != nil { // in the same commit, so that no plan sees the rules without the attributes
+			if root, err = change.WithAttributesOf(root, e.predecessor); err != nil {
+				return nil, err
+			}
+		}
 		now := clitext.NewDraft(root.Child("configuration"))
 		if cib.Equal(now.Configuration(), e.from.Configuration()) {
 			return withConfiguration(root, e.draft.Configuration()), nil

@@ -1,0 +1,67 @@
+package change
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/effective"
+)
+
+// This file takes over from another cluster manager whose CIB is loaded.
+
+// WithoutOldManager removes what another cluster manager has written about itself into the properties. Nothing would
+// ever correct it.
+func WithoutOldManager(root *cib.Element) *cib.Element {
+	options, version := property(root, "dc-version")
+	cleared, _, found := Delete(options, version)
+	if !found {
+		return root
+	}
+	if _, stack := property(root, "cluster-infrastructure"); len(Find(cleared, stack)) > 0 {
+		cleared, _, _ = Set(cleared, stack, "systole")
+	}
+	return With(root, options, cleared)
+}
+
+func property(root *cib.Element, name string) (section *cib.Element, a Attr) {
+	_, section, a = Options(root, OptionSections["crm_config"], name)
+	return section, a
+}
+
+// ChangesOver says whether old is the CIB of services that still run: another cluster manager has left them in
+// maintenance, and the present cluster has no resources yet. The status in any other document is out of date.
+func ChangesOver(present, old *cib.Element, now time.Time) bool {
+	return len(Find(property(old, "dc-version"))) > 0 && effective.Read(old, now).Options().Maintenance() &&
+		len(present.Path("configuration", "resources").Children()) == 0
+}
+
+// managersOwn are the transient attributes that concern the cluster manager, not the services.
+var managersOwn = []string{"shutdown", "terminate", "probe_complete", "#feature-set"}
+
+// WithAttributesOf gives the nodes that are online the transient attributes that they had in old. Agents set some of them
+// only at a start, or after a delay, and rules and promotions depend on them. Values that the nodes have set here stay.
+func WithAttributesOf(root, old *cib.Element) (*cib.Element, error) {
+	c, err := cib.FromRoot(root)
+	if err != nil {
+		return nil, err
+	}
+	for was := range command.RecordsIn(old) {
+		is := command.RecordOf(c, was.Name)
+		if !is.Online || !was.Online {
+			continue
+		}
+		attrs := &command.Attrs{Node: was.Name}
+		for name, value := range was.Attributes() {
+			if is.Attribute(name) == "" && !slices.Contains(managersOwn, name) {
+				attrs.Changes = append(attrs.Changes, command.AttrChange{Name: name, Value: value})
+			}
+		}
+		var reply command.Reply
+		if c, reply = command.Apply(c, command.Entry{Kind: command.KindAttrs, Attrs: attrs}); reply.Err() != nil {
+			return nil, reply.Err()
+		}
+	}
+	return With(root, root.Child("status"), c.Status()), nil
+}
