@@ -121,6 +121,9 @@ race: ## the same under the race detector (PKG=./crm/node for one package; needs
 long: ## the agents' tests with real servers that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
 	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $$(git grep -l SYSTOLE_LONG -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
+foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
+	SYSTOLE_FOREIGN=1 go test -count=1 -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
+
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
 	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -run 'AllAtOnce|UpgradeMakesAPair' ./integration/namespaces/forming
 
@@ -217,4 +220,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: debian-root long upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: debian-root long foreign upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

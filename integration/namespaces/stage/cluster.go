@@ -59,6 +59,8 @@ type Options struct {
 	// Mute switches off the announcements of the address. Then the demo must fail, because the client goes on asking the dead
 	// node.
 	Mute bool
+	// Booted is called after each boot of a node, before its daemon starts. It may be nil.
+	Booted func(*netlab.Node) error
 }
 
 // Cluster is a running Systole cluster.
@@ -169,7 +171,10 @@ func (c *Cluster) bootNode(n *netlab.Node) error {
 	if err := os.WriteFile(c.conf(n), []byte(conf), 0o600); err != nil {
 		return err
 	}
-	return n.Boot()
+	if err := n.Boot(); err != nil || c.o.Booted == nil {
+		return err
+	}
+	return c.o.Booted(n)
 }
 
 const confName = "systole.conf"
