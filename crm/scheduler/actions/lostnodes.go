@@ -44,3 +44,21 @@ func (p *planner) mayBePromoted(c *status.Resource, n status.NodeID) bool {
 	}
 	return !known
 }
+
+// awaitRoom keeps an instance of an anonymous clone from starting while the others fill clone-max. That happens only if there are more of
+// them than allowed, and one cannot be stopped because its node is lost.
+func (p *planner) awaitRoom(r *status.Resource, s *step) {
+	c := &p.s.Resources[p.s.Whole(r.Index)]
+	if s.verb != start || c == r || len(c.Children) <= c.Clone.Max || r.ActiveOn(s.node) && !r.Failed {
+		return
+	}
+	others := 0
+	for _, i := range p.primitives(c) {
+		if o := &p.s.Resources[i]; o != r && o.BaseID == r.BaseID && (p.node[i] != status.NoNode || slices.ContainsFunc(o.Active, p.outOfReach)) {
+			others++
+		}
+	}
+	if others >= c.Clone.Max {
+		s.impossible, s.cause.text = true, "an instance beyond clone-max on a lost node"
+	}
+}

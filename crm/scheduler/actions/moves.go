@@ -204,6 +204,7 @@ func answers(node *status.Node) bool { return node.Online && !node.Unclean && !n
 // possible finds what keeps a start or promotion from happening, apart from other resources.
 func (p *planner) possible(r *status.Resource, s *step) {
 	p.awaitProof(r, s)
+	p.awaitRoom(r, s)
 	switch node := &p.s.Nodes[s.node]; {
 	case s.impossible:
 	case node.Pending, node.Kind == status.Member && !node.Online:
