@@ -152,6 +152,7 @@ func Make(in Input) *Result {
 	// What follows from a plan that is settled.
 	p.reload()
 	p.waitForProbes()
+	p.each(p.waitWithoutMilestone)
 	p.each(p.tell)
 	return p.write()
 }

@@ -3,6 +3,7 @@ package actions
 import (
 	"slices"
 
+	"systole/crm/model"
 	"systole/crm/status"
 )
 
@@ -56,4 +57,20 @@ func (p *planner) waitForProbes() {
 // upward tells whether a step is a start, or a milestone of starts.
 func upward(s *step) bool {
 	return s.verb == start || s.verb == running || s.told.operation == "start"
+}
+
+// waitWithoutMilestone lets an instance wait for the probes of its clone itself if the clone's start, which does that otherwise, is
+// not in the graph. A probe on a remote node that cannot be reached has that effect.
+func (p *planner) waitWithoutMilestone(r *status.Resource) {
+	c := p.cloneOf(r.Index)
+	if r.Kind != model.Primitive || c == nil || p.at(c.Index, start) == none || !p.steps[p.at(c.Index, start)].impossible {
+		return
+	}
+	for _, x := range p.all(r.Index, probe) {
+		for _, other := range p.alike(r) {
+			if y := p.at(other.Index, start); y != none && !p.steps[x].impossible && !p.steps[y].impossible && !other.IsActive() {
+				p.relate(x, y, waits)
+			}
+		}
+	}
 }
