@@ -59,7 +59,7 @@ const inputsElsewhere = "each DC keeps as many as its daemon's configuration fil
 // All of it is data that the compiler lays out, so that a program pays nothing for it when it starts.
 var (
 	controller = []resources.Parameter{
-		text("dc-version", "none", "The release of Pacemaker that the cluster follows; it is not stored, and crm_attribute reports it while there is a DC"),
+		long(text("dc-version", "none", "The release of Pacemaker that the cluster follows"), "crm_attribute reports it while there is a DC. The cluster does not store it, and a stored value is without effect."),
 		text("cluster-infrastructure", "systole", "What carries the cluster's messages; written by the cluster"),
 		text("cluster-name", "", "A name for the cluster, for people and for rules about #cluster-name"),
 		span("dc-deadtime", "20s", "How long a starting node waits for the others"),
