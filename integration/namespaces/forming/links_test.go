@@ -33,7 +33,7 @@ func wire(t *testing.T, detectWithin time.Duration) wired {
 	if err != nil {
 		t.Skip("needs the program ip (iproute2)")
 	}
-	dir, err := os.MkdirTemp("", "links")
+	dir, err := os.MkdirTemp("/dev/shm", "links") // a slow write to a disk would end a lease too
 	if err != nil {
 		t.Fatal(err)
 	}
