@@ -142,3 +142,31 @@ func TestPairReloadsBothAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// The log has no give-up bound for what the peer has taken on its branch, and the peer needs its time to stop that.
+func TestPairWaitsForWhatItHasCeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c.unplug(a, b)
+		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
+		c.repair()
+		a.reaches(pair.Meeting)
+		cableOut.do(c, b)
+		if took := c.until("db on a", func() bool { return slices.Contains(c.world.where("db"), "a") }); took < 2*time.Second {
+			t.Errorf("db was taken after %v, before its stop timeout of 2s was over", took)
+		}
+	})
+}
+
+// A peer that is heard again, but does not hear, must not keep this machine from repairing what it has taken.
+func TestPairLooksAfterWhatItHasTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c.unplug(a, b)
+		c.net.HealAll()
+		c.net.Cut(b.addr(), a.addr())
+		c.stays("db", "b")
+		c.world.change(func() { delete(c.world.active["db"], "b") })
+		c.until("db runs again", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
+	})
+}
