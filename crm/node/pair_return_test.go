@@ -62,7 +62,7 @@ func TestPairIsHitAgainWhileItMeets(t *testing.T) {
 		"device":     {"two-node-tiebreaker", "192.0.2.1"},
 		"nothing":    noFencing,
 		"addresses":  takeover("addresses", "two-node-tiebreaker", "192.0.2.1"),
-		"everything": takeover("everything", "two-node-tiebreaker", "192.0.2.1"),
+		"everything": takesAll,
 	}
 	rounds := uint64(6)
 	if os.Getenv("SYSTOLE_LONG") != "" {
@@ -82,7 +82,7 @@ func TestPairIsHitAgainWhileItMeets(t *testing.T) {
 func TestPairSwapsItsCables(t *testing.T) {
 	for _, after := range []time.Duration{0, 2 * time.Millisecond, 20 * time.Millisecond, 45 * time.Millisecond} {
 		for _, order := range [][2]string{{"a", "b"}, {"b", "a"}} {
-			hitTwice(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1"), cableOut, order[0], after, cableOut, order[1])
+			hitTwice(t, takesAll, cableOut, order[0], after, cableOut, order[1])
 		}
 	}
 }
@@ -115,7 +115,7 @@ func hitTwice(t *testing.T, options []string, first mishap, one string, after ti
 // The log still shows on the peer what this machine has taken, when the peer dies during their meeting.
 func TestPairLeavesWhileAMeetingBreaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c, a, b := couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
 		c.repair()
@@ -146,7 +146,7 @@ func TestPairReloadsBothAtOnce(t *testing.T) {
 // The log has no give-up bound for what the peer has taken on its branch, and the peer needs its time to stop that.
 func TestPairWaitsForWhatItHasCeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c, a, b := couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
 		c.repair()
@@ -161,7 +161,7 @@ func TestPairWaitsForWhatItHasCeded(t *testing.T) {
 // A peer that is heard again, but does not hear, must not keep this machine from repairing what it has taken.
 func TestPairLooksAfterWhatItHasTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c, a, b := couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.HealAll()
 		c.net.Cut(b.addr(), a.addr())

@@ -111,6 +111,9 @@ func takeover(reach string, more ...string) []string {
 	return append([]string{"stonith-enabled", "false", "two-node-takeover", reach}, more...)
 }
 
+// takesAll are the options with which a machine that reaches the tie-breaker takes data without proof.
+var takesAll = takeover("everything", "two-node-tiebreaker", "192.0.2.1")
+
 func TestPairSurvivesEachPowerCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t)
@@ -331,7 +334,7 @@ func TestPairTakesNothingWhenItsCableIsBack(t *testing.T) {
 	for _, lag := range []time.Duration{0, 150 * time.Millisecond, 400 * time.Millisecond, 750 * time.Millisecond} {
 		for _, addresses := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
-				c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+				c, a, b := couple(t, takesAll...)
 				if !addresses {
 					c.configure("constraints", `<rsc_location id="no-vip" rsc="vip"><rule id="no-vip-r" score="-INFINITY"><expression id="no-vip-e" attribute="#uname" operation="defined"/></rule></rsc_location>`)
 					c.stays("db", "a")
@@ -363,7 +366,7 @@ func TestPairLeavesRightAfterAMeeting(t *testing.T) {
 		for _, jitter := range []time.Duration{0, 7 * time.Millisecond} {
 			t.Run(fmt.Sprint(moment, jitter), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, a, b := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+					c, a, b := couple(t, takesAll...)
 					c.unplug(a, b)
 					a.unplugged.Store(false)
 					c.net.SetFaults(fabric.Faults{Delay: 2 * time.Millisecond, Jitter: jitter})
@@ -385,7 +388,7 @@ func TestPairLeavesRightAfterAMeeting(t *testing.T) {
 
 func TestPairTieBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t, takeover("everything", "two-node-tiebreaker", "192.0.2.1")...)
+		c, a, _ := couple(t, takesAll...)
 		a.unplugged.Store(true)
 		c.sever()
 		c.until("all on b", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
