@@ -20,7 +20,7 @@ type Propose struct {
 }
 
 // Change is what an entry changes. The concrete types are [NodeState],
-// [Pending], [Silenced], [CancelPending], [ForgetFailures], [ForgetHistory] and [NewDC].
+// [Pending], [Silenced], [CancelPending], [ForgetFailures], [ForgetHistory], [Attributes] and [NewDC].
 type Change interface{ change() }
 
 // NodeState writes what the DC knows about a node.
@@ -51,6 +51,12 @@ type CancelPending struct {
 // ForgetHistory drops the history of a resource on a node.
 type ForgetHistory struct{ Node, NodeID, Resource string }
 
+// Attributes sets transient attributes of a node.
+type Attributes struct {
+	Node   string
+	Values []cib.Attr
+}
+
 // NewDC records who is DC.
 type NewDC struct{ Node, NodeID string }
 
@@ -60,6 +66,7 @@ func (Silenced) change()       {}
 func (CancelPending) change()  {}
 func (ForgetFailures) change() {}
 func (ForgetHistory) change()  {}
+func (Attributes) change()     {}
 func (NewDC) change()          {}
 
 // Order sends an operation to a node. The driver sends it again until the node has

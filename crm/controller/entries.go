@@ -36,6 +36,11 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 		e.Cleanup = &command.Cleanup{Node: ch.Node, Resource: ch.Resource, FailuresOnly: true}
 	case ForgetHistory:
 		return []command.Entry{command.ForgetHistory(ch.NodeID, ch.Resource, stamp)}
+	case Attributes:
+		e.Kind, e.Attrs = command.KindAttrs, &command.Attrs{Node: ch.Node}
+		for _, a := range ch.Values {
+			e.Attrs.Changes = append(e.Attrs.Changes, command.AttrChange{Name: a.Name, Value: a.Value})
+		}
 	case NewDC:
 		root := cib.New("cib", "have-quorum", "1", "dc-uuid", ch.NodeID)
 		e.Kind = command.KindCIB

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/transition"
 )
@@ -59,7 +60,15 @@ func (c *Controller) fenced(e FenceDone) {
 	}
 	// The node was switched on, or it was back before the fence device answered. Its present boot is not the one that
 	// was ended.
-	if c.run != nil && e.Transition == c.transition {
+	if !e.On && c.record(e.Target).Attribute(transition.AttrUnfenced) != "" { // the device may have taken the disks from that boot too
+		c.propose(Attributes{e.Target, []cib.Attr{{Name: transition.AttrUnfenced, Value: "0"}}}, nil)
+	}
+	switch {
+	case c.run == nil || e.Transition != c.transition || !c.run.Awaits(e.Action):
+	case e.On && m.life.present():
+		a := c.run.graph.Action(e.Action)
+		c.proposeAction(a, Attributes{e.Target, a.Unfenced(c.now)})
+	default:
 		c.confirm(e.Action, transition.Succeeded)
 	}
 }

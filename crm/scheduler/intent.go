@@ -23,6 +23,9 @@ func (r *Result) Intents() (out []transition.Intent) {
 		if c.Resource == status.NoRes {
 			how := strings.TrimSuffix(strings.TrimPrefix(c.Verb, "Fence ("), ")")
 			i.Text = fmt.Sprintf("node %s is fenced (%s)", c.Subject, how)
+			if how == "on" {
+				i.Text = "node " + c.Subject + " is unfenced"
+			}
 			out = append(out, i)
 			continue
 		}

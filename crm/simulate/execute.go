@@ -194,10 +194,8 @@ func (w *world) fence(a *transition.Action) {
 		return
 	}
 	if a.Meta("stonith_action") == "on" {
-		s.attribute("#node-unfenced", func(string) string { return w.seconds() })
-		if all := a.Meta("digests_all"); all != "" {
-			s.attribute("#digests-all", func(string) string { return all })
-			s.attribute("#digests-secure", func(string) string { return a.Meta("digests_secure") })
+		for _, attr := range a.Unfenced(w.now) {
+			s.attribute(attr.Name, func(string) string { return attr.Value })
 		}
 		return
 	}

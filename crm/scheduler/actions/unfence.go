@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/model"
 	"systole/crm/status"
+	"systole/crm/transition"
 )
 
 // unfencing is the switching on of nodes, where a fence device asks for it: before it is probed or started there, and before any
@@ -45,7 +46,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 			continue
 		}
 		on := p.on[s.node]
-		if since := p.s.Nodes[s.node].Attributes["#node-unfenced"]; since == "" || since == "0" {
+		if since := p.s.Nodes[s.node].Attributes[transition.AttrUnfenced]; since == "" || since == "0" {
 			o := &p.steps[on]
 			o.needed, o.cause.text = o.needed || s.needed, cmp.Or(o.cause.text, requiredBy+r.ID+" "+s.task)
 		}
@@ -64,7 +65,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 // outdated tells of a node that was switched on when a device had other parameters, or did not exist. If only secrets differ, a report
 // may have masked them.
 func (p *planner) outdated(node *status.Node) bool {
-	if node.Attributes["#digests-all"] == "" {
+	if node.Attributes[transition.AttrDigestsAll] == "" {
 		return false
 	}
 	covers := func(attribute, digests string) bool {
@@ -72,7 +73,7 @@ func (p *planner) outdated(node *status.Node) bool {
 		return !slices.ContainsFunc(strings.Split(digests, ","), func(d string) bool { return d != "" && !slices.Contains(then, d) })
 	}
 	all, secure := p.digests()
-	return !covers("#digests-all", all) && !(p.in.Sanitized && covers("#digests-secure", secure))
+	return !covers(transition.AttrDigestsAll, all) && !(p.in.Sanitized && covers(transition.AttrDigestsSecure, secure))
 }
 
 // digests are the fingerprints of the devices that switch nodes on: by them a later plan sees that one has changed.

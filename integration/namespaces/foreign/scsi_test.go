@@ -47,6 +47,16 @@ op_defaults timeout=180s`)
 	}
 	s.flawless()
 
+	// A new resource is probed on every node, which is no reason to unfence the nodes again and to restart the site.
+	const started = `cibadmin --query --xpath "//lrm_rsc_op[@operation_key='site_start_0']"`
+	before := s.sh(a, started)
+	s.configure("primitive other ocf:heartbeat:Dummy")
+	s.await(a, "crm_resource --locate --resource other", "running on")
+	s.settle()
+	if after := s.sh(a, started); after != before {
+		t.Errorf("the site was restarted: its start was\n%sand is\n%s", before, after)
+	}
+
 	b.PowerCut()
 	s.await(a, where, "running on: [ac]")
 	if out := s.sh(a, registered); out != "holder\nkey.a\nkey.c\n" {
