@@ -87,15 +87,19 @@ func (e *entry) compare(f *entry, sameNode bool) int {
 }
 
 // SortedOps are the operations that a node remembers of a resource, in the order in which they happened.
-func SortedOps(resource *cib.Element) []*cib.Element { return operations(sorted(resource)) }
+func SortedOps(resource *cib.Element) []*cib.Element {
+	return operations(sorted(resource, func(entry) bool { return false }))
+}
 
-func sorted(resource *cib.Element) []entry {
+// sorted leaves the unwanted entries out before it sorts, because one without a call id can upset the order of those around it.
+func sorted(resource *cib.Element, unwanted func(entry) bool) []entry {
 	ops := slices.Collect(resource.Each("lrm_rsc_op"))
 	entries := make([]entry, len(ops))
 	for i, op := range ops {
 		entries[i] = readEntry(op)
 		entries[i].resource = resource.ID()
 	}
+	entries = slices.DeleteFunc(entries, unwanted)
 	MergeSort(entries, func(a, b entry) int { return a.compare(&b, true) })
 	return entries
 }
@@ -120,7 +124,7 @@ var telling = map[resources.Action]bool{
 
 // remembered are the entries that tell of a resource's state, in the order in which they happened.
 func remembered(resource *cib.Element) []entry {
-	return slices.DeleteFunc(sorted(resource), func(e entry) bool { return !telling[e.task] || !e.valid() })
+	return sorted(resource, func(e entry) bool { return !telling[e.task] || !e.valid() })
 }
 
 func sinceStart(entries []entry) []entry {
