@@ -33,7 +33,8 @@ func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) 
 	}
 	f := findings[e.code]
 	if e.task == resources.ActionMigrateTo {
-		h.migrated(r, n, b, e, later, done && e.code == e.expected)
+		ignored := h.ev.OpMeta(r, string(e.task), 0, false).OnFail == OnFailIgnore && e.status != resources.StatusNotInstalled
+		h.migrated(r, n, b, e, later, done && e.code == e.expected || ignored)
 	}
 	switch {
 	case done && f.fact && (e.code == e.expected || e.probe()):
@@ -118,7 +119,8 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.succeed(&h.Resources[r], b, e)
 		return
 	}
-	if reach := hopelessness(e); reach != passes {
+	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
+	if reach := hopelessness(e); reach != passes && !withContainer {
 		where, why := n, "operation failed in a way that will not pass here"
 		if reach == everywhere {
 			where = NoNode

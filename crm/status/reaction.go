@@ -40,9 +40,6 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 			} else {
 				h.want(stop)
 			}
-			if rsc.RemoteConnection && b.role > RoleStopped {
-				container.Failed, container.StopIfFailed = true, true
-			}
 		}
 	case OnFailResetRemote:
 		if remote, ok := h.names.nodes[rsc.ID]; ok && h.Options.Fencing && !h.Nodes[remote].RemoteWasFenced {

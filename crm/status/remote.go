@@ -21,12 +21,11 @@ func (h *historian) reached(n *Node) bool {
 		return up
 	}
 	guest := &h.Resources[conn.Container]
-	restart := guest.Failed || up && conn.Failed
-	if !restart && !guest.IsActive() {
+	if !guest.Failed && !guest.IsActive() {
 		n.Online = false
 		return false
 	}
-	if restart || !slices.ContainsFunc(guest.Active, func(host NodeID) bool { return h.Nodes[host].Online }) {
+	if guest.Failed || up && !slices.ContainsFunc(guest.Active, func(host NodeID) bool { return h.Nodes[host].Online }) {
 		n.Online, n.RemoteReset = false, true
 	}
 	return up

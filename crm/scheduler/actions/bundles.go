@@ -115,5 +115,8 @@ func (p *planner) containers(r *status.Resource) {
 	if g := r.Parent; g == status.NoRes || p.s.Resources[g].Kind != model.Group {
 		e |= pulls // the members of a group follow one another
 	}
+	if c := r.Container; c != status.NoRes && p.s.Resources[c].Blocked {
+		p.missing(c, start, false) // so nothing starts in it
+	}
 	p.inside(r.Container, r.Index, e)
 }

@@ -58,7 +58,7 @@ func (p *planner) chain(r *status.Resource) {
 	}
 	for i, c := range r.Children[1:] {
 		b := r.Children[i]
-		if p.s.Resources[b].Blocked {
+		if p.s.Resources[b].Blocked || !p.s.Resources[c].Managed {
 			p.missing(b, start, false) // so what is behind it stops
 		}
 		for _, v := range verbsOf(r) {

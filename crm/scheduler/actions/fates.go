@@ -12,6 +12,8 @@ import (
 type fate struct {
 	fenced bool
 	reason string
+	// stuck tells of a guest that would be fenced if its container could be stopped.
+	stuck bool
 	// recovered tells of a remote node that its connection has to be made anew before anything can stop there.
 	recovered bool
 }
@@ -19,7 +21,7 @@ type fate struct {
 // decideFates decides which nodes are fenced. It comes first, because it changes what is possible. Without a device for it, or
 // with nothing managed in the cluster, no node is.
 func (p *planner) decideFates() {
-	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Kind == model.Primitive && r.Managed })
+	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Kind == model.Primitive && (r.Managed || p.in.Frozen[r.Index]) })
 	p.fates = make([]fate, len(p.s.Nodes))
 	decide := func(n status.NodeID, fenced bool, reason string) {
 		if fenced && someManaged && p.s.CanFence(n) {
@@ -30,7 +32,10 @@ func (p *planner) decideFates() {
 		switch n := &p.s.Nodes[i]; n.Kind {
 		case status.Guest:
 			container := p.s.Resources[n.Connection].Container
-			decide(n.Index, n.RemoteReset && container != status.NoRes && !p.s.Resources[container].Blocked, guestUnclean)
+			decide(n.Index, n.RemoteReset && container != status.NoRes, guestUnclean)
+			if p.fates[i].fenced && p.s.Resources[container].Blocked {
+				p.fates[i] = fate{stuck: true}
+			}
 		case status.Member:
 			decide(n.Index, n.Unclean, n.UncleanReason)
 		case status.Remote: // with a connection, see below
@@ -48,7 +53,8 @@ func (p *planner) decideFates() {
 		c := &p.s.Resources[n.Connection]
 		placed := p.node[c.Index] != status.NoNode
 		hostLost := c.IsActive() && p.willBeFenced(p.s.CurrentNode(c.Index))
-		p.fates[i].recovered = placed && (c.Failed || hostLost || !c.IsActive() || c.PartialTarget != status.NoNode)
+		broken := c.Failed || !c.IsActive() || hostLost || p.outOfReach(p.s.CurrentNode(c.Index))
+		p.fates[i].recovered = placed && (broken || c.PartialTarget != status.NoNode)
 		switch {
 		case n.Unclean:
 			decide(n.Index, n.RemoteReset && c.IsActive() || !placed, n.UncleanReason)

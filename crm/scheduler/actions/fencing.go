@@ -22,7 +22,7 @@ func (p *planner) fenceAction(n status.NodeID) string {
 	if node.Kind != status.Guest {
 		return p.s.Options.FenceAction
 	}
-	if c := p.s.Resources[node.Connection].Container; p.node[c] == status.NoNode {
+	if c := p.s.Resources[node.Connection].Container; p.node[c] == status.NoNode || p.s.Resources[c].Blocked {
 		return "off"
 	}
 	return "reboot"
@@ -61,6 +61,9 @@ func (p *planner) leavers() {
 					p.relate(y, x, waits)
 				}
 			}
+		case p.fates[n].stuck:
+			s := &p.steps[p.fence(n, guestUnclean)]
+			s.needed, s.impossible = true, true
 		case node.Shutdown && node.Online && !node.IsRemote():
 			x := p.new(step{verb: shutdown, res: status.NoRes, node: n, key: "do_shutdown-" + node.Name, needed: true})
 			leaving = append(leaving, x)

@@ -46,7 +46,7 @@ func (p *planner) mayBePromoted(c *status.Resource, n status.NodeID) bool {
 }
 
 // awaitRoom keeps an instance of an anonymous clone from starting while the others fill clone-max. That happens only if there are more of
-// them than allowed, and one cannot be stopped because its node is lost.
+// them than allowed, and one cannot be stopped because it is blocked or its node is lost.
 func (p *planner) awaitRoom(r *status.Resource, s *step) {
 	c := &p.s.Resources[p.s.Whole(r.Index)]
 	if s.verb != start || c == r || len(c.Children) <= c.Clone.Max || r.ActiveOn(s.node) && !r.Failed {
@@ -59,6 +59,6 @@ func (p *planner) awaitRoom(r *status.Resource, s *step) {
 		}
 	}
 	if others >= c.Clone.Max {
-		s.impossible, s.cause.text = true, "an instance beyond clone-max on a lost node"
+		s.impossible, s.cause.text = true, "an instance beyond clone-max that cannot be stopped"
 	}
 }

@@ -11,7 +11,10 @@ import (
 
 // summary tells in one line per resource and node what happens to it.
 func (p *planner) summary() (out []Change) {
-	for _, x := range slices.Backward(slices.Sorted(slices.Values(p.fenced))) {
+	for _, x := range slices.Backward(slices.Sorted(slices.Values(p.fences))) {
+		if x == none || !p.steps[x].needed {
+			continue
+		}
 		s := &p.steps[x]
 		node := &p.s.Nodes[s.node]
 		subject := node.Name
@@ -86,6 +89,9 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		return out
 	}
 	if place == status.NoNode || up.impossible && up.needed {
+		if r.Role == status.RoleStarted && r.Parent != status.NoRes && p.promotedInPart(&p.s.Resources[r.Parent]) {
+			was = "" // it is called unpromoted only where its whole group is
+		}
 		for _, n := range r.Active {
 			if down := at(stop, n); down.needed {
 				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
@@ -130,6 +136,11 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		add("Restart", detail, up, "")
 	}
 	return out
+}
+
+// promotedInPart tells of a group with a member that is promoted.
+func (p *planner) promotedInPart(r *status.Resource) bool {
+	return r.Kind == model.Group && slices.ContainsFunc(r.Children, func(m status.ResID) bool { return p.s.Resources[m].Role == status.RolePromoted })
 }
 
 // whyStopped is why a resource stops for good: what the stop says, or else the start. If it has a place, a fact of its own that keeps it

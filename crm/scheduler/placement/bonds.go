@@ -153,7 +153,7 @@ func limit(role string) status.Role {
 
 // implied binds the members of a group, and the parts of a bundle's replicas.
 func (p *run) implied(r *status.Resource) {
-	if c := r.Container; c != status.NoRes && !p.s.Resources[c].ReplicaContainer && p.livesOn(r) == status.NoNode {
+	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
 		p.imply(containerBond, r.Index, c, infinity, true)
 	}
 	switch r.Kind {

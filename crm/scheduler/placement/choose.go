@@ -85,7 +85,13 @@ func (p *run) connected(r status.ResID, placed bool) {
 // best is the node that a primitive likes best, NoNode if none can take it.
 func (p *run) best(r status.ResID) status.NodeID {
 	t, current, stays := p.tables[r], p.s.CurrentNode(r), p.stays(r)
-	return p.favourite(r, func(n status.NodeID) bool { return p.open(t, n) && (!stays || n == current || t[n] > t[current]) })
+	n := p.favourite(r, func(n status.NodeID) bool { return p.open(t, n) && (!stays || n == current || t[n] > t[current]) })
+	if n == status.NoNode && p.s.HaveRemotes { // the best of the bad will do if it is a guest: whether that comes up is seen later
+		if n = p.favourite(r, func(status.NodeID) bool { return true }); n != status.NoNode && (t[n] < 0 || p.s.Nodes[n].Kind != status.Guest) {
+			n = status.NoNode
+		}
+	}
+	return n
 }
 
 // stays tells that a primitive stays where it is unless it likes another node more, whatever their load. That needs no stickiness.

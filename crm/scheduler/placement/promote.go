@@ -206,6 +206,12 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 		}
 		return 0
 	}
+	with := func(at status.NodeID) int32 { // one primitive, which has no roles
+		if b.PrimaryRole != status.RoleUnknown && at != status.NoNode {
+			return 0
+		}
+		return meaning(p.matches(b, at, n))
+	}
 	switch kind := p.s.Resources[b.Primary].Kind; {
 	case b.DependentRole == status.RoleUnknown:
 		return 0
@@ -215,24 +221,22 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 		return 0
 	case p.inRole(b):
 		return meaning(false)
+	case p.pairs(b) && p.complete(b, n) && p.partnered(b, n):
+		return with(n)
 	case p.pairs(b) && p.partnered(b, n):
-		return meaning(p.complete(b, n))
+		return meaning(false)
 	case p.pairs(b):
 		return 0
 	case kind == model.Clone || kind == model.Bundle:
 		total := int32(0)
 		if b.Score < infinity {
 			for _, i := range p.Instances[b.Primary] {
-				total = sum(total, meaning(p.matches(b, p.nodeOf(i), n)))
+				total = sum(total, with(p.nodeOf(i)))
 			}
 		}
 		return total
 	}
-	at := p.Node[p.member(b.Primary, b.Score >= infinity)]
-	if b.PrimaryRole != status.RoleUnknown && at != status.NoNode {
-		return 0
-	}
-	return meaning(p.matches(b, at, n))
+	return with(p.Node[p.member(b.Primary, b.Score >= infinity)])
 }
 
 // partnered tells whether the primary of a bond has an instance on a node. One that is blocked is no partner.
