@@ -90,6 +90,9 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 	}
 	if row.dangling {
 		rsc.Dangling = append([]NodeID{n}, rsc.Dangling...)
+		if rsc.Managed && !h.Nodes[n].Online && !h.Nodes[n].Pending { // nobody could confirm that stop
+			h.lose(r, n)
+		}
 	}
 	if row.failed {
 		rsc.Failed, rsc.StopIfFailed, rsc.AllowMigrate = true, true, false

@@ -35,6 +35,9 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 		if rsc.Container != NoRes {
 			container := &h.Resources[rsc.Container]
 			stop := Want{Kind: WantStop, Res: rsc.Container, Node: n}
+			if rsc.RemoteConnection && b.role > RoleStopped {
+				stop.Node = NoNode // a connection need not be on the node of its container
+			}
 			if container.ReplicaContainer {
 				h.late = append(h.late, stop)
 			} else {

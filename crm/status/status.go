@@ -82,7 +82,7 @@ type WantKind uint8
 
 // The kinds of want, in no order.
 const (
-	WantStop      WantKind = iota // stop the resource on the node
+	WantStop      WantKind = iota // stop the resource on the node, or where it is without one
 	WantDemote                    // demote it there
 	WantRecurring                 // a recurring operation is active there
 	WantClear                     // clear its fail count there

@@ -223,7 +223,9 @@ func (p *planner) last(a side, wanted bool) []id {
 		if p.early(&p.s.Resources[a.res]) {
 			return p.all(a.res, a.verb)
 		}
-		return p.all(a.res, a.verb.end())
+		if ends := p.all(a.res, a.verb.end()); len(ends) > 0 || !a.verb.up() {
+			return ends
+		}
 	}
 	if a.verb.up() && wanted {
 		return []id{p.missing(a.res, a.verb, true)}

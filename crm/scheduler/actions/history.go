@@ -11,9 +11,14 @@ func (p *planner) history() {
 	for _, w := range p.s.Wants {
 		switch w.Kind {
 		case status.WantStop:
+			if w.Node == status.NoNode { // wherever it is
+				if w.Node = p.s.CurrentNode(w.Res); w.Node == status.NoNode {
+					continue
+				}
+			}
 			x := p.get(w.Res, stop, w.Node)
 			p.need(x, w.Reason)
-			p.steps[x].impossible = p.outOfReach(w.Node)
+			p.steps[x].impossible = p.outOfReach(w.Node) || !p.s.Resources[w.Res].Managed
 		case status.WantDemote:
 			p.need(p.get(w.Res, demote, w.Node), w.Reason)
 		case status.WantRecurring:

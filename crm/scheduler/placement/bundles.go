@@ -19,7 +19,7 @@ func (p *run) bundle(r status.ResID) {
 		}
 		if rep.Member != status.NoRes {
 			p.fill(b.Member, rep)
-			p.usable[rep.Node] = p.Node[rep.Container] != status.NoNode
+			p.usable[rep.Node] = p.Node[rep.Container] != status.NoNode && !p.s.Nodes[rep.Node].Standby
 		}
 	}
 	p.settle(b.Member)

@@ -215,6 +215,8 @@ func (p *run) visit(r status.ResID) {
 // alone. Where colocations form a circle, it returns while the resource at which the circle closes has no place yet.
 func (p *run) place(r status.ResID) {
 	if r = p.outermost(r); p.state[r] == waiting {
+		defer func(was bool) { p.staying = was }(p.staying)
+		p.staying = false // that is about the container which waits for r
 		p.settle(r)
 	}
 }

@@ -49,7 +49,7 @@ type worldNode struct {
 //
 // "remembered" keeps a failure beside later results. "changed" says the parameters were others then, "reloadable" that only such as the agent can reload were,
 // "unlisted" the same without saying which those are; "from" and "to"
-// name the other node of a migration. Quorum "lost" was there once, a resource removed from the configuration has a history
+// name the other node of a migration; RC 193 is pending too. Quorum "lost" was there once, a resource removed from the configuration has a history
 // only. Everything else is configuration; "node NAME ..." gives a node its attributes.
 func Parse(text string) (*cib.Element, error) {
 	var conf, facts []string
@@ -185,7 +185,7 @@ func (w *world) op(node, resource, task, ms, rc, extra string) error {
 		target = "8" // a promoted instance's monitor
 	}
 	opStatus := "0"
-	if extra == "pending" {
+	if extra == "pending" || rc == "193" {
 		opStatus = "-1"
 	}
 	params := maps.Clone(w.params[base])
