@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"systole/crm/model"
 	"systole/crm/status"
 )
 
@@ -21,7 +20,7 @@ type fate struct {
 // decideFates decides which nodes are fenced. It comes first, because it changes what is possible. Without a device for it, or
 // with nothing managed in the cluster, no node is.
 func (p *planner) decideFates() {
-	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Kind == model.Primitive && (r.Managed || p.in.Frozen[r.Index]) })
+	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Managed })
 	p.fates = make([]fate, len(p.s.Nodes))
 	decide := func(n status.NodeID, fenced bool, reason string) {
 		if fenced && someManaged && p.s.CanFence(n) {

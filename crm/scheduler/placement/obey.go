@@ -25,8 +25,9 @@ func (p *run) obey(d status.ResID, b *Bond) {
 			p.change(d, b, timid, func(n status.NodeID) int32 { return p.besideRole(b, n) })
 		}
 	case p.pairs(b) && b.Score >= 0: // who avoids only one instance moves beside another, and away from that the next time
+		home := p.nodeOf(p.s.Resources[d].Parent) // of the first member, if d is a later one of a cloned group
 		partner := p.favourite(d, func(n status.NodeID) bool {
-			return p.partnered(b, n) && (b.DependentRole != status.RoleUnknown || p.complete(b, n))
+			return (home == status.NoNode || n == home) && p.partnered(b, n) && (b.DependentRole != status.RoleUnknown || p.complete(b, n))
 		})
 		if partner != status.NoNode {
 			p.follow(d, b, partner)

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"slices"
 
 	"systole/crm/status"
 )
@@ -27,12 +28,12 @@ func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 	var strengths table
 	for _, i := range instances {
 		r := &p.s.Resources[i]
-		t := traits{activeOn: len(r.Active), failed: r.Failed}
+		t := traits{activeOn: len(r.Active), failed: slices.ContainsFunc(p.parts(i), func(m status.ResID) bool { return p.s.Resources[m].Failed })}
 		if n := p.s.CurrentNode(i); n != status.NoNode {
 			if strengths == nil {
 				strengths = p.strengths(k)
 			}
-			t.forbidden, t.unusable, t.outside = p.tables[p.speaker(i)][n] < 0, !p.usable[n] && !p.s.Nodes[n].BundleOnly, p.tables[k][n] == absent
+			t.forbidden, t.unusable, t.outside = p.tables[i][n] < 0, !p.usable[n] && !p.s.Nodes[n].BundleOnly, p.tables[k][n] == absent
 			t.push = -strengths[n]
 		}
 		all[i] = t
