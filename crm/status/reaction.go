@@ -53,7 +53,7 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 		}
 	}
 	for _, kind := range c.wants {
-		if b.role > RoleStopped {
+		if b.role > RoleStopped && (kind != WantDemote || b.role == RolePromoted) {
 			h.want(Want{Kind: kind, Res: r, Node: n})
 		}
 	}

@@ -86,7 +86,7 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 	}
 	for _, x := range p.all(inner, stop) {
 		for _, y := range p.all(outer, stop) {
-			p.precede(x, y, waits|calls)
+			p.precede(x, y, waits|calls|sticks)
 		}
 	}
 }

@@ -190,7 +190,7 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 	case p.willBeFenced(n):
 		return false
 	case node.Kind == status.Remote:
-		return node.Connection == status.NoRes || node.Unclean && p.node[node.Connection] == status.NoNode
+		return node.Connection == status.NoRes || (node.Unclean || p.s.Resources[node.Connection].Failed) && p.node[node.Connection] == status.NoNode
 	case node.Kind == status.Guest:
 		host := p.s.CurrentNode(p.s.Resources[node.Connection].Container)
 		return host != status.NoNode && p.outOfReach(host)

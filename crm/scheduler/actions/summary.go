@@ -75,6 +75,9 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		out = append(out, Change{Verb: verb, Subject: r.ID, Resource: r.Index, Detail: detail, Reason: why, Blocked: s.impossible})
 	}
 	was, will := p.label(r, r.Role), p.label(r, role)
+	if r.Promotable && r.Parent != status.NoRes && p.onlyStarted(r) {
+		was = r.Role.String()
+	}
 	if from == status.NoNode {
 		switch {
 		case place == status.NoNode:
@@ -89,9 +92,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		return out
 	}
 	if place == status.NoNode || up.impossible && up.needed {
-		if r.Role == status.RoleStarted && r.Parent != status.NoRes && p.promotedInPart(&p.s.Resources[r.Parent]) {
-			was = "" // it is called unpromoted only where its whole group is
-		}
+		was = strings.TrimPrefix(was, status.RoleStarted.String())
 		for _, n := range r.Active {
 			if down := at(stop, n); down.needed {
 				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
@@ -138,9 +139,12 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	return out
 }
 
-// promotedInPart tells of a group with a member that is promoted.
-func (p *planner) promotedInPart(r *status.Resource) bool {
-	return r.Kind == model.Group && slices.ContainsFunc(r.Children, func(m status.ResID) bool { return p.s.Resources[m].Role == status.RolePromoted })
+// onlyStarted tells of a member that is not called unpromoted, because another member of its group is promoted or has failed.
+func (p *planner) onlyStarted(r *status.Resource) bool {
+	group := &p.s.Resources[r.Parent]
+	return r.Role == status.RoleStarted && !r.Failed && group.Kind == model.Group && slices.ContainsFunc(group.Children, func(m status.ResID) bool {
+		return p.s.Resources[m].Role == status.RolePromoted || p.s.Resources[m].Failed
+	})
 }
 
 // whyStopped is why a resource stops for good: what the stop says, or else the start. If it has a place, a fact of its own that keeps it

@@ -42,7 +42,7 @@ func (p *planner) afterUnfencing(r *status.Resource) {
 	}
 	for _, x := range p.of[r.Index] {
 		s := &p.steps[x]
-		if s.node == status.NoNode || p.on[s.node] == none || s.verb != probe && s.verb != start {
+		if s.node == status.NoNode || p.on[s.node] == none || p.s.Nodes[s.node].Shutdown || s.verb != probe && s.verb != start {
 			continue
 		}
 		on := p.on[s.node]

@@ -169,17 +169,25 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 // byClaim sorts instances: the highest claim first; of equals the one with the higher role now, so that who is promoted stays so.
 func (p *run) byClaim(k status.ResID, instances []status.ResID) {
 	claim := func(i status.ResID) int32 { return p.claims[i] }
-	role := func(i status.ResID) status.Role { return p.s.Resources[i].Role }
+	role := p.roleOf
 	status.MergeSort(instances, func(a, b status.ResID) int {
 		return cmp.Or(cmp.Compare(claim(b), claim(a)), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
 			status.FalseFirst(role(b) > status.RoleStopped, role(a) > status.RoleStopped), p.ranks[k].compare(a, b, claim))
 	})
 }
 
+// roleOf is the present role of an instance; that of a group is the highest of its members.
+func (p *run) roleOf(i status.ResID) (role status.Role) {
+	for _, r := range p.parts(i) {
+		role = max(role, p.s.Resources[r].Role)
+	}
+	return role
+}
+
 // promotable tells whether an instance may be promoted at all.
 func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 	r := &p.s.Resources[i]
-	already := r.Role == status.RolePromoted
+	already := p.roleOf(i) == status.RolePromoted
 	switch {
 	case p.claims[i] < 0 || !p.usable[n]:
 		return false
