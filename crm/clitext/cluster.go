@@ -96,7 +96,7 @@ func (b *builder) opDefaults(s *scan) (*cib.Element, error) {
 
 // optionsID returns the id of the set of options that a statement changes. If the statement has a rule and no id, that is the
 // set with this rule and score, or a new one: the rule must not apply to all options of the usual set. A statement without a rule
-// never changes a set with a rule.
+// never changes a set with a rule. The usual id may belong to another kind of object; then, too, another set is used.
 func (d *Draft) optionsID(s *scan, keyword string) string {
 	if _, value, ok := s.idOption(); ok {
 		return value
@@ -120,12 +120,12 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 		}
 		return newNamer(d.ids, nil).fresh(usual + "-rule")
 	}
-	o, exists := d.find(usual)
-	if !exists || o.elem.Child("rule") == nil {
+	k := objects[keyword]
+	if o, exists := d.find(usual); d.ids[usual] == 0 || exists && o.kind.keyword == keyword && o.elem.Child("rule") == nil {
 		return usual
 	}
-	for _, set := range d.section(o.kind.section) {
-		if set.Child("rule") == nil && set.Name() == o.elem.Name() {
+	for _, set := range d.section(k.section) {
+		if set.Child("rule") == nil && set.Name() == k.tag {
 			return set.ID()
 		}
 	}
@@ -153,11 +153,15 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 		return e, nil
 	}
 	for nv := range e.Each("nvpair") {
-		if value, given := nv.Lookup("value"); given && value == "" && hasValue(b.old, nv.Get("name")) {
-			return nil, errorAt(s.words[0], "%s has no value here, and would lose its present one; write %s=VALUE, or remove the option with edit", nv.Get("name"), nv.Get("name"))
+		if name := nv.Get("name"); nv.Get("value") == "" && nv.Get("id-ref") == "" && hasValue(b.old, name) {
+			return nil, errValueLost(s.words[0], name)
 		}
 	}
 	return mergeSet(b.old, e), nil
+}
+
+func errValueLost(at word, name string) error {
+	return errorAt(at, "%s has no value here, and would lose its present one; write %[1]s=VALUE, or remove it with edit", name)
 }
 
 // sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.
@@ -197,7 +201,7 @@ func mergeSet(old, e *cib.Element) *cib.Element {
 }
 
 // addedTo returns a node with the type and the attributes of e added.
-func addedTo(node, e *cib.Element) *cib.Element {
+func addedTo(node, e *cib.Element, at word) (*cib.Element, error) {
 	for _, a := range e.Attrs() {
 		node = node.With(a.Name, a.Value)
 	}
@@ -205,11 +209,17 @@ func addedTo(node, e *cib.Element) *cib.Element {
 		i := node.IndexFunc(func(c *cib.Element) bool { return c.Name() == set.Name() && sameRules(c, set) })
 		if i < 0 {
 			node = node.Append(set)
-		} else {
-			node = node.ReplaceChild(i, mergeSet(node.Children()[i], set))
+			continue
 		}
+		old := node.Children()[i]
+		for nv := range set.Each("nvpair") {
+			if _, given := nv.Lookup("value"); !given && nv.Get("id-ref") == "" && hasValue(old, nv.Get("name")) {
+				return nil, errValueLost(at, nv.Get("name"))
+			}
+		}
+		node = node.ReplaceChild(i, mergeSet(old, set))
 	}
-	return node
+	return node, nil
 }
 
 func printProperty(p *printer, e *cib.Element) []string {

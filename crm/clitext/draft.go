@@ -114,7 +114,10 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	switch {
 	case mode == Update || old.elem == nil || k.isOptions() || k.keyword == "fencing_topology":
 	case k.keyword == "node":
-		e = commented(addedTo(old.elem, withoutComments(e)), s.comments)
+		if e, err = addedTo(old.elem, withoutComments(e), s.words[0]); err != nil {
+			return err
+		}
+		e = commented(e, s.comments)
 	case Equivalent(withoutComments(old.elem), withoutComments(e)):
 		return nil
 	default:
