@@ -82,6 +82,8 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.cycles()
 	c.apart()
 	c.properties()
+	c.valueless()
+	c.outweighed()
 	c.fencing()
 	c.pair()
 	c.sizes()
