@@ -22,6 +22,7 @@ import (
 // admin is a parsed call.
 type admin struct {
 	scope, xpath      string
+	scopeLast         bool // --scope was given after --xpath
 	paths, noChildren bool
 	allowCreate       bool
 	force, local      bool
@@ -94,6 +95,9 @@ var Cibadmin = call.Tool{
 		})
 		return func(r *call.Call, args []string) error {
 			a.data.hasText = fs.Changed("xml-text")
+			fs.Visit(func(f *pflag.Flag) { // in the order of the command line
+				a.scopeLast = f.Name == "scope" || a.scopeLast && f.Name != "xpath"
+			})
 			return a.run(r, args)
 		}
 	},
@@ -220,6 +224,9 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		}
 		return nil
 	}
+	if err := a.confined(ctx, src); err != nil {
+		return a.failed(src, string(kind), err)
+	}
 	op := cib.Op{Kind: kind, Section: a.scope, XPath: a.xpath, AllowCreate: a.allowCreate}
 	if a.data.given() {
 		data, err := a.data.parse(r)
@@ -254,6 +261,29 @@ func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error
 		return a.failed(src, string(kind), err)
 	}
 	r.Printf("%s", output)
+	return nil
+}
+
+// confined refuses an XPath that leaves a section named after it. Here the XPath always decides; with Pacemaker the later
+// option does, so such a call would change more here than there.
+func (a *admin) confined(ctx context.Context, src *source.Source) error {
+	if a.xpath == "" || !a.scopeLast || !slices.Contains(cib.Sections(), a.scope) {
+		return nil
+	}
+	c, err := src.Read(ctx)
+	if err != nil {
+		return err
+	}
+	inside := map[*cib.Element]bool{}
+	if section := c.Section(a.scope); section != nil {
+		for e := range cib.All(section) {
+			inside[e] = true
+		}
+	}
+	found, _ := cib.Select(c.Root(), a.xpath) // the operation itself reports a wrong XPath
+	if i := slices.IndexFunc(found, func(e *cib.Element) bool { return !inside[e] }); i >= 0 {
+		return exit.Errorf(exit.Usage, "the XPath finds a <%s> outside %s, so nothing was done; narrow the XPath, or leave out --scope", found[i].Name(), a.scope)
+	}
 	return nil
 }
 
