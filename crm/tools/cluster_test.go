@@ -99,3 +99,13 @@ func TestHelpAndVersion(t *testing.T) {
 		}
 	}
 }
+
+// Deleting makes no ticket, a ticket keeps its id, and the details are complete.
+func TestTicketKeepsItsShape(t *testing.T) {
+	newStory(t).play(CrmTicket,
+		step{"-t T -D owner", 0, ""}, step{"-w", 0, ""},
+		step{"-t T -S owner -v north", 0, ""},
+		step{"-t T -D id", 64, "name of the ticket"}, step{"-t T -S id -v U", 64, "name of the ticket"},
+		step{"-L", 0, "T\trevoked (granted=false, standby=false, owner=north)\n"},
+	)
+}

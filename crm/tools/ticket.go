@@ -2,6 +2,7 @@ package tools
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,6 +91,9 @@ func (a *ticketCall) run(p *program, command, param string) error {
 	if a.ticket == "" {
 		return exit.Errorf(exit.Usage, "name the ticket with -t")
 	}
+	if slices.Contains(a.names, "id") || command == "delete-attr" && param == "id" {
+		return exit.Errorf(exit.Usage, "id is the name of the ticket, and cannot be changed")
+	}
 	switch command {
 	case "get-attr":
 		return a.get(p, param)
@@ -156,6 +160,11 @@ func (p *program) ticketLine(t status.Ticket, details bool) {
 		parts := []string{"granted=" + strconv.FormatBool(t.Granted), "standby=" + strconv.FormatBool(t.Standby)}
 		if granted != "" {
 			parts = append(parts, granted)
+		}
+		for _, name := range slices.Sorted(maps.Keys(t.Attributes)) {
+			if name != "granted" && name != "standby" && name != "last-granted" {
+				parts = append(parts, name+"="+t.Attributes[name])
+			}
 		}
 		p.Printf("%s\t%s%s(%s)\n", t.ID, strings.TrimRight(state, " ")+" ", strings.TrimLeft(standby, " "), strings.Join(parts, ", "))
 		return
@@ -258,15 +267,19 @@ func (a *ticketCall) set(p *program) error {
 	})
 }
 
-// edit changes the ticket's entry, made if missing.
+// edit changes the ticket's entry. A missing one is made if the change puts something into it.
 func (a *ticketCall) edit(p *program, f func(t *cib.Element) *cib.Element) error {
 	_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_ticket"}, func(root *cib.Element) (*cib.Element, error) {
-		root, tickets := change.Tickets(root)
-		t := stateOf(root, a.ticket)
-		if t == nil {
-			return change.With(root, tickets, tickets.Append(f(cib.New("ticket_state", "id", a.ticket)))), nil
+		if t := stateOf(root, a.ticket); t != nil {
+			return change.With(root, t, f(t)), nil
 		}
-		return change.With(root, t, f(t)), nil
+		empty := cib.New("ticket_state", "id", a.ticket)
+		t := f(empty)
+		if cib.Equal(t, empty) {
+			return root, nil
+		}
+		root, tickets := change.Tickets(root)
+		return change.With(root, tickets, tickets.Append(t)), nil
 	})
 	return err
 }
