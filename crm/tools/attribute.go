@@ -157,6 +157,8 @@ func (a *attribute) place(p *program) error {
 		return exit.Errorf(exit.Usage, "an attribute that lasts until the node restarts is known by its name, not by its id: give --name")
 	case a.pattern != "" && changes && a.typ != "status":
 		return exit.Errorf(exit.Usage, "--pattern changes only attributes of --lifetime reboot; name others one by one with --name")
+	case a.pattern != "" && changes && a.set != "":
+		return exit.Errorf(exit.Usage, "--pattern changes the attributes of all sets: leave out --set-name, or name them one by one with --name")
 	case a.name == "" && a.id == "" && a.pattern == "" && changes:
 		return exit.Errorf(exit.Usage, "name the attribute with -n")
 	}

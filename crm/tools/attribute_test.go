@@ -112,3 +112,7 @@ func TestAttributePattern(t *testing.T) {
 		step{"-N a -l reboot -P nothing.* -G", 105, ""},
 	)
 }
+
+func TestPatternDoesNotReachBeyondASet(t *testing.T) {
+	newStory(t).play(CrmAttribute, step{"-l reboot -P ^master -D -s other", 64, "--set-name"}, step{"-l reboot -n master-web -q", 0, "7\n"})
+}
