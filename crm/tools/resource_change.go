@@ -58,6 +58,9 @@ func (a *resourceCall) relocate(p *program, command string) error {
 	for _, n := range done.Notes {
 		p.Println(n)
 	}
+	for _, o := range done.Obstacles {
+		fmt.Fprintf(p.Err, "%s: %s\n", p.Tool, o)
+	}
 	if done.Banned != "" && !a.quiet {
 		what := "does not run"
 		if done.Promoted {
@@ -71,7 +74,7 @@ func (a *resourceCall) relocate(p *program, command string) error {
 }
 
 func (a *resourceCall) clear(p *program) error {
-	var ids []string
+	var ids, left []string
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		s := status.Unpack(root, p.now)
 		everything := a.expired && a.resource == ""
@@ -88,6 +91,8 @@ func (a *resourceCall) clear(p *program) error {
 		ids = nil // the edit may be tried again
 		if !everything {
 			root, ids = change.Clear(root, c)
+			c.Promoted = false
+			_, left = change.Clear(root, c)
 			return root, nil
 		}
 		for e := range root.Path("configuration", "constraints").Each("rsc_location") {
@@ -101,6 +106,9 @@ func (a *resourceCall) clear(p *program) error {
 		for _, id := range ids {
 			p.Printf(textCleared, id)
 		}
+		for _, id := range left {
+			fmt.Fprintf(p.Err, "%s: %s stays, because it is not about the promoted role alone; leave out --promoted to remove it\n", p.Tool, id)
+		}
 	}
 	return err
 }
@@ -113,8 +121,8 @@ func (a *resourceCall) remove(p *program) error {
 	if err != nil {
 		return err
 	}
-	if e := base.FindID(a.resource); e == nil || e.Name() != a.typ {
-		return exit.Errorf(exit.NoSuch, "there is no %s '%s'", a.typ, a.resource)
+	if e := cib.FindID(base.Section("resources"), a.resource); e == nil || e.Name() != a.typ {
+		return exit.Errorf(exit.NoSuch, "there is no %s '%s' among the resources", a.typ, a.resource)
 	}
 	_, _, err = p.src.Write(p.Ctx, source.Change{Client: "crm_resource", Ops: []cib.Op{{Kind: cib.OpDelete, Section: "resources", Data: cib.New(a.typ, "id", a.resource)}}})
 	return err

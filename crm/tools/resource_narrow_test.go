@@ -142,3 +142,41 @@ func TestAgentsWithoutDaemon(t *testing.T) {
 		}
 	}
 }
+
+// A script that asks where a resource runs must not hear that it runs nowhere.
+func TestLocateNamesEveryNode(t *testing.T) {
+	newStory(t).play(CrmResource, step{"-W -r web -N b", 0, "resource web is running on: a\n"})
+}
+
+func TestClearPromotedNamesWhatStays(t *testing.T) {
+	s := newSite(t, "primitive db ocf:test:Toy\nclone dbs db meta promotable=true\n")
+	s.play(CrmResource, step{"-r dbs -B -N a --promoted -Q", 0, ""}, step{"-r dbs -B -N b -Q", 0, ""})
+	code, out, errs := s.call(CrmResource, "-r dbs -U --promoted")
+	if code != 0 || out != "Removing constraint: cli-ban-dbs-on-a\n" || !strings.Contains(errs, "cli-ban-dbs-on-b stays") {
+		t.Errorf("status %d\n%s%s", code, out, errs)
+	}
+}
+
+// A parameter of the same name means something else to another resource.
+func TestRecursiveLeavesParameters(t *testing.T) {
+	newSite(t, "primitive x ocf:test:Toy\nprimitive y ocf:test:Toy params ip=2\ncolocation yx inf: y x\n").play(CrmResource,
+		step{"-r x -p ip -v 1 --recursive -Q", 0, ""}, step{"-r x -g ip", 0, "1\n"}, step{"-r y -g ip", 0, "2\n"})
+}
+
+func TestDeleteTakesNoConstraint(t *testing.T) {
+	newStory(t).play(CrmResource, step{"-D -r near -t rsc_colocation", 105, "there is no rsc_colocation 'near' among the resources"})
+}
+
+func TestMoveNamesTheBanThatOutweighsIt(t *testing.T) {
+	s := newSite(t, shop+"location never site -inf: b\n")
+	if code, _, errs := s.call(CrmResource, "-r www -M -N b"); code != 0 || !strings.Contains(errs, "never keeps site off b") {
+		t.Errorf("status %d, %q", code, errs)
+	}
+}
+
+// Whoever names a set or a pair means that one, and none of a member.
+func TestNamedSetSparesMembers(t *testing.T) {
+	newSite(t, shop).play(CrmResource,
+		step{"-r site -m -d target-role -s other", 0, ""}, step{"-r site -m -d target-role -i other", 0, ""},
+		step{"-r site -m -p target-role -v Stopped -s other -Q", 0, ""}, step{"-r ip -m -g target-role", 0, "Started\n"})
+}

@@ -183,7 +183,7 @@ func (a *resourceCall) locate(p *program) error {
 	if r.ID != a.resource && r.Instance != "" { // all instances of a clone's member
 		r = &s.Resources[s.Top(r.Index)]
 	}
-	places := slices.DeleteFunc(slices.Collect(places(s, r)), func(pl place) bool { return a.node != "" && pl.node != a.node })
+	places := slices.Collect(places(s, r))
 	e := cib.New("nodes", "resource", a.resource)
 	for _, pl := range places {
 		node := cib.New("node").WithText(pl.node)

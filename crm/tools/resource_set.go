@@ -30,8 +30,8 @@ func overriding(v *effective.View, e *cib.Element, tag, name string) (ids []stri
 
 // owners are the resources whose attribute has to change so that the change takes effect for the resource id; the last is the
 // resource itself, or the one that stands for it. A clone stands for what it copies, unless that has a value of its own. The
-// values of members would outweigh that of their group or clone, so they change too. With --force, and for attributes other
-// than meta attributes, only the resource itself is meant.
+// values of members would outweigh that of their group or clone, so they change too, unless a set or a pair is named. With
+// --force, and for attributes other than meta attributes, only the resource itself is meant.
 func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([]string, error) {
 	e, in := change.Resource(root, id)
 	if e == nil {
@@ -39,13 +39,14 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 	}
 	v := effective.Read(root, p.now)
 	members := overriding(v, e, a.tag(), name)
-	if !a.meta || a.force {
+	alone := !a.meta || a.force
+	if alone || a.set != "" || a.nvpair != "" {
 		if len(members) > 0 && !a.utilization && !a.quiet {
 			fmt.Fprintf(p.Err, "%s: the value that %s has for %s goes on counting there\n", p.Tool, strings.Join(members, ", "), name)
 		}
-		return []string{e.ID()}, nil
+		members = nil
 	}
-	if _, own := v.Origin(e, a.tag(), name, nil); own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
+	if _, own := v.Origin(e, a.tag(), name, nil); !alone && own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
 		if !a.quiet {
 			p.Printf("%s belongs to the whole of %s; with --force it is for %s alone\n", name, in.ID(), id)
 		}
@@ -70,7 +71,7 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 		lines = nil // the edit may be tried again
 		on := a.where(status.Unpack(root, p.now))
 		ids := []string{a.resource}
-		if a.recursive {
+		if a.recursive && a.meta {
 			ids = dependents(root, a.resource)
 		}
 		for i, id := range ids {
@@ -95,6 +96,9 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 func (a *resourceCall) setParameter(p *program, name string) error {
 	if a.value == "" {
 		return exit.Errorf(exit.Usage, "give the new value with -v")
+	}
+	if a.recursive && !a.meta {
+		fmt.Fprintf(p.Err, "%s: --recursive is for meta attributes, so %s is set for %s alone\n", p.Tool, name, a.resource)
 	}
 	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
 		at = at.Aim(v, owner, on)

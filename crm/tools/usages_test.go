@@ -46,6 +46,7 @@ var usages = map[string]usage{
 		modest: "quiet force xml-file resource-type",
 		idle: map[string]string{
 			"stack recursive": "it is that already", "wait resource": "the whole cluster settles", "wait node": "the whole cluster settles",
+			"locate node": "scripts give it, and expect to hear of every node",
 		},
 	},
 	"crm_attribute": {

@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/isotime"
+	"systole/crm/score"
 	"systole/crm/status"
 )
 
@@ -32,6 +33,8 @@ type Relocated struct {
 	BanID    string    // the id of that ban
 	// Notes are sentences for people, in order.
 	Notes []string
+	// Obstacles are sentences about bans that outweigh the move.
+	Obstacles []string
 }
 
 // Move makes the constraint that moves a resource to a node; without a node,
@@ -62,7 +65,22 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
 	}
+	out.Obstacles = obstacles(root, s, rsc, node.Name)
 	return root, out, nil
+}
+
+// obstacles names the constraints that keep a resource, or one around it, off a node. Those with rules are not looked at.
+func obstacles(root *cib.Element, s *status.Status, r *status.Resource, node string) (found []string) {
+	for e := range root.Path("configuration", "constraints").Each("rsc_location") {
+		anyRole := e.Get("role") == "" || e.Get("role") == "Started"
+		if e.Get("rsc") == r.BaseID && e.Get("node") == node && anyRole && score.ParseOr(e.Get("score"), 0) == score.MinusInfinity {
+			found = append(found, fmt.Sprintf("the constraint %s keeps %s off %s; the move has no effect until that is deleted", e.ID(), r.BaseID, node))
+		}
+	}
+	if r.Parent != status.NoRes {
+		found = append(found, obstacles(root, s, &s.Resources[r.Parent], node)...)
+	}
+	return found
 }
 
 // BanFrom makes the constraint that keeps a resource off a node.
