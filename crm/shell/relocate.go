@@ -67,6 +67,9 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	if r.Node != "" && done.Banned != r.Node {
 		c.info("%s is to run on %s, %s", r.Resource, r.Node, until)
 	}
+	for _, o := range done.Obstacles {
+		c.warn("%s", o)
+	}
 	return nil
 }
 

@@ -97,6 +97,9 @@ func configureFilter(ctx context.Context, c *call) error {
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("filter %s: %w", c.args[0], err)
 	}
+	if len(c.args) == 1 && strings.TrimSpace(out.String()) == "" {
+		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing is changed; crm configure erase deletes a configuration", c.args[0])
+	}
 	notes, err := e.draft.Edit(ids, out.String())
 	if err != nil {
 		return exit.With(exit.Usage, err)
