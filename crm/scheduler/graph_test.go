@@ -71,3 +71,10 @@ func TestUnfencingBringsDigestsUpToDate(t *testing.T) {
 		root = simulate.Execute(root, r.Graph, simulate.ExecuteOptions{At: now}).CIB
 	}
 }
+
+func TestUnfencingIsNotCalledFencing(t *testing.T) {
+	root := parseWorld(t, "primitive scsi stonith:fence_scsi meta provides=unfencing\n@node n1\n")
+	if got := scheduler.Schedule(root, now, scheduler.Options{}).Intents()[0].Text; got != "node n1 is unfenced" {
+		t.Errorf("the plan begins with %q, want that n1 is unfenced", got)
+	}
+}

@@ -34,3 +34,24 @@ func TestRemovedGuest(t *testing.T) {
 		}
 	}
 }
+
+// The connection of a bundle whose service was deleted is placed first, like every connection, and its container before it. So the
+// container has filled n1 when the other resource chooses.
+func TestRemovedServiceOfABundle(t *testing.T) {
+	const online = `in_ccm="true" crmd="online" join="member" expected="member"`
+	root, err := cib.Parse([]byte(`<cib have-quorum="1"><configuration><crm_config><cluster_property_set id="o"><nvpair id="p" name="stonith-enabled" value="false"/>
+		</cluster_property_set></crm_config><nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
+		<resources><primitive id="a" class="ocf" provider="systole" type="Dummy"/><bundle id="b"><docker image="x"/></bundle></resources><constraints/></configuration>
+		<status><node_state id="1" uname="n1" ` + online + `><lrm id="1"><lrm_resources>
+			<lrm_resource id="b-0" class="ocf" provider="pacemaker" type="remote" container="b-docker-0">
+				<lrm_rsc_op id="b-0_last_0" operation="stop" interval="0" call-id="5" rc-code="0" op-status="0" transition-key="1:1:0:x"/></lrm_resource>
+			</lrm_resources></lrm></node_state><node_state id="2" uname="n2" ` + online + `/></status></cib>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := scheduler.Schedule(root, time.Unix(1, 0), scheduler.Options{})
+	a, _ := r.Status.Resource("a")
+	if got := r.Status.NameOf(r.Placement.Node[a.Index]); got != "n2" {
+		t.Errorf("a goes to %q, want n2", got)
+	}
+}

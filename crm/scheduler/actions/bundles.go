@@ -50,6 +50,7 @@ func (p *planner) bundle(r *status.Resource) {
 			}
 		}
 		p.inside(c.IP, c.Container, waits|pulls|gates)
+		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), sticks)
 		e := waits
 		if !p.s.Resources[c.Container].IsActive() {
 			e |= gates
@@ -86,7 +87,7 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 	}
 	for _, x := range p.all(inner, stop) {
 		for _, y := range p.all(outer, stop) {
-			p.precede(x, y, waits|calls|sticks)
+			p.precede(x, y, waits|calls)
 		}
 	}
 }
