@@ -71,10 +71,10 @@ func busy(r *scheduler.Result) bool {
 // unexplained is a change left that could be made, or of which nobody says why it cannot.
 func unexplained(r *scheduler.Result) string {
 	for _, c := range r.Plan.Changes {
-		if !c.Blocked || c.Resource == status.NoRes {
+		if !c.Blocked {
 			return c.Verb + " " + c.Subject
 		}
-		if r.Obstacle(c) == "" {
+		if c.Resource != status.NoRes && r.Obstacle(c) == "" { // the fencing of a guest is blocked by its container
 			return "why not " + c.Verb + " " + c.Subject
 		}
 	}

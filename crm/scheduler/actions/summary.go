@@ -21,7 +21,7 @@ func (p *planner) summary() (out []Change) {
 		if node.Kind == status.Guest {
 			subject += " (resource: " + p.s.Resources[p.s.Resources[node.Connection].Container].ID + ")"
 		}
-		out = append(out, Change{Verb: "Fence (" + p.fenceAction(s.node) + ")", Subject: subject, Resource: status.NoRes, Reason: s.cause.text})
+		out = append(out, Change{Verb: "Fence (" + p.fenceAction(s.node) + ")", Subject: subject, Resource: status.NoRes, Reason: s.cause.text, Blocked: s.impossible})
 	}
 	for _, n := range slices.Backward(p.s.NodesByName) {
 		if x := p.on[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {

@@ -262,9 +262,10 @@ func (p *run) blocked(i status.ResID) bool {
 	return slices.ContainsFunc(p.parts(i), func(r status.ResID) bool { return p.s.Resources[r].Blocked || p.Frozen[r] })
 }
 
-// findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there.
+// findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there. One that
+// nobody may demote keeps its place, so that it still counts as promoted.
 func (p *run) findPartner(i status.ResID, b *Bond) {
-	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) {
+	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) || p.stuckPromoted(i) {
 		return
 	}
 	if n := p.ground(p.nodeOf(i)); n != status.NoNode && p.partnered(b, n) {
