@@ -357,7 +357,8 @@ func (s site) reload(file string) (bad []request) {
 	on := s.active()
 	losses, earlier := s.losses(), s.connections(on)
 	s.oneByOne(url(vip, "80", "/"), 20)
-	s.eventually("the kernel has updated its counters", func() bool { return s.connections(on) >= earlier+20 }) // every two seconds
+	// The kernel updates its counters every two seconds. They may be a little too low: if the client uses a port again soon, that is no new connection.
+	s.eventually("the kernel has updated its counters", func() bool { return s.connections(on) >= earlier+15 })
 	before := s.connections(on)
 	load := generate(url(vip, "80", "/"), s.Lab.Long(steady), s.Lab.Long(calm))
 	times := s.scaled(1000)
@@ -372,7 +373,6 @@ func (s site) reload(file string) (bad []request) {
 	if s.losses() > losses {
 		return failed(all)
 	}
-	// The count may be a little too low: if the client uses a port again soon, the kernel does not count a new connection.
 	enough := before + len(all) - len(all)/50
 	s.eventually(fmt.Sprintf("the counters have gone on from %d to %d", before, enough), func() bool { return s.connections(on) >= enough })
 	if got := s.connections(on); got > before+len(all)+20 {
