@@ -173,7 +173,7 @@ parity: build ## score the scheduler against the reference's cases in CASES
 differential: build ## plans after random events, beside Debian 13's crm_simulate (SEED= COUNT= CASES=; REFERENCE=program, or root to install one)
 	reference=$(or $(REFERENCE),$$(integration/debian-root trixie pacemaker-cli-utils)); \
 	go run ./integration/scheduler/differential -reference $$reference $(if $(wildcard $(CASES)),-cases $(CASES)) -random $(COUNT) \
-		-seed $(or $(SEED),1) -floor 97.5 -keep build/differential
+		-seed $(or $(SEED),1) -floor 99 -keep build/differential
 
 gen: build ## reference, manual pages and completion scripts, from the tables and commands in the code
 	go generate ./conf

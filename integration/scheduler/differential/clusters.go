@@ -44,10 +44,22 @@ func recorded(dir string) (out []cluster, err error) {
 				return story{}, err
 			}
 			root, err := cib.Parse([]byte(oldNames.Replace(string(text))))
-			return story{root: root, now: world.Now}, err
+			if err != nil {
+				return story{}, err
+			}
+			return story{root: asInTheReference(root), now: world.Now}, nil
 		}})
 	}
 	return out, err
+}
+
+// asInTheReference asks for what the reference's release does without being asked: it is older than that option.
+func asInTheReference(root *cib.Element) *cib.Element {
+	options := root.Path("configuration", "crm_config")
+	if options == nil {
+		return root
+	}
+	return replaced(root, options, withValue(options, "cluster_property_set", "fence-remote-without-quorum", "true"))
 }
 
 // drawnClusters are those of the scheduler's property tests. Many of their histories could not come about.

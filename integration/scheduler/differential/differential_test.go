@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/audit"
 	"systole/crm/scheduler"
+	"systole/integration/scheduler/world"
 )
 
 func TestDiffer(t *testing.T) {
@@ -53,5 +54,27 @@ func TestStoriesEndSafely(t *testing.T) {
 	}
 	if eventful < 450 {
 		t.Errorf("only %d of 900 stories end with something to do", eventful)
+	}
+}
+
+// A dispute that claimed every cluster would hide differences, and one that claimed none would be dead.
+func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
+	const base = "property stonith-enabled=false\nprimitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\n"
+	clusters := []string{
+		"clone as a\nclone bs b meta interleave=true\ncolocation apart -inf: bs as\n@node n1\n",
+		"@node n1 unproven\n@op n1 a monitor=10000 1\n",
+		"@node n1\n@op n1 a stop 5\n",
+		"@op n2 a migrate_from 1 from=n1\n@op n1 a migrate_to 0 to=n2\n",
+	}
+	for i, text := range clusters {
+		root, err := world.Parse(base + text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for j, d := range disputes {
+			if claims := d.without(root, scheduler.Schedule(root, world.Now, scheduler.Options{})) != root; claims != (i == j) {
+				t.Errorf("%s: claims is %t for\n%s", d.name, claims, text)
+			}
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
@@ -34,7 +35,7 @@ func (s story) member(r *rand.Rand, up bool) *cib.Element {
 	st := status.Unpack(s.root, s.now)
 	return one(r, s.root, func(e *cib.Element) bool {
 		n, ok := st.Node(e.Get("uname"))
-		return ok && n.Kind == status.Member && n.Online == up && (up || !n.Unclean)
+		return ok && e.ID() != "" && n.Kind == status.Member && n.Online == up && (up || !n.Unclean)
 	}, "node_state")
 }
 
@@ -91,7 +92,9 @@ func (s story) nodeReturns(r *rand.Rand) story {
 // monitorFails records a failure as a node does: under the number of the monitor's last result, but later.
 func (s story) monitorFails(r *rand.Rand) story {
 	well := func(op *cib.Element) bool {
-		return op.Get("operation") == "monitor" && op.Get("interval") != "0" && op.Get("op-status") == "0" && (op.Get("rc-code") == "0" || op.Get("rc-code") == "8")
+		rc := op.Get("rc-code")
+		expected := strings.Contains(op.Get("transition-key"), ":"+rc+":") // a monitor for role Stopped expects another
+		return op.Get("operation") == "monitor" && op.Get("interval") != "0" && op.Get("op-status") == "0" && (rc == "0" || rc == "8") && expected
 	}
 	watched := func(e *cib.Element) bool { return slices.ContainsFunc(elements(e, "lrm_rsc_op"), well) }
 	state := one(r, s.root, watched, "node_state")
@@ -101,7 +104,8 @@ func (s story) monitorFails(r *rand.Rand) story {
 	history := one(r, state, watched, "lrm_resource")
 	op, rc, at := one(r, history, well, "lrm_rsc_op"), pick(r, "1", "7", "7"), strconv.FormatInt(s.now.Unix(), 10)
 	failure := op.With("id", history.ID()+"_last_failure_0").With("rc-code", rc).With("last-rc-change", at).With("transition-magic", "0:"+rc+";"+op.Get("transition-key"))
-	ops := slices.DeleteFunc(slices.Clone(history.Children()), func(e *cib.Element) bool { return e.ID() == failure.ID() })
+	earlier := replaced(history, op, op.With("last-rc-change", strconv.FormatInt(s.now.Unix()-1, 10))) // old records have no time
+	ops := slices.DeleteFunc(slices.Clone(earlier.Children()), func(e *cib.Element) bool { return e.ID() == failure.ID() })
 	after, key := replaced(state, history, history.WithChildren(append(ops, failure)...)), history.ID()+"#monitor_"+op.Get("interval")
 	after = withTransient(withTransient(after, "fail-count-"+key, "1"), "last-failure-"+key, at)
 	interval, _ := time.ParseDuration(op.Get("interval") + "ms")

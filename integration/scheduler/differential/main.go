@@ -32,7 +32,7 @@ type trial struct {
 	reduce bool
 	out    io.Writer
 
-	plans, alike, faults, leftOut int
+	plans, alike, disputed, faults, leftOut int
 }
 
 func run(args []string, out io.Writer) error {
@@ -45,7 +45,7 @@ func run(args []string, out io.Writer) error {
 	drawn := f.Int("drawn", 0, "`number` of the property tests' clusters, whose histories are random too")
 	only := f.String("only", "", "only the clusters whose names match this `pattern`")
 	depth := f.String("view", "plan", "compare up to this `view`: "+strings.Join(viewNames[:], ", "))
-	floor := f.Float64("floor", 0, "fail below this `percentage` of plans alike")
+	floor := f.Float64("floor", 0, "fail below this `percentage` of plans alike, apart from those in which the reference is overruled")
 	f.Uint64Var(&t.seed, "seed", 1, "chooses clusters and events")
 	f.IntVar(&t.each, "each", 2, "stories for each cluster")
 	f.StringVar(&t.keep, "keep", "", "write the CIBs with different plans into this `directory`")
@@ -77,8 +77,10 @@ func run(args []string, out io.Writer) error {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	share := 100 * float64(t.alike) / float64(max(t.plans, 1))
-	fmt.Fprintf(out, "%d of %d plans alike (%.1f %%), %d crashed or unsafe; %d left out\n", t.alike, t.plans, share, t.faults, t.leftOut)
+	percent := func(of int) float64 { return 100 * float64(t.alike) / float64(max(of, 1)) }
+	share := percent(t.plans - t.disputed)
+	fmt.Fprintf(out, "%d of %d plans alike (%.2f %%), %d crashed or unsafe; %d left out\n", t.alike, t.plans, percent(t.plans), t.faults, t.leftOut)
+	fmt.Fprintf(out, "%d differ where the reference is overruled; %.2f %% of the others are alike\n", t.disputed, share)
 	if t.plans == 0 || t.faults > 0 || share < *floor {
 		return fmt.Errorf("wanted: at least %.1f %% alike, and none that crashed or is unsafe", *floor)
 	}
@@ -123,6 +125,13 @@ func (t *trial) score(name string, s story) error {
 		return nil
 	case faulty:
 		t.faults++
+	case different:
+		if why, err := t.overruled(s); why != "" {
+			t.plans++
+			t.disputed++
+			fmt.Fprintf(t.out, "%s: overruled: %s\n", name, why)
+			return err
+		}
 	}
 	t.plans++
 	if t.reduce {

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"slices"
-
 	"systole/crm/cib"
 	"systole/crm/status"
 )
@@ -13,7 +11,7 @@ var removable = [][]string{
 	{"rsc_order", "rsc_colocation", "rsc_location", "rsc_ticket"}, {"nvpair", "op"},
 }
 
-// smallest takes from a cluster what it can while one of the lines that differ still does.
+// smallest takes from a cluster what it can while the plans still differ, and in no other lines than before.
 func (j *judge) smallest(s story, d difference) (story, difference, error) {
 	for _, tags := range removable {
 		for _, e := range elements(s.root.Child("configuration"), tags...) {
@@ -26,7 +24,7 @@ func (j *judge) smallest(s story, d difference) (story, difference, error) {
 			if err != nil {
 				return s, d, err
 			}
-			if now.outcome == d.outcome && slices.ContainsFunc(now.lines, func(line string) bool { return slices.Contains(d.lines, line) }) {
+			if now.outcome == d.outcome && len(surplus("", now.lines, d.lines)) == 0 {
 				s, d = less, now
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"systole/crm/cib"
@@ -29,7 +30,26 @@ func (s story) document() []byte {
 
 // then is the story with one more event, after which the cluster is as root says.
 func (s story) then(root *cib.Element, format string, args ...any) story {
-	return story{root, s.now.Add(10 * time.Second), append(slices.Clone(s.events), fmt.Sprintf(format, args...))}
+	return story{overwritten(root), s.now.Add(10 * time.Second), append(slices.Clone(s.events), fmt.Sprintf(format, args...))}
+}
+
+// overwritten leaves out the results that a later one of the same operation has replaced. The recorded histories of old releases name
+// their entries differently, so the simulator keeps both, which no node does.
+func overwritten(root *cib.Element) *cib.Element {
+	call := func(op *cib.Element) int { n, _ := strconv.Atoi(op.Get("call-id")); return n }
+	result := func(op *cib.Element) bool {
+		return op.Get("operation") != "notify" && !strings.HasSuffix(op.ID(), "_last_failure_0")
+	}
+	return rewrite(root, func(e *cib.Element) *cib.Element {
+		if e.Name() != "lrm_resource" {
+			return e
+		}
+		return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(old *cib.Element) bool {
+			return result(old) && slices.ContainsFunc(e.Children(), func(op *cib.Element) bool {
+				return result(op) && call(op) > call(old) && op.Get("operation") == old.Get("operation") && op.Get("interval") == old.Get("interval")
+			})
+		})...)
+	})
 }
 
 // unfold lets one or two events happen, and the cluster react to each in part, in whole or not at all. If the scheduler panics, the

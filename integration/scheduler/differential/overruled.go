@@ -1,0 +1,87 @@
+package main
+
+import (
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/scheduler"
+	"systole/crm/status"
+)
+
+// A dispute is a situation in which the reference contradicts its manual, or the decisions of the later release that Systole follows.
+// README.md describes each. A difference is put down to one only if the plans are alike once the situation is taken away.
+type dispute struct {
+	name string
+	// without returns the cluster without the situation, or the same element if it does not have it.
+	without func(root *cib.Element, r *scheduler.Result) *cib.Element
+}
+
+var disputes = []dispute{
+	{"interleaved clones that are kept apart", withoutAvoidance},
+	{"a failure on an unclean node", withoutHiddenFailures},
+	{"a stop without its program", withoutMissingPrograms},
+	{"the origin of a failed migration", withSourceFirst},
+}
+
+// overruled names the dispute that explains a difference, "" if none does.
+func (j *judge) overruled(s story) (string, error) {
+	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
+	for _, d := range disputes {
+		less := s
+		if less.root = d.without(s.root, r); less.root == s.root {
+			continue
+		}
+		if now, err := j.compare(less); err != nil || now.outcome == alike {
+			return d.name, err
+		}
+	}
+	return "", nil
+}
+
+func withoutAvoidance(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, b := range r.Placement.Bonds {
+		if d := r.Status.Resources[b.Dependent].Clone; b.Score < 0 && d != nil && d.Interleave && r.Status.Resources[b.Primary].Kind == model.Clone {
+			root = replaced(root, cib.FindID(root, b.ID), nil)
+		}
+	}
+	return root
+}
+
+func withoutHiddenFailures(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, n := range r.Status.Nodes {
+		if !n.Unclean || n.State == nil {
+			continue
+		}
+		for _, op := range elements(n.State, "lrm_rsc_op") {
+			if op.Get("rc-code") != "0" && op.Get("interval") != "0" && op.Get("rc-code") != "8" {
+				root = replaced(root, op, nil)
+			}
+		}
+	}
+	return root
+}
+
+func withoutMissingPrograms(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, f := range r.Status.Failures {
+		if f.Op.Get("operation") != "stop" || f.Op.Get("rc-code") != "5" || r.Status.CanFence(f.Node) {
+			continue
+		}
+		root = rewrite(root, func(e *cib.Element) *cib.Element {
+			if e.Get("transition-key") == f.Op.Get("transition-key") && e.Get("rc-code") == "5" {
+				return e.With("rc-code", "1")
+			}
+			return e
+		})
+	}
+	return root
+}
+
+func withSourceFirst(root *cib.Element, r *scheduler.Result) *cib.Element {
+	i := slices.IndexFunc(r.Status.Failures, func(f status.Failure) bool { return f.Op.Get("operation") == "migrate_from" })
+	if i < 0 {
+		return root
+	}
+	all, target := root.Child("status"), r.Status.Nodes[r.Status.Failures[i].Node].State
+	return replaced(root, all, replaced(all, target, nil).Append(target))
+}
