@@ -215,17 +215,16 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		return err
 	}
 	balancing := directors.NewServer(directors.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
-	tell := alerts.Deliverer{Lend: d.secrets.Lend}.Deliver
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
 		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
-		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings,
+		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets}, Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State: d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
-		Alerts: tell,
+		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
@@ -264,7 +263,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Version(), Backend: d.node.Backend(), Log: report.DaemonLog}, Peers: d.peerClient()})
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
 	members := d.admin.MembersOnly
-	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: tell}
+	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
 	d.node.Mount(node.Administration{
 		Admin: routes{

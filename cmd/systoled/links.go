@@ -11,6 +11,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cluster"
 	"systole/crm/command"
+	"systole/crm/problem"
 	"systole/crm/transport"
 )
 
@@ -64,6 +65,9 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 		_ = d.wire.ListenAlso(d.fabric.Own()[1:]) // logged at the start; the other nodes report the link as down
 	}
 }
+
+// problems are the broken links.
+func (d *daemon) problems() []problem.Problem { return d.admin.LinkProblems() }
 
 // tellLinks makes a line in the log, an alert and an event of each change of the links.
 func (d *daemon) tellLinks(ctx context.Context) error {

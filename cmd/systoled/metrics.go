@@ -21,7 +21,7 @@ import (
 func (d *daemon) source() metrics.Source {
 	st, dc, wire := d.node.Store().Stats(), d.node.Store().DC(), d.wire.Stats()
 	s := metrics.Source{
-		Now: time.Now(), CIB: d.node.CIB(),
+		Now: time.Now(), CIB: d.node.Shown(),
 		Node: d.id.Node, DC: dc.Leader, Cluster: d.id.Cluster, Version: release.Version(),
 		Quorum: dc.Active || d.node.Remaining() > 0,
 		Lease:  d.node.Remaining(), Term: st.Term, Commit: st.Commit, Applied: st.Applied,
@@ -32,6 +32,7 @@ func (d *daemon) source() metrics.Source {
 		BeatAge:          d.node.BeatAges(),
 		Directors:        ownDirectors(),
 	}
+	s.Problems, _ = d.node.Backend().Problems(context.Background()) // a node always knows its own
 	if r, paired := d.node.Pair(); paired {
 		s.Pair = r.Shown()
 	}

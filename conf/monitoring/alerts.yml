@@ -1,8 +1,31 @@
 # Alert rules for Prometheus. Load them with rule_files; see docs/operating/monitoring.md.
 # "critical" needs somebody now, "warning" somebody today.
+#
+# Every node shows the whole cluster, so the rules take the worst that any node of a cluster says. The name of the
+# cluster comes from systole_info, which keeps several clusters in one Prometheus apart.
 groups:
   - name: systole
     rules:
+      # One alert for each problem that "crm health" lists. What the cluster is working on gets time to pass.
+      - alert: ClusterProblem
+        expr: max by (cluster, id, kind, severity) (systole_problem{handling=~"retrying|needs-person"} * on (instance) group_left (cluster) systole_info)
+        for: 15s
+        annotations: &problem
+          summary: >-
+            {{ with printf "systole_problem_info{id=%q} * on (instance) group_left systole_info{cluster=%q}" $labels.id $labels.cluster | query }}{{ . | first | label "summary" }}{{ end }}
+          remedy: >-
+            {{ with printf "systole_problem_info{id=%q} * on (instance) group_left systole_info{cluster=%q}" $labels.id $labels.cluster | query }}{{ . | first | label "details" }}{{ end }}
+
+      - alert: ClusterRecoveryIsSlow
+        expr: max by (cluster, id, kind, severity) (systole_problem{handling="recovering"} * on (instance) group_left (cluster) systole_info)
+        for: 2m
+        annotations: *problem
+
+      - alert: ClusterChangeForgotten
+        expr: max by (cluster, id, kind, severity) (systole_problem{kind="moved"} * on (instance) group_left (cluster) systole_info)
+        for: 4h
+        annotations: *problem
+
       - alert: ClusterWithoutQuorum
         expr: max by (cluster) (ha_cluster_corosync_quorate * on (instance) group_left (cluster) systole_info) == 0
         for: 15s
@@ -12,45 +35,49 @@ groups:
           remedy: "Bring back a majority of the voters. crm cluster status lists them."
 
       - alert: ClusterNodeLost
-        expr: max by (node) (ha_cluster_pacemaker_nodes{status="online"}) == 0
+        expr: max by (cluster, node) (ha_cluster_pacemaker_nodes{status="online"} * on (instance) group_left (cluster) systole_info) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} is not in the cluster: one failure less can be survived"
-          remedy: "crm history events --node {{ $labels.node }} tells what happened."
+          remedy: "crm history events --node {{ $labels.node }} shows what happened."
 
       - alert: ClusterNodeUnclean
-        expr: max by (node) (ha_cluster_pacemaker_nodes{status="unclean"}) == 1
+        expr: max by (cluster, node) (ha_cluster_pacemaker_nodes{status="unclean"} * on (instance) group_left (cluster) systole_info) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "Nobody knows whether {{ $labels.node }} is off, so its resources start nowhere else"
-          remedy: "See that fencing works. If the machine is off for certain: stonith_admin --confirm {{ $labels.node }}"
+          remedy: "Check that fencing works. If the machine is off for certain: stonith_admin --confirm {{ $labels.node }}"
 
       - alert: ClusterResourceFailed
-        expr: max by (resource, node) (ha_cluster_pacemaker_resources{status=~"failed|blocked"}) == 1
+        expr: max by (cluster, resource, node) (ha_cluster_pacemaker_resources{status=~"failed|blocked"} * on (instance) group_left (cluster) systole_info) == 1
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "Resource {{ $labels.resource }} has failed on {{ $labels.node }} and does not recover by itself"
           remedy: "crm explain {{ $labels.resource }} says why and what to do."
 
+      # A fail count that is infinite says that the cluster has stopped trying, which ClusterProblem reports.
       - alert: ClusterResourceKeepsFailing
-        expr: max by (resource, node) (increase(ha_cluster_pacemaker_fail_count[1h])) > 2
+        expr: >-
+          max by (cluster, resource, node) (
+            (increase(ha_cluster_pacemaker_fail_count[1h]) and 2 < ha_cluster_pacemaker_fail_count < +Inf)
+            * on (instance) group_left (cluster) systole_info) > 2
         labels: {severity: warning}
         annotations:
           summary: "Resource {{ $labels.resource }} keeps failing on {{ $labels.node }}"
-          remedy: "crm history events --resource {{ $labels.resource }} tells how."
+          remedy: "crm history events --resource {{ $labels.resource }} shows how."
 
       - alert: ClusterWithoutFencing
-        expr: max(ha_cluster_pacemaker_stonith_enabled) == 0
+        expr: max by (cluster) (ha_cluster_pacemaker_stonith_enabled * on (instance) group_left (cluster) systole_info) == 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "Fencing is off: a node that hangs can delay a recovery or damage shared data"
 
       - alert: ClusterInMaintenance
-        expr: max(ha_cluster_pacemaker_maintenance_mode_enabled) == 1
+        expr: max by (cluster) (ha_cluster_pacemaker_maintenance_mode_enabled * on (instance) group_left (cluster) systole_info) == 1
         for: 4h
         labels: {severity: warning}
         annotations:
@@ -80,7 +107,7 @@ groups:
           remedy: "crm cluster timing says which detect-within this machine can keep."
 
       - alert: ClusterCertificateEnds
-        expr: min by (node) (systole_certificate_end_timestamp_seconds) - time() < 14 * 86400
+        expr: min by (cluster, node) (systole_certificate_end_timestamp_seconds * on (instance) group_left (cluster) systole_info) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.node }} ends within two weeks"

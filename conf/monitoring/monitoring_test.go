@@ -5,6 +5,7 @@ package monitoring
 import (
 	"encoding/json"
 	"os"
+	"os/exec"
 	"regexp"
 	"testing"
 
@@ -34,5 +35,15 @@ func TestMetricsExist(t *testing.T) {
 		if file == "dashboard.json" && !json.Valid(text) {
 			t.Errorf("%s is no JSON", file)
 		}
+	}
+}
+
+// Prometheus itself evaluates the rules.
+func TestRulesFireAndStay(t *testing.T) {
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("needs promtool (apt-get install prometheus): make verify-all runs it")
+	}
+	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", "testdata/rules.yml").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

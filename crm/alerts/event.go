@@ -22,6 +22,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/fencing"
+	"systole/crm/problem"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -42,10 +43,12 @@ const (
 	Link Kind = "link"
 	// Pair is a change in how the two machines of a pair stand to each other. Each reports its own.
 	Pair Kind = "pair"
+	// Problem is the announcement that a problem has opened, has become graver or is over. One node makes it.
+	Problem Kind = "problem"
 )
 
 // local says whether only the node that reports an event knows of it.
-func (k Kind) local() bool { return k == Server || k == Link || k == Pair }
+func (k Kind) local() bool { return k == Server || k == Link || k == Pair || k == Problem }
 
 // Event is one thing that happened.
 type Event struct {
@@ -72,6 +75,10 @@ type Event struct {
 
 	// Service is a virtual service of the director Resource, Server one of its real servers, "" for the quorum.
 	Service, Server string
+
+	// Problem is what is announced, Open all that are open at that moment.
+	Problem problem.Problem
+	Open    []problem.Problem
 }
 
 // Between is what happened from one state of the CIB to a later one, in order.
@@ -210,12 +217,21 @@ func NotFenced(f fencing.Event, err error, now time.Time) Event {
 		Desc: OneLine(fmt.Sprintf("%s of %s for %s on %s: %v", f.Action, f.Target, f.Client, f.Origin, err))}
 }
 
+// announced is the event of an announcement.
+func announced(node string, p problem.Problem, open []problem.Problem, now time.Time) Event {
+	e := Event{Kind: Problem, Time: now, Node: node, Desc: OneLine(p.String()), RC: 1, Problem: p, Open: open}
+	if p.Over() {
+		e.RC = 0
+	}
+	return e
+}
+
 // Failed says that something is not as it should be.
 func (e Event) Failed() bool {
 	switch e.Kind {
 	case Resource:
 		return e.Status != resources.StatusDone || e.RC != e.TargetRC
-	case Fencing, Server, Link, Pair:
+	case Fencing, Server, Link, Pair, Problem:
 		return e.RC != 0
 	}
 	return e.Kind == Node && e.Desc == "lost" && e.Reason == ""
@@ -254,7 +270,7 @@ func (e Event) Text() string {
 		if e.Desc == "deleted" {
 			text = fmt.Sprintf("Attribute %s of node %s was deleted", e.Attribute, e.Node)
 		}
-	case Server, Link, Pair:
+	case Server, Link, Pair, Problem:
 		text = e.Desc
 	}
 	if e.Reason != "" {

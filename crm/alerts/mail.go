@@ -1,14 +1,10 @@
 package alerts
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"fmt"
-	"mime"
-	"mime/quotedprintable"
 	"net"
 	"net/mail"
 	"net/netip"
@@ -155,38 +151,4 @@ func sendMail(ctx context.Context, c Call) error {
 	}
 	_ = s.Quit() // the server has it
 	return nil
-}
-
-// maxSubject keeps the subject readable in a list of mails.
-const maxSubject = 150
-
-// letter is the mail. Whatever users' names hold, a header stays one header.
-func letter(c Call, from, to *mail.Address) []byte {
-	more := ""
-	if n := len(c.Later); n > 0 {
-		more = fmt.Sprintf(" (and %d more)", n)
-	}
-	subject := []rune(OneLine("[" + c.Cluster + "] " + c.Text()))
-	if len(subject) > maxSubject {
-		subject = append(subject[:maxSubject], '…')
-	}
-	var b bytes.Buffer
-	header := func(name, value string) { fmt.Fprintf(&b, "%s: %s\r\n", name, value) }
-	header("From", from.String())
-	header("To", to.String())
-	header("Subject", mime.QEncoding.Encode("utf-8", string(subject)+more))
-	header("Date", c.Time.Format(time.RFC1123Z))
-	header("Message-ID", "<"+rand.Text()+"@systole>")
-	header("Auto-Submitted", "auto-generated")
-	header("MIME-Version", "1.0")
-	header("Content-Type", "text/plain; charset=utf-8")
-	header("Content-Transfer-Encoding", "quoted-printable")
-	b.WriteString("\r\n")
-	body := quotedprintable.NewWriter(&b) // a buffer takes everything
-	for _, e := range append([]Event{c.Event}, c.Later...) {
-		fmt.Fprintf(body, "%s  %s\n", e.Time.Format(time.DateTime+" MST"), e.Text())
-	}
-	fmt.Fprintf(body, "\nSeen from the cluster %s. \"crm status\" shows what is now, \"crm explain RESOURCE\" why.\n", OneLine(c.Cluster))
-	body.Close()
-	return b.Bytes()
 }

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/clitext"
 	"systole/crm/effective"
 	"systole/crm/isotime"
 	"systole/crm/options"
+	"systole/crm/problem"
 )
 
 // DefaultTimeout and DefaultFormat are those of an alert that sets no timeout and no
@@ -81,7 +83,7 @@ func Targets(configuration *cib.Element, now time.Time) []Target {
 // selected are the kinds of events an alert wants; without a choice all but attributes.
 func selected(choice *cib.Element) (kinds []Kind, names []string) {
 	if choice == nil || len(choice.Children()) == 0 {
-		return []Kind{Node, Fencing, Resource, Server, Link, Pair}, nil
+		return []Kind{Node, Fencing, Resource, Server, Link, Pair, Problem}, nil
 	}
 	for tag, kind := range map[string]Kind{"select_nodes": Node, "select_fencing": Fencing, "select_resources": Resource, "select_attributes": Attribute} {
 		if e := choice.Child(tag); e != nil {
@@ -90,6 +92,9 @@ func selected(choice *cib.Element) (kinds []Kind, names []string) {
 				names = append(names, a.Get("name"))
 			}
 		}
+	}
+	if slices.Contains(names, clitext.Problems) {
+		kinds = append(kinds, Problem)
 	}
 	if slices.Contains(kinds, Resource) { // the schema has no word for servers
 		kinds = append(kinds, Server)
@@ -102,9 +107,26 @@ func selected(choice *cib.Element) (kinds []Kind, names []string) {
 
 // Wants says whether an event is to be told.
 func (t Target) Wants(e Event) bool {
+	if e.Kind == Problem {
+		own := e.Problem.Kind == problem.Undelivered && e.Problem.Subject == t.ID && !t.Ready() // its failure would be news again
+		return !own && slices.ContainsFunc(topics(e.Problem.Kind), func(k Kind) bool { return slices.Contains(t.kinds, k) })
+	}
 	return slices.Contains(t.kinds, e.Kind) &&
 		(e.Kind != Attribute || len(t.names) == 0 || slices.Contains(t.names, e.Attribute)) &&
 		!(t.Ready() && e.Routine())
+}
+
+// topics are the choices that include a kind of problem.
+func topics(k problem.Kind) []Kind {
+	switch k {
+	case problem.NoQuorum:
+		return []Kind{Problem, Node, Resource}
+	case problem.Unfenced, problem.PairWaits:
+		return []Kind{Problem, Node, Fencing, Resource}
+	case problem.NodeOffline, problem.Machine, problem.Link, problem.Undelivered:
+		return []Kind{Problem, Node}
+	}
+	return []Kind{Problem, Resource}
 }
 
 // settings are the attributes of the elements; the first that has one counts. It is not ok
@@ -149,6 +171,10 @@ func (c Call) fields() []field {
 			field{"rc", number(e.RC)}, field{"target_rc", number(e.TargetRC)}, field{"status", number(int(e.Status))}, field{"exec_time", number(int(e.Took.Milliseconds()))})
 	case Link, Pair:
 		all = append(all, field{"desc", e.Desc}, field{"rc", number(e.RC)})
+	case Problem:
+		p := e.Problem
+		all = append(all, field{"desc", e.Desc}, field{"rc", number(e.RC)}, field{"problem", p.ID()}, field{"severity", string(p.Severity)},
+			field{"handling", string(p.Handling)}, field{"summary", p.Summary}, field{"command", p.Command})
 	case Server:
 		all = append(all, field{"desc", e.Desc}, field{"rsc", e.Resource}, field{"service", e.Service}, field{"server", e.Server}, field{"rc", number(e.RC)})
 	case Attribute:

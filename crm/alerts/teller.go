@@ -1,15 +1,14 @@
 package alerts
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/problem"
 	"systole/crm/wake"
 )
 
@@ -24,6 +23,9 @@ type Call struct {
 	Number uint64
 }
 
+// events are all that a call tells.
+func (c Call) events() []Event { return append([]Event{c.Event}, c.Later...) }
+
 // Bounds of what waits. An alert nobody takes in time is worth less than the memory of a node in trouble.
 const (
 	maxWaiting = 1000 // calls for one target
@@ -31,11 +33,8 @@ const (
 	// kept is how long another than the DC keeps what the DC is to tell: longer than it takes to find a new one.
 	kept = 10 * time.Second
 	// gathering is the least time between two mails to somebody: the first comes at once, the second has all the rest.
+	// A problem does not wait for it.
 	gathering = 10 * time.Second
-	// again is when this program tries once more, while the call has time: the network may be what has just failed.
-	again = 10 * time.Second
-	// maxPutOff bounds how long a receiver can make one call wait by Retry-After; all later events wait behind it.
-	maxPutOff = 5 * time.Minute
 	// farewell is how long the end of the daemon waits for calls that are being ended.
 	farewell = 2 * time.Second
 )
@@ -55,13 +54,14 @@ type Teller struct {
 	Began func(*cib.CIB) bool
 	// DC says whether this node is the DC.
 	DC func() bool
-	// Known returns the CIB whose alerts get the news of a pair before the cluster knows this run; may be nil.
+	// Known returns the newest CIB that the node has, also before the cluster knows this run.
 	Known func() *cib.CIB
 	Log   *slog.Logger
 
-	mu    sync.Mutex
-	inbox []news
-	more  chan struct{}
+	mu      sync.Mutex
+	inbox   []news
+	more    chan struct{}
+	failing map[string]error // of the last attempt, by target
 
 	last   *cib.CIB // that was looked at; nil before the cluster knows this run
 	held   []Event
@@ -70,10 +70,10 @@ type Teller struct {
 	wait   sync.WaitGroup
 }
 
-// news is a state of the CIB, or an event that the CIB does not have.
+// news is a state of the CIB, or events that the CIB does not have.
 type news struct {
-	cib   *cib.CIB
-	event Event
+	cib    *cib.CIB
+	events []Event
 }
 
 // line is what waits for one target.
@@ -82,16 +82,31 @@ type line struct {
 	waiting []Call
 	busy    bool
 	dropped int
+	urgent  chan struct{} // ends the pause between two mails
 }
 
 // NewTeller makes one; set its fields and call Run.
-func NewTeller() *Teller { return &Teller{more: make(chan struct{}, 1), lines: map[string]*line{}} }
+func NewTeller() *Teller {
+	return &Teller{more: make(chan struct{}, 1), lines: map[string]*line{}, failing: map[string]error{}}
+}
 
 // See takes a new state of the CIB. It never waits.
 func (t *Teller) See(c *cib.CIB) { t.post(news{cib: c}) }
 
 // Tell takes an event that only this node knows of. It never waits.
-func (t *Teller) Tell(e Event) { t.post(news{event: e}) }
+func (t *Teller) Tell(e Event) { t.post(news{events: []Event{e}}) }
+
+// Announce takes problems that have opened or are over, and all that are open. It never waits. A nil Teller tells nobody.
+func (t *Teller) Announce(changed, open []problem.Problem) {
+	if t == nil {
+		return
+	}
+	var n news
+	for _, p := range changed {
+		n.events = append(n.events, announced(t.Node, p, open, time.Now()))
+	}
+	t.post(n)
+}
 
 func (t *Teller) post(n news) {
 	t.mu.Lock()
@@ -128,14 +143,15 @@ func (t *Teller) Run(ctx context.Context) {
 		t.inbox = nil
 		t.mu.Unlock()
 		for _, n := range inbox {
-			t.hear(ctx, n, time.Now())
+			t.hear(n, time.Now())
 		}
+		t.dispatch(ctx)
 	}
 }
 
 // hear finds out what is new and hands it on.
-func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
-	events := []Event{n.event}
+func (t *Teller) hear(n news, now time.Time) {
+	events := n.events
 	if n.cib != nil {
 		before := t.last
 		if t.last = nil; t.Began(n.cib) {
@@ -147,8 +163,10 @@ func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
 		events = Between(before, n.cib, now)
 	}
 	if t.last == nil {
-		if n.event.Kind == Pair && t.Known != nil {
-			t.tell(ctx, Targets(t.Known().Configuration(), now), n.event, func(Target) bool { return true })
+		for _, e := range events {
+			if e.Kind == Pair || e.Kind == Problem {
+				t.tell(Targets(t.Known().Configuration(), now), e, func(Target) bool { return true })
+			}
 		}
 		return
 	}
@@ -160,12 +178,12 @@ func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
 	targets := Targets(t.last.Configuration(), now)
 	if dc {
 		for _, e := range t.held {
-			t.tell(ctx, targets, e, func(to Target) bool { return to.once(e) })
+			t.tell(targets, e, func(to Target) bool { return to.once(e) })
 		}
 		t.held = nil
 	}
 	for _, e := range events {
-		t.tell(ctx, targets, e, func(to Target) bool {
+		t.tell(targets, e, func(to Target) bool {
 			switch {
 			case e.Kind.local(): // no other node knows of it
 				return true
@@ -184,21 +202,21 @@ func (t *Teller) hear(ctx context.Context, n news, now time.Time) {
 func (t Target) once(e Event) bool { return t.Ready() || e.Kind == Attribute }
 
 // tell queues one event for those of the targets that want it and are this node's to tell.
-func (t *Teller) tell(ctx context.Context, targets []Target, e Event, mine func(Target) bool) {
+func (t *Teller) tell(targets []Target, e Event, mine func(Target) bool) {
 	for _, to := range targets {
 		if !to.Wants(e) || !mine(to) {
 			continue
 		}
 		t.number++
-		t.queue(ctx, Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number})
+		t.queue(Call{Target: to, Event: e, Cluster: t.Cluster, Number: t.number})
 	}
 }
 
-// queue appends to the target's line; its goroutine lives while there is something in it.
-func (t *Teller) queue(ctx context.Context, c Call) {
+// queue appends to the target's line.
+func (t *Teller) queue(c Call) {
 	l := t.lines[c.ID]
 	if l == nil {
-		l = &line{}
+		l = &line{urgent: make(chan struct{}, 1)}
 		t.lines[c.ID] = l
 	}
 	l.mu.Lock()
@@ -208,9 +226,21 @@ func (t *Teller) queue(ctx context.Context, c Call) {
 		return
 	}
 	l.waiting = append(l.waiting, c)
-	if !l.busy {
-		l.busy = true
-		t.wait.Go(func() { t.work(ctx, l) })
+}
+
+// dispatch gives each line in which something waits a goroutine, which lives until the line is empty. What was queued together is
+// in one mail.
+func (t *Teller) dispatch(ctx context.Context) {
+	for _, l := range t.lines {
+		l.mu.Lock()
+		if slices.ContainsFunc(l.waiting, func(c Call) bool { return c.Kind == Problem }) {
+			wake.Nudge(l.urgent)
+		}
+		if !l.busy && len(l.waiting) > 0 {
+			l.busy = true
+			t.wait.Go(func() { t.work(ctx, l) })
+		}
+		l.mu.Unlock()
 	}
 }
 
@@ -228,8 +258,9 @@ func (t *Teller) work(ctx context.Context, l *line) {
 			for _, later := range l.waiting {
 				c.Later = append(c.Later, later.Event)
 			}
-			l.waiting = nil
+			l.waiting, l.urgent = nil, make(chan struct{}, 1)
 		}
+		urgent := l.urgent
 		l.mu.Unlock()
 		if dropped > 0 {
 			t.Log.Warn("alerts dropped: too many wait", "alert", c.Alert, "recipient", c.ID, "count", dropped)
@@ -238,25 +269,11 @@ func (t *Teller) work(ctx context.Context, l *line) {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)
 		}
 		if c.gathers() {
-			wake.Sleep(ctx, gathering)
-		}
-	}
-}
-
-// deliver tries until the call's time is over. A wait that the receiver asks for does not count, up to maxPutOff in all.
-func (t *Teller) deliver(ctx context.Context, c Call) error {
-	end, spare := time.Now().Add(cmp.Or(c.Timeout, DefaultTimeout)), maxPutOff
-	for {
-		attempt, cancel := context.WithDeadline(ctx, end)
-		err := t.Deliver(attempt, c)
-		cancel()
-		wait := again
-		if b, ok := errors.AsType[busyError](err); ok && spare > 0 {
-			wait = min(max(b.wait, time.Second), spare)
-			end, spare = end.Add(wait), spare-wait
-		}
-		if err == nil || !c.Ready() || !wake.Sleep(ctx, min(wait, time.Until(end))) || !time.Now().Before(end) {
-			return err
+			select {
+			case <-time.After(gathering):
+			case <-urgent:
+			case <-ctx.Done():
+			}
 		}
 	}
 }

@@ -23,6 +23,7 @@ type listener struct {
 	heard []string
 	takes time.Duration
 	fails int // that many times
+	known atomic.Pointer[cib.CIB]
 }
 
 func (l *listener) deliver(ctx context.Context, c Call) error {
@@ -61,8 +62,8 @@ func flag(value bool) *atomic.Bool {
 func (l *listener) begin(t *testing.T, dc *atomic.Bool, log *strings.Builder) *Teller {
 	teller := NewTeller()
 	teller.Node, teller.Deliver, teller.Log = "a", l.deliver, slog.New(slog.NewTextHandler(log, nil))
-	teller.Began = func(c *cib.CIB) bool { return c.Status().Child("node_state") != nil }
-	teller.DC = dc.Load
+	teller.Began = func(c *cib.CIB) bool { l.known.Store(c); return c.Status().Child("node_state") != nil }
+	teller.DC, teller.Known = dc.Load, l.known.Load
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { teller.Run(ctx); close(ended) }()

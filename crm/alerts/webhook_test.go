@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"systole/crm/cib"
 )
 
 func TestRetryAfterIsRead(t *testing.T) {
@@ -43,11 +45,12 @@ func TestRetryAfterIsKept(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var tries []int
 			began := time.Now()
-			teller := Teller{Deliver: func(context.Context, Call) error {
+			known := state0(t, `<alerts><alert id="w" path="webhook"/></alerts>`, "")
+			teller := Teller{Known: func() *cib.CIB { return known }, Deliver: func(context.Context, Call) error {
 				tries = append(tries, int(time.Since(began).Seconds()))
 				return busyError{errors.New("busy"), asked}
 			}}
-			err := teller.deliver(t.Context(), Call{Target: Target{Path: "webhook"}})
+			err := teller.deliver(t.Context(), Call{Target: Target{ID: "w", Path: "webhook"}})
 			if took := time.Since(began); err == nil || took != maxPutOff+DefaultTimeout || !slices.Equal(tries[:3], want) {
 				t.Errorf("asked for %v: %v after %v, tried at %v", asked, err, took, tries)
 			}

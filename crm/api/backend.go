@@ -4,6 +4,8 @@ import (
 	"context"
 	"iter"
 	"time"
+
+	"systole/crm/problem"
 )
 
 // Backend answers the requests of the API. crm/node implements it. A [Client] has the same methods, so a node that is not
@@ -16,6 +18,7 @@ type Backend interface {
 	Configuration(ctx context.Context) (CIBReply, error)
 	Propose(ctx context.Context, p Proposal) (ProposeReply, error)
 	Status(ctx context.Context) (Status, error)
+	Problems(ctx context.Context) ([]problem.Problem, error)
 	Settle(ctx context.Context, timeout time.Duration) (Settled, error)
 	Watch(ctx context.Context, after uint64) iter.Seq2[Event, error]
 

@@ -19,6 +19,7 @@ const (
 const (
 	PathCIB            = "/v1/cib"           // GET ?local=&status=: CIBReply. POST Proposal: ProposeReply
 	PathStatus         = "/v1/status"        // GET: Status
+	PathProblems       = "/v1/problems"      // GET: []problem.Problem, the worst first
 	PathWatch          = "/v1/watch"         // GET ?after=INDEX: JSON lines of Event
 	PathSettle         = "/v1/settle"        // GET ?timeout=DURATION: Settled
 	PathAttrs          = "/v1/attrs"         // GET ?node=&name=: []Attr. POST AttrUpdate

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"systole/crm/problem"
 )
 
 // This file serves the history of the cluster ("crm events"), also as a stream of new events.
@@ -27,6 +29,7 @@ const (
 	EventResource  EventKind = "resource"  // started, stopped, moved, failed
 	EventAttribute EventKind = "attribute" // of a node, until its next start
 	EventChange    EventKind = "change"    // somebody changed the configuration
+	EventProblem   EventKind = "problem"   // a problem has opened, become graver, or is over
 )
 
 // HistoryEvent is one thing that happened in the cluster, in a sentence. All nodes have the same events with the same
@@ -49,6 +52,8 @@ type HistoryEvent struct {
 	Resources []string `json:"resources,omitempty"`
 	Objects   []string `json:"objects,omitempty"`
 	Attribute string   `json:"attribute,omitempty"`
+	// Problem is set for the kind "problem".
+	Problem *problem.Problem `json:"problem,omitempty"`
 }
 
 // EventQuery selects events. The zero value selects all.

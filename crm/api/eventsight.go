@@ -75,6 +75,9 @@ func readable(s *acl.Sight, c *cib.CIB, events []HistoryEvent) ([]HistoryEvent, 
 			continue
 		}
 		e.Text, e.User = s.Blot(e.Text), s.Blot(e.User)
+		if e.Problem != nil {
+			e.Problem = new(blotted(s, *e.Problem))
+		}
 		out = append(out, e)
 	}
 	return out, nil

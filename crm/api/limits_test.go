@@ -18,6 +18,7 @@ import (
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
 	"systole/crm/cib"
+	"systole/crm/problem"
 )
 
 // gossip is a Backend that puts all it knows into every answer.
@@ -173,6 +174,10 @@ func (g *gossip) Inputs(context.Context) ([]InputFile, error) {
 	_, err := g.say("inputs")
 	return nil, err
 }
+func (g *gossip) Problems(context.Context) ([]problem.Problem, error) {
+	text, err := g.say("problems")
+	return []problem.Problem{{Summary: text, Cause: text, Remedy: text, Command: text, SeenBy: text, Nodes: []string{text}}, {Subject: text, Resources: []string{text}}}, err
+}
 func (g *gossip) Timing(context.Context) (Timing, error) {
 	_, err := g.say("timing")
 	return Timing{}, err
@@ -250,7 +255,7 @@ func everything() (all []struct {
 			body         any
 		}{method, path, body})
 	}
-	for _, path := range []string{PathCIB, PathCIB + "?local=true", PathStatus, PathWatch, PathSettle + "?timeout=1s", PathAttrs, PathAgents, PathAgentMeta, PathFenceHistory, PathFenceDevices, PathDirectors,
+	for _, path := range []string{PathCIB, PathCIB + "?local=true", PathStatus, PathProblems, PathWatch, PathSettle + "?timeout=1s", PathAttrs, PathAgents, PathAgentMeta, PathFenceHistory, PathFenceDevices, PathDirectors,
 		PathTiming, PathHistory, PathEvents, PathEvents + "?follow=true", PathHistoryVersion + "?version=1", PathTransition, PathInputs, PathInputs + "?name=x", PathMetrics, PathCluster + "status", PathCluster + "validate"} {
 		add(http.MethodGet, path, nil)
 	}

@@ -42,11 +42,20 @@ func (b *builder) alert(s *scan) (*cib.Element, error) {
 	return e, nil
 }
 
+// Problems is the name of the attribute that "select problems" chooses in the CIB. The schema has no element for problems, and
+// earlier releases, crmsh and pcs must still accept the alert.
+const Problems = "#problems"
+
 // selectEvents reads what follows select.
 func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 	e := cib.New("select")
-	for s.is("nodes", "fencing", "resources", "attributes") {
+	var problems *cib.Element
+	for s.is("nodes", "fencing", "resources", "attributes", "problems") {
 		kind := s.next().text
+		if kind == "problems" {
+			problems = cib.New("attribute", "name", Problems, "id", b.freshNumber(id+"-", 0))
+			continue
+		}
 		k := cib.New("select_" + kind)
 		if kind == "attributes" && s.accept("{") {
 			for s.more() && !s.is("}") {
@@ -58,8 +67,17 @@ func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 		}
 		e = e.Append(k)
 	}
+	switch at := e.IndexFunc(func(k *cib.Element) bool { return k.Name() == "select_attributes" }); {
+	case problems == nil:
+	case at < 0:
+		e = e.Append(cib.New("select_attributes").Append(problems))
+	case len(e.Children()[at].Children()) == 0:
+		return nil, errorAt(s.peek(), "beside problems, attributes must be named; write attributes { NAME… }, or use a second alert")
+	default:
+		e = e.ReplaceChild(at, e.Children()[at].Append(problems))
+	}
 	if len(e.Children()) == 0 {
-		return nil, errorAt(s.peek(), "select needs a kind of event after it; write nodes, fencing, resources or attributes { NAME… }")
+		return nil, errorAt(s.peek(), "select needs a kind of event after it; write problems, nodes, fencing, resources or attributes { NAME… }")
 	}
 	return e, nil
 }
@@ -109,7 +127,10 @@ func printAlert(p *printer, e *cib.Element) []string {
 
 func printSelect(e *cib.Element) string {
 	words := []string{"select"}
-	for _, k := range e.Children() {
+	for i, k := range e.Children() {
+		if a := k.Children(); i == len(e.Children())-1 && len(a) == 1 && a[0].Get("name") == Problems {
+			return strings.Join(append(words, "problems"), " ")
+		}
 		words = append(words, strings.TrimPrefix(k.Name(), "select_"))
 		if k.Child("attribute") == nil {
 			continue

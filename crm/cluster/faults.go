@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/problem"
 	"systole/crm/transport"
 )
 
@@ -126,19 +127,40 @@ func (s *Server) keepAddresses(ctx context.Context) {
 	}
 }
 
+// LinkProblems returns one problem for all broken links from this node; none if they all work.
+func (s *Server) LinkProblems() []problem.Problem {
+	w, nodes := s.brokenLinks()
+	if w == nil {
+		return nil
+	}
+	self := s.o.Dir.Identity().Node
+	return []problem.Problem{{Kind: problem.Link, SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: "A link of node " + self + " is broken", Cause: strings.Join(w, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
+}
+
+// brokenLinks returns a sentence for each broken link, and the nodes at their far ends.
+func (s *Server) brokenLinks() (w, nodes []string) {
+	broken := s.broken.Load()
+	if broken == nil || len(*broken) == 0 {
+		return nil, nil
+	}
+	self, now := s.o.Dir.Identity().Node, s.linkStates()
+	for _, k := range sortedLinks(*broken) {
+		if text := faultTexts[now[k]]; text != "" {
+			w = append(w, fmt.Sprintf("The link from %s to %s at %s %s: check cable, switch, firewall (TCP and UDP) and MTU. \"crm cluster link list\" shows all links.", self, k.node, k.addr, text))
+			nodes = append(nodes, k.node)
+		}
+	}
+	return w, slices.Compact(nodes)
+}
+
 // linkWarnings are for the status.
-func (s *Server) linkWarnings() (w []string) {
+func (s *Server) linkWarnings() []string {
 	if s.o.Network == nil {
 		return nil
 	}
-	self, now := s.o.Dir.Identity().Node, s.linkStates()
-	if broken := s.broken.Load(); broken != nil {
-		for _, k := range sortedLinks(*broken) {
-			if text := faultTexts[now[k]]; text != "" {
-				w = append(w, fmt.Sprintf("The link from %s to %s at %s %s: check cable, switch, firewall (TCP and UDP) and MTU. \"crm cluster link list\" shows all links.", self, k.node, k.addr, text))
-			}
-		}
-	}
+	self := s.o.Dir.Identity().Node
+	w, _ := s.brokenLinks()
 	for _, node := range s.o.Network.Peers() {
 		p := s.o.Network.Peer(node)
 		if p.Copy != "" {

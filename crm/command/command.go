@@ -11,6 +11,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/problem"
 )
 
 // Kind says which part of an entry is filled in.
@@ -57,6 +58,9 @@ type Told struct {
 	User      string    `json:"user,omitempty"`
 	Nodes     []string  `json:"nodes,omitempty"`
 	Resources []string  `json:"resources,omitempty"`
+	// ID is set if the event has one already: its node noted it while it had no quorum.
+	ID      string           `json:"id,omitempty"`
+	Problem *problem.Problem `json:"problem,omitempty"`
 }
 
 // OwnEntry makes an entry in the name of a node's daemon.

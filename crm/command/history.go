@@ -32,6 +32,9 @@ type History struct{ element *cib.Element }
 // Equal values are the same unchanged record.
 type Operation struct{ element *cib.Element }
 
+// ReadOperation reads an lrm_rsc_op.
+func ReadOperation(e *cib.Element) Operation { return Operation{e} }
+
 func (r NodeRecord) histories() *cib.Element { return r.state.Child("lrm").Child("lrm_resources") }
 
 // HasHistory says whether anything was recorded since the node was last probed from scratch.

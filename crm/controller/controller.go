@@ -10,6 +10,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/options"
+	"systole/crm/problem"
 	"systole/crm/transition"
 )
 
@@ -385,7 +386,8 @@ type Snapshot struct {
 	Trigger    string
 	Waiting    []string // what a waiting DC waits for, by node, with the reason
 	Graph      *transition.Graph
-	InFlight   []transition.Pending // in the order in which they were started
+	InFlight   []transition.Pending        // in the order in which they were started
+	Fencings   map[string]problem.Attempts // by the node that could not be fenced
 }
 
 // Pending are the actions in flight, "KEY on NODE".
@@ -402,7 +404,7 @@ func (s Snapshot) Settled() bool { return s.State == Idle }
 
 // Snapshot is the present state.
 func (c *Controller) Snapshot() Snapshot {
-	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.trigger}
+	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.trigger, Fencings: c.failedFencings()}
 	switch {
 	case c.state == Waiting:
 		s.Waiting = c.waitingFor(time.Time{})

@@ -6,6 +6,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/problem"
 	"systole/crm/transition"
 )
 
@@ -98,6 +99,18 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	if c.run != nil && e.Transition == c.transition && e.Action != 0 {
 		c.notFenced(e.Action)
 	}
+}
+
+// failedFencings is for the list of problems.
+func (c *Controller) failedFencings() map[string]problem.Attempts {
+	if len(c.fenceAttempts) == 0 {
+		return nil
+	}
+	all := map[string]problem.Attempts{}
+	for node, a := range c.fenceAttempts {
+		all[node] = problem.Attempts{Failures: a.failures, Reason: a.reason, GivenUp: a.failures >= c.options().Count("stonith-max-attempts")}
+	}
+	return all
 }
 
 // notFenced marks a fencing of the running transition as failed. That does not cause another plan.

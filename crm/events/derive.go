@@ -31,9 +31,12 @@ func Of(a Applied) (out []api.HistoryEvent) {
 			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the log has no words here: %v", a.Index, mistake)
 		}
 		for i := range s.out {
-			s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
-			if a.Base > 0 { // the log will have other entries at that index
-				s.out[i].ID = fmt.Sprintf("%d.%d%03d", a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i%1000)
+			switch {
+			case s.out[i].ID != "": // it was handed in late
+			case a.Base > 0: // the log will have other entries at that index
+				s.out[i].ID = offLog(a.Base, s.at.UnixMicro()+int64(a.Index-a.Base), i)
+			default:
+				s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
 			}
 			s.out[i].Text = alerts.OneLine(s.out[i].Text)
 		}
@@ -62,7 +65,7 @@ func (s *story) read(e command.Entry, before, after *cib.CIB) {
 		}
 	}
 	for _, t := range e.Told {
-		s.tell(api.HistoryEvent{Kind: api.EventKind(t.Kind), Time: t.Time, Warning: t.Warning, User: t.User, Nodes: t.Nodes, Resources: t.Resources}, "%s", t.Text)
+		s.tell(ofTold(t), "%s", t.Text)
 	}
 	if e.Kind == command.KindCleanup && e.Cleanup != nil && person(e) {
 		s.cleaned(e)

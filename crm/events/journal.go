@@ -56,6 +56,9 @@ func (j *Journal) add(events []api.HistoryEvent) (fresh []api.HistoryEvent, late
 
 func size(e api.HistoryEvent) int {
 	n := len(e.ID) + len(e.Text) + len(e.User) + len(e.Attribute) + 100 // the rest of an event
+	if e.Problem != nil {
+		n *= 3 // it has the same words and names
+	}
 	for _, names := range [][]string{e.Nodes, e.Resources, e.Objects} {
 		for _, name := range names {
 			n += len(name) + 16

@@ -14,6 +14,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/problem"
 	"systole/crm/scheduler"
 	"systole/crm/status"
 )
@@ -39,6 +40,8 @@ type Answer struct {
 	Resource string `json:"resource"`
 	// Pair is the sentence of a machine of a pair that lacks its peer. The caller adds it, because the CIB does not have it.
 	Pair string `json:"pair,omitempty"`
+	// Problems are the open problems of a running cluster that affect the resource. The caller adds them too.
+	Problems []problem.Problem `json:"problems,omitempty"`
 	// Findings are what to know first: what is the matter, or changes now, and why. None if all is as it should be.
 	Findings []Finding `json:"findings,omitempty"`
 	// Accounts are one for each primitive the resource consists of, instances included.

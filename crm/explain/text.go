@@ -12,7 +12,10 @@ const width = 80
 // String is the answer for people. What is the matter comes first, with its remedy; then how each node was judged.
 func (a Answer) String() string {
 	var b strings.Builder
-	if a.Pair != "" {
+	for _, p := range a.Problems {
+		b.WriteString(p.String() + "\n")
+	}
+	if !strings.Contains(b.String(), a.Pair) {
 		b.WriteString(a.Pair + "\n") // in one line, since it has a command
 	}
 	if len(a.Findings) == 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"systole/crm/cib"
+	"systole/crm/problem"
 	"systole/crm/status"
 )
 
@@ -30,6 +31,8 @@ type Source struct {
 	Servers []Server
 	// Pair is this node's state in a pair as people see it, "" if it is in none.
 	Pair string
+	// Problems are those that are open.
+	Problems []problem.Problem
 
 	// Lease is how long this node may still run resources.
 	Lease time.Duration
@@ -103,6 +106,7 @@ func gather(s Source) []prometheus.Metric {
 	out := &series{seen: map[string]bool{}}
 	began := time.Now()
 	own(out, s)
+	problems(out, s.Problems)
 	corosync(out, s)
 	directors(out, s.Directors)
 	if s.CIB != nil {

@@ -1,6 +1,10 @@
 package model
 
-import "systole/crm/cib"
+import (
+	"strings"
+
+	"systole/crm/cib"
+)
 
 // Constraints are the configured constraints in document order, mixed as written.
 type Constraints []Constraint
@@ -22,6 +26,11 @@ type Location struct {
 	// Discovery is resource-discovery, "" for always.
 	Discovery string
 	Source    *cib.Element
+}
+
+// ByHand says whether "crm resource move" or "ban" has made the constraint.
+func (l *Location) ByHand() bool {
+	return strings.HasPrefix(l.ID, "cli-prefer-") || strings.HasPrefix(l.ID, "cli-ban-")
 }
 
 // Colocation places the dependent in relation to the primary.

@@ -17,6 +17,7 @@ type backend struct {
 	*history
 	*documents
 	*overview
+	*lookout
 	*fences
 	*intake
 	*inputs

@@ -28,7 +28,7 @@ type documents struct {
 func (d *documents) CIB(ctx context.Context, local bool) (api.CIBReply, error) {
 	if local {
 		s := d.gateway.caughtUp(ctx)
-		s.CIB = d.sight.asSeen(d.partner.Known(s).CIB)
+		s.CIB = d.sight.of(s)
 		return cibReply(s, s.CIB.Root(), false), nil
 	}
 	return d.fresh(ctx, (*cib.CIB).Root, func(ctx context.Context, dc *api.Client) (api.CIBReply, error) {

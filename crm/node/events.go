@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/events"
+	"systole/crm/problem"
 	"systole/crm/store"
 	"systole/crm/wake"
 )
@@ -21,6 +23,8 @@ type history struct {
 	events     *events.Recorder
 	gateway    *gateway
 	toRemember *wake.Queue[command.Told]
+	// late are announcements of problems that only this node's journal has so far. Only the lookout's goroutine uses them.
+	late []command.Told
 }
 
 // maxRemembered is how many events may wait for the log. If more come, they are dropped.
@@ -35,13 +39,50 @@ func (h *history) remember(t command.Told) {
 
 // Remember writes an event that only this node knows of into the log, through the DC. Without a DC it is lost.
 func (n *Node) Remember(ctx context.Context, t command.Told) {
+	n.api.history.write(ctx, []command.Told{t})
+}
+
+// write makes one attempt to commit events, and says whether it has worked.
+func (h *history) write(ctx context.Context, told []command.Told) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	e := n.gateway.entry(command.KindTold)
-	e.Ignorable, e.Told = true, []command.Told{t}
-	if _, err := n.gateway.propose(ctx, e); err != nil {
-		n.log.Debug("an event is missing in the history", "err", err)
+	e := h.gateway.entry(command.KindTold)
+	e.Ignorable, e.Told = true, told
+	_, err := h.gateway.propose(ctx, e)
+	if err != nil {
+		h.log.Debug("the log has not taken some events", "count", len(told), "err", err)
 	}
+	return err == nil
+}
+
+// announce makes events of problems. What the log cannot take is noted on this node at once, and handed in by a later call.
+func (h *history) announce(ctx context.Context, news []problem.Problem, quorate bool) {
+	var told []command.Told
+	for _, p := range news {
+		told = append(told, events.Announcement(p, time.Now()))
+	}
+	switch all := slices.Concat(h.late, told); {
+	case len(all) > 0 && quorate && h.write(ctx, all):
+		h.late = nil
+	case told != nil:
+		h.late = append(h.late, h.events.Note(told)...)
+		h.late = h.late[max(0, len(h.late)-maxRemembered):]
+	}
+}
+
+// takeOver returns those of the open problems that this node answers for from now on. An earlier run of the daemon may have
+// announced its own without quorum, so they are handed in once more.
+func (h *history) takeOver(mine func(problem.Problem) bool) (open []problem.Problem) {
+	h.events.CatchUp()
+	for _, t := range h.events.Unresolved() {
+		if !mine(*t.Problem) {
+			continue
+		}
+		if open = append(open, *t.Problem); t.Problem.SeenBy == h.name {
+			h.late = append(h.late, t)
+		}
+	}
+	return open
 }
 
 // writeRemembered commits these events. Nothing else waits for that. What this node cannot commit, because it is no

@@ -11,6 +11,7 @@
 //	reporter    writes the results of operations into the log
 //	alerts      runs the configured alert programs; see crm/alerts
 //	events      keeps what has happened, for "crm history events"; see crm/events
+//	lookout     finds problems, and announces them as events and alerts; see crm/problem
 //	servers     answer other nodes, the API, and nodes that want to join
 //	store, executor: see these packages
 //
@@ -38,6 +39,7 @@ import (
 	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/crm/partner"
+	"systole/crm/problem"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -74,6 +76,8 @@ type Config struct {
 	// only for the status and may be nil.
 	Gossip   func() map[string]string
 	Warnings func(context.Context) []string
+	// Problems returns those that only the caller sees, such as broken links; may be nil. It must not wait.
+	Problems func() []problem.Problem
 	// Voters is how many nodes vote; 0 means store.DefaultVoters.
 	Voters int
 
@@ -203,7 +207,7 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context){
 		n.keeper.Run, n.partner.Run, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
 		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
-		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered,
+		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.lookout.run,
 	} {
 		wait.Go(func() { run(ctx) })
 	}
@@ -231,6 +235,12 @@ func (n *Node) Executor() *executor.Executor { return n.exec }
 
 // CIB returns the node's own copy of the CIB.
 func (n *Node) CIB() *cib.CIB { return n.cib() }
+
+// Shown returns that copy as users should see it: without quorum, with what this node has stopped meanwhile.
+func (n *Node) Shown() *cib.CIB { return n.api.overview.sight.of(n.store.Snapshot()) }
+
+// TryAlert makes one attempt to deliver an alert, for "crm alert test". Config.Alerts must be set.
+func (n *Node) TryAlert(ctx context.Context, c alerts.Call) error { return n.alerts.Try(ctx, c) }
 
 // Controller returns what this node is doing as DC. Its state is Off if this node is not DC.
 func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load() }

@@ -65,7 +65,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 	}
 	o.describePair(&out)
 	servers := o.store.Servers()
-	heard, gossip, seen := o.heart.heard.all(), o.sight.gossip(), o.sight.asSeen(s.CIB)
+	heard, gossip, seen := o.heart.heard.all(), o.sight.gossip(), o.sight.of(s)
 	for e := range s.CIB.Section("nodes").Each("node") {
 		name := e.Get("uname")
 		ns := api.NodeStatus{Name: name, ID: e.ID(), Address: o.cfg.Fabric.Peer(name).Addr(), Witness: command.IsWitness(e), LastBeat: -1, Gossip: gossip[name]}

@@ -96,10 +96,16 @@ func (o *overview) describePair(s *api.Status) {
 	} else if r.Facts.Older {
 		s.Warnings = append(s.Warnings, "Node "+r.Peer+" runs an earlier release, so the two are no pair yet, and the loss of either stops the cluster: upgrade it.")
 	}
+	s.Faults = append(s.Faults, o.discarded()...)
+}
+
+// discarded are sentences about configurations that this machine has given up.
+func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
-		s.Faults = append(s.Faults, "Both machines of the pair had gone on alone, and "+o.name+" gave up its configuration. It is saved in "+path+
+		all = append(all, "Both machines of the pair had gone on alone, and "+o.name+" gave up its configuration. It is saved in "+path+
 			`: compare it with "crm_diff", make the changes again that you need, and delete the file.`)
 	}
+	return all
 }
 
 // refuseWaiting returns an error while this machine of a pair waits for its peer or for proof, also after a boot alone.

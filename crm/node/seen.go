@@ -1,30 +1,66 @@
 package node
 
 import (
+	"time"
+
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/controller"
 	"systole/crm/membership"
 	"systole/crm/right"
 	"systole/crm/store"
+	"systole/crm/transition"
+	"systole/resources"
+	"systole/resources/executor"
 )
 
 // sight is what this node can tell about the cluster without a DC.
 type sight struct {
-	store  *store.Store
+	*self
 	right  *right.Right
+	exec   *executor.Executor
 	gossip func() map[string]string
 }
 
-// asSeen returns the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
-// lost. So this function changes the copy: have-quorum is 0, dc-uuid is empty, and nodes that gossip does not hear are
-// offline. What the resources are doing then is not known; their last known history stays.
-func (s sight) asSeen(c *cib.CIB) *cib.CIB {
-	if s.store.DC().Active || s.right.Remaining() > 0 {
+func (s sight) hasQuorum() bool { return s.store.DC().Active || s.right.Remaining() > 0 }
+
+// of returns a copy of the CIB as this node's users should see it. Without quorum nobody can write into the CIB that the quorum is
+// lost, or what this node has stopped because of it. So this function changes the copy: have-quorum is 0, dc-uuid is empty, nodes that
+// gossip does not hear are offline, and this node's resources are as its executor knows them. The histories of other nodes stay as they were.
+func (s sight) of(copied store.Snapshot) *cib.CIB {
+	c := s.partner.Known(copied).CIB
+	if s.hasQuorum() {
 		return c
 	}
+	c, _ = command.Apply(c, s.unreported(c))
 	gossip := s.gossip()
 	return command.WithoutQuorum(c, func(node string) bool {
 		opinion, known := gossip[node]
 		return known && opinion != string(membership.StateAlive)
 	})
+}
+
+// unreported returns an entry with the stops and demotions on this node that the CIB lacks. It is never committed.
+func (s sight) unreported(c *cib.CIB) command.Entry {
+	roles := map[string]executor.Role{}
+	for _, a := range s.exec.Active() {
+		roles[command.ResultOf(a.Op, "").Resource] = a.Role
+	}
+	e, record := command.OwnEntry(command.KindResult, s.name, time.Now()), command.RecordOf(c, s.name)
+	for _, id := range record.MayRun() {
+		last := record.History(id).Last()
+		r := command.Result{Node: s.name, Call: last.Call() + 1, Resource: id, Operation: string(resources.ActionStop),
+			Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: e.Time}
+		for op := range record.History(id).Operations() {
+			r.Call = max(r.Call, op.Call()+1)
+		}
+		switch role, active := roles[id]; {
+		case active && role == executor.RoleStarted && last.Promoted():
+			r.Operation = string(resources.ActionDemote)
+		case active:
+			continue
+		}
+		e.Results = append(e.Results, r)
+	}
+	return e
 }

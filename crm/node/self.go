@@ -29,6 +29,17 @@ type self struct {
 // cib returns this node's copy of the CIB.
 func (s *self) cib() *cib.CIB { return s.store.Snapshot().CIB }
 
+// lastKnown returns the newest CIB that this node has. A daemon that starts without a majority has applied nothing of its log.
+func (s *self) lastKnown() *cib.CIB {
+	known := s.partner.Known(s.store.Snapshot())
+	if known.Index == 0 {
+		if c, _, err := s.store.Tail(); err == nil {
+			return c
+		}
+	}
+	return known.CIB
+}
+
 // record returns what that copy says about this node.
 func (s *self) record() command.NodeRecord { return command.RecordOf(s.cib(), s.name) }
 

@@ -15,6 +15,7 @@ import (
 	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/crm/partner"
+	"systole/crm/problem"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -64,7 +65,7 @@ func New(cfg Config) (*Node, error) {
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }
-		t.Known = func() *cib.CIB { return n.partner.Known(st.Snapshot()).CIB }
+		t.Known = n.lastKnown
 		t.DC = func() bool { return st.DC().Active }
 	}
 	n.connect(recorder, forDriver, marks)
@@ -88,6 +89,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.Warnings == nil {
 		c.Warnings = func(context.Context) []string { return nil }
+	}
+	if c.Problems == nil {
+		c.Problems = func() []problem.Problem { return nil }
 	}
 	if c.Waiting == nil {
 		c.Waiting = func(string) {}
@@ -136,13 +140,14 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 
-	sight := sight{n.store, n.right, cfg.Gossip}
+	sight := sight{me, n.right, n.exec, cfg.Gossip}
 	n.api = backend{
 		attributes: &attributes{self: me, gateway: n.gateway, due: make(chan struct{}, 1)},
 		documents:  &documents{self: me, gateway: n.gateway, configured: configured, sight: sight},
 		overview:   &overview{self: me, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
 		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
+	n.api.lookout = &lookout{view: n.api.overview, history: history, teller: n.alerts, peers: fences.peers}
 	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
 		departure: n.departure, heard: heard, withhold: n.heart.withhold}
 }

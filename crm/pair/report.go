@@ -61,6 +61,11 @@ func (r Report) Trouble() bool {
 	return r.Shown() != ShownTogether && r.Shown() != ShownLeaving && !r.Facts.peerIs(Resigned)
 }
 
+// ByItself says whether a machine that waits will go on without a person.
+func (r Report) ByItself() bool {
+	return r.State == Meeting || r.State == Overruled || r.Facts.Fencing && r.Facts.Armed && r.State != Isolated
+}
+
 // Sentence says where the pair stands, and what happens next or what a person can do.
 func (r Report) Sentence() string {
 	f := r.Facts

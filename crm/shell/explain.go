@@ -13,6 +13,8 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/explain"
+	"systole/crm/problem"
+	"systole/crm/status"
 )
 
 // explainFlags are the options of crm explain.
@@ -59,12 +61,25 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 		}
 		return answer, exit.With(exit.Of(err), fmt.Errorf("%w%s", err, hint))
 	}
+	if c.aboutNow() {
+		all, _ := c.src.Problems(ctx) // the answer stands without them
+		answer.Problems = slices.DeleteFunc(all, func(p problem.Problem) bool {
+			return p.Kind != problem.NoQuorum && !slices.ContainsFunc(answer.Accounts, func(a explain.Account) bool {
+				return slices.Contains(p.Resources, status.BaseName(a.Resource))
+			})
+		})
+	}
 	return answer, nil
+}
+
+// aboutNow says whether a question is about the running cluster as it is.
+func (c *call) aboutNow() bool {
+	return c.src.Live() && !slices.ContainsFunc([]string{"file", "input", "transition"}, c.flags.Changed)
 }
 
 // apart is the pair's sentence if the question is about the present, and this machine waits for proof that its peer is off.
 func (c *call) apart(ctx context.Context, root *cib.Element) string {
-	if !c.src.Live() || slices.ContainsFunc([]string{"file", "input", "transition"}, c.flags.Changed) || len(nodeNames(root)) > 2 {
+	if !c.aboutNow() || len(nodeNames(root)) > 2 {
 		return ""
 	}
 	if st, err := c.daemonStatus(ctx); err == nil && st.Pair != nil && st.Pair.Trouble && st.Pair.State != "alone" {

@@ -33,7 +33,7 @@ var substitutes = []substitute{
 	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: leave it out"},
 	{"cluster", "copy", "use scp or rsync"},
 	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},
-	{"cluster", "health", "use `crm cluster status` and `crm verify`"},
+	{"cluster", "health", "use `crm health` and `crm verify`"},
 	{"cluster", "crash_test", tryFailures + ", and fencing with `crm node fence`"},
 	{"cluster", "add", "run `crm cluster token` here, and `crm cluster join` on the new machine"},
 	{"cluster", "rename", "a cluster keeps the name that `crm cluster init --name` gave it"},

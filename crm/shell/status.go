@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"systole/crm/api"
-	"systole/crm/cib"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
 	"systole/crm/tools/mon"
@@ -35,16 +34,10 @@ func showStatus(ctx context.Context, c *call) error {
 	if err := c.tool(ctx, "crm_mon", mon.Run, args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
 		return err
 	}
-	if seen, err := c.src.ReadLocal(ctx); err == nil && withoutQuorum(seen.Root()) {
-		c.io.Println("\nQuorum is lost: what other nodes run is shown as it was last known; crm cluster status says who does not answer.")
-	}
-	if st, err := c.daemonStatus(ctx); err == nil {
-		for _, fault := range st.Faults {
-			if st.Pair == nil || fault != st.Pair.Sentence || len(st.Nodes) > 2 { // else the summary has it
-				c.warn("%s", fault)
-			}
-		}
-	}
+	st, _ := c.daemonStatus(ctx) // the status itself has been shown
+	c.tellProblems(ctx, slices.DeleteFunc(st.Faults, func(fault string) bool {
+		return st.Pair != nil && fault == st.Pair.Sentence && len(st.Nodes) <= 2 // the summary has it
+	}))
 	return nil
 }
 
@@ -62,9 +55,6 @@ func (sh *Shell) daemonStatus(ctx context.Context) (api.Status, error) {
 func forPrograms(arg string) bool {
 	return slices.Contains([]string{"xml", "simple", "-X", "-s", "--as-xml", "--simple-status"}, arg) || strings.HasPrefix(arg, "--output-")
 }
-
-// withoutQuorum says whether a daemon has shown the CIB without being part of a majority.
-func withoutQuorum(root *cib.Element) bool { return root.Get("have-quorum") == "0" }
 
 // verifyCluster checks the configuration the cluster has.
 func verifyCluster(ctx context.Context, c *call) error {

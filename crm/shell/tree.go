@@ -16,6 +16,8 @@ func tree() *command {
 				complete: words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
 			{name: "monitor", short: "Watch the cluster on a live screen, and act from there", run: runMonitor,
 				long: "The screen shows nodes and resources, what is waited for, failures, fencing and load balancing. The key ? lists the keys; what changes something asks first and says what will happen."},
+			{name: "health", short: "Say what is wrong, why, and what helps", shows: shows(clusterHealth, tellHealth),
+				long: "The exit status is that of a Nagios plugin: 0 without problems, 1 for a warning, 2 if a service is down or systoled does not answer, 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
 			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Say why a resource is where it is, why not elsewhere, and what would change that", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
 				long:    "Suggested commands are checked: the scheduler was run on what they would make of the cluster. Nothing is changed.",

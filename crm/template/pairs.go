@@ -103,6 +103,8 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "watchdog", Meaning: "the watchdog device; where it is missing, the kernel's softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
 		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that hears neither it nor its peer takes nothing over", Default: "none",
 			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
+		{Name: "notify", Meaning: "the mail address that is told of problems", Default: "none", kind: mailOrNone, asked: never},
+		{Name: "mail-server", Meaning: "the server that takes these mails", Default: "localhost", kind: mailServer, asked: never},
 	})
 }
 

@@ -277,7 +277,7 @@ func (l *life) loseAndRecover(a, b, c *netlab.Node) {
 			return strings.Contains(w, "crm cluster recover --lost b --lost c")
 		})
 	})
-	if out := l.crm(a, "status"); !strings.Contains(out, "Quorum is lost: what other nodes run is shown as it was last known") {
+	if out := l.crm(a, "status"); !strings.Contains(out, "What other nodes run is shown as it was last known") {
 		l.Errorf("crm status without quorum:\n%s", out)
 	}
 	if out := l.crm(a, "cluster", "status"); strings.Count(out, "OFFLINE") != 2 {

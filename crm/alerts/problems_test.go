@@ -1,0 +1,100 @@
+package alerts
+
+import (
+	"context"
+	"errors"
+	"io"
+	"mime/quotedprintable"
+	"net/mail"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/problem"
+)
+
+var (
+	down = problem.Problem{Kind: problem.Down, Subject: "www", Severity: problem.Critical, Handling: problem.NeedsPerson,
+		Summary: "www runs nowhere", Cause: "Its start failed.", Remedy: "Fix it.", Since: time.Unix(1000, 0)}
+	offline = problem.Problem{Kind: problem.NodeOffline, Subject: "b", Severity: problem.Warning, Handling: problem.NeedsPerson, Summary: "Node b is offline"}
+)
+
+func over(p problem.Problem) problem.Problem {
+	p.Until = p.Since.Add(time.Minute)
+	return p
+}
+
+func TestSubjectIsTheWorst(t *testing.T) {
+	started, failed := Event{Kind: Resource, Task: "start", Resource: "cache", Node: "a", Desc: "ok"}, Event{Kind: Resource, Task: "start", Resource: "db", Node: "a", Desc: "error", RC: 1}
+	of := func(p problem.Problem, open ...problem.Problem) Event { return announced("a", p, open, time.Now()) }
+	for _, c := range []struct {
+		events        []Event
+		subject, body string
+	}{
+		{[]Event{started, of(offline), of(down), failed}, "www runs nowhere (and 3 more)", "\n  Its start failed.\r\n  This needs an administrator.\r\n  Fix it.\r\n"},
+		{[]Event{started, of(over(down)), failed}, "start of db on a: error (and 2 more)", "Resolved after 1 min 0 s: www runs nowhere"},
+		{[]Event{of(down), of(over(down), offline)}, "Resolved after 1 min 0 s: www runs nowhere (and 1 more)", "Also open: Node b is offline."},
+		{[]Event{started}, "start of cache on a: ok", "start of cache on a: ok"},
+	} {
+		somebody := &mail.Address{Address: "a@example.org"}
+		m, err := mail.ReadMessage(strings.NewReader(string(letter(Call{Event: c.events[0], Later: c.events[1:], Cluster: "shop"}, somebody, somebody))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(quotedprintable.NewReader(m.Body))
+		if got := m.Header.Get("Subject"); got != "[shop] "+c.subject || !strings.Contains(string(body), c.body) {
+			t.Errorf("subject %q, want %q; body without %q:\n%s", got, c.subject, c.body, body)
+		}
+	}
+}
+
+const (
+	onlyProblems = `<select><select_attributes><attribute id="x" name="#problems"/></select_attributes></select>`
+	people       = `<alerts><alert id="m" path="mail">` + onlyProblems + `<recipient id="m1" value="a@b.c"/></alert></alerts>`
+)
+
+// Problems that open together are one mail, which any node sends at once, and those who chose problems get nothing else.
+func TestOnlyProblems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, dc := &listener{}, flag(true)
+		teller := l.begin(t, dc, &strings.Builder{})
+		teller.See(state0(t, people, state("b", `crmd="online"`, "")))
+		teller.See(state0(t, people, state("b", `crmd="offline"`, "")))
+		synctest.Wait()
+		dc.Store(false)
+		teller.Announce([]problem.Problem{down, offline}, nil)
+		time.Sleep(time.Second)
+		teller.Announce([]problem.Problem{over(down)}, nil)
+		synctest.Wait()
+		if want := []string{"m1 " + down.String() + ", " + offline.String(), "m1 " + over(down).String()}; !slices.Equal(l.all(), want) {
+			t.Errorf("heard %q, want %q", l.all(), want)
+		}
+	})
+}
+
+// An alert that fails is a problem until it works, and a problem is sent to the server that the configuration names by then.
+func TestUndelivered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &listener{}
+		teller := l.begin(t, flag(true), &strings.Builder{})
+		teller.Deliver = func(ctx context.Context, c Call) error {
+			if c.Recipient == "a@b.c" {
+				return errors.New("connection refused")
+			}
+			return l.deliver(ctx, c)
+		}
+		teller.See(state0(t, people, state("a", `crmd="online"`, "")))
+		teller.Announce([]problem.Problem{down}, nil)
+		time.Sleep(5 * time.Hour)
+		if got := teller.Undelivered(); len(got) != 1 || got[0].ID() != "alert:m1@a" || !strings.Contains(got[0].String(), "connection refused") {
+			t.Errorf("while the server is down: %v", got)
+		}
+		teller.See(state0(t, strings.Replace(people, "a@b.c", "a@d.e", 1), state("a", `crmd="online"`, "")))
+		time.Sleep(again + time.Second)
+		if got := teller.Undelivered(); got != nil || len(l.all()) != 1 {
+			t.Errorf("after the correction: %v, and heard %q", got, l.all())
+		}
+	})
+}

@@ -1,0 +1,29 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/health"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// Problems returns what is wrong, the worst first. For a file, and for a daemon of an earlier release, these are the problems
+// that the CIB alone shows.
+func (s *Source) Problems(ctx context.Context) ([]problem.Problem, error) {
+	if s.client != nil {
+		all, err := s.client.Problems(ctx)
+		if e, refused := errors.AsType[*api.Error](err); !refused || e.Code != api.CodeSoftware {
+			return all, Coded(err)
+		}
+	}
+	c, err := s.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	return health.Find(health.Facts{Status: status.Unpack(c.Root(), now), Now: now}), nil
+}

@@ -1,0 +1,75 @@
+package events
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/problem"
+)
+
+// This file keeps the announcements of problems among the events, also while the log takes nothing.
+
+// Announcement is the event that a problem has opened, has become graver or is over.
+func Announcement(p problem.Problem, now time.Time) command.Told {
+	return command.Told{Kind: string(api.EventProblem), Time: now, Warning: !p.Over(), Text: p.String(), Nodes: p.Nodes, Resources: p.Resources, Problem: &p}
+}
+
+// ofTold is something that a node has told, as an event.
+func ofTold(t command.Told) api.HistoryEvent {
+	return api.HistoryEvent{ID: t.ID, Kind: api.EventKind(t.Kind), Time: t.Time.UTC(), Warning: t.Warning, Text: t.Text, User: t.User,
+		Nodes: t.Nodes, Resources: t.Resources, Problem: t.Problem}
+}
+
+// Note records events here that the log cannot take now. It returns them with ids, which put them behind the newest
+// event. When they are handed in later, this node recognizes them by these.
+func (r *Recorder) Note(told []command.Told) []command.Told {
+	r.CatchUp()
+	index, _, _ := strings.Cut(r.Newest(), ".")
+	var noted []api.HistoryEvent
+	told = slices.Clone(told)
+	for i := range told {
+		told[i].ID = offLog(cmp.Or(index, "1"), told[i].Time.UnixMicro(), i)
+		noted = append(noted, ofTold(told[i]))
+		r.log.Log(context.Background(), levelOf(noted[i]), noted[i].Text, "event", noted[i].ID)
+	}
+	r.Learn(noted)
+	return told
+}
+
+// offLog is the id of an event that no entry of the log has made. It comes after all events of the entry with the index.
+func offLog(index any, micros int64, n int) string {
+	return fmt.Sprintf("%v.%d%03d", index, micros, n%1000)
+}
+
+// Unresolved returns the last announcement of each problem that is not over, with its id.
+func (j *Journal) Unresolved() (open []command.Told) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	seen := map[string]bool{}
+	for i := len(j.events) - 1; i >= 0; i-- {
+		e := &j.events[i]
+		if e.Problem == nil || seen[e.Problem.ID()] {
+			continue
+		}
+		if seen[e.Problem.ID()] = true; !e.Problem.Over() {
+			t := Announcement(*e.Problem, e.Time)
+			t.ID = e.ID
+			open = append(open, t)
+		}
+	}
+	return open
+}
+
+// OpenProblems returns the problems of [Journal.Unresolved].
+func (j *Journal) OpenProblems() (open []problem.Problem) {
+	for _, t := range j.Unresolved() {
+		open = append(open, *t.Problem)
+	}
+	return open
+}

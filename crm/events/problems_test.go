@@ -1,0 +1,36 @@
+package events
+
+import (
+	"log/slog"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/problem"
+)
+
+// What a node notes without quorum survives its restart, and is one event on all nodes after it was handed in.
+func TestNotedAndHandedIn(t *testing.T) {
+	at, log, file := time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC), slog.New(slog.DiscardHandler), File(filepath.Join(t.TempDir(), "events"))
+	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: "b", Summary: "Node b has no quorum", Since: at}
+	NewRecorder(file, log).Note([]command.Told{Announcement(p, at)})
+
+	here, there := NewRecorder(file, log), NewRecorder(nil, log)
+	open := here.Unresolved()
+	if len(open) != 1 || open[0].Problem.ID() != "no-quorum@b" {
+		t.Fatalf("open after the restart: %+v", open)
+	}
+	p.Until = at.Add(62 * time.Second)
+	for _, r := range []*Recorder{here, there} {
+		c := cib.Empty()
+		r.See(Applied{Index: 7, Before: c, After: c, Entry: command.Entry{Kind: command.KindTold, Told: append(open, Announcement(p, p.Until))}})
+		r.CatchUp()
+		all, _ := r.List(api.EventQuery{}, nil)
+		if len(all) != 2 || !all[0].Warning || all[1].Text != "Resolved after 1 min 2 s: Node b has no quorum" || r.OpenProblems() != nil {
+			t.Errorf("events %+v, open %v", all, r.OpenProblems())
+		}
+	}
+}

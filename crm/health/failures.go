@@ -1,0 +1,127 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file finds what agents have reported: failures that block a resource, failures that are still on record, and degraded resources.
+
+const fixAndClean = "Fix the cause, then run %s."
+
+func (c *cluster) blocked() {
+	for _, v := range c.services {
+		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Blocked && (r.Failed || len(r.Active) > 1) })
+		if i < 0 {
+			continue
+		}
+		p := problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
+			Resources: []string{v.name}, Command: "crm resource cleanup " + v.name, Cause: c.describeAll(c.failuresOf(v.name))}
+		for _, n := range v.instances[i].Active {
+			p.Nodes = append(p.Nodes, c.s.NameOf(n))
+		}
+		p.Summary = v.name + " is blocked on " + some(p.Nodes)
+		p.Cause = sentences(cmp.Or(p.Cause, "It was found active on more than one node"), "It may still be active there, so the cluster does not start it elsewhere")
+		p.Remedy = "Stop it there by hand or fix the cause, then run %s."
+		c.add(p)
+	}
+}
+
+// failures are those that no graver problem has for its cause.
+func (c *cluster) failures() {
+	for _, v := range c.services {
+		failed := c.failuresOf(v.name)
+		if failed == nil || c.critical(v.name) || slices.ContainsFunc(c.found, func(p problem.Problem) bool { return p.Subject == v.name && p.Kind == problem.Down }) {
+			continue
+		}
+		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean}
+		now := "It is not running now"
+		if nodes := c.places(v); nodes != nil {
+			now = "It runs on " + some(nodes) + " now"
+		}
+		if v.instances[0].FailureTimeout > 0 {
+			p.Handling = problem.Retrying
+		}
+		p.Summary, p.Cause = v.name+" has failed on "+some(p.Nodes), sentences(c.describeAll(failed), now)
+		c.add(p)
+	}
+}
+
+// failuresOf returns the failed operations of a service that are on record and count.
+func (c *cluster) failuresOf(name string) (all []status.Failure) {
+	for _, f := range c.s.Failures {
+		if r := &c.s.Resources[f.Res]; r.BaseID == name && !r.FailureIgnored && !isDegraded(command.ReadOperation(f.Op)) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+func (c *cluster) nodesOf(failed []status.Failure) (nodes []string) {
+	for _, f := range failed {
+		nodes = append(nodes, c.s.NameOf(f.Node))
+	}
+	slices.SortFunc(nodes, status.CompareNames)
+	return slices.Compact(nodes)
+}
+
+// describeAll describes failures; those that differ only in the node, together.
+func (c *cluster) describeAll(failed []status.Failure) string {
+	var texts []string
+	for _, f := range failed {
+		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return c.describe(g, "") != c.describe(f, "") })
+		if text := c.describe(f, some(c.nodesOf(alike))); !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return sentences(texts...)
+}
+
+// describe says how an operation has failed on some nodes, with the agent's own words.
+func (c *cluster) describe(f status.Failure, nodes string) string {
+	op, name := command.ReadOperation(f.Op), c.s.Resources[f.Res].BaseID
+	text := fmt.Sprintf("The %s of %s failed on %s", op.Action(), name, nodes)
+	switch {
+	case op.Status() == resources.StatusTimeout:
+		text = fmt.Sprintf("The %s of %s timed out on %s", op.Action(), name, nodes)
+	case op.Action() == resources.ActionMonitor && op.Code() == resources.NotRunning:
+		text = fmt.Sprintf("The monitor found %s stopped on %s", name, nodes)
+	case op.Reason() == "":
+		text += fmt.Sprintf(" with exit status %d", op.Code())
+	}
+	return strings.TrimSuffix(text+": "+op.Reason(), ": ")
+}
+
+func isDegraded(op command.Operation) bool { return op.Code() != op.Code().Plain() }
+
+// degraded are the resources whose monitor says so. That is how the agents of replicas and mirrors report that a failover would not work.
+func (c *cluster) degraded() {
+	for _, v := range c.services {
+		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name}}
+		var reasons []string
+		for _, r := range v.instances {
+			if !c.serving(r) {
+				continue
+			}
+			node := &c.s.Nodes[r.Active[0]]
+			for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
+				if op.Interval() > 0 && isDegraded(op) && !slices.Contains(p.Nodes, node.Name) {
+					p.Nodes, reasons = append(p.Nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gives no reason"))
+				}
+			}
+		}
+		if p.Nodes != nil {
+			p.Summary, p.Cause = v.name+" is degraded on "+some(p.Nodes), sentences(append(reasons, "A failover may not work now")...)
+			p.Command, p.Remedy = "crm history events --resource "+v.name, "Fix what its agent reports; %s shows what led to it."
+			c.add(p)
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package health
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/problem"
+)
+
+// This file finds what somebody has done for the moment, and may forget to take back.
+
+func (c *cluster) holds() {
+	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "%s ends that."}
+	switch {
+	case c.s.Options.Maintenance:
+		held.Summary, held.Cause = "The cluster is in maintenance", "It does not monitor or recover anything"
+		held.Command = "crm configure property maintenance-mode=false"
+		c.add(held)
+	case c.s.Options.StopAll:
+		held.Summary, held.Cause = "All resources are stopped", "The property stop-all-resources is set"
+		held.Command = "crm configure property stop-all-resources=false"
+		c.add(held)
+	}
+	var moved []string
+	for _, k := range c.s.Config.Constraints {
+		l, is := k.(*model.Location)
+		if !is || l.Node == "" || !l.ByHand() || slices.Contains(moved, l.Resource) { // one with a lifetime has a rule instead of a node
+			continue
+		}
+		moved = append(moved, l.Resource)
+		p := problem.Problem{Kind: problem.Moved, Subject: l.Resource, Severity: problem.Warning, Handling: problem.Deliberate, Nodes: []string{l.Node},
+			Summary: "The move of " + l.Resource + " was not taken back", Cause: "The constraint " + l.ID + " moves it back whenever its node returns",
+			Command: "crm resource clear " + l.Resource, Remedy: "%s lets the cluster choose its node again."}
+		if l.Score == "-INFINITY" {
+			p.Summary, p.Cause = "The ban of "+l.Resource+" was not taken back", "The constraint "+l.ID+" keeps it from failing over to that node"
+		}
+		if r, ok := c.s.Resource(l.Resource); ok {
+			for _, leaf := range c.leaves(r) {
+				if !slices.Contains(p.Resources, leaf.BaseID) {
+					p.Resources = append(p.Resources, leaf.BaseID)
+				}
+			}
+		}
+		c.add(p)
+	}
+}

@@ -1,0 +1,156 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/pair"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file finds the problems of nodes: no quorum, a pair that is apart, a node that is not fenced, a node that is offline.
+
+func (c *cluster) noQuorum() {
+	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: c.Node, Severity: problem.Critical, Handling: problem.NeedsPerson,
+		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
+		Remedy: "Bring back a majority of the nodes, or repair the network between them; %s shows what to do if they are gone for good."}
+	if c.Starting {
+		p.Handling = problem.Recovering
+	}
+	if c.Node == "" {
+		c.add(p)
+		return
+	}
+	why := "Quorum is lost: there is no majority with a DC"
+	if c.Silent != nil {
+		why = "Quorum is lost: there is no majority, because " + subject(c.Silent, "does", "do") + " not answer"
+	}
+	var runs []string
+	for _, v := range c.services {
+		if slices.Contains(c.places(v), c.Node) {
+			runs = append(runs, v.name)
+		} else if slices.ContainsFunc(v.instances, c.wanted) {
+			p.Resources = append(p.Resources, v.name)
+		}
+	}
+	here := c.Node + " has stopped everything, and starts nothing"
+	if runs != nil {
+		here = c.Node + " still runs " + some(runs) + ", and starts nothing"
+	}
+	p.Summary, p.Nodes = "Node "+c.Node+" has no quorum", append([]string{c.Node}, c.Silent...)
+	p.Cause = sentences(why, here, "What other nodes run is shown as it was last known")
+	c.add(p)
+}
+
+func (c *cluster) pairWaits() {
+	r := c.Pair
+	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: fmt.Sprintf("Node %s of the pair has lost %s, and waits for proof that it is off", r.Node, r.Peer),
+		Cause:   r.Sentence(), Nodes: []string{r.Node, r.Peer}, Command: "stonith_admin --confirm " + r.Peer}
+	for _, v := range c.services {
+		if slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice && !c.servesOn(v, r.Node) {
+			p.Resources = append(p.Resources, v.name)
+		}
+	}
+	if p.Resources != nil {
+		p.Severity, p.Cause = problem.Critical, sentences(p.Cause, subject(p.Resources, "is", "are")+" not served by "+r.Node)
+	}
+	switch {
+	case r.Failure != "":
+		p.Handling = problem.Retrying
+	case c.Starting, r.ByItself():
+		p.Handling = problem.Recovering
+	}
+	c.add(p)
+}
+
+// servesOn says whether a node alone provides a service: of a promotable clone it must have the promoted instance.
+func (c *cluster) servesOn(v *service, node string) bool {
+	return slices.ContainsFunc(v.instances, func(r *status.Resource) bool {
+		return c.serving(r) && c.s.NameOf(r.Active[0]) == node && (r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(r.Index)].Promotable)
+	})
+}
+
+func (c *cluster) nodes() {
+	for _, id := range c.s.NodesByName {
+		switch n := &c.s.Nodes[id]; {
+		case n.Kind != status.Member:
+		case n.Unclean && c.s.Options.Fencing, (n.Unclean || n.Unproven) && len(n.Active) > 0:
+			c.unfenced(n)
+		case !n.Online:
+			c.offline(n)
+		}
+	}
+}
+
+func (c *cluster) unfenced(n *status.Node) {
+	p := problem.Problem{Kind: problem.Unfenced, Subject: n.Name, Severity: problem.Critical, Handling: problem.Recovering,
+		Summary: "Node " + n.Name + " is being fenced", Nodes: []string{n.Name}, Command: "stonith_admin --confirm " + n.Name,
+		Remedy: "Bring " + n.Name + " back, or make sure that it is off and run %s."}
+	why, tried := "The node is lost", ""
+	if n.Online {
+		why = "The node must be fenced, because " + cmp.Or(c.failedStop(n), n.UncleanReason)
+	}
+	switch f := c.Fencings[n.Name]; {
+	case f.Failures > 0:
+		p.Handling, p.Summary = problem.Retrying, "Node "+n.Name+" cannot be fenced"
+		p.Remedy = "Repair the fence device, or make sure that " + n.Name + " is off and run %s."
+		tried = "Fencing has failed: " + f.Reason
+		if f.GivenUp {
+			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was given up after %d attempts: %s", f.Failures, f.Reason)
+		}
+	case c.s.CanFence(n.Index):
+		p.Remedy, p.Command = "", ""
+	case !n.ProofBy.IsZero():
+		p.Summary, tried = "Node "+n.Name+" is lost", "It may be stopping its resources until "+n.ProofBy.UTC().Format("15:04:05 UTC")
+		p.Remedy = "To shorten the wait, make sure that " + n.Name + " is off and run %s."
+	default:
+		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
+	}
+	for _, r := range n.Active {
+		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) {
+			p.Resources = append(p.Resources, name)
+		}
+	}
+	waits := ""
+	if p.Resources != nil {
+		waits = subject(p.Resources, "waits", "wait") + " for that, and cannot start elsewhere"
+	}
+	p.Cause = sentences(why, tried, waits)
+	c.add(p)
+}
+
+// failedStop describes a stop that has failed on a node; "" if there is none.
+func (c *cluster) failedStop(n *status.Node) string {
+	for _, f := range c.s.Failures {
+		if f.Node == n.Index && f.Op.Get("operation") == "stop" {
+			return "the" + strings.TrimPrefix(c.describe(f, n.Name), "The")
+		}
+	}
+	return ""
+}
+
+func (c *cluster) offline(n *status.Node) {
+	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
+		Remedy: "Start it again; %s shows what happened to it."}
+	why, left := "It was lost", "The cluster can survive one failure less"
+	switch r := command.ReadRecord(n.State); {
+	case !r.Seen || n.Pending:
+		p.Handling, why = problem.Recovering, "It has not joined the cluster yet"
+	case c.Now.Sub(r.Fenced.At) < time.Hour:
+		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
+	case r.Dismissed():
+		why = "It has left the cluster"
+	}
+	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
+		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, the site is down"
+	}
+	p.Cause = sentences(why, left)
+	c.add(p)
+}

@@ -1,0 +1,167 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/explain"
+	"systole/crm/problem"
+	"systole/crm/scheduler"
+	"systole/crm/status"
+)
+
+// This file finds what should run and runs nowhere, or has no promoted instance. Only then is the scheduler asked, which knows
+// whether the cluster can help itself, and what keeps it from that.
+
+// mostExplained is for how many services the first cause is looked up. The others are listed with the first problem.
+const mostExplained = 100
+
+// outage is one scheduling run, and the problems that were found with it.
+type outage struct {
+	*cluster
+	explain.Outages
+	plan *scheduler.Result
+	goes []status.NodeID
+}
+
+func (c *cluster) outages() {
+	missing := slices.DeleteFunc(c.missing(), func(v *service) bool { return c.critical(v.name) })
+	headless := c.headless()
+	if len(missing) == 0 && len(headless) == 0 {
+		return
+	}
+	plan := scheduler.ScheduleStatus(c.s, scheduler.Options{PlanOnly: true})
+	o, first := outage{c, explain.NewOutages(plan), plan, plan.Goes()}, len(c.found)
+	for _, clone := range headless {
+		o.noPrimary(clone)
+	}
+	slices.SortStableFunc(missing, func(a, b *service) int { return len(c.failuresOf(b.name)) - len(c.failuresOf(a.name)) })
+	for i, v := range missing {
+		if i >= mostExplained && len(c.found) > first {
+			c.join(first, v.name)
+		} else if !c.critical(v.name) {
+			o.down(v)
+		}
+	}
+	for i := range c.found {
+		if p := &c.found[i]; p.Kind != problem.Unfenced && len(p.Resources) > 1 {
+			p.Cause = sentences(p.Cause, subject(p.Resources[1:], "is", "are")+" down too")
+		}
+	}
+}
+
+// join lists a service among the resources of a problem that was found already.
+func (c *cluster) join(at int, name string) {
+	if p := &c.found[at]; !slices.Contains(p.Resources, name) {
+		p.Resources = append(p.Resources, name)
+	}
+}
+
+// down finds the problem because of which a service does not run. It is a new one unless another service has the same cause.
+func (o outage) down(v *service) {
+	r := o.foremost(v)
+	starts := slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.goes[r.Index] != status.NoNode })
+	if !starts {
+		r = &o.s.Resources[o.First(r.Index)]
+	}
+	failed := o.failuresOf(r.BaseID)
+	if at := slices.IndexFunc(o.found, func(p problem.Problem) bool {
+		waits := p.Kind == problem.Unfenced && failed == nil && o.plan.Placement.Node[r.Index] != status.NoNode
+		return waits || p.Subject == r.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
+	}); at >= 0 {
+		o.join(at, v.name)
+		return
+	}
+	if len(r.Children) > 0 { // a group or clone that is stopped as a whole
+		r = o.leaves(r)[0]
+	}
+	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
+		Summary: r.BaseID + " runs nowhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Command: "crm explain " + r.BaseID, Remedy: "%s shows which change would start it."}
+	switch {
+	case starts:
+		p.Handling, p.Cause, p.Remedy, p.Command = problem.Recovering, sentences(o.describeAll(failed), "It is being started"), "", ""
+	case o.LacksTicket(r.Index):
+		return
+	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
+		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and others depend on it"
+		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
+	case failed != nil:
+		p.Cause, p.Command, p.Remedy = o.describeAll(failed), "crm resource cleanup "+r.BaseID, fixAndClean
+		if r.FailureTimeout > 0 {
+			p.Handling = problem.Retrying
+		}
+	default:
+		p.Cause = sentence(strings.Join(o.Causes(r.Index), "; "))
+	}
+	if r.FenceDevice {
+		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
+	}
+	at := slices.IndexFunc(o.found, func(q problem.Problem) bool { // no node for any of them, or all are being started
+		return failed == nil && q.Kind == p.Kind && q.Cause == p.Cause && q.Severity == p.Severity && p.Handling != problem.Deliberate
+	})
+	if at < 0 {
+		at = len(o.found)
+		o.add(p)
+	}
+	o.join(at, r.BaseID)
+	o.join(at, v.name)
+}
+
+// switchedOff names the outermost resource around r that says that it is to be stopped.
+func (c *cluster) switchedOff(r *status.Resource) string {
+	for r.Parent != status.NoRes && disabled(&c.s.Resources[r.Parent]) {
+		r = &c.s.Resources[r.Parent]
+	}
+	return r.BaseID
+}
+
+// leaves returns the primitives in a resource; the resource itself if it has no members.
+func (c *cluster) leaves(r *status.Resource) (all []*status.Resource) {
+	if len(r.Children) == 0 {
+		return []*status.Resource{r}
+	}
+	for _, child := range r.Children {
+		all = append(all, c.leaves(&c.s.Resources[child])...)
+	}
+	return all
+}
+
+// headless returns the promotable clones that run and should have a promoted instance, but have none.
+func (c *cluster) headless() (clones []*status.Resource) {
+	for _, id := range c.s.Listing {
+		clone := &c.s.Resources[id]
+		if clone.Clone == nil || clone.Clone.PromotedMax == 0 {
+			continue
+		}
+		parts := c.leaves(clone)
+		if slices.ContainsFunc(parts, func(r *status.Resource) bool { return c.serving(r) && c.wanted(r) && !c.s.IsDisabled(r.Index) }) &&
+			!slices.ContainsFunc(parts, func(r *status.Resource) bool {
+				return r.Role == status.RolePromoted && !r.Failed || c.critical(r.BaseID)
+			}) {
+			clones = append(clones, clone)
+		}
+	}
+	return clones
+}
+
+// scoreWithin is how long an agent may take after a start or a failover to say that its instance can be promoted.
+const scoreWithin = 30 * time.Second
+
+func (o outage) noPrimary(clone *status.Resource) {
+	parts := o.leaves(clone)
+	name := parts[0].BaseID
+	p := problem.Problem{Kind: problem.NoPrimary, Subject: clone.ID, Severity: problem.Critical, Handling: problem.NeedsPerson,
+		Summary: clone.ID + " has no promoted instance", Resources: []string{name},
+		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
+		Command: "crm explain " + clone.ID, Remedy: "%s shows what keeps each instance from being promoted."}
+	if slices.ContainsFunc(parts, func(r *status.Resource) bool {
+		fresh := r.IsActive() && o.Now.Sub(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed()) < scoreWithin
+		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted
+	}) {
+		p.Handling = problem.Recovering
+	}
+	o.add(p)
+}

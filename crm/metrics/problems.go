@@ -1,0 +1,27 @@
+package metrics
+
+import "systole/crm/problem"
+
+// The list of problems, as "crm health" shows it. The words are in a series of their own, so that an alert of Prometheus
+// stays the same alert when they change.
+var (
+	problemOpen  = gauge("systole_problem", "1 for each open problem that the answering node knows of. The severity is warning or critical; the handling is deliberate, recovering, retrying or needs-person.", "id", "kind", "severity", "handling")
+	problemInfo  = gauge("systole_problem_info", "The words of each open problem; always 1.", "id", "summary", "details")
+	problemSince = gauge("systole_problem_since_timestamp_seconds", "When a problem began, in seconds since 1970.", "id")
+	problemCount = gauge("systole_problems", "How many problems are open.", "severity")
+)
+
+func problems(out *series, open []problem.Problem) {
+	count := map[problem.Severity]float64{}
+	for _, p := range open {
+		count[p.Severity]++
+		out.add(problemOpen, 1, p.ID(), string(p.Kind), string(p.Severity), string(p.Handling))
+		out.add(problemInfo, 1, p.ID(), p.Summary, p.Explanation())
+		if !p.Since.IsZero() {
+			out.add(problemSince, float64(p.Since.Unix()), p.ID())
+		}
+	}
+	for _, s := range []problem.Severity{problem.Warning, problem.Critical} {
+		out.add(problemCount, count[s], string(s))
+	}
+}

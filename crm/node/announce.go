@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/controller"
+	"systole/crm/pair"
+	"systole/crm/problem"
+	"systole/crm/wake"
+)
+
+// This file announces problems as alerts and events. crm/problem/DESIGN.md says which node announces which.
+
+const (
+	// announceEvery is the pause between two looks. A look at a cluster in which nothing has changed costs next to nothing.
+	announceEvery = 500 * time.Millisecond
+	// judgeEvery is when the DC judges a CIB again that has not changed: rules and failure-timeout depend on the time.
+	judgeEvery = 30 * time.Second
+	// restFactor limits the judging of a large cluster to a small share of the time.
+	restFactor = 20
+)
+
+// watch is what a node answers for, beside the problems that only it sees.
+type watch uint8
+
+const (
+	following watch = iota // nothing else
+	leading                // all that is in the CIB
+	cutOff                 // that it has no quorum, or has lost the other machine of its pair
+)
+
+func (l *lookout) watch() watch {
+	r, paired := l.view.partner.Report()
+	switch {
+	case paired && pair.Waits(r.Shown()), !l.view.sight.hasQuorum():
+		return cutOff
+	case l.view.store.DC().Active:
+		return leading
+	}
+	return following
+}
+
+// verdict is the outcome of judging the cluster once.
+type verdict struct {
+	found []problem.Problem
+	of    *cib.CIB
+	plan  *controller.Snapshot
+	at    time.Time
+	took  time.Duration
+}
+
+// run announces problems until ctx is done.
+func (l *lookout) run(ctx context.Context) {
+	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.view.name })
+	var last verdict
+	for w := following; wake.Sleep(ctx, announceEvery); {
+		if now := l.watch(); now != w {
+			l.change(w, now)
+			w, last = now, verdict{}
+		}
+		l.noteQuorum(ctx)
+		last = l.look(w, last)
+		found := append(l.own(), last.found...)
+		l.mu.Lock()
+		news := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
+		l.mu.Unlock()
+		if news != nil {
+			l.teller.Announce(news, l.shown(found))
+		}
+		l.history.announce(ctx, news, w != cutOff)
+	}
+}
+
+func inCIB(p problem.Problem) bool { return p.SeenBy == "" }
+
+// change hands the problems in the CIB from one DC to the next.
+func (l *lookout) change(from, to watch) {
+	switch leading {
+	case to:
+		l.takeOver(inCIB)
+	case from:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.book.Forget(inCIB)
+	}
+}
+
+// takeOver goes on with problems that the history shows as open, so that they are not announced again.
+func (l *lookout) takeOver(mine func(problem.Problem) bool) {
+	open := l.history.takeOver(mine)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.book.Adopt(open)
+}
+
+func (l *lookout) noteQuorum(ctx context.Context) {
+	var silent []string
+	quorate := l.view.sight.hasQuorum()
+	if !quorate {
+		silent = l.whoIsSilent(ctx)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.silent, l.quorate = silent, l.quorate || quorate
+}
+
+// look judges the cluster, unless the last verdict still holds.
+func (l *lookout) look(w watch, last verdict) verdict {
+	s := l.view.store.Snapshot()
+	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
+	if w == following || age < restFactor*last.took || w == leading && v.of == last.of && v.plan == last.plan && age < judgeEvery {
+		return last
+	}
+	v.found = l.judge(l.view.sight.of(s))
+	v.took = time.Since(v.at)
+	return v
+}

@@ -1,0 +1,122 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/crm/alerts"
+	"systole/crm/api"
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/health"
+	"systole/crm/problem"
+	"systole/crm/status"
+	"systole/crm/store"
+)
+
+// This file answers what is wrong now. crm/health judges; here are the facts for it, and the problems that only this node sees.
+
+// startsWithin is how long a new daemon may look for a majority before that needs a person: the other nodes may be booting.
+const startsWithin = 30 * time.Second
+
+// lookout owns the book of the problems that this node announces (announce.go). Nothing waits for it, and it needs neither a DC nor the log.
+type lookout struct {
+	view    *overview
+	history *history
+	teller  *alerts.Teller // nil without alerts
+	peers   caller
+
+	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
+	book    problem.Book
+	silent  []string // the voters that did not answer when they were last asked; nil with quorum
+	quorate bool     // at some time in this run of the daemon
+}
+
+// Problems implements api.Backend.
+func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
+	return l.shown(append(l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx))), l.own()...)), nil
+}
+
+// shown completes what this node has found with what was announced.
+func (l *lookout) shown(found []problem.Problem) []problem.Problem {
+	l.mu.Lock()
+	mine := l.book.Open()
+	l.mu.Unlock()
+	v := l.view
+	return problem.Merge(found, append(l.history.events.OpenProblems(), mine...), func(node string) bool {
+		return node != v.name && v.sight.hasQuorum() && command.RecordOf(v.cib(), node).Online
+	})
+}
+
+// judge finds the problems in a CIB. That runs the scheduler, whose panic must not end the daemon.
+func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
+	defer func() {
+		if mistake := recover(); mistake != nil {
+			found = l.fault("scheduler", "The state of the cluster cannot be judged", fmt.Sprintf("This is a bug in Systole, please report it: %v.", mistake))
+		}
+	}()
+	v := l.view
+	f := health.Facts{Node: v.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings}
+	l.mu.Lock()
+	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(v.started) < startsWithin
+	l.mu.Unlock()
+	if r, paired := v.partner.Report(); paired {
+		f.Pair = &r
+	}
+	f.Status = status.Unpack(c.Root(), f.Now)
+	found = health.Find(f)
+	if w := v.unmanaged.warnings(); w != nil {
+		found = append(found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Critical, Handling: problem.NeedsPerson,
+			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
+	}
+	return found
+}
+
+// own are the problems that only this node sees.
+func (l *lookout) own() []problem.Problem {
+	v := l.view
+	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
+		l.fault("disk", "The disk of node "+v.name+" is full or hangs", v.store.DiskWarnings()...),
+		l.fault("discarded", "Node "+v.name+" has given up changes of the configuration", v.discarded()...))
+	for _, name := range v.cfg.Fabric.Peers() {
+		n := api.NodeStatus{Name: name}
+		if v.heart.describe(&n); n.Trouble != "" {
+			all = append(all, l.fault(name, "Node "+name+" answers, but does not work", n.Trouble)...)
+		}
+	}
+	return all
+}
+
+// fault makes one problem of sentences that have their remedy in them; none without sentences.
+func (l *lookout) fault(subject, summary string, sentences ...string) []problem.Problem {
+	if len(sentences) == 0 {
+		return nil
+	}
+	return []problem.Problem{{Kind: problem.Machine, Subject: subject, SeenBy: l.view.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+		Summary: summary, Cause: strings.Join(sentences, " "), Nodes: []string{l.view.name}}}
+}
+
+// whoIsSilent asks all voters whether they are there. Without a DC nobody records that, and gossip is many seconds late.
+func (l *lookout) whoIsSilent(ctx context.Context) (silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, announceEvery)
+	defer cancel()
+	voters := slices.DeleteFunc(slices.Clone(l.view.store.Servers()), func(s store.Server) bool { return !s.Voter || s.Node == l.view.name })
+	failures := make([]error, len(voters))
+	var wait sync.WaitGroup
+	for i, s := range voters {
+		wait.Go(func() { failures[i] = l.peers.call(ctx, s.Node, "/rpc/index", struct{}{}, nil) })
+	}
+	wait.Wait()
+	for i, err := range failures {
+		if _, answered := errors.AsType[*refusal](err); err != nil && !answered {
+			silent = append(silent, voters[i].Node)
+		}
+	}
+	slices.SortFunc(silent, status.CompareNames)
+	return silent
+}

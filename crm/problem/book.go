@@ -1,0 +1,137 @@
+package problem
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// steady is how long a problem must last, or stay away, before that is announced. A failover passes through states that
+// look hopeless for a moment.
+const steady = time.Second
+
+// patience is how long a problem lasts before it is announced. A slow start or a planned move wakes nobody.
+var patience = map[Handling]time.Duration{Deliberate: time.Hour, Recovering: 30 * time.Second, Retrying: steady, NeedsPerson: steady}
+
+// Book follows the problems that one node answers for, so that each is announced once when it opens, again only if it gets
+// graver, and once when it is over. The zero value is an empty book.
+type Book struct{ pages map[string]*page }
+
+// page is what is known of one problem.
+type page struct {
+	found Problem // as it was last found, with the time when it began
+	// changed is since when it has had its present gravity, gone since when it has not been found.
+	changed, gone time.Time
+	announced     *Problem // the gravest announcement; nil before the first
+}
+
+// Adopt takes over problems that were announced by an earlier DC or an earlier run of the daemon.
+func (b *Book) Adopt(open []Problem) {
+	for _, p := range open {
+		b.put(&page{found: p, changed: p.Since, announced: &p})
+	}
+}
+
+// Forget drops problems without an announcement, because another node answers for them now.
+func (b *Book) Forget(which func(Problem) bool) {
+	maps.DeleteFunc(b.pages, func(_ string, pg *page) bool { return which(pg.found) })
+}
+
+func (b *Book) put(pg *page) {
+	if b.pages == nil {
+		b.pages = map[string]*page{}
+	}
+	b.pages[pg.found.ID()] = pg
+}
+
+// Step takes all problems that are found now, and returns what is to be announced, the worst first.
+func (b *Book) Step(found []Problem, now time.Time) (news []Problem) {
+	present := map[string]bool{}
+	for _, p := range found {
+		present[p.ID()] = true
+		if pg := b.note(p, now); pg.due(now) {
+			pg.announced = new(pg.found)
+			news = append(news, pg.found)
+		}
+	}
+	for id, pg := range b.pages {
+		switch {
+		case present[id]:
+		case pg.announced == nil:
+			delete(b.pages, id)
+		case pg.gone.IsZero() || slices.ContainsFunc(found, pg.found.partOf):
+			pg.gone = now
+		case now.Sub(pg.gone) >= steady:
+			over := *pg.announced
+			over.Until = pg.gone
+			news = append(news, over)
+			delete(b.pages, id)
+		}
+	}
+	slices.SortFunc(news, Compare)
+	return news
+}
+
+// note writes down that a problem was found.
+func (b *Book) note(p Problem, now time.Time) *page {
+	pg := b.pages[p.ID()]
+	switch {
+	case pg == nil:
+		pg = &page{changed: now}
+		if p.Since.IsZero() {
+			p.Since = now
+		}
+	case p.gravity() != pg.found.gravity():
+		pg.changed = now
+		fallthrough
+	default:
+		p.Since = pg.found.Since
+	}
+	pg.found, pg.gone = p, time.Time{}
+	b.put(pg)
+	return pg
+}
+
+// due says whether the problem is to be announced now.
+func (pg *page) due(now time.Time) bool {
+	p := pg.found
+	if pg.announced != nil && !p.Graver(*pg.announced) {
+		return false
+	}
+	restless := pg.announced == nil && p.Handling != Deliberate && now.Sub(p.Since) >= 2*patience[Recovering]
+	return restless || now.Sub(pg.changed) >= patience[p.Handling]
+}
+
+// partOf says whether p has only merged into another problem. It is not over then: a resource that failed is no better for running nowhere.
+func (p Problem) partOf(q Problem) bool {
+	return q.Severity == Critical && (slices.Contains(q.Resources, p.Subject) || q.Subject == p.Subject)
+}
+
+// Open returns the problems of the last step, also those that are not announced yet.
+func (b *Book) Open() (all []Problem) {
+	for _, pg := range b.pages {
+		if pg.gone.IsZero() {
+			all = append(all, pg.found)
+		}
+	}
+	slices.SortFunc(all, Compare)
+	return all
+}
+
+// Merge is the list that a node shows. It has found some problems itself. From the announcements that are still open it takes
+// when these began, what the DC knows better, and the problems that only other nodes can see, if those nodes are there.
+func Merge(found, announced []Problem, there func(node string) bool) []Problem {
+	all := append([]Problem{}, found...)
+	for _, a := range announced {
+		switch i := slices.IndexFunc(found, func(p Problem) bool { return p.ID() == a.ID() }); {
+		case i >= 0 && a.Kind == Unfenced && a.Graver(found[i]): // only the DC knows of failed attempts
+			all[i] = a
+		case i >= 0:
+			all[i].Since = a.Since
+		case a.SeenBy != "" && there(a.SeenBy):
+			all = append(all, a)
+		}
+	}
+	slices.SortFunc(all, Compare)
+	return all
+}

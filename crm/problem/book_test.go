@@ -1,0 +1,101 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+var (
+	start    = time.Date(2026, 3, 1, 3, 0, 0, 0, time.UTC)
+	down     = Problem{Kind: Down, Subject: "www", Severity: Critical, Handling: NeedsPerson, Summary: "www runs nowhere", Resources: []string{"www"}}
+	starting = with(down, Recovering)
+	failed   = Problem{Kind: Failed, Subject: "www", Severity: Warning, Handling: NeedsPerson, Summary: "www has failed"}
+	moved    = Problem{Kind: Moved, Subject: "www", Severity: Warning, Handling: Deliberate, Summary: "www was moved"}
+	unfenced = Problem{Kind: Unfenced, Subject: "a", Severity: Critical, Handling: Retrying, Summary: "a cannot be fenced"}
+)
+
+func with(p Problem, h Handling) Problem {
+	p.Handling = h
+	return p
+}
+
+// phase is what is found for some time.
+type phase struct {
+	lasts time.Duration
+	found []Problem
+}
+
+func during(d time.Duration, found ...Problem) phase { return phase{d, found} }
+
+// announcements looks twice a second, and returns what the book announces with its time.
+func announcements(b *Book, phases ...phase) (all []string) {
+	now := start
+	for _, ph := range append(phases, during(time.Minute)) {
+		for end := now.Add(ph.lasts); now.Before(end); now = now.Add(time.Second / 2) {
+			for _, p := range b.Step(ph.found, now) {
+				all = append(all, fmt.Sprintf("%v %s: %s", now.Sub(start), p.Handling, p.Headline()))
+			}
+		}
+	}
+	return all
+}
+
+func TestAnnouncements(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		phases []phase
+		want   []string
+	}{
+		"once when it opens, once with its length": {[]phase{during(62*s, down)},
+			[]string{"1s needs-person: www runs nowhere", "1m3s needs-person: Resolved after 1 min 2 s: www runs nowhere"}},
+		"a failover is no problem": {[]phase{during(s/2, down), during(20*s, starting), during(s/2, down)}, nil},
+		"a recovery that takes long is one": {[]phase{during(40*s, starting)},
+			[]string{"30s recovering: www runs nowhere", "41s recovering: Resolved after 40 s: www runs nowhere"}},
+		"so is one that never comes to rest": {slices.Repeat([]phase{during(20*s, starting), during(s/2, down)}, 3),
+			[]string{"1m0s recovering: www runs nowhere", "1m2.5s recovering: Resolved after 1 min 2 s: www runs nowhere"}},
+		"a cleanup that does not help is no news": {[]phase{during(5*s, down), during(s / 2), during(5*s, starting), during(5*s, down)},
+			[]string{"1s needs-person: www runs nowhere", "16.5s needs-person: Resolved after 16 s: www runs nowhere"}},
+		"giving up is news, the next round is not": {slices.Repeat([]phase{during(10*s, unfenced), during(10*s, with(unfenced, NeedsPerson))}, 2),
+			[]string{"1s retrying: a cannot be fenced", "11s needs-person: a cannot be fenced", "41s needs-person: Resolved after 40 s: a cannot be fenced"}},
+		"what has become worse is not resolved": {[]phase{during(5*s, failed), during(5*s, down)},
+			[]string{"1s needs-person: www has failed", "6s needs-person: www runs nowhere",
+				"10.5s needs-person: Resolved after 10 s: www has failed", "11s needs-person: Resolved after 5 s: www runs nowhere"}},
+		"a move is forgotten after an hour": {[]phase{during(59*time.Minute, moved), during(s), during(61*time.Minute, moved)},
+			[]string{"1h59m1s deliberate: www was moved", "2h0m2s deliberate: Resolved after 1 h 1 min: www was moved"}},
+	} {
+		if diff := cmp.Diff(c.want, announcements(&Book{}, c.phases...)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+// A new DC closes what the last one has opened, and the last one does not.
+func TestHandOver(t *testing.T) {
+	var last, next Book
+	last.Step([]Problem{down}, start.Add(-time.Minute))
+	next.Adopt(last.Step([]Problem{down}, start.Add(-time.Second)))
+	last.Forget(func(Problem) bool { return true })
+	if got := announcements(&last); got != nil {
+		t.Errorf("the last DC announces %q", got)
+	}
+	want := []string{"11s needs-person: Resolved after 1 min 10 s: www runs nowhere"}
+	if got := announcements(&next, during(10*time.Second, down)); !slices.Equal(got, want) {
+		t.Errorf("the next DC announces %q, want %q", got, want)
+	}
+}
+
+func TestMerge(t *testing.T) {
+	since := func(p Problem) Problem { p.Since = start; return p }
+	link := func(node string) Problem {
+		return Problem{Kind: Link, SeenBy: node, Severity: Warning, Handling: NeedsPerson}
+	}
+	got := Merge([]Problem{starting, with(unfenced, Recovering)}, []Problem{since(down), since(unfenced), since(failed), link("b"), link("gone")},
+		func(node string) bool { return node == "b" })
+	if diff := cmp.Diff([]Problem{since(unfenced), since(starting), link("b")}, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

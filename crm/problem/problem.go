@@ -1,0 +1,182 @@
+// Package problem has the one form in which every output says that something is wrong: the status, the monitor, the console,
+// events, alerts, metrics and "crm health". crm/health finds problems; a [Book] decides when one is announced as open and as closed.
+//
+// It is pure, and draws no conclusions about a cluster itself. DESIGN.md says who finds and announces what.
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Kind is what sort of thing is wrong.
+type Kind string
+
+// The kinds. Programs read these names.
+const (
+	NoQuorum    Kind = "no-quorum"   // this node is not part of a majority
+	PairWaits   Kind = "pair-waits"  // this machine of a pair has lost the other, and has no proof that it is off
+	Unfenced    Kind = "unfenced"    // nobody knows what a node runs, so that cannot start elsewhere
+	Blocked     Kind = "blocked"     // after a failure the cluster does not touch a resource
+	Down        Kind = "down"        // a resource should run, and runs nowhere
+	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
+	Degraded    Kind = "degraded"    // a resource runs, and its agent says that it is not well: a replica or a mirror is behind
+	NodeOffline Kind = "offline"     // a node is known to run nothing
+	Machine     Kind = "machine"     // a node answers, and its disk or its network does not work
+	Link        Kind = "link"        // one of the links to another node is broken
+	Undelivered Kind = "alert"       // an alert cannot be delivered
+	Failed      Kind = "failed"      // a failure of a resource is still on record
+	Moved       Kind = "moved"       // a move or ban was not taken back
+	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
+)
+
+// kinds is the order among problems of the same severity: causes come before their effects.
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, Blocked, Down, NoPrimary, NodeOffline, Degraded, Machine, Link, Undelivered, Failed, Moved, Maintenance}
+
+// Severity is how bad a problem is.
+type Severity string
+
+// The severities.
+const (
+	Warning  Severity = "warning"  // the services run, but the next failure may not be survived
+	Critical Severity = "critical" // a service is down, or may be
+)
+
+// Handling says who will end a problem.
+type Handling string
+
+// The handlings.
+const (
+	Deliberate  Handling = "deliberate"   // somebody asked for this state, and it lasts until somebody takes that back
+	Recovering  Handling = "recovering"   // the cluster is working on it, and is expected to succeed
+	Retrying    Handling = "retrying"     // the cluster has failed at it, and keeps trying
+	NeedsPerson Handling = "needs-person" // the cluster can do nothing more
+)
+
+var handlings = []Handling{Deliberate, Recovering, Retrying, NeedsPerson}
+
+// Sentence is the handling for people.
+func (h Handling) Sentence() string {
+	return map[Handling]string{
+		Deliberate:  "This was done on purpose.",
+		Recovering:  "The cluster is working on it.",
+		Retrying:    "The cluster keeps trying.",
+		NeedsPerson: "This needs an administrator.",
+	}[h]
+}
+
+// Problem is one thing that is wrong. Its JSON form is stable. Its texts are single lines, and may have what agents and people wrote.
+type Problem struct {
+	Kind Kind `json:"kind"`
+	// Subject is the node, resource, link or alert that the problem is about; empty for the whole cluster.
+	Subject string `json:"subject,omitempty"`
+	// SeenBy is set if only that node can see the problem. All nodes find the others in the CIB.
+	SeenBy   string   `json:"seen_by,omitempty"`
+	Severity Severity `json:"severity"`
+	Handling Handling `json:"handling"`
+	// Summary is the headline, without a full stop: "www runs nowhere".
+	Summary string `json:"summary"`
+	// Cause is the first cause in whole sentences, with the agent's own words.
+	Cause string `json:"cause,omitempty"`
+	// Remedy says what a person can do, in whole sentences. Command is the command in it.
+	Remedy  string `json:"remedy,omitempty"`
+	Command string `json:"command,omitempty"`
+	// Nodes and Resources (ids of primitives) are all that are affected.
+	Nodes     []string `json:"nodes,omitempty"`
+	Resources []string `json:"resources,omitempty"`
+	// Since is when it began; zero if that is not known. Until is set only in the announcement that it is over.
+	Since time.Time `json:"since,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+}
+
+// ID is the same for as long as the problem lasts: "down:www", "no-quorum@n2".
+func (p Problem) ID() string {
+	id := string(p.Kind)
+	if p.Subject != "" {
+		id += ":" + p.Subject
+	}
+	if p.SeenBy != "" {
+		id += "@" + p.SeenBy
+	}
+	return id
+}
+
+// Over says whether this is the announcement that the problem has ended.
+func (p Problem) Over() bool { return !p.Until.IsZero() }
+
+// Headline is the summary, or for a problem that is over, that it is and how long it has lasted.
+func (p Problem) Headline() string {
+	if p.Over() {
+		return fmt.Sprintf("Resolved after %s: %s", Length(p.Until.Sub(p.Since)), p.Summary)
+	}
+	return p.Summary
+}
+
+// String is the whole problem on one line.
+func (p Problem) String() string {
+	if p.Over() {
+		return p.Headline()
+	}
+	return p.Summary + ". " + p.Explanation()
+}
+
+// Explanation is the details on one line.
+func (p Problem) Explanation() string { return strings.Join(p.Details(), " ") }
+
+// Details are the sentences below the headline: the cause, who handles it, and the remedy.
+func (p Problem) Details() []string {
+	return slices.DeleteFunc([]string{p.Cause, p.Handling.Sentence(), p.Remedy}, func(s string) bool { return s == "" })
+}
+
+// Graver says whether p is more severe than q or, at the same severity, further beyond the cluster's own means.
+func (p Problem) Graver(q Problem) bool { return p.gravity() > q.gravity() }
+
+func (p Problem) gravity() int {
+	n := slices.Index(handlings, p.Handling)
+	if p.Severity == Critical {
+		n += len(handlings)
+	}
+	return n
+}
+
+// Compare puts the worst problem first, and those that are over last.
+func Compare(a, b Problem) int {
+	rank := func(p Problem) int {
+		n := slices.Index(kinds, p.Kind)
+		if p.Severity != Critical {
+			n += 2 * len(kinds)
+		}
+		if p.Handling == Recovering || p.Handling == Deliberate {
+			n += len(kinds)
+		}
+		if p.Over() {
+			n += 4 * len(kinds)
+		}
+		return n
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a.ID(), b.ID()))
+}
+
+// Attempts are the failed attempts in a row to fence one node, which only the DC knows of.
+type Attempts struct {
+	Failures int
+	Reason   string // of the last failure
+	GivenUp  bool
+}
+
+// Length is a duration as people say it: "45 s", "7 min 34 s", "3 h 5 min", "2 days".
+func Length(d time.Duration) string {
+	switch s := int(max(d, 0).Round(time.Second).Seconds()); {
+	case s < 60:
+		return fmt.Sprintf("%d s", s)
+	case s < 3600:
+		return fmt.Sprintf("%d min %d s", s/60, s%60)
+	case s < 48*3600:
+		return fmt.Sprintf("%d h %d min", s/3600, s%3600/60)
+	default:
+		return fmt.Sprintf("%d days", s/(24*3600))
+	}
+}

@@ -1,0 +1,87 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/exit"
+	"systole/crm/problem"
+)
+
+// This file shows the list of problems: as "crm health", below the status, and above an explanation.
+
+// healthAnswer is what crm health says.
+type healthAnswer struct {
+	// State is OK, WARNING, CRITICAL or UNKNOWN, for the exit statuses 0 to 3.
+	State string `json:"state"`
+	// Summary is that of the worst problem, or why the state is not known.
+	Summary  string            `json:"summary"`
+	Problems []problem.Problem `json:"problems"`
+}
+
+// healthStates are the states of a Nagios plugin, by their exit statuses.
+var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
+
+// healthWithin is how long the daemon may take to answer. Nagios ends a plugin after 10 s by default.
+const healthWithin = 8 * time.Second
+
+func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, healthWithin)
+	defer cancel()
+	all, err := c.src.Problems(ctx)
+	a := healthAnswer{Problems: all}
+	switch {
+	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
+		a.State, a.Summary = "CRITICAL", err.Error()
+	case err != nil:
+		a.State, a.Summary = "UNKNOWN", err.Error()
+	case len(all) == 0:
+		return healthAnswer{State: "OK", Summary: "There are no problems"}, nil
+	default:
+		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
+	}
+	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), errJudged)
+}
+
+func tellHealth(c *call, a healthAnswer) error {
+	more := ""
+	if len(a.Problems) > 1 {
+		more = fmt.Sprintf(" (and %d more)", len(a.Problems)-1)
+	}
+	text := a.State + ": " + a.Summary + more + "\n"
+	for _, p := range a.Problems {
+		text += "\n" + c.describeProblem(p)
+	}
+	c.io.Printf("%s", strings.ReplaceAll(text, "|", "¦")) // for Nagios, performance data begins at a bar
+	return nil
+}
+
+// describeProblem is a problem as a paragraph.
+func (c *call) describeProblem(p problem.Problem) string {
+	text := fmt.Sprintf("%s [%s]", p.Summary, p.Severity)
+	if !p.Since.IsZero() {
+		text += fmt.Sprintf(", since %s (%s)", p.Since.Local().Format(time.DateTime+" MST"), problem.Length(c.now().Sub(p.Since)))
+	}
+	return text + "\n  " + strings.Join(p.Details(), "\n  ") + "\n"
+}
+
+// tellProblems ends a status with the problems, and with those of the daemon's warnings that they do not repeat. Only critical
+// problems go to standard output, where scripts look for the names of resources.
+func (c *call) tellProblems(ctx context.Context, warnings []string) {
+	all, _ := c.src.Problems(ctx) // the status itself has been shown
+	for _, p := range all {
+		if p.Severity == problem.Critical {
+			c.io.Printf("\n%s", c.describeProblem(p))
+		} else {
+			c.warn("%s", p)
+		}
+	}
+	for _, w := range warnings {
+		if !slices.ContainsFunc(all, func(p problem.Problem) bool { return strings.Contains(p.Cause, w) }) {
+			c.warn("%s", w)
+		}
+	}
+}

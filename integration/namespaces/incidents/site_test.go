@@ -1,0 +1,213 @@
+package incidents
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"systole/crm/alerts/alerttest"
+	"systole/crm/api"
+	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/stage"
+)
+
+// This file builds the site, and reads all outputs.
+
+const (
+	// patience is how long an incident may take on a busy machine.
+	patience = 3 * time.Minute
+	// calm is a long detect-within, so that healthy nodes do not count as lost on a busy machine.
+	calm = 3 * time.Second
+	// alikeWithin is how long after crm health has first named a problem all other outputs must name it.
+	alikeWithin = 5 * time.Second
+)
+
+// site is a cluster whose alerts go to the test. Its address and nginx run on a.
+type site struct {
+	*testing.T
+	*stage.Cluster
+	ctx             context.Context
+	dir, mailServer string
+	mails, hooks    inbox
+}
+
+// inbox is all that a receiver has taken.
+type inbox struct {
+	mu   sync.Mutex
+	text string
+}
+
+func (b *inbox) add(text string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.text += text
+}
+
+func (b *inbox) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text
+}
+
+func begin(t *testing.T, nodes int, more string) *site {
+	t.Helper()
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	s := &site{T: t, ctx: ctx}
+	var err error
+	s.dir, err = os.MkdirTemp("/tmp", "i") // the path must be short, because it has sockets
+	s.must(err)
+	t.Cleanup(func() { os.RemoveAll(s.dir) })
+	s.Cluster, err = stage.Start(ctx, stage.Options{Dir: s.dir, Bin: stage.Bin(), Nodes: nodes, DetectWithin: calm, Web: stage.FindWeb(ctx), Console: true, Crowded: true})
+	if s.Cluster != nil {
+		t.Cleanup(s.Lab.Close)
+	}
+	s.must(err)
+	s.must(s.AwaitOnline(ctx))
+	s.must(s.Configure(ctx, s.GroupText()+"location first web 50: a\n"))
+	s.eventually("crm health", func() string { return s.crm("a", "health") }, "OK: There are no problems")
+	s.must(s.Configure(ctx, fmt.Sprintf("alert people mail attributes server=%s select problems to root@example.org\nalert chat webhook select problems to %s\n%s\n",
+		s.takeMails(), s.takeHooks(), more)))
+	return s
+}
+
+func (s *site) takeMails() (server string) {
+	var mails <-chan alerttest.Mail
+	s.mailServer, mails = alerttest.Mails(s.T, netlab.ClientPrefix.Addr().String()+":0")
+	go func() {
+		for {
+			select {
+			case m := <-mails:
+				s.mails.add(strings.ReplaceAll(m.Said, "=\n", "")) // quoted-printable breaks long lines
+			case <-s.ctx.Done():
+				return
+			}
+		}
+	}()
+	return s.mailServer
+}
+
+func (s *site) takeHooks() (url string) {
+	l, err := net.Listen("tcp", netlab.ClientPrefix.Addr().String()+":0")
+	s.must(err)
+	server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var said struct{ Text string }
+		if json.NewDecoder(r.Body).Decode(&said) == nil {
+			s.hooks.add(said.Text + "\n")
+		}
+	})}
+	go server.Serve(l)
+	s.Cleanup(func() { server.Close() })
+	return "http://" + l.Addr().String() + "/"
+}
+
+func (s *site) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+// crm returns all that a command has printed, whatever its exit status.
+func (s *site) crm(node string, args ...string) string {
+	out, err := s.Node(node).Run(s.ctx, stage.Env(stage.Bin(), s.Node(node).Dir), append([]string{"sh", "-c", `crm "$@" 2>&1; echo "exit status $?"`, "-"}, args...)...)
+	return fmt.Sprint(out, err)
+}
+
+func (s *site) metrics(node string) string {
+	client := api.NewClient(s.Socket(s.Node(node)))
+	defer client.Close()
+	body, err := client.Open(s.ctx, http.MethodGet, api.PathMetrics, nil)
+	if err != nil {
+		return err.Error()
+	}
+	defer body.Close()
+	text, _ := io.ReadAll(body)
+	return strings.Join(slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.HasPrefix(line, "systole_problem") }), "\n")
+}
+
+// told is what people must be told of a problem.
+type told struct {
+	summary, cause, remedy string
+	status                 int    // of crm health
+	resource               string // that is affected, if any
+}
+
+// views are the outputs that show what is wrong now.
+func (s *site) views(node string, p told) map[string]func() string {
+	all := map[string]func() string{
+		"crm health":  func() string { return s.crm(node, "health") },
+		"crm status":  func() string { return s.crm(node, "status") },
+		"the metrics": func() string { return s.metrics(node) },
+	}
+	if p.resource != "" {
+		all["crm explain"] = func() string { return s.crm(node, "explain", p.resource) }
+	}
+	return all
+}
+
+// records are the outputs that keep what was announced.
+func (s *site) records(node string) map[string]func() string {
+	return map[string]func() string{"the history": func() string { return s.crm(node, "history", "events") }, "the mails": s.mails.String, "the webhook": s.hooks.String}
+}
+
+// expect waits until crm health names a problem. All outputs must then do so within seconds.
+func (s *site) expect(node string, p told) {
+	s.Helper()
+	s.eventually("crm health", func() string { return s.crm(node, "health") }, p.summary, p.cause, p.remedy, fmt.Sprint("exit status ", p.status))
+	began := time.Now()
+	s.crm(node, "status")
+	most := alikeWithin + 10*time.Since(began) // and the time that this machine needs to ask
+	all := s.views(node, p)
+	maps.Copy(all, s.records(node))
+	for name, read := range all {
+		s.eventually(name, read, p.summary, p.cause, p.remedy)
+	}
+	if took := time.Since(began); took > most {
+		s.Errorf("%q was in all outputs only after %v", p.summary, took)
+	} else {
+		s.Logf("%q was in all outputs after %v", p.summary, took.Round(100*time.Millisecond))
+	}
+}
+
+// resolved waits until all records say that a problem is over. No view may have it then.
+func (s *site) resolved(node string, p told) {
+	s.Helper()
+	for name, read := range s.records(node) {
+		s.eventually(name, read, " s: "+p.summary)
+	}
+	for name, read := range s.views(node, p) {
+		if text := read(); strings.Contains(text, p.summary) {
+			s.Errorf("%s still has the problem:\n%s", name, text)
+		}
+	}
+}
+
+func (s *site) eventually(name string, read func() string, wants ...string) {
+	s.Helper()
+	for last := ""; ; {
+		text := read()
+		if !slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(text, want) }) {
+			return
+		}
+		if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
+			s.Fatalf("%s lacks one of %q:\n%s", name, wants, last)
+		}
+		last = text
+		time.Sleep(200 * time.Millisecond)
+	}
+}
