@@ -34,7 +34,7 @@ func TestQuorumIsLost(t *testing.T) {
 }
 
 func TestFencingIsGivenUp(t *testing.T) {
-	s := begin(t, 3, `primitive power stonith:fence_dummy params pcmk_host_list="a b c" status_file=/proc/none/power
+	s := begin(t, 3, `primitive power stonith:fence_dummy params pcmk_host_list="a b c" type=fail
 property stonith-enabled=true stonith-max-attempts=2 stonith-action=off`)
 	s.Node("a").PowerCut()
 	p := told{summary: "Node a cannot be fenced", cause: "given up after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
@@ -78,7 +78,7 @@ func TestStopFails(t *testing.T) {
 	s.must(os.Remove(state))
 	s.must(os.MkdirAll(filepath.Join(state, "busy"), 0o755))
 	s.crm("a", "resource", "stop", "backup")
-	p := told{summary: "backup is blocked on a", cause: "directory not empty", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
+	p := told{summary: "backup is blocked on a", cause: "is a directory", remedy: "crm resource cleanup backup", status: 2, resource: "backup"}
 	s.expect("b", p)
 	s.must(os.RemoveAll(state))
 	s.crm("a", "resource", "cleanup", "backup")
