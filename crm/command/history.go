@@ -113,6 +113,11 @@ func (h History) Exists() bool { return h.element != nil }
 // Resource is the id of the resource. The history must exist.
 func (h History) Resource() string { return h.element.ID() }
 
+// Agent is the agent that the operations were done with.
+func (h History) Agent() resources.AgentID {
+	return resources.AgentID{Class: resources.Class(h.element.Get("class")), Provider: h.element.Get("provider"), Type: h.element.Get("type")}
+}
+
 // Operations yields all recorded operations.
 func (h History) Operations() iter.Seq[Operation] {
 	return func(yield func(Operation) bool) {
@@ -214,6 +219,12 @@ func (o Operation) Code() resources.Code {
 
 // Reason is the agent's explanation of a failure.
 func (o Operation) Reason() string { return o.get("exit-reason") }
+
+// SecureParams are the parameters that the node has recorded as private. ok is false if the record says nothing about parameters.
+func (o Operation) SecureParams() (names []string, ok bool) {
+	names = strings.Fields(o.get("op-secure-params"))
+	return names, len(names) > 0 || o.get("op-digest") != ""
+}
 
 // Changed is when the outcome last changed, in whole seconds.
 func (o Operation) Changed() time.Time { return readSecond(cmp.Or(o.get("last-rc-change"), "0")) }

@@ -25,6 +25,18 @@ type ParamRules struct {
 // secretNames are the parameters that count as private if an agent's metadata does not mark any.
 var secretNames = []string{"password", "passwd", "user"}
 
+// Marked returns those of the private parameters in a record that are secret. A list of nothing but [secretNames] is that of an agent
+// without marks, and the name of a user is no secret.
+func Marked(private []string) []string {
+	if slices.ContainsFunc(private, func(name string) bool { return !slices.Contains(secretNames, name) }) {
+		return private
+	}
+	return nil
+}
+
+// Private returns the parameters that the agent marks as private, as [Marked] reads them.
+func (m ParamRules) Private() []string { return Marked(m.private) }
+
 // NewParamRules reads the rules of Pacemaker Explained, "Reloading an agent after a definition change":
 // an agent of OCF 1.1 with reload-agent says which parameters are reloadable; an older one
 // with reload may take up every change of one that is not unique.

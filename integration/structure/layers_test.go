@@ -11,7 +11,7 @@ import (
 // core has the packages that only compute: they use no files, no network and no clock.
 var core = []string{
 	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler", "audit",
-	"options", "acl", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair", "problem", "health",
+	"options", "acl", "redact", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair", "problem", "health",
 }
 
 // shell has the packages of the CRM that use goroutines, sockets and files.

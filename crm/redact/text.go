@@ -1,0 +1,81 @@
+package redact
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/resources"
+)
+
+// This file takes values out of texts: messages of agents, errors, logs.
+
+// Blotted stands where a text had a value that must not be seen.
+const Blotted = "(hidden)"
+
+const (
+	// shortest is the length of the shortest value that is taken out of texts. Shorter ones say nothing, and are part of many words.
+	shortest = 3
+	// shortestPart is the same for a part of a value, which is more often a common word, such as the path /hook.
+	shortestPart = 8
+)
+
+// Blotter takes values out of texts, in each of their spellings and in one pass. Of two that fit, it takes the longer.
+func Blotter(values ...string) *strings.Replacer {
+	var all, pairs []string
+	for _, v := range values {
+		if len(v) >= shortest {
+			all = append(all, spellings(v)...)
+		}
+		if part := credential(v); len(part) >= shortestPart {
+			all = append(all, spellings(part)...)
+		}
+	}
+	slices.SortFunc(all, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
+	for _, v := range all {
+		pairs = append(pairs, v, Blotted)
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+// spellings are a value as it is, and as XML and errors (%q) write it.
+func spellings(v string) []string {
+	xml := cib.New("x", "v", v).String()
+	quoted := strconv.Quote(v)
+	return slices.Compact([]string{v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1]})
+}
+
+// credential is the part of a value that a web server may repeat by itself: the path of a URL, or the token of an Authorization header.
+func credential(v string) string {
+	if _, rest, isURL := strings.Cut(v, "://"); isURL {
+		_, path, _ := strings.Cut(rest, "/")
+		return path
+	}
+	if scheme, token, _ := strings.Cut(v, " "); slices.Contains([]string{"bearer", "basic", "token"}, strings.ToLower(scheme)) {
+		return token
+	}
+	return ""
+}
+
+// Among returns the secret values among an agent's parameters. private are the parameters that the agent marks.
+func Among(params map[string]string, private []string) (values []string) {
+	for name, value := range params {
+		if plain(value) && (Named(name) || slices.Contains(private, name)) {
+			values = append(values, value)
+		}
+	}
+	slices.Sort(values)
+	return values
+}
+
+// Result takes values out of what an agent said. It must be called before the result is logged or recorded: those who read
+// it later do not know any more what was secret.
+func Result(res resources.Result, values []string) resources.Result {
+	if len(values) > 0 {
+		b := Blotter(values...)
+		res.Reason, res.Output = b.Replace(res.Reason), b.Replace(res.Output)
+	}
+	return res
+}
