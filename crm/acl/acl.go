@@ -8,17 +8,20 @@
 //
 // The rules are those of the manuals of pcs and crmsh. A permission holds for the
 // elements it selects with all that is in them; the closest one counts, and of
-// several for one element first deny, then write, then read.
+// several for one element first deny, then write, then read. A change that gives
+// the cluster an order needs the right to that order too, wherever it is written.
 package acl
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/options"
+	"systole/crm/redact"
 )
 
 // User is who asks, as the operating system knows them.
@@ -43,6 +46,7 @@ var rights = map[string]right{"read": read, "write": write, "deny": deny}
 type rules struct {
 	user        string
 	permissions []*cib.Element
+	private     redact.Marks
 }
 
 // Enforced says whether the lists are in force.
@@ -50,11 +54,9 @@ func Enforced(c *cib.CIB, now time.Time) bool {
 	return options.Read(c.Configuration(), now).Truth("enable-acl")
 }
 
-// rulesOf collects a user's permissions: a target or group is named by its name, else by its id.
-func rulesOf(c *cib.CIB, u User) (rules, error) {
-	acls := c.Section("acls")
-	out := rules{user: u.Name}
-	roles := map[string]bool{}
+// Roles returns the ids of a user's roles, sorted. A target or group is named by its name, else by its id.
+func Roles(c *cib.CIB, u User) []string {
+	acls, roles := c.Section("acls"), map[string]bool{}
 	for e := range acls.Each("acl_target") {
 		if name(e) == u.Name {
 			addRoles(roles, e)
@@ -65,8 +67,14 @@ func rulesOf(c *cib.CIB, u User) (rules, error) {
 			addRoles(roles, e)
 		}
 	}
-	for role := range acls.Each("acl_role") {
-		if roles[role.ID()] {
+	return slices.Sorted(maps.Keys(roles))
+}
+
+// rulesOf collects a user's permissions.
+func rulesOf(c *cib.CIB, u User, ask redact.Marks) (rules, error) {
+	out, roles := rules{user: u.Name, private: redact.Recorded(c.Root(), ask)}, Roles(c, u)
+	for role := range c.Section("acls").Each("acl_role") {
+		if slices.Contains(roles, role.ID()) {
 			out.permissions = slices.AppendSeq(out.permissions, role.Each("acl_permission"))
 		}
 	}
@@ -95,7 +103,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 	out := map[*cib.Element]right{}
 	for _, p := range r.permissions {
 		kind, ok := rights[p.Get("kind")]
-		found, err := selected(root, p)
+		found, err := r.selected(root, p)
 		if kind == write && !withXPath(p) {
 			found = slices.DeleteFunc(found, grants)
 		}
@@ -106,12 +114,13 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 			out[e] = max(out[e], kind)
 		}
 	}
+	denyRecords(root, out)
 	return out, nil
 }
 
 // Rights are the elements at which the roles of a user give a right, "read", "write" or "deny", whether or not the lists are in force.
 func Rights(c *cib.CIB, u User) (map[*cib.Element]string, error) {
-	r, err := rulesOf(c, u)
+	r, err := rulesOf(c, u, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +144,10 @@ func grants(e *cib.Element) bool {
 	return slices.Contains([]string{"acl_target", "acl_group", "role"}, e.Name())
 }
 
-func selected(root, p *cib.Element) (found []*cib.Element, err error) {
+func (r rules) selected(root, p *cib.Element) (found []*cib.Element, err error) {
+	if p.Get("xpath") == redact.XPath {
+		return slices.Collect(maps.Keys(redact.Find(root, r.private))), nil
+	}
 	if expr, ok := p.Lookup("xpath"); ok {
 		return cib.Select(root, expr)
 	}

@@ -39,7 +39,7 @@ func site(t testing.TB, permissions string) *cib.CIB {
 
 func look(t testing.TB, c *cib.CIB) *Sight {
 	t.Helper()
-	s, err := Look(c, User{Name: "alice"}, time.Now())
+	s, err := Look(c, User{Name: "alice"}, time.Now(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,19 +90,19 @@ func TestWho(t *testing.T) {
 		{User{Name: "alice"}, true}, {User{Name: "bob"}, false}, {User{Name: "bob", Groups: []string{"users", "ops"}}, true},
 		{User{Name: "carol"}, true}, {User{Name: "7"}, false}, {User{}, false},
 	} {
-		if s, err := Look(c, tt.user, time.Now()); (err == nil && s != nil) != tt.sees || err != nil && exit.Of(err) != exit.InsufficientPriv {
+		if s, err := Look(c, tt.user, time.Now(), nil); (err == nil && s != nil) != tt.sees || err != nil && exit.Of(err) != exit.InsufficientPriv {
 			t.Errorf("%+v: %v", tt.user, err)
 		}
 	}
 	broken := site(t, readAll+`<acl_permission id="bad" kind="deny" xpath="//nvpair[[["/>`)
-	if _, err := Look(broken, User{Name: "alice"}, time.Now()); err == nil || !strings.Contains(err.Error(), "permission bad") {
+	if _, err := Look(broken, User{Name: "alice"}, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "permission bad") {
 		t.Errorf("a permission that hides something unknown: %v", err)
 	}
 	off, err := cib.ParseCIB([]byte(strings.Replace(c.String(), `name="enable-acl" value="true"`, `name="enable-acl" value="false"`, 1)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s, err := Look(off, User{Name: "bob"}, time.Now()); s != nil || err != nil {
+	if s, err := Look(off, User{Name: "bob"}, time.Now(), nil); s != nil || err != nil {
 		t.Errorf("lists that are not in force: %v, %v", s, err)
 	}
 }
@@ -235,7 +235,7 @@ func rightAt(c *cib.CIB, at cib.Path) string {
 func TestPropHiddenStaysHidden(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
-		s, err := Look(c, User{Name: "alice"}, time.Now())
+		s, err := Look(c, User{Name: "alice"}, time.Now(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -269,7 +269,7 @@ func TestPropHiddenStaysHidden(t *testing.T) {
 func TestPropOnlyWhatMayBeWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := draw(t)
-		s, err := Look(c, User{Name: "alice"}, time.Now())
+		s, err := Look(c, User{Name: "alice"}, time.Now(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,9 +2,11 @@ package acl
 
 import (
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/redact"
 )
 
 // Change is the whole CIB after the user has made next of [Sight.Shown]. What is
@@ -12,7 +14,22 @@ import (
 // nothing that the user does not see.
 func (s *Sight) Change(next *cib.Element) (*cib.Element, error) {
 	after := s.merge(s.shown, stampedAs(s.shown, next))
-	return after, s.May(after)
+	if err := s.May(after); err != nil {
+		return after, err
+	}
+	if blots(after.Child("configuration")) > blots(s.whole.Child("configuration")) { // a rollback to what [Sight.Of] has shown
+		return after, exit.Errorf(exit.InsufficientPriv, "the change has %s in place of something that user %s may not see; ask root", redact.Blotted, s.rules.user)
+	}
+	return after, nil
+}
+
+func blots(in *cib.Element) (n int) {
+	for e := range cib.All(in) {
+		for _, a := range e.Attrs() {
+			n += strings.Count(a.Value, redact.Blotted)
+		}
+	}
+	return n
 }
 
 // stamps are the attributes of the document that every change moves. People raise
@@ -98,22 +115,37 @@ func pairs(before, after []*cib.Element) map[int]*cib.Element {
 	return out
 }
 
-// May says whether the user may make another document of the whole one.
+// May says whether the user may make another document of the whole one. Every change that a user asks for must pass here.
 func (s *Sight) May(after *cib.Element) error {
-	after = stampedAs(s.whole, after)
-	marks, err := s.rules.marks(after)
+	next, err := s.written(after)
 	if err != nil {
 		return err
 	}
-	next := &Sight{rules: s.rules, marks: marks}
+	return s.mayCause(next)
+}
+
+// MayWrite says only whether the user may write where the documents differ. It is for a document that is made up to ask that.
+func (s *Sight) MayWrite(after *cib.Element) error {
+	_, err := s.written(after)
+	return err
+}
+
+// written returns the user's rights in the changed document, if the user may write wherever it differs.
+func (s *Sight) written(after *cib.Element) (*Sight, error) {
+	after = stampedAs(s.whole, after)
+	marks, err := s.rules.marks(after)
+	if err != nil {
+		return nil, err
+	}
+	next := &Sight{rules: s.rules, whole: after, marks: marks}
 	if e := s.forbidden(next, s.whole, after, s.here(s.whole, none), next.here(after, none)); e != nil {
 		what := "this"
 		if id := e.ID(); id != "" && s.Blot(id) == id && (says(s.shown, id) || !says(s.whole, id)) {
 			what = "<" + e.Name() + "> " + id
 		}
-		return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s: no role allows it", s.rules.user, what)
+		return nil, exit.Errorf(exit.InsufficientPriv, "user %s may not change %s: no role allows it", s.rules.user, what)
 	}
-	return nil
+	return next, nil
 }
 
 // says tells whether a value stands anywhere in a document.

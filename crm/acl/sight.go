@@ -1,13 +1,13 @@
 package acl
 
 import (
-	"cmp"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/redact"
 )
 
 // Sight is one user's view of one CIB. It is not changed once made.
@@ -21,12 +21,12 @@ type Sight struct {
 }
 
 // Look is what a user sees of a CIB: nil, for everything, unless access lists are in
-// force. The error carries [exit.InsufficientPriv] and may be shown.
-func Look(c *cib.CIB, u User, now time.Time) (*Sight, error) {
+// force. ask may be nil; see [redact.Recorded]. The error carries [exit.InsufficientPriv] and may be shown.
+func Look(c *cib.CIB, u User, now time.Time, ask redact.Marks) (*Sight, error) {
 	if !Enforced(c, now) {
 		return nil, nil
 	}
-	r, err := rulesOf(c, u)
+	r, err := rulesOf(c, u, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +41,15 @@ func (r rules) look(root *cib.Element) (*Sight, error) {
 	s := &Sight{rules: r, whole: root, marks: marks, origin: map[*cib.Element]*cib.Element{}}
 	secret := map[string]bool{}
 	s.shown = s.show(root, none, 0, secret)
+	if slices.ContainsFunc(r.permissions, func(p *cib.Element) bool { return p.Get("xpath") == redact.XPath }) {
+		found := redact.Find(root, r.private)
+		for e := range found {
+			delete(secret, e.Get("name")) // only the value is secret, and words such as "token" are in many texts
+		}
+		for e := range found {
+			secret[e.Get("value")] = true // it may be such a word
+		}
+	}
 	for e := range cib.All(s.shown) {
 		for _, a := range e.Attrs() {
 			if !spoken(a.Name) {
@@ -49,37 +58,12 @@ func (r rules) look(root *cib.Element) (*Sight, error) {
 		}
 		delete(secret, e.Text())
 	}
-	s.hidden = Blotter(secret)
+	s.hidden = redact.Blotter(slices.Collect(maps.Keys(secret))...)
 	if status := s.shown.IndexFunc(func(e *cib.Element) bool { return e.Name() == "status" }); status >= 0 {
 		s.shown = s.replaced(s.shown, s.shown.ReplaceChild(status, s.quieted(s.shown.Children()[status])))
 	}
 	return s, nil
 }
-
-// Blotter takes values out of texts, in each of their spellings, in one pass, however many there are; of two that fit, the longer.
-func Blotter(secret map[string]bool) *strings.Replacer {
-	var values, pairs []string
-	for v := range secret {
-		if len(v) >= shortest {
-			values = append(values, spellings(v)...)
-		}
-	}
-	slices.SortFunc(values, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
-	for _, v := range values {
-		pairs = append(pairs, v, Blotted)
-	}
-	return strings.NewReplacer(pairs...)
-}
-
-// spellings are a value as it is, and as XML and errors (%q) write it.
-func spellings(v string) []string {
-	xml := cib.New("x", "v", v).String()
-	quoted := strconv.Quote(v)
-	return slices.Compact([]string{v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1]})
-}
-
-// shortest value that is taken out of texts: shorter ones say nothing, and are part of many words.
-const shortest = 3
 
 // spoken tells the attributes that repeat what agents said.
 func spoken(attr string) bool { return attr == "exit-reason" }
@@ -177,8 +161,8 @@ func eachChild(e *cib.Element, f func(*cib.Element) *cib.Element) *cib.Element {
 // Shown is the CIB as the user sees it.
 func (s *Sight) Shown() *cib.Element { return s.shown }
 
-// Blotted stands where a text had something that the user may not see.
-const Blotted = "(hidden)"
+// Whole is the CIB with what the user does not see. It must not be shown.
+func (s *Sight) Whole() *cib.Element { return s.whole }
 
 // Blot takes out of a text what the user may not see.
 func (s *Sight) Blot(text string) string { return s.hidden.Replace(text) }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"systole/agents/process"
+	"systole/crm/api"
 	"systole/crm/clitext"
 	"systole/resources"
 )
@@ -76,7 +77,7 @@ const agentUser = "hacluster"
 
 // run runs an alert agent. When its time is over, its process group is ended.
 func run(ctx context.Context, c Call) error {
-	command := process.Command{Path: c.Path, Env: c.Environment()}
+	command := process.Command{Path: c.Path, Env: append(c.Environment(), api.CallerEnv+"=alert "+c.Alert)}
 	if u, err := user.Lookup(agentUser); err == nil && os.Getuid() == 0 {
 		uid, _ := strconv.ParseUint(u.Uid, 10, 32)
 		gid, _ := strconv.ParseUint(u.Gid, 10, 32)

@@ -23,6 +23,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/fencing"
 	"systole/crm/problem"
+	"systole/crm/redact"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -130,7 +131,7 @@ func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) 
 	was, is := pairs(old), pairs(state)
 	for _, p := range is {
 		if i := slices.IndexFunc(was, func(w cib.Attr) bool { return w.Name == p.Name }); i < 0 || was[i].Value != p.Value {
-			of.Attribute, of.Value, of.Desc = p.Name, p.Value, "set"
+			of.Attribute, of.Value, of.Desc = p.Name, redact.Value(p.Name, p.Value), "set"
 			events = append(events, of)
 		}
 	}

@@ -19,9 +19,10 @@ import (
 
 // Client sends requests to one daemon. It is safe for concurrent use and keeps connections open.
 type Client struct {
-	http *http.Client
-	name string // name of the other end, for errors
-	user string // root may ask in the name of this user; empty for the caller's own
+	http   *http.Client
+	name   string // name of the other end, for errors
+	user   string // root may ask in the name of this user; empty for the caller's own
+	caller string // [Peer.Caller]
 }
 
 // NewClient makes a client for the daemon behind a unix socket. An empty path means $SYSTOLE_SOCKET, or else [Socket]. It
@@ -38,7 +39,7 @@ func NewClient(socket string) *Client {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)
 	})
-	c.user = os.Getenv(UserEnv)
+	c.user, c.caller = os.Getenv(UserEnv), os.Getenv(CallerEnv)
 	return c
 }
 
@@ -233,6 +234,9 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 	}
 	if u := cmp.Or(PeerFrom(ctx).User, c.user); u != "" {
 		req.Header.Set(userHeader, u)
+	}
+	if caller := cmp.Or(PeerFrom(ctx).Caller, c.caller); caller != "" {
+		req.Header.Set(callerHeader, url.QueryEscape(caller))
 	}
 	if PeerFrom(ctx).Account {
 		req.Header.Set(accountHeader, "yes")

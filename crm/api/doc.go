@@ -12,7 +12,8 @@ package api
 const (
 	Socket    = "/run/systole/api.sock"
 	SocketEnv = "SYSTOLE_SOCKET"
-	UserEnv   = "CIB_user" // root asks in the name of this user
+	UserEnv   = "CIB_user"       // root asks in the name of this user
+	CallerEnv = "SYSTOLE_CALLER" // the daemon sets it for the programs of alerts: [Peer.Caller]
 )
 
 // Paths of the requests. Anything below PathCluster is answered by crm/cluster.

@@ -37,10 +37,10 @@ func (l limited) sight(ctx context.Context) (*acl.Sight, error) {
 func (l limited) look(ctx context.Context, c *cib.CIB) (*acl.Sight, error) {
 	p := PeerFrom(ctx)
 	if p.Account && !acl.Enforced(c, time.Now()) {
-		s, err := acl.Visit(c, p.User)
+		s, err := acl.Visit(c, p.User, l.access.Private.In(ctx))
 		return s, denied(err)
 	}
-	s, err := acl.Look(c, acl.User{Name: p.User, Groups: groupNames(p)}, time.Now())
+	s, err := acl.Look(c, acl.User{Name: p.User, Groups: groupNames(p)}, time.Now(), l.access.Private.In(ctx))
 	return s, denied(err)
 }
 
@@ -146,6 +146,9 @@ const proposeTries = 20
 
 // Propose applies a user's change to the part of the CIB that they see, and commits the difference.
 func (l limited) Propose(ctx context.Context, p Proposal) (ProposeReply, error) {
+	if p.Origin == "" || p.Origin == "systoled" { // the history would take the change for the cluster's own
+		p.Origin = "API"
+	}
 	if !l.access.limits(PeerFrom(ctx)) {
 		return l.Backend.Propose(ctx, p)
 	}
@@ -187,15 +190,21 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	if e := p.ExpectVersion; e != "" && e != v.String() && !strings.HasPrefix(v.String(), e+".") {
 		return p, exit.Errorf(exit.Old, "the CIB is at version %s, not %s: read it again and repeat the change", v, e)
 	}
-	ops, err := command.ParseOps(p.Ops())
-	if err != nil {
-		return p, err
-	}
-	bump := slices.ContainsFunc(ops, func(op cib.Op) bool { return op.Kind == cib.OpBump })
 	shown, err := cib.FromRoot(s.Shown())
 	if err != nil {
 		return p, err
 	}
+	asked := command.Entry{Kind: command.KindCIB, Change: &command.Change{Ops: p.Ops()}}
+	if live, _, err := command.Live(shown, asked, nil); err == nil { // the operations mean what they mean for root
+		asked = live
+	} else if s.Writes("status") {
+		return p, err
+	}
+	ops, err := command.ParseOps(asked.Change.Ops)
+	if err != nil {
+		return p, err
+	}
+	bump := slices.ContainsFunc(ops, func(op cib.Op) bool { return op.Kind == cib.OpBump })
 	next, err := shown.Apply(ops, nil, cib.Stamp{})
 	if err != nil {
 		return p, err
@@ -209,6 +218,9 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	p.Operations = nil
 	if !patch.Empty() {
 		p.Operations = []CIBOperation{{Op: OpPatch, XML: patch.XML().String()}}
+	}
+	if command.Spares(patch) { // as a patch, the change of the status would be taken for an accident
+		p.Operations = append(p.Operations, CIBOperation{Op: OpReplace, Section: "status", XML: after.Child("status").String()})
 	}
 	if bump {
 		if !s.Writes() {
@@ -290,20 +302,32 @@ func (l limited) Watch(ctx context.Context, after uint64) iter.Seq2[Event, error
 
 func (l limited) UpdateAttr(ctx context.Context, u AttrUpdate) error {
 	_, err := within(ctx, l, func(s *acl.Sight) error {
-		a := Attr{Node: u.Node, Name: u.Name}
-		if a.Node == "" {
-			a.Node = l.access.Node
-		}
-		c := withAttrs(l.access.CIB(), []Attr{a})
 		for _, value := range []string{"a", "b"} { // at least one of them differs from the present value
-			a.Value = value
-			if err := s.May(withAttrs(c, []Attr{a}).Root()); err != nil {
+			change := &command.Attrs{Node: cmp.Or(u.Node, l.access.Node), Changes: []command.AttrChange{{Name: u.Name, Value: value, Set: u.Set}}}
+			after, err := tried(s, func(*cib.CIB) command.Entry { return command.Entry{Kind: command.KindAttrs, Attrs: change} })
+			if err == nil {
+				err = s.May(after)
+			}
+			if err != nil {
 				return err
 			}
 		}
 		return nil
 	}, func() (struct{}, error) { return struct{}{}, l.Backend.UpdateAttr(ctx, u) }, untrimmed)
 	return err
+}
+
+// tried returns what an entry would make of the CIB that the user's rights were read from.
+func tried(s *acl.Sight, entry func(*cib.CIB) command.Entry) (*cib.Element, error) {
+	c, err := cib.FromRoot(s.Whole())
+	if err != nil {
+		return nil, err
+	}
+	after, reply := command.Apply(c, entry(c))
+	if reply.Code != exit.OK {
+		return nil, exit.Errorf(reply.Code, "%s", s.Blot(reply.Msg))
+	}
+	return after.Root(), nil
 }
 
 // withAttrs returns a copy of the CIB that also has these transient attributes.
@@ -332,11 +356,13 @@ func (l limited) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
 
 func (l limited) Resource(ctx context.Context, r ResourceRequest) (ResourceReply, error) {
 	return within(ctx, l, func(s *acl.Sight) error {
-		after, reply := command.Apply(l.access.CIB(), command.Entry{Kind: command.KindResult, Results: resultsFor(l.access.CIB(), r)})
-		if reply.Code != exit.OK {
-			return exit.Errorf(reply.Code, "%s", s.Blot(reply.Msg))
+		after, err := tried(s, func(c *cib.CIB) command.Entry {
+			return command.Entry{Kind: command.KindResult, Results: resultsFor(c, r)}
+		})
+		if err != nil {
+			return err
 		}
-		return s.May(after.Root())
+		return s.MayWrite(after)
 	}, func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, untrimmed)
 }
 

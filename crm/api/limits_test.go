@@ -364,6 +364,9 @@ func TestReaderAndOperator(t *testing.T) {
 		{"clean up", http.MethodPost, PathResource, ResourceRequest{Verb: ResourceCleanup, Resource: "rsc-bbb"}, false, true},
 		{"refresh all", http.MethodPost, PathResource, ResourceRequest{Verb: ResourceRefresh}, false, true},
 		{"an attribute", http.MethodPost, PathAttrs, AttrUpdate{Name: "ping", Value: &value}, false, true},
+		{"fence by an attribute", http.MethodPost, PathAttrs, AttrUpdate{Name: "terminate", Value: &value}, false, false},
+		{"take a shutdown back", http.MethodPost, PathAttrs, AttrUpdate{Node: "node-bbb", Name: "shutdown"}, false, false},
+		{"standby until the reboot", http.MethodPost, PathAttrs, AttrUpdate{Name: "standby", Value: &value}, false, true},
 		{"fence", http.MethodPost, PathFence, FenceRequest{Target: "node-bbb"}, false, false},
 		{"run an agent", http.MethodPost, PathForce, ForceRequest{Resource: "rsc-bbb", Action: "start"}, false, false},
 	} {

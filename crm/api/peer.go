@@ -1,11 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/user"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/crm/cib"
+	"systole/crm/redact"
 )
 
 // This file finds out who sends a request, and whether they may.
@@ -28,6 +31,17 @@ type Peer struct {
 	// Account is set for a person who has signed in to the console as User. The console has checked
 	// the password. Such a person has only the rights that the access lists give to User.
 	Account bool
+	// Caller says what has started the tool, such as "alert pager", if that was not a person. It is only for the history.
+	Caller string
+}
+
+// Called is how the history names who asks.
+func (p Peer) Called() string {
+	name := cmp.Or(p.User, "hacluster")
+	if p.Caller != "" {
+		name += " for " + p.Caller
+	}
+	return name
 }
 
 // userHeader has the name of the user a request is for, when a node passes it on
@@ -36,6 +50,9 @@ const userHeader = "X-Systole-User"
 
 // accountHeader says that the user is an account of the console.
 const accountHeader = "X-Systole-Account"
+
+// callerHeader has [Peer.Caller].
+const callerHeader = "X-Systole-Caller"
 
 type peerKey struct{}
 
@@ -82,6 +99,8 @@ type Access struct {
 	CIB func() *cib.CIB
 	// Node is this node's name.
 	Node string
+	// Private tells which parameters agents mark as private; it may be nil.
+	Private redact.Source
 }
 
 // limits says whether the access lists apply to a peer. They do not apply to root, the daemon's user and hacluster. A node has
@@ -148,6 +167,7 @@ func userName(uid int) string {
 // hacluster may ask in the name of somebody else; then the rights of that user count.
 func requester(r *http.Request) (Peer, error) {
 	p, name := PeerFrom(r.Context()), r.Header.Get(userHeader)
+	p.Caller, _ = url.QueryUnescape(r.Header.Get(callerHeader)) // empty if it cannot be read
 	switch {
 	case p.Node != "":
 		p.User = name
@@ -166,7 +186,7 @@ func requester(r *http.Request) (Peer, error) {
 		}
 		uid, uidErr := strconv.Atoi(u.Uid)
 		gid, gidErr := strconv.Atoi(u.Gid)
-		return Peer{User: u.Username, UID: uid, GID: gid}, errors.Join(uidErr, gidErr)
+		return Peer{User: u.Username, UID: uid, GID: gid, Caller: p.Caller}, errors.Join(uidErr, gidErr)
 	}
 	return p, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/redact"
 )
 
 var aclRights = []string{"read", "write", "deny"}
@@ -20,7 +21,7 @@ type shortcut struct {
 	parts int
 }
 
-// shortcuts are those of crmsh. The printer tries them in this order, so those with more parts come first.
+// shortcuts are those of crmsh, and secrets. The printer tries them in this order, so those with more parts come first.
 var shortcuts = []shortcut{
 	{"meta", "//primitive[@id='%1']/meta_attributes/nvpair[@name='%2']", 2},
 	{"meta", "//primitive[@id='%1']/meta_attributes", 1},
@@ -38,6 +39,7 @@ var shortcuts = []shortcut{
 	{"node", "//nodes/node", 0},
 	{"status", "/cib/status", 0},
 	{"cib", "/cib", 0},
+	{"secrets", redact.XPath, 0},
 }
 
 // role reads `role ID {read|write|deny SPEC…}…`.
@@ -122,7 +124,7 @@ func aclSpec(w word) (attribute, value string, _ error) {
 			return "xpath", x, nil
 		}
 	}
-	return "", "", errorAt(w, "a role cannot select this; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib)")
+	return "", "", errorAt(w, "a role cannot select this; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib, secrets)")
 }
 
 func printRole(p *printer, e *cib.Element) []string {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/redact"
 )
 
 // printer writes one object as text. It generates the same ids as the reader, so it knows which ids must be written.
@@ -34,9 +35,9 @@ func itoa(n int) string { return strconv.Itoa(n) }
 const continuation = " \\\n\t"
 
 // text prints an object of the draft as a statement, without a line end. It uses XML if the statement would not have exactly
-// the same meaning. The values that obscure names are hidden, but do not decide between the two forms.
-func (d *Draft) text(o object, obscure []string) (text string, asXML bool) {
-	e := Obscure(o.elem, obscure)
+// the same meaning. Secret values are masked, but do not decide between the two forms.
+func (d *Draft) text(o object, secrets redact.Secrets) (text string, asXML bool) {
+	e := secrets.Mask(o.elem)
 	if text, ok := d.statement(o); ok {
 		if e != o.elem {
 			text = d.print(o.kind, e)

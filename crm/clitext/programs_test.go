@@ -58,7 +58,7 @@ func TestHiddenValuesKeepTheForm(t *testing.T) {
 		`xml <group id="g" unknown="1"><primitive id="p" class="lsb" type="x"><instance_attributes id="s"><nvpair id="n" name="passwd" value="sesame"/></instance_attributes></primitive></group>`,
 	} {
 		d := load(t, site+"primitive p Dummy params passwd=sesame\n"+text)
-		got, err := d.Show(nil, nil, ShowOptions{Obscure: []string{"passw*"}})
+		got, err := d.Show([]string{"obscure:passw*"}, nil, ShowOptions{})
 		want := strings.NewReplacer(`"sesame"`, `"******"`, `sesame`, `"******"`).Replace(shown(t, d))
 		if err != nil || got != want {
 			t.Errorf("%v:\n%s\nwant\n%s", err, got, want)

@@ -2,11 +2,13 @@ package clitext
 
 import (
 	"cmp"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/redact"
 )
 
 // This file prints a configuration, whole or in parts. "crm configure show" and the editor use it. It also hides
@@ -18,16 +20,12 @@ type ShowOptions struct {
 	XML bool
 	// Root is the <cib> whose attributes the XML gets; nil gives it none.
 	Root *cib.Element
-	// Obscure has patterns, in lower case, for the names of attributes whose values must be hidden. References to a secret
-	// that is kept elsewhere (lrm://) are not hidden.
-	Obscure []string
+	// Secrets are the elements of [Draft.Configuration] whose values are masked.
+	Secrets redact.Secrets
 	// DocumentOrder prints objects in the order of the CIB, members before their container. So loading the text gives the
 	// same order. Otherwise objects are sorted by kind and id, as in crmsh.
 	DocumentOrder bool
 }
-
-// Hidden is printed in place of a hidden value.
-const Hidden = "******"
 
 // Show prints the selected objects (see [Draft.Select]); all if the selection is empty. Each statement ends with a line
 // end.
@@ -35,7 +33,7 @@ func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, 
 	var terms []string
 	for _, t := range selection {
 		if glob, ok := strings.CutPrefix(t, "obscure:"); ok {
-			opt.Obscure = append(slices.Clip(opt.Obscure), strings.ToLower(glob))
+			opt.Secrets = withNamed(opt.Secrets, d.Configuration(), strings.ToLower(glob))
 			continue
 		}
 		if t == "xml" && len(terms) == 0 {
@@ -58,7 +56,7 @@ func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, 
 	var inside []*cib.Element // containers printed as XML, which already have their members
 	texts := make([]string, len(chosen))
 	for i, o := range chosen {
-		text, asXML := d.text(o, opt.Obscure)
+		text, asXML := d.text(o, opt.Secrets)
 		if asXML && isContainer(o.elem.Name()) {
 			inside = append(inside, o.elem)
 		}
@@ -106,13 +104,13 @@ func (d *Draft) showXML(chosen []object, opt ShowOptions) string {
 	var sections []*cib.Element
 	for _, section := range d.Configuration().Children() {
 		if keep[section] {
-			sections = append(sections, Obscure(section, opt.Obscure))
+			sections = append(sections, opt.Secrets.Mask(section))
 			continue
 		}
 		var kept []*cib.Element
 		for _, e := range section.Children() {
 			if keep[e] || slices.ContainsFunc(chosen, func(o object) bool { return isContainer(e.Name()) && holds(e, o.elem) }) {
-				kept = append(kept, Obscure(e, opt.Obscure))
+				kept = append(kept, opt.Secrets.Mask(e))
 			}
 		}
 		if len(kept) > 0 || slices.Index(sectionOrder, section.Name()) < 4 {
@@ -128,20 +126,17 @@ func holds(container, e *cib.Element) bool {
 	return slices.ContainsFunc(container.Children(), func(c *cib.Element) bool { return c == e || isContainer(c.Name()) && holds(c, e) })
 }
 
-// Obscure returns the element with the values hidden whose name matches a pattern.
-func Obscure(e *cib.Element, globs []string) *cib.Element {
-	if len(globs) == 0 {
-		return e
+// withNamed returns the secrets, and the pairs whose name in lower case matches a pattern. References to values that are
+// kept elsewhere are left out.
+func withNamed(secrets redact.Secrets, configuration *cib.Element, glob string) redact.Secrets {
+	all := redact.Secrets{}
+	maps.Copy(all, secrets)
+	for e := range cib.All(configuration) {
+		if value := e.Get("value"); e.Name() == "nvpair" && value != "" && !strings.HasPrefix(value, redact.Reference) {
+			if match, _ := path.Match(glob, strings.ToLower(e.Get("name"))); match {
+				all[e] = true
+			}
+		}
 	}
-	if value := e.Get("value"); e.Name() == "nvpair" && value != "" && !strings.HasPrefix(value, "lrm://") && slices.ContainsFunc(globs, func(g string) bool {
-		ok, err := path.Match(g, strings.ToLower(e.Get("name")))
-		return ok && err == nil
-	}) {
-		return e.With("value", Hidden)
-	}
-	children := slices.Clone(e.Children())
-	for i, c := range children {
-		children[i] = Obscure(c, globs)
-	}
-	return e.WithChildren(children...)
+	return all
 }

@@ -82,8 +82,8 @@ func (ch *Change) sparingStatus(c *cib.CIB) (*Change, error) {
 			if err != nil {
 				return ch, nil
 			}
-			if spared := sparingReports(p); len(spared.Changes) < len(p.Changes) {
-				out.Ops[i].Data = spared.XML().String()
+			if Spares(p) {
+				out.Ops[i].Data = sparingReports(p).XML().String()
 			}
 		}
 	}
@@ -99,6 +99,9 @@ func emptied(c *cib.CIB) *cib.Element {
 	}
 	return c.Root().WithChildren(empty).With("admin_epoch", fmt.Sprint(c.Version().AdminEpoch+1))
 }
+
+// Spares says whether [Live] would leave out a part of a patch, because it changes what nodes reported.
+func Spares(p cib.Patch) bool { return len(sparingReports(p).Changes) < len(p.Changes) }
 
 // sparingReports is a patch without its changes of what nodes reported. A patch made of two
 // documents of different age has them by accident. One that changes nothing of it but transient

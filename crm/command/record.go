@@ -29,6 +29,9 @@ const (
 	attrFencedBy    = "fenced-by"
 )
 
+// AttrTerminateBy is the transient attribute that has the name of the user who set the attribute terminate.
+const AttrTerminateBy = "#terminate-by"
+
 // NodeRecord is what the cluster has recorded about one node. A node without a record has the zero value, with its name.
 type NodeRecord struct {
 	Name, ID string

@@ -9,7 +9,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/secret"
+	"systole/crm/redact"
 )
 
 // most is how many objects one sentence names.
@@ -59,11 +59,8 @@ func (s *story) changed(e command.Entry, before, after *cib.Element) {
 		*names = slices.Compact(*names)
 	}
 	who := by(e)
-	switch {
-	case !person(e):
+	if !person(e) {
 		who, h.User = "The cluster itself", ""
-	case e.User == "hacluster": // the cluster's own user: what it used says more
-		who = e.Client + " on " + e.Origin
 	}
 	s.tell(h, "%s %s", who, strings.Join(did, ", "))
 }
@@ -159,7 +156,7 @@ func (o *object) since(was *object) (out []string) {
 		s, old := o.settings[name], was.settings[name]
 		switch {
 		case s.value == old.value && s.id == old.id:
-		case s.open && !secret.Named(name):
+		case s.open && !redact.Named(name):
 			o.ids = append(o.ids, s.id)
 			out = append(out, fmt.Sprintf("set %s%s to %q", name, o.of(), s.value))
 		default:

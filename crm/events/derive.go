@@ -18,7 +18,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/secret"
+	"systole/crm/redact"
 	"systole/resources"
 )
 
@@ -58,7 +58,7 @@ func (s *story) read(e command.Entry, before, after *cib.CIB) {
 		s.dc(before, after)
 		s.states(before, after)
 		for _, a := range alerts.Between(before, after, s.at) {
-			s.happened(a)
+			s.happenedBy(e, a, before)
 		}
 		if before.Configuration() != after.Configuration() {
 			s.changed(e, before.Configuration(), after.Configuration())
@@ -131,7 +131,7 @@ func (s *story) happened(a alerts.Event) {
 		case a.Attribute == "shutdown" && a.Desc != "deleted":
 			s.tell(e, "Node %s is to leave: what it runs moves away first", a.Node)
 		case inner(a.Attribute):
-		case secret.Named(a.Attribute) && a.Desc != "deleted":
+		case redact.Named(a.Attribute) && a.Desc != "deleted":
 			s.tell(e, "Attribute %s of node %s was set", a.Attribute, a.Node)
 		default:
 			s.tell(e, "%s", a.Text())

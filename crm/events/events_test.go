@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -62,15 +63,15 @@ func TestStory(t *testing.T) {
 			"node! Node a is lost: it does not answer or does not work. What it ran starts elsewhere when it is proved silent"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Clear: true, Set: map[string]string{"unproven": ""}}},
 			"node: Node a is proved silent: its lease, and the time to stop everything, are over. What it ran may start elsewhere"},
-		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "pingd", Value: "0"}, {Name: "fail-count-db#start_0", Value: "1"}, {Name: "master-db", Value: "5"}}}},
-			`attribute: Attribute pingd of node b is now "0"`},
+		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "pingd", Value: "0"}, {Name: "fail-count-db#start_0", Value: "1"}, {Name: "master-db", Value: "5"}}}, User: "root"},
+			`attribute: Attribute pingd of node b is now "0", by root (crm on a)`},
 		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "db-password", Value: "val5"}}}},
-			"attribute: Attribute db-password of node b was set"},
+			"attribute: Attribute db-password of node b was set, by alice (crm on a)"},
 		{command.Entry{Kind: command.KindTold, Ignorable: true, Told: []command.Told{{Kind: "decision", Time: at, Text: "Decision: db starts on b. Cause: node a lost", Nodes: []string{"b"}, Resources: []string{"db"}}}},
 			"decision: Decision: db starts on b. Cause: node a lost"},
 	} {
 		e := tt.entry
-		e.Time, e.User, e.Client, e.Origin = at, "alice", "crm", "a"
+		e.Time, e.User, e.Client, e.Origin = at, cmp.Or(e.User, "alice"), "crm", "a"
 		next, reply := command.Apply(c, e)
 		if reply.Code != exit.OK {
 			t.Fatalf("%d: %s", i, reply.Msg)

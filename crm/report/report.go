@@ -4,8 +4,7 @@
 // Each node packs what it alone has ([Local]), and hands on what others pack ([Server]); [Write] makes
 // the archive, with a list of what is in it and of who is missing. Nobody holds more than one file of it.
 //
-// Keys and certificates are never read. Values whose names say that they are secret, or that an agent marks as
-// private, are in no file.
+// Keys and certificates are never read. Values that are secret (crm/redact) are in no file.
 package report
 
 import (
@@ -21,11 +20,9 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/acl"
 	"systole/crm/api"
 	"systole/crm/cib"
-	"systole/crm/clitext"
-	"systole/crm/secret"
+	"systole/crm/redact"
 )
 
 // Span is the stretch of time that is asked about.
@@ -48,6 +45,8 @@ type Local struct {
 	Version string
 	// Backend answers for this node.
 	Backend api.Backend
+	// Private tells which parameters agents mark as private; it may be nil.
+	Private redact.Source
 	// Log gives the daemon's log of a stretch of time, at most so many bytes.
 	Log func(context.Context, Span, int) ([]byte, error)
 }
@@ -64,7 +63,8 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 		p.add("everything", nil, fmt.Errorf("the CIB cannot be read: %w", err))
 		return p.close()
 	}
-	hide := newHider(root)
+	changes, historyErr := l.Backend.History(ctx)
+	hide := l.newHider(ctx, root, changes)
 	p.hide = hide.text
 	p.add("cib.xml", hide.document(root), nil)
 	events, err := l.Backend.Events(ctx, api.EventQuery{Since: s.From, Until: s.To})
@@ -74,8 +74,7 @@ func (l Local) Pack(ctx context.Context, s Span, w io.Writer) error {
 	p.add("status.json", []byte(hide.text(asJSON(status))), err)
 	timing, err := l.Backend.Timing(ctx)
 	p.add("timing.json", []byte(asJSON(timing)), err)
-	changes, err := l.Backend.History(ctx)
-	p.add("changes.json", []byte(hide.text(asJSON(changes))), err)
+	p.add("changes.json", []byte(hide.text(asJSON(changes))), historyErr)
 	p.add("version.txt", fmt.Appendf(nil, "systole %s\n%s %s/%s\n", l.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH), nil)
 	log, err := l.Log(ctx, s, maxLog)
 	p.add("systoled.log", []byte(hide.text(string(log))), err)
@@ -137,46 +136,4 @@ func asJSON(v any) string {
 	enc.SetIndent("", " ")
 	_ = enc.Encode(v) // plain data, into memory
 	return b.String()
-}
-
-// hider takes out what is secret by today's CIB.
-type hider struct {
-	names  []string
-	values *strings.Replacer
-}
-
-func newHider(root *cib.Element) hider {
-	h := hider{names: slices.Clone(secret.Names)}
-	for op := range cib.All(root.Child("status")) {
-		for _, name := range strings.Fields(op.Get("op-secure-params")) { // an agent marks them
-			h.names = append(h.names, strings.ToLower(name))
-		}
-	}
-	slices.Sort(h.names)
-	h.names = slices.Compact(h.names)
-	kept := map[string]bool{}
-	hidden := pairs(clitext.Obscure(root, h.names))
-	for i, nv := range pairs(root) {
-		if v := nv.Get("value"); hidden[i].Get("value") != v {
-			kept[v] = true
-		}
-	}
-	h.values = acl.Blotter(kept)
-	return h
-}
-
-func pairs(root *cib.Element) (out []*cib.Element) {
-	for e := range cib.All(root) {
-		if e.Name() == "nvpair" {
-			out = append(out, e)
-		}
-	}
-	return out
-}
-
-func (h hider) text(s string) string { return h.values.Replace(s) }
-
-// document is a CIB, of now or of the past, without secrets.
-func (h hider) document(root *cib.Element) []byte {
-	return []byte(h.text(clitext.Obscure(root, h.names).String()) + "\n")
 }

@@ -21,7 +21,8 @@ import (
 
 const document = `<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes/><resources>
 <primitive id="db" class="ocf" provider="p" type="t"><instance_attributes id="i"><nvpair id="p1" name="password" value="hunter&quot;22"/><nvpair id="p2" name="login" value="marked-one"/><nvpair id="p3" name="dir" value="/srv"/></instance_attributes></primitive>
-</resources><constraints/></configuration><status><node_state id="1" uname="a"><lrm id="1"><lrm_resources><lrm_resource id="db"><lrm_rsc_op id="o" op-secure-params=" login " exit-reason="no login with hunter&quot;22"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>`
+</resources><constraints/><alerts><alert id="chat" path="webhook"><instance_attributes id="j"><nvpair id="p4" name="authorization" value="Bearer hunter-header"/></instance_attributes>
+<recipient id="to" value="https://example.org/hunter-url"/></alert></alerts></configuration><status><node_state id="1" uname="a"><lrm id="1"><lrm_resources><lrm_resource id="db" class="ocf" provider="p" type="t"><lrm_rsc_op id="o" op-secure-params=" login " exit-reason="no login with hunter&quot;22"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>`
 
 var at = time.Date(2026, 3, 9, 3, 0, 0, 0, time.UTC)
 
@@ -37,16 +38,25 @@ func (talker) Events(context.Context, api.EventQuery) ([]api.HistoryEvent, error
 func (talker) Status(context.Context) (api.Status, error) {
 	return api.Status{Warnings: []string{`hunter"22`}}, errors.New(`no DC, but hunter"22`)
 }
-func (talker) Timing(context.Context) (api.Timing, error)    { return api.Timing{}, nil }
-func (talker) History(context.Context) ([]api.Change, error) { return nil, nil }
+func (talker) Timing(context.Context) (api.Timing, error) { return api.Timing{}, nil }
+func (talker) History(context.Context) ([]api.Change, error) {
+	return []api.Change{{Version: "0.1.0"}}, nil
+}
+func (talker) HistoryShow(context.Context, string) (api.CIBReply, error) {
+	return api.CIBReply{XML: strings.ReplaceAll(document, "&quot;22", "-former")}, nil
+}
 func (talker) Inputs(context.Context) ([]api.InputFile, error) {
 	return []api.InputFile{{Name: "old", Time: at.Add(-2 * time.Hour)}, {Name: "new", Time: at}, {Name: "before", Time: at.Add(-time.Hour)}, {Name: "after", Time: at.Add(time.Hour)}}, nil
 }
-func (talker) Input(_ context.Context, name string) ([]byte, error) { return []byte(document), nil }
+
+// Input has an earlier password.
+func (talker) Input(context.Context, string) ([]byte, error) {
+	return []byte(strings.ReplaceAll(document, "&quot;22", "-old")), nil
+}
 
 func local(node string) Local {
 	return Local{Node: node, Backend: talker{}, Log: func(context.Context, Span, int) ([]byte, error) {
-		return []byte(`{"err":"hunter\"22"}` + "\nhunter\"22 marked-one\n"), nil
+		return []byte(`{"err":"hunter\"22"}` + "\nhunter\"22 marked-one hunter-former\n"), nil
 	}}
 }
 

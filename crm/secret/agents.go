@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"systole/crm/cluster"
+	"systole/crm/redact"
 	"systole/resources"
 )
 
 // Reference is what the CIB has in place of a secret value.
-const Reference = "lrm://"
+const Reference = redact.Reference
 
 // Lookup finds an agent, as executor.Config has it.
 type Lookup func(resources.AgentID) (resources.Agent, error)
@@ -52,11 +53,11 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 }
 
 // Lend runs an agent with the values of a resource's secrets, and takes them out of
-// what it says. Nothing outside of this package gets them in another way. Secrets
+// what it says, together with the values of parameters that have secret names. Nothing outside of this package gets them in another way. Secrets
 // that are not known are left out of the parameters and named.
 func (s *Server) Lend(ctx context.Context, resource string, params map[string]string, run func(params map[string]string, missing []string) resources.Result) resources.Result {
 	resolved, missing := s.resolve(ctx, resource, params)
-	return blot(run(resolved, missing), params, resolved)
+	return redact.Result(blot(run(resolved, missing), params, resolved), redact.Among(params, nil))
 }
 
 // watcher is an agent that also watches.

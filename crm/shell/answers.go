@@ -13,7 +13,6 @@ import (
 	"systole/crm/exit"
 	"systole/crm/scheduler"
 	"systole/crm/score"
-	"systole/crm/secret"
 	"systole/crm/status"
 	"systole/crm/tools/mon"
 )
@@ -240,14 +239,15 @@ type object struct {
 	Text string `json:"text"`
 }
 
-func objects(d, base *clitext.Draft, selection []string) ([]object, error) {
+func (sh *Shell) objects(ctx context.Context, d, base *clitext.Draft, selection []string) ([]object, error) {
 	ids, err := d.Select(selection, base)
 	if err != nil {
 		return nil, exit.With(exit.NoSuch, err)
 	}
+	secrets := sh.secrets(ctx, d)
 	var all []object
 	for _, id := range ids {
-		text, err := d.Show([]string{id}, nil, clitext.ShowOptions{Obscure: secret.Names})
+		text, err := d.Show([]string{id}, nil, clitext.ShowOptions{Secrets: secrets})
 		if err != nil {
 			return nil, err
 		}
@@ -264,13 +264,13 @@ func configureObjects(ctx context.Context, c *call) ([]object, error) {
 		if err != nil {
 			return nil, err
 		}
-		return objects(d, nil, c.args[1:])
+		return c.objects(ctx, d, nil, c.args[1:])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return objects(e.draft, e.from, c.args)
+	return c.objects(ctx, e.draft, e.from, c.args)
 }
 
 // resourceConstraints are the constraints that name a resource or what it is in.
@@ -282,7 +282,7 @@ func resourceConstraints(ctx context.Context, c *call) ([]object, error) {
 	if _, err := mustExist(base.Root(), c.args[0]); err != nil {
 		return nil, err
 	}
-	all, err := objects(clitext.NewDraft(base.Configuration()), nil, []string{"related:" + c.args[0]})
+	all, err := c.objects(ctx, clitext.NewDraft(base.Configuration()), nil, []string{"related:" + c.args[0]})
 	return slices.DeleteFunc(all, func(o object) bool {
 		return !slices.Contains([]string{"location", "colocation", "order", "rsc_ticket"}, o.Kind)
 	}), err

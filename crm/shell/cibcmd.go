@@ -192,7 +192,7 @@ func cibDiff(ctx context.Context, c *call) ([]difference, error) {
 	if err != nil {
 		return nil, err
 	}
-	return differences(clitext.NewDraft(now.Configuration()), clitext.NewDraft(doc.Configuration()))
+	return c.differences(ctx, clitext.NewDraft(now.Configuration()), clitext.NewDraft(doc.Configuration()))
 }
 
 func cibList(ctx context.Context, c *call) (names []string, err error) {

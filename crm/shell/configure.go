@@ -19,7 +19,6 @@ import (
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/options"
-	"systole/crm/secret"
 	"systole/resources"
 )
 
@@ -61,7 +60,7 @@ func configureShow(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	text, err := e.draft.Show(c.args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Obscure: secret.Names})
+	text, err := e.draft.Show(c.args, e.from, clitext.ShowOptions{Root: e.base.Root(), DocumentOrder: !c.set.sorted, Secrets: c.secrets(ctx, e.draft)})
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}

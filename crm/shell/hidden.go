@@ -1,12 +1,17 @@
 package shell
 
 import (
+	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
 	"systole/crm/exit"
-	"systole/crm/secret"
+	"systole/crm/redact"
+	"systole/crm/transition"
+	"systole/resources"
 )
 
 // tellsSecret says whether a line that was typed may hold the value of a secret: such
@@ -16,14 +21,32 @@ func tellsSecret(line string) bool {
 	for i, w := range words {
 		name, value, assigned := strings.Cut(strings.Trim(strings.ToLower(w), `"'`), "=")
 		given := assigned && value != "" || i > 0 && words[i-1] == "set" || i > 1 && words[i-2] == "set" // "param db set password x", "secret set db password x"
-		if given && secret.Named(name) {
+		if given && redact.Named(name) {
 			return true
 		}
-		if w == "set" && i > 0 && words[i-1] == "secret" {
+		if w == "set" && i > 0 && words[i-1] == "secret" || w == "webhook" && strings.Contains(line, "http") {
 			return true
 		}
 	}
 	return false
+}
+
+// secrets returns the values of a configuration that must be masked when it is printed. Without a CIB to read, or without the
+// agents, it goes by the names alone.
+func (sh *Shell) secrets(ctx context.Context, d *clitext.Draft) redact.Secrets {
+	var now *cib.Element
+	if sh.edit != nil {
+		now = sh.edit.base.Root()
+	} else if c, err := sh.src.ReadLocal(ctx); err == nil {
+		now = c.Root()
+	}
+	return redact.Find(d.Configuration(), redact.Recorded(now, func(agent resources.AgentID) []string {
+		m, err := sh.agents.Metadata(ctx, agent)
+		if err != nil {
+			return nil
+		}
+		return transition.NewParamRules(m).Private()
+	}))
 }
 
 // revealed gives an edited configuration the values back that show hid from the text it was
@@ -36,7 +59,7 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 	})
 	lost := ""
 	edited = pairs(edited, "", func(place string, nv *cib.Element) *cib.Element {
-		if nv.Get("value") != clitext.Hidden {
+		if nv.Get("value") != redact.Masked {
 			return nv
 		}
 		value, ok := known[place]
@@ -52,20 +75,28 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 	return edited, nil
 }
 
-// pairs replaces every nvpair by what f makes of it. Its place is the object it belongs to,
-// the operation if it is one's, and its name: ids of sets may be made anew.
+// pairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
+// the operation if it is one's, and its name: ids of sets may be made anew. The ids of recipients are numbered from the first,
+// so their place includes how many there are.
 func pairs(e *cib.Element, place string, f func(place string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {
 	case "nvpair":
 		return f(place+" "+e.Get("name"), e)
 	case "instance_attributes", "meta_attributes", "utilization", "operations", "configuration":
+	case "recipient":
+		e = f(e.ID()+place, e)
+		place = e.ID()
 	case "op":
 		place += " " + e.Get("name") + " " + e.Get("interval")
 	default:
 		place = e.ID()
 	}
 	for i, c := range e.Children() {
-		e = e.ReplaceChild(i, pairs(c, place, f))
+		at := place
+		if c.Name() == "recipient" {
+			at = fmt.Sprintf(" of %d", len(slices.Collect(e.Each("recipient"))))
+		}
+		e = e.ReplaceChild(i, pairs(c, at, f))
 	}
 	return e
 }

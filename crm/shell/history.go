@@ -11,7 +11,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/clitext"
 	"systole/crm/exit"
-	"systole/crm/secret"
+	"systole/crm/redact"
 )
 
 // configureHistory lists the configuration's changes, newest first.
@@ -66,7 +66,7 @@ func showVersion(ctx context.Context, c *call, version string, selection []strin
 	if err != nil {
 		return err
 	}
-	text, err := d.Show(selection, nil, clitext.ShowOptions{Obscure: secret.Names})
+	text, err := d.Show(selection, nil, clitext.ShowOptions{Secrets: c.secrets(ctx, d)})
 	if err != nil {
 		return exit.With(exit.NoSuch, err)
 	}
@@ -92,7 +92,7 @@ func configureDiff(ctx context.Context, c *call) ([]difference, error) {
 			return nil, err
 		}
 	}
-	return differences(from, to)
+	return c.differences(ctx, from, to)
 }
 
 // difference is an object that two configurations do not have alike.
@@ -102,7 +102,7 @@ type difference struct {
 	After  string `json:"after"`
 }
 
-func differences(from, to *clitext.Draft) ([]difference, error) {
+func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]difference, error) {
 	gone, err := from.Select([]string{"changed"}, to)
 	if err != nil {
 		return nil, err
@@ -113,6 +113,7 @@ func differences(from, to *clitext.Draft) ([]difference, error) {
 	}
 	ids := slices.Concat(gone, come)
 	slices.Sort(ids)
+	secrets := map[*clitext.Draft]redact.Secrets{from: sh.secrets(ctx, from), to: sh.secrets(ctx, to)}
 	var all []difference
 	for _, id := range slices.Compact(ids) {
 		d := difference{ID: id}
@@ -124,7 +125,7 @@ func differences(from, to *clitext.Draft) ([]difference, error) {
 			if !slices.Contains(side.has, id) {
 				continue
 			}
-			if *side.text, err = side.in.Show([]string{id}, nil, clitext.ShowOptions{Obscure: secret.Names}); err != nil {
+			if *side.text, err = side.in.Show([]string{id}, nil, clitext.ShowOptions{Secrets: secrets[side.in]}); err != nil {
 				return nil, err
 			}
 		}

@@ -11,9 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"systole/crm/clitext"
 	"systole/crm/exit"
-	"systole/crm/secret"
+	"systole/crm/redact"
 )
 
 // showing is what a command shows: text for people, and with -o json the same as a value for programs.
@@ -166,8 +165,5 @@ func presented(v reflect.Value) reflect.Value {
 }
 
 func masked(name string, value reflect.Value) reflect.Value {
-	if value.String() == "" || strings.HasPrefix(value.String(), "lrm://") || !secret.Named(name) {
-		return value
-	}
-	return reflect.ValueOf(clitext.Hidden).Convert(value.Type())
+	return reflect.ValueOf(redact.Value(name, value.String())).Convert(value.Type())
 }

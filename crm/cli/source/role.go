@@ -41,7 +41,7 @@ func (s *Source) sight(c *cib.CIB) (*acl.Sight, error) {
 	if !s.tried || s.user == "root" || s.user == "hacluster" {
 		return nil, nil
 	}
-	return acl.Look(c, Account(s.user), time.Now())
+	return acl.Look(c, Account(s.user), time.Now(), nil)
 }
 
 // seen is as much of a file as the user may read.

@@ -1,0 +1,248 @@
+package acl
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/redact"
+	sets "systole/crm/rules"
+	"systole/crm/transition"
+)
+
+// This file checks what a change makes the cluster do. Some parts of a CIB are orders: they have a node fenced, or a program run. The
+// right to write at their place is not enough for them. Only the documents before and after the change are compared, with their id-refs
+// resolved, so it does not matter which tool or spelling made it.
+
+// mayCause refuses a change whose effect needs a right that the user does not have. next has the user's rights in the changed document.
+func (s *Sight) mayCause(next *Sight) error {
+	if s.Writes() {
+		return nil
+	}
+	was, is := s.orders(), next.orders()
+	for _, key := range slices.SortedFunc(maps.Keys(differing(was.attributes, is.attributes)), nodeAttribute.compare) {
+		if !slices.Contains(modes, key.name) {
+			return s.needsAll(fmt.Sprintf("change attribute %s of node %s, which gives an order to the cluster", key.name, key.node))
+		}
+		if !s.writesPermanent(key) {
+			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
+		}
+	}
+	for _, p := range is.powers {
+		if !slices.Contains(was.powers, p) {
+			return s.needsAll(p.what)
+		}
+	}
+	if !onlyForgotten(s.whole, next.whole) {
+		return s.needsAll("change the state of a node or its operation history, which decide whether it is fenced")
+	}
+	for e := range cib.All(next.whole) {
+		if s.marks[e] == deny && next.marks[e] != deny {
+			return s.needsAll("make a change that reveals something hidden")
+		}
+	}
+	return nil
+}
+
+func (s *Sight) needsAll(what string) error {
+	return exit.Errorf(exit.InsufficientPriv, "user %s may not %s: this needs a role that may write the whole CIB; ask root", s.rules.user, s.Blot(what))
+}
+
+// commands are the node attributes that have a node fenced, unfenced or shut down.
+var commands = []string{"terminate", command.AttrTerminateBy, "shutdown", transition.AttrUnfenced, transition.AttrDigestsAll, transition.AttrDigestsSecure}
+
+// modes are the node attributes whose transient form needs the right to the permanent one, because both do the same.
+var modes = []string{"standby", "maintenance"}
+
+// orders are what one document has the cluster do.
+type orders struct {
+	*sets.Sets
+	marks map[*cib.Element]right
+	// attributes has everything that decides the value of each of commands and modes. To take one back is an order too.
+	attributes map[nodeAttribute]string
+	// powers may be removed by anybody who may write at their place.
+	powers []power
+}
+
+type nodeAttribute struct{ node, name string }
+
+func (a nodeAttribute) compare(b nodeAttribute) int {
+	return slices.Compare([]string{a.node, a.name}, []string{b.node, b.name})
+}
+
+// power is something that only a user with all rights may set up or change.
+type power struct {
+	what       string // completes "may not"
+	definition string
+}
+
+func (s *Sight) orders() *orders {
+	configuration := s.whole.Child("configuration")
+	o := &orders{Sets: sets.NewSets(configuration), marks: s.marks, attributes: map[nodeAttribute]string{}}
+	for n := range configuration.Child("nodes").Each("node") {
+		o.readAttributes(n, n, commands)
+	}
+	for r := range command.RecordsIn(s.whole) {
+		for transient := range r.Element().Each("transient_attributes") {
+			o.readAttributes(r.Element(), transient, slices.Concat(commands, modes))
+		}
+	}
+	for alert := range configuration.Child("alerts").Each("alert") {
+		recipients := slices.Collect(alert.Each("recipient"))
+		if len(recipients) == 0 {
+			recipients = append(recipients, cib.New("recipient"))
+		}
+		for _, to := range recipients {
+			o.readAlert(alert, to)
+		}
+	}
+	for c := range configuration.Child("constraints").Each("rsc_ticket") {
+		o.readTicket(c, s.whole.Path("status", "tickets").Find(c.Get("ticket")))
+	}
+	return o
+}
+
+// readAttributes notes the attributes with these names among the sets that a node has in one place.
+func (o *orders) readAttributes(node, place *cib.Element, names []string) {
+	for set := range place.Each("instance_attributes") {
+		set, values := o.Resolve(set), map[string]string{}
+		o.Pairs(values, set)
+		for _, name := range names {
+			if value, ok := values[name]; ok {
+				when := o.spell("rule", set)
+				o.attributes[nodeAttribute{node.Get("uname"), name}] += fmt.Sprintf("%q", []string{node.Name(), node.ID(), set.Get("score"), when.text, value})
+			}
+		}
+	}
+}
+
+// readAlert notes an alert with one recipient if it runs a program, writes a file, or sends a secret that the user cannot read.
+// The attributes of a program are its environment, so they are as powerful as its path.
+func (o *orders) readAlert(alert, to *cib.Element) {
+	path, recipient := alert.Get("path"), to.Get("value")
+	settings := o.spell("instance_attributes", alert, to)
+	if recipient == redact.Reference {
+		recipient, settings.secret = recipient+to.ID(), true // the id names the secret
+	}
+	what := "set up or change alert " + alert.ID()
+	switch {
+	case !slices.Contains([]string{"mail", "webhook", "snmp"}, path):
+		what += ", which runs a program or writes a file"
+		settings.text += o.spell("meta_attributes", alert, to).text
+	case !settings.secret:
+		return
+	default:
+		what += ", which sends a secret"
+		if path == "mail" && to.Get("value") != redact.Reference {
+			recipient = "" // the password goes to the server, not to the recipient
+		}
+	}
+	o.powers = append(o.powers, power{what, fmt.Sprintf("%q", []string{path, recipient, settings.text})})
+}
+
+// readTicket notes a constraint that has nodes fenced when a ticket is lost, and the loss of that ticket. state may be nil.
+func (o *orders) readTicket(constraint, state *cib.Element) {
+	if constraint.Get("loss-policy") != "fence" {
+		return
+	}
+	o.powers = append(o.powers, power{"set up or change constraint " + constraint.ID() + ", which has nodes fenced", constraint.String()})
+	if state == nil || !cib.True(state.Get("granted")) || cib.True(state.Get("standby")) {
+		o.powers = append(o.powers, power{what: "take away ticket " + constraint.Get("ticket") + ", whose loss has nodes fenced"})
+	}
+}
+
+// spelling is what elements say, without their ids and with the targets of id-refs in their place.
+type spelling struct {
+	text   string
+	secret bool // a value in it is hidden from the user, or kept outside the CIB
+}
+
+// spell returns the spelling of the owners' children with this tag.
+func (o *orders) spell(tag string, owners ...*cib.Element) (out spelling) {
+	seen := map[*cib.Element]bool{} // id-refs may form a loop
+	var add func(e *cib.Element)
+	add = func(e *cib.Element) {
+		target := o.Resolve(e)
+		out.text += e.Without("id").WithChildren().String() + target.Without("id").WithChildren().String() + "("
+		out.secret = out.secret || o.marks[target] == deny || target.Get("value") == redact.Reference
+		if !seen[target] {
+			seen[target] = true
+			for _, c := range target.Children() {
+				add(c)
+			}
+		}
+		out.text += ")"
+	}
+	for _, owner := range owners {
+		for e := range owner.Each(tag) {
+			add(e)
+		}
+		out.text += ";"
+	}
+	return out
+}
+
+// differing returns the keys whose values differ, or that only one of the maps has.
+func differing(a, b map[nodeAttribute]string) map[nodeAttribute]string {
+	all := maps.Clone(a)
+	maps.Copy(all, b)
+	maps.DeleteFunc(all, func(key nodeAttribute, _ string) bool { return a[key] == b[key] })
+	return all
+}
+
+// writesPermanent says whether the user may write the permanent attribute of a node. It tries that on a copy.
+func (s *Sight) writesPermanent(a nodeAttribute) bool {
+	for at, n := range cib.Walk(s.whole.Child("configuration")) {
+		if n.Name() != "node" || n.Get("uname") != a.node {
+			continue
+		}
+		id := "nodes-" + n.ID()
+		pair := cib.New("nvpair", "id", id+"-"+a.name, "name", a.name, "value", "on")
+		n = n.Append(cib.New("instance_attributes", "id", id).Append(pair))
+		root := s.whole.WithChildren(at.Set(s.whole.Child("configuration"), n))
+		marks, err := s.rules.marks(root)
+		return err == nil && rightIn(marks, root, pair, none) == write
+	}
+	return false
+}
+
+// rightIn is the right that counts for an element of a tree; none if it is not in the tree.
+func rightIn(marks map[*cib.Element]right, tree, e *cib.Element, outer right) right {
+	if own, marked := marks[tree]; marked {
+		outer = own
+	}
+	if tree == e {
+		return outer
+	}
+	for _, c := range tree.Children() {
+		if r := rightIn(marks, c, e, outer); r != none {
+			return r
+		}
+	}
+	return none
+}
+
+// onlyForgotten says whether the records of the nodes are the same, except for transient attributes and for deleted history.
+func onlyForgotten(before, after *cib.Element) bool {
+	return slices.EqualFunc(slices.Collect(command.RecordsIn(before)), slices.Collect(command.RecordsIn(after)),
+		func(was, is command.NodeRecord) bool { return partOf(was.Element(), is.Element()) })
+}
+
+func partOf(whole, part *cib.Element) bool {
+	if whole == part {
+		return true
+	}
+	if whole == nil || !cib.Equal(whole.WithChildren(), part.WithChildren()) {
+		return false
+	}
+	partner := pairs(whole.Children(), part.Children())
+	for i, c := range part.Children() {
+		if c.Name() != "transient_attributes" && !partOf(partner[i], c) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,57 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+)
+
+// denyRecords extends the denial of a resource, group or clone to what the status says of the primitives in it: their histories, fail
+// counts and promotion scores. Otherwise they would be shown by name, as resources that are no longer configured.
+func denyRecords(root *cib.Element, marks map[*cib.Element]right) {
+	denied := map[string]bool{}
+	var walk func(e *cib.Element, outer right)
+	walk = func(e *cib.Element, outer right) {
+		for _, r := range e.Children() {
+			here, marked := marks[r]
+			if !marked {
+				here = outer
+			}
+			if r.Name() != "primitive" {
+				walk(r, here)
+			} else if here == deny {
+				denied[r.ID()] = true
+			}
+		}
+	}
+	if section := root.Path("configuration", "resources"); section != nil {
+		walk(section, none)
+	}
+	if len(denied) == 0 {
+		return
+	}
+	for r := range command.RecordsIn(root) {
+		for e := range cib.All(r.Element()) {
+			if _, marked := marks[e]; !marked && denied[resourceOf(e)] {
+				marks[e] = deny
+			}
+		}
+	}
+}
+
+// resourceOf is the primitive that an element of the status is about; "" if there is none.
+func resourceOf(e *cib.Element) (id string) {
+	switch e.Name() {
+	case "lrm_resource":
+		id = e.ID()
+	case "nvpair":
+		prefixes, name := []string{"fail-count-", "last-failure-", "master-"}, e.Get("name")
+		if i := slices.IndexFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) }); i >= 0 {
+			id, _, _ = strings.Cut(name[len(prefixes[i]):], "#")
+		}
+	}
+	id, _, _ = strings.Cut(id, ":")
+	return id
+}
