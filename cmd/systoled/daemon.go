@@ -260,7 +260,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: func(id resources.AgentID) bool {
 		return d.agents.Runs(id).Provider == agents.NativeProvider
 	}}, Members: d.members, Peers: d.peerClient()})
-	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Version(), Backend: d.node.Backend(), Log: report.DaemonLog}, Peers: d.peerClient()})
+	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Version(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
@@ -286,7 +286,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) {
 		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Log: d.log.With("part", "agents"),
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
-		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"),
+		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/lease"
 	"systole/crm/node"
 	"systole/crm/right"
@@ -42,6 +43,13 @@ func (l *lateNode) SetAttribute(ctx context.Context, name, value string, delay t
 		return n.SetAttribute(ctx, name, value, delay)
 	}
 	return errors.New("the node is not there yet")
+}
+
+// Remember is [node.Node.Remember].
+func (l *lateNode) Remember(ctx context.Context, t command.Told) {
+	if n := l.node.Load(); n != nil {
+		n.Remember(ctx, t)
+	}
 }
 
 // rightFile keeps the lease in a few words of memory that are mapped from a file in /run:

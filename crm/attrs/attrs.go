@@ -30,6 +30,8 @@ type Update struct {
 	Dampen     *time.Duration
 	DampenOnly bool
 	Private    bool
+	// User asks for it; "" is the daemon. It is not in the JSON, because older releases refuse unknown fields.
+	User string `json:"-"`
 }
 
 // Change is what is to be committed: Value nil deletes.
@@ -37,6 +39,8 @@ type Change struct {
 	Key
 	Set   string
 	Value *string
+	// User has asked for a change that was delayed.
+	User string `json:"-"`
 }
 
 // Table holds what is dampened, private, or known of dampening. The zero value
@@ -50,6 +54,7 @@ type entry struct {
 	private bool
 	value   *string // private value, or the newest wish while waiting
 	set     string
+	user    string
 	waiting bool
 	due     time.Time
 }
@@ -102,7 +107,7 @@ func (t *Table) Apply(u Update, current string, has bool, now time.Time) (c Chan
 		e.waiting = false
 		return Change{Key: u.Key, Set: u.Set, Value: value}, true, nil
 	}
-	e.waiting, e.value, e.set, e.due = true, value, u.Set, now.Add(e.dampen)
+	e.waiting, e.value, e.set, e.user, e.due = true, value, u.Set, u.User, now.Add(e.dampen)
 	return Change{}, false, nil
 }
 
@@ -134,7 +139,7 @@ func (t *Table) Due(now time.Time) []Change {
 	for k, e := range t.known {
 		if e.waiting && !now.Before(e.due) {
 			e.waiting = false
-			out = append(out, Change{Key: k, Set: e.set, Value: e.value})
+			out = append(out, Change{Key: k, Set: e.set, Value: e.value, User: e.user})
 		}
 	}
 	slices.SortFunc(out, compare)

@@ -65,6 +65,17 @@ func TestOperatorOnAFollower(t *testing.T) {
 		if text := as("alice", http.MethodPost, api.PathCIB, edit, &reply); reply.Code != api.CodePrivilege {
 			t.Errorf("another agent: %s", text)
 		}
+		forge := api.Proposal{Operations: []api.CIBOperation{{Op: api.OpModify, Section: "status", XML: `<lrm_rsc_op id="r1_last_0" rc-code="1"/>`}}}
+		if text := as("alice", http.MethodPost, api.PathCIB, forge, &reply); reply.Code != api.CodeUnsafe {
+			t.Errorf("a result that is made up: %s", text)
+		}
+		c.until("settled", c.settled)
+		probes := c.world.count("monitor r1 a")
+		forget := api.Proposal{Operations: []api.CIBOperation{{Op: api.OpDelete, XPath: "//node_state[@uname='a']//lrm_resource[@id='r1']"}}}
+		if text := as("alice", http.MethodPost, api.PathCIB, forget, &reply); reply.Code != 0 {
+			t.Errorf("a history that is deleted: %s", text)
+		}
+		c.until("r1 is probed again", func() bool { return c.world.count("monitor r1 a") > probes })
 		var refusal api.Error
 		if text := as("bob", http.MethodGet, api.PathStatus, nil, &refusal); refusal.Code != api.CodePrivilege || !strings.Contains(text, "no role") {
 			t.Errorf("without a role: %s", text)

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -32,7 +33,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	if u.Node != a.name && !slices.Contains(command.NodeNames(a.cib()), u.Node) { // at boot the CIB may not have this node yet
 		return &api.Error{Code: api.CodeNoSuch, Message: "node " + u.Node + " is not in this cluster"}
 	}
-	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private}
+	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private, User: api.PeerFrom(ctx).User}
 	if u.Dampen != nil {
 		d := u.Dampen.Duration()
 		in.Dampen = &d
@@ -40,7 +41,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	current, has := a.committedAttrs(ctx, u.Node, u.Name)[attrs.Key{Node: u.Node, Name: u.Name}]
 	wish := attrWish{in, current, has}
 	var out attrOutcome
-	if !a.askOwner(ctx, u.Node, pathAttribute, wish, &out) {
+	if !a.askOwner(ctx, u.Node, pathAttribute+"?user="+url.QueryEscape(in.User), wish, &out) {
 		out = a.apply(wish)
 	}
 	switch {
@@ -57,7 +58,7 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 }
 
 const (
-	pathAttribute  = "/rpc/attribute"  // attrWish, answered with attrOutcome
+	pathAttribute  = "/rpc/attribute"  // ?user=NAME and attrWish, answered with attrOutcome
 	pathAttributes = "/rpc/attributes" // answered with what is not in the CIB
 )
 
@@ -135,8 +136,14 @@ func (a *attributes) attrEntry(ctx context.Context, c attrs.Change) command.Entr
 	if c.Value != nil {
 		ch.Value = *c.Value
 	}
-	e := a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
+	e := a.gateway.entry(command.KindAttrs)
+	if api.PeerFrom(ctx).User != "" {
+		e = a.gateway.userEntry(ctx, command.KindAttrs, "attrd")
+	}
 	e.Attrs = &command.Attrs{Node: c.Node, Changes: []command.AttrChange{ch}}
+	if c.Name == "terminate" { // for the event of the fencing, which comes later
+		e.Attrs.Changes = append(e.Attrs.Changes, command.AttrChange{Name: command.AttrTerminateBy, Value: e.User, Delete: ch.Delete})
+	}
 	return e
 }
 
@@ -149,7 +156,7 @@ func (a *attributes) run(ctx context.Context) {
 		a.mu.Unlock()
 		for _, c := range due {
 			// Writing a value twice does no harm, so this is repeated until it succeeds.
-			if _, err := a.gateway.proposeUntilDone(ctx, a.attrEntry(ctx, c)); err != nil && ctx.Err() == nil {
+			if _, err := a.gateway.proposeUntilDone(ctx, a.attrEntry(api.WithPeer(ctx, api.Peer{User: c.User}), c)); err != nil && ctx.Err() == nil {
 				a.log.Warn("an attribute could not be written", "node", c.Node, "attribute", c.Name, "err", err)
 			}
 		}

@@ -75,6 +75,7 @@ type world struct {
 	twice  []string                   // moments with a resource active twice
 	slow   time.Duration              // every start and stop takes this long
 	failOn map[string]resources.Code  // "start r a" → code
+	reason string                     // what these calls say
 	hang   string                     // the call that only its time-out ends
 	meta   string                     // metadata of every agent
 	device func(target string)        // what the fence device does before it answers; may be nil
@@ -116,7 +117,7 @@ func (w *world) Execute(ctx context.Context, op resources.Op) resources.Result {
 		}
 	}
 	if code, ok := w.failOn[call]; ok {
-		return resources.Result{Code: code}
+		return resources.Result{Code: code, Reason: w.reason}
 	}
 	on := w.active[op.Resource]
 	if on == nil {

@@ -14,6 +14,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/effective"
 	"systole/crm/fencing"
+	"systole/crm/redact"
 	"systole/resources"
 )
 
@@ -33,6 +34,7 @@ type fences struct {
 	heart      *heart
 	post       func(controller.Event) // to the driver
 	tell       func(alerts.Event)
+	remember   func(command.Told)
 
 	history fencing.History
 	turns   fencing.Turns
@@ -164,6 +166,8 @@ func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	res := f.fencer.Fence(ctx, call)
+	private := redact.Recorded(f.cib().Root(), nil) // fencing must not wait for an agent's metadata
+	res = redact.Result(res, redact.Among(call.Device.Params, private(resources.AgentID{Class: resources.ClassStonith, Type: call.Device.Agent})))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		res = res.Late(call.Timeout, "stonith-timeout, or the device's pcmk_"+call.Action+"_timeout")
 	}

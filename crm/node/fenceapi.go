@@ -27,8 +27,10 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 			}
 		}
 		user := api.PeerFrom(ctx).User
+		f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
 		done, delegate := f.fenceNode(ctx, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
 		if !done.OK {
+			f.note(ctx, r.Target, true, fmt.Sprintf("could not have node %s fenced (%s): %s", r.Target, r.Action, done.Reason))
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 		}
 		f.post(done)
@@ -42,12 +44,16 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: switch it off first, then confirm again", target)}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
+	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
 	if f.partner.Needs(target) { // there is no DC to ask
 		err := f.partner.Confirm(ctx, target, command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
 		if err == partner.ErrAnswers {
 			return answers
 		}
 		f.history.Begin(e)("a human", err, time.Now())
+		if err == nil {
+			f.note(ctx, target, false, confirmed)
+		}
 		return failed(err)
 	}
 	if waiting := refuseWaiting(f.partner); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
@@ -61,6 +67,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 			return struct{}{}, answers
 		}
 		f.history.Begin(e)("a human", nil, time.Now())
+		f.note(ctx, target, false, confirmed)
 		f.heart.fenced(target, f.lastRun(target))
 		f.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
 		return struct{}{}, nil
@@ -68,6 +75,16 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		return struct{}{}, dc.ConfirmFence(ctx, target)
 	})
 	return err
+}
+
+// note writes into the cluster's history what the user of a request did. target may be empty.
+func (f *fences) note(ctx context.Context, target string, warning bool, did string) {
+	p := api.PeerFrom(ctx)
+	t := command.Told{Kind: string(api.EventFencing), Time: time.Now(), Warning: warning, User: p.User, Text: p.Called() + " " + did}
+	if target != "" {
+		t.Nodes = []string{target}
+	}
+	f.remember(t)
 }
 
 func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
@@ -81,6 +98,7 @@ func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEv
 func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		f.history.Forget(target)
+		f.note(ctx, target, false, "deleted the history of fencings of "+cmp.Or(target, "all nodes"))
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ForgetFenceHistory(ctx, target)

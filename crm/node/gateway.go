@@ -316,6 +316,9 @@ func (g *gateway) entry(kind command.Kind) command.Entry {
 func (g *gateway) userEntry(ctx context.Context, k command.Kind, client string) command.Entry {
 	e := g.entry(k)
 	e.User, e.Client = cmp.Or(api.PeerFrom(ctx).User, e.User), cmp.Or(client, e.Client)
+	if caller := api.PeerFrom(ctx).Caller; caller != "" {
+		e.Client += " for " + caller
+	}
 	return e
 }
 

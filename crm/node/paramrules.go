@@ -63,6 +63,11 @@ func (m *paramCache) of(ctx context.Context, id resources.AgentID) transition.Pa
 	}
 }
 
+// Private returns the parameters that an agent on this node marks as private.
+func (n *Node) Private(ctx context.Context, id resources.AgentID) []string {
+	return n.intake.paramCache.of(ctx, id).Private()
+}
+
 // metadataTimeout bounds one question for metadata; scripts answer within a fraction of it.
 const metadataTimeout = 5 * time.Second
 

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
+	"systole/crm/redact"
 	"systole/crm/transition"
 	"systole/resources"
 	"systole/resources/executor"
@@ -24,6 +26,8 @@ type reporter struct {
 	paramCache *paramCache
 	unmanaged  *unmanaged
 	harmless   func(resources.AgentID) bool
+
+	secrets map[string][]string // by resource, the newest last; only report uses it
 }
 
 // report is called by the executor with new results and returns when they are in the log. If it fails, the executor keeps
@@ -32,6 +36,7 @@ func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
 	c := rp.cib()
 	e := rp.gateway.entry(command.KindResult)
 	for _, r := range batch {
+		r.Result = redact.Result(r.Result, rp.secretsOf(ctx, r.Op))
 		e.Results = append(e.Results, rp.result(ctx, c, r))
 		rp.logResult(r)
 	}
@@ -44,6 +49,20 @@ func (rp *reporter) report(ctx context.Context, batch []executor.Report) error {
 		rp.tellEnd(ctx, r)
 	}
 	return nil
+}
+
+// maxSecrets is how many secret values of one resource are remembered.
+const maxSecrets = 64
+
+// secretsOf returns the secret values among the parameters of an operation, and those that the resource had earlier in this run of the
+// daemon: after a password was changed, an agent may still find the old one in a file and repeat it.
+func (rp *reporter) secretsOf(ctx context.Context, op resources.Op) []string {
+	now := redact.Among(op.Params, rp.paramCache.of(ctx, op.Agent).Private())
+	if len(now) > 0 {
+		all := append(slices.DeleteFunc(rp.secrets[op.Resource], func(v string) bool { return slices.Contains(now, v) }), now...)
+		rp.secrets[op.Resource] = all[max(0, len(all)-maxSecrets):]
+	}
+	return rp.secrets[op.Resource]
 }
 
 // tellEnd tells the DC directly about the end of operations that leave no record in the CIB: notifications, and

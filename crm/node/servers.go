@@ -19,7 +19,7 @@ import (
 // servers returns all servers of this node.
 func (n *Node) servers() []transport.Server {
 	access, listen := n.cfg.Access, n.cfg.Fabric.Listener
-	access.CIB, access.Node = n.CIB, n.name
+	access.CIB, access.Node, access.Private = n.CIB, n.name, n.Private
 	a := api.Handler{Backend: n.api, Access: access, Cluster: n.admin.Admin, Metrics: n.cfg.Metrics, Log: n.log}.Routes()
 	out := []transport.Server{
 		{Name: "rpc", Listen: listen(transport.ProtoRPC), Handler: n.membersOnly(n.rpcRoutes()), Peer: transport.ConnContext, Log: n.log},
@@ -64,7 +64,10 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
 	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
-	mux.Handle("POST "+pathAttribute, handle(func(_ *http.Request, w attrWish) (int, any) { return http.StatusOK, n.api.attributes.apply(w) }))
+	mux.Handle("POST "+pathAttribute, handle(func(r *http.Request, w attrWish) (int, any) {
+		w.Update.User = r.FormValue("user")
+		return http.StatusOK, n.api.attributes.apply(w)
+	}))
 	mux.Handle("POST "+pathAttributes, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.api.attributes.uncommitted() }))
 	mux.Handle("POST /rpc/propose", handle(func(r *http.Request, e command.Entry) (int, any) {
 		return http.StatusOK, n.gateway.proposeHere(r.Context(), e)

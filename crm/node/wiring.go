@@ -112,7 +112,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	e := cfg.executor()
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
-	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless}).report
+	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}).report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
@@ -130,11 +130,11 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
+	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	fences := &fences{self: me, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
-		configured: configured, heart: n.heart, post: post, tell: n.Tell}
+		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember}
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
-	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
 	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner)), events: forDriver, gateway: n.gateway, courier: courier,
 		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}

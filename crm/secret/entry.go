@@ -19,6 +19,9 @@ type Key struct {
 	Parameter string `json:"parameter"`
 }
 
+// Accounts is the Resource of the keys under which the console's accounts are kept. No resource can have an id with an @.
+const Accounts = "@console"
+
 // Entry is a secret as it travels between nodes. A deleted one stays, without a value.
 type Entry struct {
 	Key

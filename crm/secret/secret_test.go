@@ -21,6 +21,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cluster"
+	"systole/crm/command"
 	"systole/resources"
 )
 
@@ -230,6 +231,22 @@ func TestSpread(t *testing.T) {
 	}
 	if _, err := s.servers["a"].get(t.Context(), db); err == nil {
 		t.Error("a deleted secret is told")
+	}
+}
+
+func TestChangesAreInTheHistory(t *testing.T) {
+	a := newSite(t, "a").servers["a"]
+	var told []string
+	a.o.Remember = func(_ context.Context, e command.Told) { told = append(told, e.Text) }
+	alice := Key{Accounts, "alice"}
+	for _, c := range []Change{{Key: alice, Value: []byte("one")}, {Key: alice, Value: []byte("two")}, {Key: alice, Delete: true}, {Key: db, Value: []byte("three")}} {
+		if _, err := a.set(api.WithPeer(t.Context(), api.Peer{User: "root"}), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []string{"root created console account alice", "root changed the password of console account alice", "root deleted console account alice", "root set secret test_passwd of db"}
+	if !slices.Equal(told, want) {
+		t.Errorf("told %q, want %q", told, want)
 	}
 }
 

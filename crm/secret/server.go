@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cluster"
+	"systole/crm/command"
 )
 
 // ServerOptions of [NewServer].
@@ -25,6 +26,8 @@ type ServerOptions struct {
 	// Peers is an HTTP client whose URL host is a node name, over ProtoRPC.
 	Peers *http.Client
 	Log   *slog.Logger
+	// Remember writes an event into the cluster's history; it may be nil.
+	Remember func(context.Context, command.Told)
 }
 
 // Server spreads the vault's changes and takes in those of other nodes. Its
@@ -134,6 +137,7 @@ func (s *Server) AdminHandler() http.Handler {
 	mux.Handle("POST "+AdminPrefix+"set", rootOnly(endpoint(s.set)))
 	mux.Handle("POST "+AdminPrefix+"get", rootOnly(endpoint(s.get)))
 	mux.Handle("POST "+AdminPrefix+"here", rootOnly(endpoint(s.here)))
+	mux.Handle("POST "+AdminPrefix+"list", rootOnly(endpoint(s.list)))
 	mux.Handle("POST "+AdminPrefix+"sync", rootOnly(endpoint(s.sync)))
 	return mux
 }
@@ -157,7 +161,8 @@ type Value struct {
 
 func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 	s.pull(ctx) // so that the version is above all that can be known
-	if _, known := s.o.Vault.Get(c.Key); c.Delete && !known {
+	_, known := s.o.Vault.Get(c.Key)
+	if c.Delete && !known {
 		return Spread{}, notSet(c.Key)
 	}
 	e, err := s.o.Vault.put(c.Key, c.Value, c.Delete, s.o.Node, time.Now())
@@ -165,7 +170,46 @@ func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 		return Spread{}, &api.Error{Code: api.CodeUsage, Message: err.Error()}
 	}
 	s.o.Log.Info("secret changed", "rsc", c.Resource, "name", c.Parameter, "deleted", c.Delete, "user", api.PeerFrom(ctx).User)
-	return Spread{s.push(ctx, []Entry{e})}, nil
+	late := s.push(ctx, []Entry{e})
+	if s.o.Remember != nil {
+		s.o.Remember(ctx, c.event(api.PeerFrom(ctx), known))
+	}
+	return Spread{late}, nil
+}
+
+// event says who made the change. known says whether the secret existed before.
+func (c Change) event(by api.Peer, known bool) command.Told {
+	t := command.Told{Kind: string(api.EventChange), Time: time.Now(), User: by.User}
+	did, what := "set", fmt.Sprintf("secret %s of %s", c.Parameter, c.Resource)
+	switch {
+	case c.Resource != Accounts:
+		t.Resources = []string{c.Resource}
+	case known:
+		did, what = "changed the password of", "console account "+c.Parameter
+	default:
+		did, what = "created", "console account "+c.Parameter
+	}
+	if c.Delete {
+		did = "deleted"
+	}
+	t.Text = fmt.Sprintf("%s %s %s", by.Called(), did, what)
+	return t
+}
+
+// Listed is a secret without its value.
+type Listed struct {
+	Parameter string    `json:"parameter"`
+	Changed   time.Time `json:"changed"`
+}
+
+func (s *Server) list(ctx context.Context, resource string) (all []Listed, _ error) {
+	s.pull(ctx)
+	for _, e := range s.o.Vault.snapshot().list() {
+		if e.Resource == resource && !e.Deleted {
+			all = append(all, Listed{e.Parameter, time.UnixMicro(int64(e.Version))})
+		}
+	}
+	return all, nil
 }
 
 func (s *Server) get(ctx context.Context, k Key) (Value, error) {
@@ -239,6 +283,12 @@ func (a Admin) Here(ctx context.Context, k Key) (Value, error) {
 	var out Value
 	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"here", k, &out)
 	return out, err
+}
+
+// List returns the secrets of a resource, in the order of their names.
+func (a Admin) List(ctx context.Context, resource string) (all []Listed, _ error) {
+	err := a.API.Do(ctx, http.MethodPost, AdminPrefix+"list", resource, &all)
+	return all, err
 }
 
 // Sync sends everything to all nodes.

@@ -2,16 +2,19 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
-	"systole/crm/cib"
+	"systole/crm/acl"
 	"systole/crm/cli"
 	"systole/crm/cli/source"
 	"systole/crm/console/account"
@@ -22,12 +25,52 @@ import (
 // consoleCommands are those of the level console: accounts of the web console.
 func consoleCommands() []*command {
 	return []*command{
+		{name: "accounts", short: "List who may sign in to the web console", shows: shows(consoleAccounts, tellAccounts),
+			long: "Each account is listed with the time at which its password was set, and with the roles of its acl_target."},
 		{name: "passwd", args: "NAME [--delete]", short: "Let somebody sign in to the web console, or set a new password", min: 1, max: 1, run: consolePasswd,
 			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "nobody signs in by this name any more") },
 			long: "The password is asked for, or read from standard input. It holds on all nodes. What the person may do is what the roles of acl_target NAME allow; without enable-acl they look on. " +
 				"The console itself is switched on in systole.conf: console = [::]:7738",
 			example: "crm console passwd alice\ncrm console passwd alice --delete"},
 	}
+}
+
+// consoleAccount is somebody who may sign in to the web console.
+type consoleAccount struct {
+	Name string `json:"name"`
+	// PasswordSet is when the password was last set.
+	PasswordSet time.Time `json:"password_set"`
+	// Roles are those of the acl_target with this name, without those of the system's groups.
+	Roles []string `json:"roles"`
+}
+
+func consoleAccounts(ctx context.Context, c *call) (all []consoleAccount, _ error) {
+	client, err := c.src.Client()
+	if err != nil {
+		return nil, err
+	}
+	listed, err := secret.Admin{API: client}.List(ctx, secret.Accounts)
+	if err != nil {
+		return nil, source.Coded(err)
+	}
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range listed {
+		all = append(all, consoleAccount{l.Parameter, l.Changed.Truncate(time.Second), acl.Roles(base, acl.User{Name: l.Parameter})})
+	}
+	return all, nil
+}
+
+func tellAccounts(c *call, all []consoleAccount) error {
+	if len(all) == 0 {
+		c.info("the console has no accounts; crm console passwd NAME creates one")
+	}
+	for _, a := range all {
+		c.io.Printf("%-16s %s  %s\n", a.Name, a.PasswordSet.UTC().Format("2006-01-02 15:04:05Z"), cmp.Or(strings.Join(a.Roles, " "), "(no role)"))
+	}
+	return nil
 }
 
 // consolePasswd keeps the hash of a password with the cluster's secrets.
@@ -69,13 +112,8 @@ func consolePasswd(ctx context.Context, c *call) error {
 // sayRights tells what an account may do as things are.
 func (c *call) sayRights(ctx context.Context, name string) {
 	base, err := c.src.ReadLocal(ctx)
-	if err != nil {
+	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return
-	}
-	for e := range cib.All(base.Section("acls")) {
-		if e.Name() == "acl_target" && (e.ID() == name || e.Get("name") == name) {
-			return
-		}
 	}
 	c.info("%s has no role of its own: crm configure acl_target %s ROLE gives one. Without enable-acl all accounts look on and change nothing", name, name)
 }

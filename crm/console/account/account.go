@@ -29,8 +29,8 @@ func Check(name string) error {
 	return nil
 }
 
-// Key is where the hash of an account is kept. No resource can have an id with an @.
-func Key(name string) secret.Key { return secret.Key{Resource: "@console", Parameter: name} }
+// Key is where the hash of an account is kept.
+func Key(name string) secret.Key { return secret.Key{Resource: secret.Accounts, Parameter: name} }
 
 // Length of passwords. Guesses over the network are few (crm/console), so twelve characters are enough.
 const (
