@@ -177,6 +177,15 @@ type Result struct {
 	Wrong []string
 }
 
+// Failed says whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.
+func (r Result) Failed(op Op) bool {
+	if r.Status != StatusDone {
+		return r.Status != StatusCancelled && r.Status != StatusPending
+	}
+	code := r.Code.Plain()
+	return code != OK && !(code == RunningPromoted && op.Action == ActionMonitor) && !(code == NotRunning && op.IsProbe())
+}
+
 // Late words the reason of a result that came when its time was over: how long the operation had, the setting that gives it
 // more ("op start timeout="), and what the agent was doing. An answer that is not about the timeout stays as it is.
 func (r Result) Late(had time.Duration, setting string) Result {

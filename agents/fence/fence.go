@@ -7,7 +7,6 @@
 package fence
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -169,7 +168,11 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	}
 	exit, err := a.exec(ctx, input, c.Target != "") // a recovery waits for it
 	if err != nil {
-		return failure(ctx, err)
+		res := failure(ctx, err)
+		if res.Output = exit.Text(); res.Output != "" {
+			res.Reason += ": " + lastLine(exit)
+		}
+		return res
 	}
 	res := resources.Result{Output: exit.Text(), Stdout: exit.Stdout}
 	switch {
@@ -193,14 +196,14 @@ func failure(ctx context.Context, err error) resources.Result {
 	return res
 }
 
-// lastLine is the last thing the agent said: its error, without the time.
+// lastLine is the agent's last error, without the time, or else the last thing it said.
 func lastLine(exit process.Exit) string {
-	lines := bytes.Split(bytes.TrimSpace(exit.Stderr), []byte("\n"))
-	line := strings.ToValidUTF8(strings.TrimSpace(string(lines[len(lines)-1])), "?")
-	if _, after, ok := strings.Cut(line, "ERROR: "); ok {
-		line = after
+	text := exit.Text()
+	if at := strings.LastIndex(text, "ERROR: "); at >= 0 { // advice on usage may follow it
+		line, _, _ := strings.Cut(text[at+len("ERROR: "):], "\n")
+		return strings.TrimSpace(line)
 	}
-	return cmp.Or(line, "it said nothing")
+	return cmp.Or(exit.LastLine(), "it said nothing")
 }
 
 // Input is what the agent reads: one "name=value" a line. Names the cluster

@@ -106,6 +106,9 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case exit.Signal != 0:
 		res.Status, res.Code, res.Reason = resources.StatusError, resources.ErrGeneric, fmt.Sprintf("ended by signal %d (%v)", int(exit.Signal), exit.Signal)
 	}
+	if res.Reason == "" && res.Failed(op) {
+		res.Reason = exit.LastLine()
+	}
 	return res
 }
 

@@ -59,6 +59,13 @@ func TestCodes(t *testing.T) {
 	}
 }
 
+func TestLastLineIsTheReason(t *testing.T) {
+	_, a := script(t, "echo Starting web; echo port 80 is in use; exit 1\n")
+	if res := a.Execute(t.Context(), resources.Op{Action: "start"}); res.Reason != "port 80 is in use" {
+		t.Errorf("result %+v", res)
+	}
+}
+
 func TestTimeoutIsNotStopped(t *testing.T) {
 	_, a := script(t, "sleep 60\n")
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)

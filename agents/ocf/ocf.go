@@ -3,7 +3,8 @@
 //
 // It holds no state. Each operation is one process (agents/process); its exit
 // status is the OCF code, and the last line on standard error that begins with
-// "ocf-exit-reason:" is the reason shown to people.
+// "ocf-exit-reason:" is the reason shown to people. If a script fails without
+// one, its last line is.
 package ocf
 
 import (
@@ -113,7 +114,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		_ = os.Chmod(a.cfg.rscTmp(), 0o755|os.ModeSticky)
 	}
 	exit, err := process.Run(ctx, process.Command{Path: a.path, Args: []string{string(op.Action)}, Env: a.cfg.Environ(op)})
-	return Interpret(exit, err)
+	res := Interpret(exit, err)
+	if res.Reason == "" && res.Failed(op) {
+		res.Reason = exit.LastLine()
+	}
+	return res
 }
 
 // Interpret makes a result of a process that follows the OCF exit codes.

@@ -108,6 +108,10 @@ func TestResults(t *testing.T) {
 		{"exit 0", resources.OK, resources.StatusDone, ""},
 		{"echo ocf-exit-reason:first >&2; echo 'ocf-exit-reason: it is gone ' >&2; echo more >&2; exit 7", resources.NotRunning, resources.StatusDone, "it is gone"},
 		{"exit 6", resources.ErrConfigured, resources.StatusDone, ""},
+		{"echo trying; echo first >&2; echo 'target is busy.' >&2; echo >&2; exit 1", resources.ErrGeneric, resources.StatusDone, "target is busy."},
+		{"echo no such file; exit 1", resources.ErrGeneric, resources.StatusDone, "no such file"},
+		{"echo not running >&2; exit 7", resources.NotRunning, resources.StatusDone, ""}, // no failure for a probe
+		{"echo all is well >&2", resources.OK, resources.StatusDone, ""},
 		{"kill -9 $$", resources.ErrGeneric, resources.StatusError, "ended by signal 9 (killed)"},
 		{"sleep 60", resources.ErrGeneric, resources.StatusTimeout, ""},
 	} {

@@ -11,6 +11,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -274,8 +275,26 @@ const maxText = 2 << 10
 
 // Text is the end of both outputs as valid text, for the log.
 func (e Exit) Text() string {
-	out, errs := bytes.TrimSpace(e.Stdout), bytes.TrimSpace(e.Stderr)
-	text := append(slices.Clone(out[max(0, len(out)-maxText/2):]), '\n')
-	text = append(text, errs[max(0, len(errs)-maxText/2):]...)
-	return strings.ToValidUTF8(string(bytes.TrimSpace(text)), "?")
+	return strings.ToValidUTF8(strings.TrimSpace(end(e.Stdout)+"\n"+end(e.Stderr)), "?")
+}
+
+// LastLine is the last line of the standard error, or of the standard output if nothing was written to the other.
+func (e Exit) LastLine() string {
+	text := cmp.Or(end(e.Stderr), end(e.Stdout))
+	return strings.ToValidUTF8(strings.TrimSpace(text[strings.LastIndexAny(text, "\r\n")+1:]), "?")
+}
+
+// end is the end of an output. It begins with a whole line if it can, or else with a whole word: the rest of a secret that
+// was cut in two would not be recognized as one.
+func end(output []byte) string {
+	output = bytes.TrimSpace(output)
+	if len(output) <= maxText/2 {
+		return string(output)
+	}
+	output = output[len(output)-maxText/2:]
+	cut := bytes.IndexByte(output, '\n')
+	if cut < 0 {
+		cut = bytes.IndexByte(output, ' ')
+	}
+	return string(output[cut+1:])
 }

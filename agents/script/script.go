@@ -171,7 +171,23 @@ func told(note error) resources.Result {
 	if note == nil {
 		return resources.Result{}
 	}
-	return resources.Result{Output: note.Error()}
+	res := resources.Result{Reason: note.Error(), Output: note.Error()}
+	if f, ok := errors.AsType[failed](note); ok {
+		res.Output = f.with(f.exit.Text())
+	}
+	return res
+}
+
+// failed is the error of a program that has not exited with status 0.
+type failed struct {
+	program string
+	exit    process.Exit
+}
+
+func (f failed) Error() string { return f.with(f.exit.LastLine()) }
+
+func (f failed) with(words string) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s: exit status %d: %s", f.program, f.exit.Code, words), ": ")
 }
 
 // margin is left of an operation's time when a program is ended, so that its failure is a result and not a timeout.
@@ -196,7 +212,7 @@ func run(ctx context.Context, op resources.Op, line string) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", words[0], err)
 	case exit.Code != 0:
-		return fmt.Errorf("%s: exit status %d: %s", words[0], exit.Code, strings.TrimSpace(exit.Text()))
+		return failed{words[0], exit}
 	}
 	return nil
 }
@@ -215,10 +231,11 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 	well := a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
 	name := v.String("attribute")
 	if name == "" {
-		if well {
-			return told(failure)
+		res := told(failure)
+		if !well {
+			res.Code = resources.ErrGeneric
 		}
-		return resources.Result{Code: resources.ErrGeneric, Reason: fmt.Sprint(failure)}
+		return res
 	}
 	value := map[bool]string{true: "1", false: "0"}[well]
 	if err := a.cfg.Attribute(ctx, op, name, value); err != nil {

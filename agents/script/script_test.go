@@ -42,10 +42,10 @@ func (n node) run(t *testing.T, action resources.Action, want resources.Code, pa
 // What begins and ends is told to programs, once each; that one fails stops nothing.
 func TestStartAndStop(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
-	params := map[string]string{"start": "/bin/sh -c 'echo begins >>" + log + "; exit 3'", "stop": "/bin/sh -c 'echo ends >>" + log + "'"}
+	params := map[string]string{"start": "/bin/sh -c 'echo begins >>" + log + "; echo one; echo two; exit 3'", "stop": "/bin/sh -c 'echo ends >>" + log + "'"}
 	n := newNode(t)
 	n.run(t, "monitor", resources.NotRunning, params)
-	if res := n.run(t, "start", resources.OK, params); !strings.Contains(res.Output, "exit status 3") {
+	if res := n.run(t, "start", resources.OK, params); res.Reason != "/bin/sh: exit status 3: two" || !strings.Contains(res.Output, "one") {
 		t.Errorf("the result does not tell the exit status: %+v", res)
 	}
 	n.run(t, "start", resources.OK, params)

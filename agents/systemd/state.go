@@ -76,3 +76,8 @@ func (st State) lastWords(ctx context.Context) string {
 	exit, _ := process.Run(ctx, process.Command{Path: journalctl, Args: []string{"--quiet", "--lines=3", "--output=cat", "_SYSTEMD_INVOCATION_ID=" + st.Invocation}})
 	return strings.ReplaceAll(strings.TrimSpace(strings.ToValidUTF8(string(exit.Stdout), "?")), "\n", "; ")
 }
+
+// withLastWords adds them to a message, if there are any.
+func (st State) withLastWords(ctx context.Context, message string) string {
+	return strings.TrimSuffix(message+": "+st.lastWords(ctx), ": ")
+}

@@ -210,7 +210,7 @@ func (a *Agent) stop(ctx context.Context, bus Bus) error {
 		return err
 	}
 	if st.phase() != stopped {
-		return fmt.Errorf("unit %s is %s after its stop", a.unit, st)
+		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s is %s after its stop", a.unit, st)))
 	}
 	return a.release(ctx, bus)
 }
@@ -237,7 +237,11 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 	case st.missing():
 		return failure(ctx, a.notInstalled())
 	case st.phase() == stopped:
-		return resources.Result{Code: resources.NotRunning, Reason: fmt.Sprintf("unit %s is %s", a.unit, st)}
+		res := resources.Result{Code: resources.NotRunning, Reason: fmt.Sprintf("unit %s is %s", a.unit, st)}
+		if st.Active == "failed" && res.Failed(op) {
+			res.Reason = st.withLastWords(ctx, res.Reason)
+		}
+		return res
 	case op.Interval > 0 && st.Load == "loaded":
 		// A unit that the cluster found running has had no start. If this fails the service still runs, and the next monitor tries again.
 		_ = a.claim(ctx, bus, st)

@@ -221,7 +221,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
-		Lookup: d.secrets.Agents(d.agents.Lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets}, Harmless: harmless(d.guard != nil, d.agents.Runs),
+		Lookup: d.secrets.Agents(d.agents.Lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets, d.log}, Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State: d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
 		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
@@ -511,14 +511,19 @@ func toolDir() string {
 type fencer struct {
 	agents  *agents.Registry
 	secrets *secret.Server
+	log     *slog.Logger
 }
 
 // Fence implements node.Fencer.
 func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	// A device whose password is not known is tried without: fencing must not wait for it.
-	return f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
+	res := f.secrets.Lend(ctx, c.Device.ID, c.Device.Params, func(params map[string]string, _ []string) resources.Result {
 		return f.agents.Fence(ctx, c.Device.Agent, fence.Call{Params: params, Action: c.Action, Target: c.Target, Port: c.Port})
 	})
+	if res.Output != "" && (res.Code == resources.ErrGeneric || res.Status != resources.StatusDone) {
+		f.log.Warn("last output of the fence agent", "device", c.Device.ID, "action", c.Action, "target", c.Target, "output", res.Output)
+	}
+	return res
 }
 
 // addressGuard is nil as an interface when there is no guard.

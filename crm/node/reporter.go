@@ -91,8 +91,12 @@ var roleChanges = map[resources.Action]string{
 }
 
 // logResult logs a result if it matters to people: a resource was started, stopped, promoted or demoted, or an operation failed.
+// If it failed, or the agent has a remark on it, the end of its output is logged too: nothing else keeps that.
 func (rp *reporter) logResult(r executor.Report) {
 	rsc := r.Op.Instance
+	if res := r.Result; res.Output != "" && (res.Failed(r.Op) || res.Reason != "" && roleChanges[r.Op.Action] != "") {
+		rp.log.Log(context.Background(), events.LevelNotable, "last output of the agent", "rsc", rsc, "op", r.Op.Action, "rc", int(res.Code), "output", res.Output)
+	}
 	switch {
 	case roleChanges[r.Op.Action] != "" && r.Result.Code == resources.OK && r.Result.Status == resources.StatusDone:
 		rp.log.Log(context.Background(), events.LevelFact, roleChanges[r.Op.Action], "rsc", rsc, "took", r.Ended.Sub(r.Began))

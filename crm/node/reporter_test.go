@@ -1,6 +1,8 @@
 package node
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -90,4 +92,18 @@ func TestInterruptedActionIsNotWaitedFor(t *testing.T) {
 		}
 		c.neverTwice()
 	})
+}
+
+func TestOutputOfAFailureIsLogged(t *testing.T) {
+	var log strings.Builder
+	rp := &reporter{self: &self{log: slog.New(slog.NewTextHandler(&log, nil))}}
+	op := resources.Op{Instance: "db", Action: resources.ActionStop}
+	output := "unmounting\numount: /srv/db: target is busy."
+	if rp.logResult(executor.Report{Op: op, Result: resources.Result{Output: output}}); log.Len() > 0 {
+		t.Errorf("a success is logged: %s", &log)
+	}
+	rp.logResult(executor.Report{Op: op, Result: resources.Result{Code: resources.ErrGeneric, Output: output}})
+	if got := log.String(); !strings.Contains(got, "/srv/db: target is busy") {
+		t.Errorf("logged %s", got)
+	}
 }
