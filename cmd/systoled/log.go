@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/term"
 
+	"systole/crm/display"
 	"systole/crm/events"
 )
 
@@ -131,7 +132,7 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 		fmt.Fprintf(&whole, "<%d>", priority(r.Level))
 	}
 	if h.out.head != nil {
-		whole.WriteString(h.out.head(r))
+		whole.WriteString(display.Lines(h.out.head(r)))
 		if h.out.line.Len() > 1 {
 			whole.WriteByte(' ')
 		}

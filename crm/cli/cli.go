@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 
+	"systole/crm/display"
 	"systole/resources"
 )
 
@@ -68,15 +69,23 @@ func (t *IO) Getenv(name string) string {
 
 // Printf writes to Out. A write error (a closed pipe) is of no interest to a
 // tool: what it did is done, and its exit status says so.
-func (t *IO) Printf(format string, args ...any) { fmt.Fprintf(t.Out, format, args...) }
+func (t *IO) Printf(format string, args ...any) { t.print(fmt.Sprintf(format, args...)) }
 
 // Println writes one line to Out.
-func (t *IO) Println(args ...any) { fmt.Fprintln(t.Out, args...) }
+func (t *IO) Println(args ...any) { t.print(fmt.Sprintln(args...)) }
+
+// print keeps what users and agents have written from controlling a terminal. A program gets it as it is.
+func (t *IO) print(text string) {
+	if t.Terminal {
+		text = display.Lines(text)
+	}
+	fmt.Fprint(t.Out, text)
+}
 
 // Errorf writes one message to Err, prefixed with the tool's name and ended with a newline.
 func (t *IO) Errorf(format string, args ...any) {
 	if t.Name != "" {
 		fmt.Fprintf(t.Err, "%s: ", t.Name)
 	}
-	fmt.Fprintf(t.Err, format+"\n", args...)
+	fmt.Fprintln(t.Err, display.Lines(fmt.Sprintf(format, args...)))
 }

@@ -8,12 +8,20 @@ import (
 
 // OneLine makes a text harmless for a terminal: whatever would control it, begin another line, or
 // turn the direction of writing, becomes a question mark.
-func OneLine(text string) string {
+func OneLine(text string) string { return harmless(strings.ReplaceAll(text, "\t", " "), "") }
+
+// Lines is [OneLine] for a text that is laid out already: its line feeds and tabs stay.
+func Lines(text string) string { return harmless(text, "\n\t") }
+
+// String is the text of the line, made harmless as by [OneLine], except for the tabs between its columns.
+func (l Line) String() string { return harmless(l.Text, "\t") }
+
+func harmless(text, keep string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
-		case r == '\t':
-			return ' '
-		case r == utf8.RuneError, unicode.IsControl(r), unicode.Is(unicode.Cf, r) && r != '\u200d', unicode.Is(unicode.Zl, r), unicode.Is(unicode.Zp, r):
+		case r >= ' ' && r <= '~', strings.ContainsRune(keep, r), r == '\u200c', r == '\u200d': // the last two are part of spelling
+			return r
+		case r == utf8.RuneError, unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp):
 			return '?'
 		}
 		return r

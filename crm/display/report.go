@@ -47,7 +47,7 @@ func writeSections(w io.Writer, depth int, sections ...Section) error {
 		}
 		for _, l := range s.Lines {
 			if s.Plain {
-				b.WriteString(l.Text + "\n")
+				b.WriteString(l.String() + "\n")
 				continue
 			}
 			writeLine(b, depth+1, l)
@@ -58,7 +58,7 @@ func writeSections(w io.Writer, depth int, sections ...Section) error {
 
 func writeLine(b *bufio.Writer, depth int, l Line) {
 	if l.Text != "" {
-		b.WriteString(strings.Repeat("  ", depth) + "* " + l.Text + "\n")
+		b.WriteString(strings.Repeat("  ", depth) + "* " + l.String() + "\n")
 	}
 	for _, sub := range l.Sub {
 		writeLine(b, depth+1, sub)

@@ -80,7 +80,7 @@ type blocks struct {
 
 func (b *blocks) notices(lines []string) {
 	for _, l := range lines {
-		fmt.Fprintln(b.w, l)
+		fmt.Fprintln(b.w, OneLine(l))
 	}
 }
 
@@ -118,7 +118,7 @@ func (b *blocks) step(s simulate.Step) {
 
 func (b *blocks) line(depth int, l Line) {
 	if b.plain {
-		b.w.WriteString(l.Text + "\n")
+		b.w.WriteString(l.String() + "\n")
 		for _, sub := range l.Sub {
 			b.line(0, sub)
 		}

@@ -224,7 +224,7 @@ func attributes(text func(context.Context, *call) error) *showing {
 func (c *call) captured(ctx context.Context, text func(context.Context, *call) error) (string, error) {
 	var b strings.Builder
 	stdio, before := *c.io, c.io
-	stdio.Out = &b
+	stdio.Out, stdio.Terminal = &b, false
 	c.io = &stdio
 	defer func() { c.io = before }()
 	err := text(ctx, c)

@@ -10,6 +10,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cli/source"
 	"systole/crm/clitext"
+	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/redact"
 )
@@ -30,7 +31,7 @@ func tellHistory(c *call, changes []api.Change) error {
 		if ch.Comment != "" {
 			line += "  " + ch.Comment
 		}
-		c.io.Println(strings.TrimRight(line, " "))
+		c.io.Println(display.OneLine(strings.TrimRight(line, " ")))
 	}
 	return nil
 }

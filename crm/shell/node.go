@@ -16,6 +16,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/cluster"
 	record "systole/crm/command"
+	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/quorum"
 	"systole/crm/status"
@@ -241,7 +242,7 @@ func nodeShow(ctx context.Context, c *call) error {
 		}
 		c.io.Printf("%s: %s\n", line, kind)
 		for _, f := range change.Find(n, change.Attr{Tag: "instance_attributes"}) {
-			c.io.Printf("\t%s=%s\n", f.Name, f.Value)
+			c.io.Printf("\t%s\n", display.OneLine(f.Name+"="+f.Value))
 		}
 	}
 	return nil

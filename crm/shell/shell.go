@@ -16,6 +16,7 @@ import (
 	"systole/crm/cli/ra"
 	"systole/crm/cli/source"
 	"systole/crm/clitext"
+	"systole/crm/display"
 	"systole/crm/exit"
 )
 
@@ -147,16 +148,16 @@ func (sh *Shell) report(err error) int {
 // complain prints each line of an error on its own.
 func (sh *Shell) complain(err error) {
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintf(sh.io.Err, "ERROR: %s\n", strings.TrimRight(line, "\n"))
+		fmt.Fprintf(sh.io.Err, "ERROR: %s\n", display.Lines(strings.TrimRight(line, "\n")))
 	}
 }
 
 func (sh *Shell) warn(format string, args ...any) {
-	fmt.Fprintf(sh.io.Err, "WARNING: "+format+"\n", args...)
+	fmt.Fprintf(sh.io.Err, "WARNING: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
 func (sh *Shell) info(format string, args ...any) {
-	fmt.Fprintf(sh.io.Err, "INFO: "+format+"\n", args...)
+	fmt.Fprintf(sh.io.Err, "INFO: %s\n", display.Lines(fmt.Sprintf(format, args...)))
 }
 
 // single runs one command of the system's shell; a level alone opens a session in it.

@@ -46,9 +46,9 @@ func (c *Call) End(err error) int {
 		return int(code)
 	}
 	if _, bare := errors.AsType[plain](err); bare {
-		fmt.Fprintln(c.Err, err)
+		fmt.Fprintln(c.Err, display.Lines(err.Error()))
 	} else if !said {
-		fmt.Fprintf(c.Err, "%s: %v\n", c.Tool, err)
+		fmt.Fprintf(c.Err, "%s: %s\n", c.Tool, display.Lines(err.Error()))
 	}
 	return int(code)
 }

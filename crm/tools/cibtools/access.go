@@ -2,11 +2,13 @@ package cibtools
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"systole/crm/acl"
 	"systole/crm/cib"
 	"systole/crm/cli/source"
+	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/tools/call"
 )
@@ -49,7 +51,8 @@ func (a *admin) showAccess(r *call.Call) error {
 		indent, mark := strings.Repeat("  ", depth), accessMarks[right]
 		switch {
 		case coloured:
-			text = mark.colour + text + "\x1b[0m"
+			fmt.Fprintln(r.Out, indent+mark.colour+display.Lines(text)+"\x1b[0m")
+			return
 		case right != last:
 			r.Println(indent + mark.line)
 		}

@@ -227,6 +227,6 @@ func (m *monitor) render(b *bytes.Buffer, v *display.View) error {
 // clear empties the screen of somebody who watches.
 func (m *monitor) clear() {
 	if !m.once && m.stdio.Terminal && m.format == "console" && m.source.Live() {
-		m.stdio.Printf("\x1b[H\x1b[2J")
+		fmt.Fprint(m.stdio.Out, "\x1b[H\x1b[2J")
 	}
 }
