@@ -48,6 +48,8 @@ type Answer struct {
 	Accounts []Account `json:"accounts"`
 	// Blocking are sentences about what keeps the resource from running.
 	Blocking []string `json:"blocking,omitempty"`
+	// Fencings are the nodes that the resource waits for.
+	Fencings []Fencing `json:"fencings,omitempty"`
 	// Suggestions are verified single changes, at most one for each aim.
 	Suggestions []Suggestion `json:"suggestions,omitempty"`
 	// Unsolved are the nodes (of which "" means any) to which no single change was found to lead.
@@ -130,6 +132,7 @@ func Ask(q Question) (Answer, error) {
 		}
 	}
 	a.Findings = teller.findings(q.Node)
+	a.Fencings = teller.fencings()
 	a.Blocking = teller.blocking(subject)
 	if q.Tries >= 0 {
 		search(q, result, subject, &a)

@@ -60,14 +60,14 @@ func (t *teller) findings(only string) []Finding {
 			continue // another instance may be there
 		} else if named && t.goes[id] != n.Index {
 			if o, ok := t.obstacle(id, n.Index); ok {
-				add(id, "cannot be on "+only, append(t.restraints(id), t.told(id, o)))
+				add(id, "cannot be on "+only, slices.Concat(t.awaiting(id), t.restraints(id), []string{t.told(id, o)}))
 				continue
 			} else if t.goes[id] != status.NoNode {
 				continue // it could be there, but the scores are for another node
 			}
 		}
 		state, causes := t.fate(id)
-		add(id, state, causes)
+		add(id, state, append(t.awaiting(id), causes...))
 	}
 	for _, id := range t.subject {
 		if clone := t.result.Status.Top(id); t.result.Status.Resources[clone].Promotable && !counted[t.result.Status.Resources[clone].ID] {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"systole/crm/display"
 )
 
 // width is that of a terminal. Commands are not broken: people copy them.
@@ -57,13 +59,17 @@ func (a Answer) accounts(b *strings.Builder) {
 }
 
 func (a Answer) remedies(b *strings.Builder) {
+	for _, f := range a.Fencings {
+		write(b, "", "If the wait for "+f.Node+" does not end, make sure that it is powered off, and only then confirm its fencing:")
+		fmt.Fprintf(b, "    %s\n", display.OneLine(f.Command))
+	}
 	for _, s := range a.Suggestions {
 		aim := "To have it"
 		if s.Promoted {
 			aim += " promoted"
 		}
 		write(b, "", aim+" on "+s.Node+", "+s.Text+":")
-		fmt.Fprintf(b, "    %s\n", s.Command)
+		fmt.Fprintf(b, "    %s\n", display.OneLine(s.Command))
 	}
 	for _, n := range a.Unsolved {
 		switch {
@@ -114,6 +120,7 @@ func (a Account) String() string {
 // write writes a text within the width, the lines after the first further in.
 func write(b *strings.Builder, indent, text string) {
 	line := indent
+	text = display.OneLine(text)
 	for i, word := range strings.Fields(text) {
 		switch {
 		case i == 0:

@@ -1,0 +1,70 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/status"
+	"systole/crm/transition"
+)
+
+// Fencing is a node that must be known to be off before the resource can go on.
+type Fencing struct {
+	Node string `json:"node"`
+	// Command tells the cluster that the node is off. It is safe only after a person has made sure of that.
+	Command string `json:"command"`
+}
+
+// fencings are the nodes that any of the resources that were asked about waits for.
+func (t *teller) fencings() (out []Fencing) {
+	for _, n := range t.awaited(t.subject...) {
+		out = append(out, Fencing{Node: n.Name, Command: "stonith_admin --confirm " + n.Name})
+	}
+	return out
+}
+
+// awaiting says for each node that a resource waits for what has to happen to it.
+func (t *teller) awaiting(id status.ResID) (causes []string) {
+	s := t.result.Status
+	for _, n := range t.awaited(id) {
+		if s.Options.Fencing {
+			causes = append(causes, "waiting for the fencing of "+n.Name+" ("+cmp.Or(n.UncleanReason, "it is unclean")+")")
+		} else {
+			causes = append(causes, "waiting for proof that nothing runs on "+n.Name+" any more, because fencing is disabled")
+		}
+	}
+	return causes
+}
+
+// awaited are the unclean nodes on which the resources may still run, and those whose fencing comes before any of their actions.
+// A guest is left out: the stop of its container is its fencing.
+func (t *teller) awaited(ids ...status.ResID) (nodes []*status.Node) {
+	s, actions := t.result.Status, t.result.Plan.Actions
+	unclean := func(n *status.Node) bool { return (n.Unclean || n.Unproven) && n.Kind != status.Guest }
+	if !slices.ContainsFunc(s.NodesByName, func(n status.NodeID) bool { return unclean(&s.Nodes[n]) }) {
+		return nil
+	}
+	found, seen := map[status.NodeID]bool{}, make([]bool, len(actions))
+	var follow func(i int)
+	follow = func(i int) {
+		if a := &actions[i]; !seen[i] && !a.Optional {
+			if seen[i] = true; a.Task == transition.TaskFence {
+				found[a.Node] = true
+			}
+			for _, first := range a.Before {
+				follow(int(first) - 1)
+			}
+		}
+	}
+	for i := range actions {
+		if slices.Contains(ids, actions[i].Resource) {
+			follow(i)
+		}
+	}
+	for _, n := range s.NodesByName {
+		if unclean(&s.Nodes[n]) && (found[n] || slices.ContainsFunc(ids, func(id status.ResID) bool { return s.Resources[id].ActiveOn(n) })) {
+			nodes = append(nodes, &s.Nodes[n])
+		}
+	}
+	return nodes
+}
