@@ -186,12 +186,14 @@ type Outcome struct {
 	Stops   []string `json:"stops,omitempty"`
 	Demotes []string `json:"demotes,omitempty"`
 	Moves   []Move   `json:"moves,omitempty"`
+	// Promotes are the promoted roles that go to other nodes.
+	Promotes []Move `json:"promotes,omitempty"`
 	// Unprotected are the resources that the loss of one more node would stop. It is known for the loss of one node,
 	// and of a resource that failed.
 	Unprotected []string `json:"unprotected,omitempty"`
 }
 
-// Move is a resource that is on other nodes than before.
+// Move is a resource, or its promoted role, that is on other nodes than before.
 type Move struct {
 	Resource string   `json:"resource"`
 	From     []string `json:"from,omitempty"`
@@ -333,7 +335,7 @@ func (p *Planner) tell(fates []fate, seats []seat, o *Outcome) {
 	}
 	one := len(fates) == 1
 	if one && p.told.is(fates[0]) {
-		o.Stops, o.Demotes, o.Moves = p.told.Stops, p.told.Demotes, p.told.Moves
+		o.Stops, o.Demotes, o.Moves, o.Promotes = p.told.Stops, p.told.Demotes, p.told.Moves, p.told.Promotes
 		return
 	}
 	if fates != nil {
@@ -369,6 +371,9 @@ func (s *Study) compare(after []seat, o *Outcome) {
 		}
 		if to := without(is.nodes, was.nodes); len(to) > 0 {
 			o.Moves = append(o.Moves, Move{Resource: name, From: without(was.nodes, is.nodes), To: to})
+		}
+		if to := without(is.promoted, was.promoted); len(to) > 0 {
+			o.Promotes = append(o.Promotes, Move{Resource: name, From: without(was.promoted, is.promoted), To: to})
 		}
 	}
 }

@@ -203,3 +203,19 @@ func TestWaits(t *testing.T) {
 		t.Errorf("the report does not say %q:\n%s", want, r)
 	}
 }
+
+// The loss of the primary does not read like that of a replica.
+func TestPromotedRoleMoves(t *testing.T) {
+	_, r := study(t, cluster(t, []string{"a", "b", "c"}, `primitive db ocf:systole:Stateful
+clone dbs db meta promotable=true
+location first dbs role=Promoted 30: a
+location second dbs role=Promoted 20: b`), Options{Depth: 1})
+	for _, what := range []string{"loss of a", "failure of db on a"} {
+		if p := r.of(t, what).Promotes; len(p) != 1 || p[0].Resource != "db" || !slices.Equal(p[0].From, []string{"a"}) || !slices.Equal(p[0].To, []string{"b"}) {
+			t.Errorf("the %s promotes %v", what, p)
+		}
+	}
+	if p := r.of(t, "loss of c").Promotes; p != nil || strings.Count(r.String(), "db on b\n") != 2 {
+		t.Errorf("the loss of c promotes %v, and the report is\n%s", p, r)
+	}
+}

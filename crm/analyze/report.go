@@ -3,6 +3,7 @@ package analyze
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 )
@@ -65,7 +66,7 @@ func (s *Study) unprotected(one Outcome, outcomes []Outcome) []string {
 	return slices.DeleteFunc(slices.Clone(s.present.names), func(name string) bool { return !doomed[name] })
 }
 
-// kinds are the rows of the table, the most important first. Failures that stop nothing and leave nothing unprotected are only counted.
+// kinds are the rows of the table, the most important first. Other failures are only counted.
 var kinds = []struct {
 	name string
 	has  func(Outcome) bool
@@ -74,6 +75,9 @@ var kinds = []struct {
 	{"losses of two nodes that stop something", func(o Outcome) bool { return len(o.Lost) == 2 && o.stopping() }},
 	{"failures that stop something", func(o Outcome) bool { return o.Failed != "" && o.stopping() }},
 	{"failures that leave something unprotected", func(o Outcome) bool { return o.Failed != "" && !o.stopping() && len(o.Unprotected) > 0 }},
+	{"failures that move a promoted role", func(o Outcome) bool {
+		return o.Failed != "" && !o.stopping() && len(o.Unprotected) == 0 && len(o.Promotes) > 0
+	}},
 	{"losses of two nodes that stop nothing", func(o Outcome) bool { return len(o.Lost) == 2 && !o.stopping() }},
 }
 
@@ -87,7 +91,14 @@ func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes, %d resources, %d scenarios\n\n", len(r.Nodes), r.Resources, len(r.Outcomes))
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SCENARIO\tMOVES\tSTOPS\tUNPROTECTED")
+	promotes := slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(o.Promotes) > 0 })
+	row := func(cells ...string) {
+		if !promotes {
+			cells = cells[:len(cells)-1]
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	row("SCENARIO", "MOVES", "STOPS", "UNPROTECTED", "PROMOTED INSTEAD")
 	harmless := len(r.Outcomes)
 	var more []string
 	for _, kind := range kinds {
@@ -103,7 +114,7 @@ func (r Report) String() string {
 			if !o.Quorum {
 				what += " (no quorum)"
 			}
-			fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", what, len(o.Moves), o.stopped(), some(o.Unprotected))
+			row(what, strconv.Itoa(len(o.Moves)), o.stopped(), some(o.Unprotected), o.promoted())
 		}
 		if harmless -= n; n > rows {
 			more = append(more, fmt.Sprintf("%d %s", n-rows, kind.name))
@@ -139,6 +150,14 @@ func (o Outcome) stopped() string {
 		names = append(names, d+" (its promoted role)")
 	}
 	return some(names)
+}
+
+func (o Outcome) promoted() string {
+	var all []string
+	for _, m := range o.Promotes {
+		all = append(all, m.Resource+" on "+strings.Join(m.To, " and "))
+	}
+	return some(all)
 }
 
 // shown is how many names a cell of the table has; JSON has all.
