@@ -4,6 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/status"
 )
 
 const shop = `primitive ip ocf:test:Toy meta target-role=Started
@@ -60,6 +64,25 @@ func TestRestart(t *testing.T) {
 		}
 		if now := d.now.Configuration().String(); strings.Contains(now, "Stopped") || d.now.Section("constraints").String() != before.Section("constraints").String() {
 			t.Errorf("%+v: left behind\n%s", c, now)
+		}
+	}
+}
+
+// A restart has not worked if the resource has failed in the end, or if a later member of its group has not come back.
+func TestRestartThatFails(t *testing.T) {
+	root, err := cib.Parse([]byte(newSite(t, shop).cib()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, after := status.Unpack(root, time.Time{}), status.Unpack(root, time.Time{})
+	if id := (&resourceCall{resource: "ip"}).notBack(before, after, "site"); id != "" {
+		t.Errorf("%s counts as not back although it runs", id)
+	}
+	www, _ := after.Resource("www")
+	www.Failed = true
+	for _, restarted := range []string{"www", "ip", "site"} {
+		if id := (&resourceCall{resource: restarted}).notBack(before, after, "site"); id != "www" {
+			t.Errorf("after a restart of %s, %q is not back; want www", restarted, id)
 		}
 	}
 }

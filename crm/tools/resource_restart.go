@@ -46,7 +46,7 @@ func (a *resourceCall) restart(p *program) error {
 	if err != nil {
 		return err
 	}
-	here, all := a.running(s)
+	here := a.running(s)
 	switch {
 	case here == 0 && a.node != "":
 		return exit.Errorf(exit.NoSuch, "%s is not running on %s and so cannot be restarted there", a.resource, a.node)
@@ -56,42 +56,76 @@ func (a *resourceCall) restart(p *program) error {
 	if _, err := p.client(); err != nil {
 		return err
 	}
-	h := stopped(p, r.BaseID)
-	if top := &s.Resources[s.Top(r.Index)]; a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
+	h, top := stopped(p, r.BaseID), &s.Resources[s.Top(r.Index)]
+	if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
 		h = banned(top.ID, a.node)
 	}
 	if err := a.edit(p, h.begin); err != nil {
 		return err
 	}
 	p.Printf("Waiting for %s to stop\n", a.resource)
-	err = a.await(p, "stop", func(here, _ int) bool { return here == 0 })
+	err = a.await(p, "stop", func(now *status.Status) string {
+		if a.running(now) > 0 {
+			return a.resource
+		}
+		return ""
+	})
 	// Whatever came of that, and even after the user gave up waiting, the resource must not be left stopped.
 	_, _, endErr := p.src.Update(context.WithoutCancel(p.Ctx), source.Change{Client: "crm_resource"}, h.end)
 	if err != nil || endErr != nil {
 		return errors.Join(endErr, err)
 	}
 	p.Printf("Waiting for %s to start again\n", a.resource)
-	return a.await(p, "start again", func(_, now int) bool { return now >= all })
+	return a.await(p, "start again", func(now *status.Status) string { return a.notBack(s, now, top.ID) })
 }
 
-// running counts the active primitives of the resource: those on the node, if one is named, and all of them.
-func (a *resourceCall) running(s *status.Status) (here, all int) {
+// running counts the active primitives of the resource: those on the node, if one is named.
+func (a *resourceCall) running(s *status.Status) (here int) {
 	for i := range s.Resources {
 		r := &s.Resources[i]
 		if r.Kind != model.Primitive || !partOf(s, r, a.resource) {
 			continue
 		}
 		for _, n := range r.Active {
-			if all++; a.node == "" || s.Nodes[n].Name == a.node {
+			if a.node == "" || s.Nodes[n].Name == a.node {
 				here++
 			}
 		}
 	}
-	return here, all
+	return here
 }
 
-// await waits for the cluster, and then looks whether it has done what was wanted.
-func (a *resourceCall) await(p *program, what string, done func(here, all int) bool) error {
+// notBack names a primitive of which fewer instances work than before the restart; "" if there is none. The other members of the
+// group count too, because the restart has stopped those that come later.
+func (a *resourceCall) notBack(before, after *status.Status, top string) (id string) {
+	for i := range before.Resources {
+		r := &before.Resources[i]
+		if r.Kind != model.Primitive || !r.IsActive() || !partOf(before, r, top) {
+			continue
+		}
+		want := working(before, r.BaseID)
+		if partOf(before, r, a.resource) {
+			want = max(want, 1)
+		}
+		if working(after, r.BaseID) < want {
+			return r.BaseID
+		}
+	}
+	return ""
+}
+
+// working counts the instances of a primitive that run and have not failed.
+func working(s *status.Status, id string) (n int) {
+	for i := range s.Resources {
+		if r := &s.Resources[i]; r.BaseID == id && r.IsActive() && (!r.Failed || r.FailureIgnored) {
+			n++
+		}
+	}
+	return n
+}
+
+// await waits for the cluster, and then looks whether it has done what was wanted: behind names a resource that has not.
+func (a *resourceCall) await(p *program, what string, behind func(*status.Status) string) error {
 	if err := a.wait(p); err != nil {
 		return err
 	}
@@ -99,8 +133,8 @@ func (a *resourceCall) await(p *program, what string, done func(here, all int) b
 	if err != nil {
 		return err
 	}
-	if !done(a.running(status.Unpack(c.Root(), p.now))) {
-		return exit.Errorf(exit.Error, "%s did not %s; crm explain %[1]s says why", a.resource, what)
+	if id := behind(status.Unpack(c.Root(), p.now)); id != "" {
+		return exit.Errorf(exit.Error, "%s did not %s; crm explain %[1]s says why", id, what)
 	}
 	return nil
 }
