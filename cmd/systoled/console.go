@@ -1,13 +1,20 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	"systole/agents/process"
 	"systole/crm/api"
@@ -41,10 +48,44 @@ func (d *daemon) serveConsole(ctx context.Context) error {
 	}
 	defer lifeline.Close()
 	defer ours.Close()
+	said, log, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	var relaying sync.WaitGroup
+	relaying.Go(func() {
+		defer said.Close()
+		relay(said, d.log)
+	})
+	defer relaying.Wait()
+	defer log.Close()
 	exit, err := process.Run(ctx, process.Command{
 		Path: program, Args: []string{"tool", console.Program, "--listen", d.conf.Console.String(), "--dir", d.consoleDir()},
 		Env:   []string{api.SocketEnv + "=" + d.socket(), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C.UTF-8"},
-		Files: []*os.File{lifeline, os.Stderr},
+		Files: []*os.File{lifeline, log},
 	})
 	return cmp.Or(err, errors.New(exit.Text()))
+}
+
+// relay writes the lines of a child's log, which are JSON, to the daemon's log. So they have its format, level and priorities.
+func relay(from io.Reader, to *slog.Logger) {
+	for lines := bufio.NewReader(from); ; {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			return
+		}
+		var head struct {
+			Level slog.Level
+			Msg   string
+		}
+		var facts map[string]any
+		if json.Unmarshal(line, &head) != nil || json.Unmarshal(line, &facts) != nil {
+			continue
+		}
+		var attrs []slog.Attr
+		for _, key := range slices.Sorted(maps.Keys(facts)) {
+			attrs = append(attrs, withoutHead(nil, slog.Any(key, facts[key])))
+		}
+		to.LogAttrs(context.Background(), head.Level, head.Msg, attrs...)
+	}
 }

@@ -96,3 +96,12 @@ func TestLogThatHangs(t *testing.T) {
 		t.Fatal("logging waits for the log")
 	}
 }
+
+func TestConsoleLogsInTheDaemonsFormat(t *testing.T) {
+	var child, log bytes.Buffer
+	slog.New(slog.NewJSONHandler(&child, nil)).With("part", "console").Warn("wrong name", "from", "192.0.2.1")
+	relay(&child, slog.New(slog.NewTextHandler(&log, nil)))
+	if got := log.String(); !strings.HasSuffix(got, `level=WARN msg="wrong name" from=192.0.2.1 part=console`+"\n") {
+		t.Errorf("logged %q", got)
+	}
+}

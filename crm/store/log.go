@@ -9,24 +9,43 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger writes raft's log lines to the daemon's log, each one level lower. What raft calls information is
 // of no use to an administrator; the store itself logs elections.
 func raftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
-	l.RegisterSink(&sink{log: log.With("part", "raft"), said: make(map[string]time.Time)})
+	l.RegisterSink(&sink{log: log.With("part", "raft"), said: make(map[string]saying)})
 	return l
 }
 
-// repeatAfter is how long the same line is not repeated: raft says the same about a dead
-// peer many times a second.
-const repeatAfter = 10 * time.Second
+// Raft says the same about a dead peer again and again, at least every few seconds. That is logged when it begins: after it
+// was not said for quietAfter. A reminder follows every remindAfter.
+const (
+	quietAfter  = time.Minute
+	remindAfter = time.Hour
+)
 
 type sink struct {
 	log  *slog.Logger
 	mu   sync.Mutex
-	said map[string]time.Time // when each message was last logged; raft has about a hundred
+	said map[string]saying // by message and peer; raft has about a hundred messages
+}
+
+type saying struct{ last, logged time.Time }
+
+// news says whether a line is worth logging.
+func (s *sink) news(key string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now, was := time.Now(), s.said[key]
+	news := now.Sub(was.last) >= quietAfter || now.Sub(was.logged) >= remindAfter
+	if was.last = now; news {
+		was.logged = now
+	}
+	s.said[key] = was
+	return news
 }
 
 // Accept implements hclog.SinkAdapter.
@@ -41,22 +60,25 @@ func (s *sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	if !s.log.Enabled(context.Background(), to) {
 		return
 	}
-	s.mu.Lock()
-	repeated := time.Since(s.said[msg]) < repeatAfter
-	if !repeated {
-		s.said[msg] = time.Now()
-	}
-	s.mu.Unlock()
-	if repeated && to > slog.LevelDebug {
-		return
-	}
+	key := msg
 	for i, a := range args {
-		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
-			args[i] = fmt.Sprintf(fmt.Sprint(f[0]), f[1:]...)
+		switch a := a.(type) {
+		case hclog.Format:
+			if len(a) > 0 {
+				args[i] = fmt.Sprintf(fmt.Sprint(a[0]), a[1:]...)
+			}
+		case raft.Server:
+			args[i], key = string(a.ID), key+" "+string(a.ID)
+		case raft.ServerID:
+			key += " " + string(a)
+		case raft.ServerAddress:
+			args[i], key = plainAddress(a), key+" "+string(a)
 		}
 		if i%2 == 0 && a == slog.TimeKey { // raft's value is how long a peer has been silent; the key "time" is already the time of the line
 			args[i] = "silent"
 		}
 	}
-	s.log.Log(context.Background(), to, msg, args...)
+	if to == slog.LevelDebug || s.news(key) {
+		s.log.Log(context.Background(), to, msg, args...)
+	}
 }
