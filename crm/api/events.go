@@ -8,11 +8,13 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"systole/crm/problem"
+	"systole/crm/status"
 )
 
 // This file serves the history of the cluster ("crm events"), also as a stream of new events.
@@ -54,12 +56,23 @@ type HistoryEvent struct {
 	Attribute string   `json:"attribute,omitempty"`
 	// Problem is set for the kind "problem".
 	Problem *problem.Problem `json:"problem,omitempty"`
+	// Affected are the resources that may have been running on the node that an event of a node or of a fencing is about.
+	Affected []string `json:"affected,omitempty"`
+}
+
+// Concerns says whether the event is about a resource, one of its instances or the node that it ran on, or about another
+// object with this id.
+func (e HistoryEvent) Concerns(id string) bool {
+	same := func(name string) bool {
+		return name == id || status.BaseName(name) == id || name == status.BaseName(id)
+	}
+	return slices.ContainsFunc(e.Resources, same) || slices.ContainsFunc(e.Affected, same) || slices.Contains(e.Objects, id)
 }
 
 // EventQuery selects events. The zero value selects all.
 type EventQuery struct {
 	Since, Until time.Time // both included; zero means no limit
-	// Node and Resource must be named by the event. Resource may be a group, a clone or a tag:
+	// Node must be named by the event, Resource concerned by it. Resource may be a group, a clone or a tag:
 	// anything that contains the primitive.
 	Node, Resource string
 	// After is the ID of the last event that is known already.

@@ -21,7 +21,7 @@ func (l limited) Events(ctx context.Context, q EventQuery) ([]HistoryEvent, erro
 		}
 		return l.Backend.Events(ctx, q)
 	}, func(s *acl.Sight, out []HistoryEvent) ([]HistoryEvent, error) {
-		out, err := readable(s, l.access.CIB(), out)
+		out, err := readable(s, l.access.CIB(), q, out)
 		return q.Newest(out), err
 	})
 }
@@ -37,7 +37,7 @@ func (l limited) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Histo
 			case s != nil && err != nil:
 				err = trimmedError(s, err)
 			case s != nil:
-				seen, err = readable(s, l.access.CIB(), seen)
+				seen, err = readable(s, l.access.CIB(), q, seen)
 			}
 			for _, e := range seen {
 				if !yield(e, err) || err != nil {
@@ -51,7 +51,7 @@ func (l limited) FollowEvents(ctx context.Context, q EventQuery) iter.Seq2[Histo
 // readable returns the events that do not name anything hidden, without hidden values. An event may name a node or a resource
 // that no longer exists. To check whether the user may see it, the access lists are applied to a CIB that still
 // has it.
-func readable(s *acl.Sight, c *cib.CIB, events []HistoryEvent) ([]HistoryEvent, error) {
+func readable(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]HistoryEvent, error) {
 	shown, err := s.Of(withSubjects(c, events))
 	if err != nil {
 		return nil, denied(err)
@@ -74,6 +74,10 @@ func readable(s *acl.Sight, c *cib.CIB, events []HistoryEvent) ([]HistoryEvent, 
 			e.Attribute != "" && hidden("attribute")(e.Attribute) {
 			continue
 		}
+		if q.Resource != "" && e.Affected != nil && !configured[subject{"object", q.Resource}] {
+			continue // it would show where a hidden resource ran
+		}
+		e.Affected = slices.DeleteFunc(slices.Clone(e.Affected), hidden("resource"))
 		e.Text, e.User = s.Blot(e.Text), s.Blot(e.User)
 		if e.Problem != nil {
 			e.Problem = new(blotted(s, *e.Problem))
@@ -126,7 +130,7 @@ func withSubjects(c *cib.CIB, events []HistoryEvent) *cib.Element {
 				attributes, reported[a] = append(attributes, Attr{Node: name, Name: e.Attribute, Value: "gone"}), true
 			}
 		}
-		for _, id := range e.Resources {
+		for _, id := range slices.Concat(e.Resources, e.Affected) {
 			if r := (subject{"resource", id}); !configured[r] {
 				resources, configured[r] = append(resources, cib.New("primitive", "id", id, "class", "ocf", "type", "gone")), true
 			}

@@ -31,6 +31,9 @@ type Plan struct {
 // Planner makes a plan; in the daemon it is [Scheduler].
 type Planner func(c *cib.CIB, now time.Time) (Plan, error)
 
+// Describer says in a few words who has changed what in the configuration; in the daemon it is crm/events.Cause.
+type Describer func(before, after *cib.CIB) string
+
 // State is what the controller is doing.
 type State uint8
 
@@ -51,8 +54,9 @@ const holdOff = time.Second
 
 // Controller is the DC's state machine. The zero value is not usable; see [New].
 type Controller struct {
-	node string
-	plan Planner
+	node    string
+	plan    Planner
+	changes Describer
 
 	state State
 	term  uint64
@@ -65,9 +69,11 @@ type Controller struct {
 
 	transition int // number of the newest graph of this term
 	run        *run
-	trigger    string // why the running or last transition was planned
+	trigger    string // the cause for which the running or last transition was planned
+	reason     string // what that goes back to, for people; see origin.go
 	// cause is why a new plan is needed; "" when none is.
 	cause    string
+	origins  origins
 	notUntil time.Time // no plan before this time, unless a new fact comes
 	recheck  time.Time
 
@@ -92,8 +98,8 @@ type proposal struct {
 }
 
 // New makes the controller of a node; it is Off until [Elected].
-func New(node string, plan Planner) *Controller {
-	return &Controller{node: node, plan: plan}
+func New(node string, plan Planner, changes Describer) *Controller {
+	return &Controller{node: node, plan: plan, changes: changes}
 }
 
 // Step takes one event and returns what the caller must do, in this order. Now is
@@ -148,7 +154,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case FenceDone:
 		c.fenced(e)
 	case Reconsider:
-		c.want(e.Cause)
+		c.because(origin{text: e.Cause})
 	case Proposed:
 		c.proposed(e)
 	}
@@ -198,11 +204,16 @@ func (c *Controller) elected(e Elected) {
 		c.deposed("another term began")
 	}
 	*c = Controller{
-		node: c.node, plan: c.plan, effects: c.effects,
+		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
+	}
+	for r := range command.Records(e.CIB) { // a DC that is about to leave hands over first
+		if r.Online && r.Attribute("shutdown") != "" {
+			c.origins.add(departure(r.Name))
+		}
 	}
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)
 	c.logEvent(Info, "elected DC", "term", e.Term)
@@ -216,7 +227,7 @@ func (c *Controller) deposed(cause string) {
 		c.effects = append(c.effects, WatchdogDone{Caller: s.Caller, Err: ErrDeposed})
 	}
 	c.log(Info, "no longer DC", "term", c.term, "cause", cause)
-	*c = Controller{node: c.node, plan: c.plan, effects: c.effects}
+	*c = Controller{node: c.node, plan: c.plan, changes: c.changes, effects: c.effects}
 }
 
 // want notes that a new plan is needed, and why. If there is a cause already, that one is kept.
@@ -250,7 +261,7 @@ func (c *Controller) advance() {
 			}
 			c.finish()
 		case c.cause == "" && !c.recheck.IsZero() && !c.now.Before(c.recheck):
-			c.cause = "time for a recheck"
+			c.cause = "a time-based rule, a failure-timeout or the periodic recheck was due"
 			clear(c.fenceAttempts)
 			clear(c.misses)
 		case c.cause == "" && c.fenceDue():
@@ -283,24 +294,26 @@ func (c *Controller) makePlan() {
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
 		c.log(Warn, "a resource still runs on a node that left while the resource was unmanaged: the node counts as lost", "node", node, "rsc", rsc)
-		c.want(rsc + " runs on " + node + ", which has left")
+		c.because(origin{rsc + " runs on " + node + ", which has left", node})
 		c.writeNodes()
 		return
 	}
 	c.tellBlocked(p.Intents)
 	if p.Graph.Empty() {
 		c.forgetOwned()
+		c.origins = origins{}
 		c.log(Debug, "nothing to do", "cause", trigger)
 		return
 	}
 	c.transition++
-	c.trigger = trigger
+	reason, nodes := c.why(trigger, p.Intents)
+	c.trigger, c.reason = trigger, reason
 	c.state = Running
 	c.run = &run{Run: transition.NewRun(p.Graph), graph: p.Graph, basis: basis{cib: c.cib, at: c.now}, orders: map[transition.ActionID]Order{}}
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
 		"actions", len(p.Graph.Synapses))
-	c.tellDecision(p.Intents)
+	c.tellDecision(p.Intents, nodes)
 }
 
 // finish ends a transition that is over and asks for a new plan unless it completed.
@@ -310,9 +323,10 @@ func (c *Controller) finish() {
 	switch state {
 	case transition.Complete: // the plan expected these results; only a new fact needs another plan
 		c.forgetOwned()
+		c.origins.completed(c.cause != "" || c.run.basis.changed != "")
 	case transition.Stalled:
 		level = Warn
-		c.cause = "" // the same plan would stall again; wait for a new fact or the recheck
+		c.cause, c.origins = "", origins{} // the same plan would stall again; wait for a new fact or the recheck
 	default:
 		if c.cause == "" && !c.run.fenceFailed {
 			c.cause = "transition " + state.String()
@@ -404,7 +418,7 @@ func (s Snapshot) Settled() bool { return s.State == Idle }
 
 // Snapshot is the present state.
 func (c *Controller) Snapshot() Snapshot {
-	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.trigger, Fencings: c.failedFencings()}
+	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.reason, Fencings: c.failedFencings()}
 	switch {
 	case c.state == Waiting:
 		s.Waiting = c.waitingFor(time.Time{})

@@ -2,10 +2,8 @@ package controller
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/command"
@@ -59,20 +57,21 @@ func (c *Controller) confirmWritten() {
 }
 
 // news goes through all differences and describes the first that the DC did not expect; "" when there is none. If all
-// are in the configuration and in attributes of nodes, they are settings.
+// are in the configuration and in attributes of nodes, they are settings. It notes the origins among them.
 func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 	settings = true
-	set := func(format string, args ...any) {
-		if cause == "" {
-			cause = fmt.Sprintf(format, args...)
+	set := func(o origin, outside bool) {
+		if cause = cmp.Or(cause, o.text); outside {
+			c.origins.add(o)
 		}
 	}
-	note := func(format string, args ...any) {
-		set(format, args...)
+	note := func(o origin, outside bool) {
+		set(o, outside)
 		settings = false
 	}
 	if old.Configuration() != new.Configuration() {
-		set("configuration changed to %s", new.Version())
+		what := c.changes(old, new)
+		set(origin{text: cmp.Or(what, "the configuration was changed")}, what != "")
 		clear(c.fenceAttempts)
 		clear(c.misses)
 	}
@@ -81,29 +80,31 @@ func (c *Controller) news(old, new *cib.CIB) (cause string, settings bool) {
 	}
 	for was, is := range command.ChangedRecords(old, new) {
 		if !is.Exists() {
-			note("state of node %s removed", was.Name)
+			note(origin{text: "node " + was.Name + " was removed"}, true)
 			continue
 		}
 		node := is.Name
-		what := c.history(was, is)
+		what, outside := c.history(was, is)
 		if c.expectedDown(node) {
 			continue
 		}
-		if was.Unproven && !is.Unproven {
-			note("node %s is proved silent", node)
+		stateChanged := was.Name != node || was.Seen != is.Seen || was.Online != is.Online || was.Expected != is.Expected || was.Unproven != is.Unproven
+		if stateChanged {
+			o := stateNews(was, is)
+			note(o, o.node != "")
 		}
-		if was.Name != node || was.Seen != is.Seen || was.Online != is.Online || was.Expected != is.Expected || was.Unproven != is.Unproven {
-			note("state of node %s changed", node)
-		}
-		if what != "" { // before the fail count that goes with it
-			note("%s", what)
+		// The history and the attributes of a node come and go with the node.
+		steady := !stateChanged && !slices.ContainsFunc(underWay[NodeState](c), func(s NodeState) bool { return s.Node == node && (s.Clear || s.Forget) })
+		if what.text != "" { // before the fail count that goes with it
+			note(what, outside && steady)
 		}
 		if name, changed := attributeChanged(was, is, c.inFlight(node, transition.TaskClearFailCount) != nil); changed {
-			set("attribute %s of node %s changed", name, node)
+			o, outside := attributeNews(is, name)
+			set(o, outside && steady)
 		}
 	}
 	if old.Status().Child("tickets") != new.Status().Child("tickets") {
-		note("tickets changed")
+		note(origin{text: "a ticket was granted, revoked or changed"}, true)
 	}
 	return cause, settings
 }
@@ -138,7 +139,7 @@ func attributeChanged(was, is command.NodeRecord, clearing bool) (name string, c
 		delete(before, name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if clearing && (strings.HasPrefix(name, "fail-count-") || strings.HasPrefix(name, "last-failure-")) {
+		if clearing && counts(name) {
 			continue
 		}
 		return name, true
@@ -147,21 +148,26 @@ func attributeChanged(was, is command.NodeRecord, clearing bool) (name string, c
 }
 
 // history reads what is new in a node's operation history and describes the first
-// entry that the DC did not expect.
-func (c *Controller) history(before, after command.NodeRecord) (cause string) {
+// entry that the DC did not expect; an origin goes before others.
+func (c *Controller) history(before, after command.NodeRecord) (news origin, outside bool) {
 	node := after.Name
+	note := func(o origin, is bool) {
+		if news.text == "" || is && !outside {
+			news, outside = o, is
+		}
+	}
 	for was, is := range command.ChangedHistories(before, after) {
 		if !is.Exists() {
 			if !c.forgetting(node, was.Resource()) {
 				c.dropMonitors(node, was.Resource())
-				cause = cmp.Or(cause, fmt.Sprintf("history of %s on %s was removed", was.Resource(), node))
+				note(origin{text: "the history of " + was.Resource() + " was cleared"}, len(underWay[ForgetHistory](c)) == 0)
 			}
 			continue
 		}
 		removed := slices.Collect(was.Operations())
 		for op := range is.Operations() {
-			if !slices.Contains(removed, op) {
-				cause = cmp.Or(cause, c.result(node, is.Resource(), op))
+			if !slices.Contains(removed, op) && c.result(node, is.Resource(), op) {
+				note(resultNews(after, is.Resource(), op))
 			}
 			removed = slices.DeleteFunc(removed, func(old command.Operation) bool { return old.ID() == op.ID() })
 		}
@@ -171,11 +177,11 @@ func (c *Controller) history(before, after command.NodeRecord) (cause string) {
 				continue // a stop ends the recurring monitors, and nothing else reports their end
 			}
 			if !c.confirmCancel(node, is.Resource(), op) && !op.Pending() {
-				cause = cmp.Or(cause, fmt.Sprintf("history of %s on %s was changed", is.Resource(), node))
+				note(origin{text: "the history of " + is.Resource() + " on " + node + " changed"}, false)
 			}
 		}
 	}
-	return cause
+	return news, outside
 }
 
 // dropMonitors is called when the history of a resource was removed, or when a node has stopped or demoted it by itself because
@@ -189,17 +195,17 @@ func (c *Controller) dropMonitors(node, resource string) {
 	}
 }
 
-// result takes one operation from the history. It confirms the action that this DC ordered, or returns a cause for a new plan.
-func (c *Controller) result(node, resource string, op command.Operation) (cause string) {
+// result takes one operation from the history. It confirms the action that this DC ordered, or says that a new plan is needed.
+func (c *Controller) result(node, resource string, op command.Operation) (unexpected bool) {
 	if op.Pending() {
-		return ""
+		return false
 	}
 	key, ours := c.ownKey(op.Key())
 	if ours && c.run != nil {
 		if _, sent := c.run.orders[key.Action]; sent {
 			if op.Status() == resources.StatusDone && op.Code().Plain() == key.TargetRC {
 				c.confirm(key.Action, transition.Succeeded)
-				return ""
+				return false
 			}
 			c.logEvent(Info, "unexpected result", "node", node, "rsc", resource, "op", string(op.Action()),
 				"rc", int(op.Code()), "want", int(key.TargetRC), "status", int(op.Status()), "reason", op.Reason())
@@ -209,7 +215,7 @@ func (c *Controller) result(node, resource string, op command.Operation) (cause 
 	if by := op.Action(); key.UUID == NoTransition && (by == resources.ActionStop || by == resources.ActionDemote) {
 		c.dropMonitors(node, resource)
 	}
-	return fmt.Sprintf("%s of %s on %s gave %d", op.Action(), resource, node, op.Code())
+	return true
 }
 
 // confirmCancel confirms that a recurring operation was cancelled: its record has disappeared from the CIB.

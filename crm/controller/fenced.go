@@ -51,11 +51,14 @@ func (c *Controller) fenced(e FenceDone) {
 	}
 	c.logEvent(Info, "fenced", facts...)
 	if !e.On && (e.Run == 0 || Boot(m.incarnation) <= Boot(e.Run)) {
+		if c.wasLost(e.Target) {
+			c.origins.add(loss(e.Target))
+		}
 		m.turn(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
 		if e.Transition != c.transition || e.Action == 0 {
-			c.want("node " + e.Target + " was fenced")
+			c.because(origin{"node " + e.Target + " was fenced", e.Target})
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
 	}

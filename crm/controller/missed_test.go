@@ -18,7 +18,7 @@ func preferringB(t *testing.T, onA string) *script {
 	s := newScript(t, "a b", noFencing...)
 	s.ctl = New("a", func(c *cib.CIB, now time.Time) (Plan, error) {
 		return Plan{Graph: scheduler.Schedule(c.Root(), now, scheduler.Options{}).Graph}, nil
-	})
+	}, ottosChange)
 	s.apply(command.Entry{Kind: command.KindCIB, Time: s.now, Change: &command.Change{Ops: []command.Op{
 		{Kind: cib.OpCreate, Section: "resources", Data: `<primitive id="r" class="ocf" provider="t" type="T"/>`},
 		{Kind: cib.OpReplace, Section: "constraints", Data: fmt.Sprintf(

@@ -104,8 +104,10 @@ func (c *Controller) nodeLost(e NodeLost) {
 	}
 	c.logEvent(Warn, "node lost", facts...)
 	c.abandon(e.Node)
-	if !m.life.takenDown() {
-		c.want("node " + e.Node + " lost")
+	if c.wasLost(e.Node) {
+		c.because(loss(e.Node))
+	} else if !m.life.takenDown() {
+		c.want("node " + e.Node + " does not answer")
 	}
 }
 
@@ -117,7 +119,7 @@ func (c *Controller) nodeLeft(node string) {
 	c.spare(node)
 	c.abandon(node)
 	if !m.life.takenDown() {
-		c.want("node " + node + " left")
+		c.because(origin{"node " + node + " left", node})
 	}
 }
 

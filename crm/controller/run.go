@@ -182,7 +182,7 @@ func (c *Controller) send(o Order) {
 func (c *Controller) confirm(id transition.ActionID, out transition.Outcome) (inFlight bool) {
 	inFlight = c.run.Confirm(id, out)
 	if inFlight && out != transition.Succeeded && c.cause == "" {
-		c.cause = describe(c.run.graph.Action(id)) + " failed"
+		c.cause = inWords(c.run.graph.Action(id)) + " did not succeed"
 	}
 	return inFlight
 }

@@ -6,13 +6,18 @@ import (
 	"strings"
 
 	"systole/crm/command"
+	"systole/crm/status"
 	"systole/crm/transition"
 )
 
 // This file reports the DC's decisions to people, as sentences for "crm events".
 
-// mostIntents is how many decisions one sentence lists.
-const mostIntents = 8
+const (
+	// mostIntents is how many decisions one sentence lists.
+	mostIntents = 8
+	// mostParts is how many sentences a decision has. The last one is also found under the resources that it only counts.
+	mostParts = 32
+)
 
 // tell has a sentence written into the replicated log.
 func (c *Controller) tell(t command.Told) {
@@ -23,30 +28,36 @@ func (c *Controller) tell(t command.Told) {
 	c.effects = append(c.effects, Tell{t})
 }
 
-// tellDecision says what is going to be done, and why. A transition that only probes is not reported.
-func (c *Controller) tellDecision(intents []transition.Intent) {
-	t := command.Told{Kind: "decision"}
-	var texts []string
-	more := 0
-	for _, i := range intents {
-		switch {
-		case i.Blocked:
-		case i.Resource == "" && c.mayBeJoining(i.Nodes): // if it never comes, its fencing is reported
-		case len(texts) == mostIntents:
-			more++
-		default:
-			texts = append(texts, i.Text)
-			t.Nodes, t.Resources = append(t.Nodes, i.Nodes...), append(t.Resources, named(i.Resource)...)
-		}
-	}
-	if texts == nil || c.trigger == fenceRetry {
+// tellDecision says what is going to be done, and why; nodes are those that the reason names. A large decision is told in
+// parts. A transition that only probes is not reported.
+func (c *Controller) tellDecision(intents []transition.Intent, nodes []string) {
+	intents = slices.DeleteFunc(slices.Clone(intents), func(i transition.Intent) bool {
+		return i.Blocked || i.Resource == "" && c.mayBeJoining(i.Nodes) // if it never comes, its fencing is reported
+	})
+	if c.trigger == fenceRetry {
 		return
 	}
-	if more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", more))
+	parts := slices.Collect(slices.Chunk(intents, mostIntents))
+	if len(parts) > mostParts {
+		parts = append(parts[:mostParts-1], intents[(mostParts-1)*mostIntents:])
 	}
-	t.Text = fmt.Sprintf("Decision: %s. Cause: %s", strings.Join(texts, ", "), c.trigger)
-	c.tell(t)
+	for n, part := range parts {
+		t := command.Told{Kind: "decision", Nodes: slices.Clone(nodes)}
+		var texts []string
+		for _, i := range part {
+			texts = append(texts, i.Text)
+			t.Nodes, t.Resources = append(t.Nodes, i.Nodes...), append(t.Resources, named(status.BaseName(i.Resource))...)
+		}
+		if more := len(texts) - mostIntents; more > 0 {
+			texts = append(texts[:mostIntents], fmt.Sprintf("and %d more", more))
+		}
+		what := strings.Join(texts, ", ")
+		if len(parts) > 1 {
+			what += fmt.Sprintf(" (part %d of %d)", n+1, len(parts))
+		}
+		t.Text = fmt.Sprintf("Decision: %s. Cause: %s", what, c.reason)
+		c.tell(t)
+	}
 }
 
 // mayBeJoining says whether nothing was ever heard of the nodes: a node is in the configuration before it first answers.

@@ -31,7 +31,10 @@ type script struct {
 	lines   []string
 	hearing Hearing // the answer to a Survey
 	dogs    []WatchdogDone
+	told    []command.Told
 }
+
+func ottosChange(_, _ *cib.CIB) string { return "otto changed it" }
 
 func newScript(t *testing.T, nodes string, options ...string) *script {
 	t.Helper()
@@ -51,7 +54,7 @@ func newScript(t *testing.T, nodes string, options ...string) *script {
 		t.Fatal(err)
 	}
 	s.hearing = Hearing{Ages: map[string]time.Duration{}, Voters: []string{"a"}, InOffice: time.Hour, Punctual: 2 * time.Hour, DetectWithin: detectWithin, Beat: 50 * time.Millisecond}
-	s.ctl = New("a", s.plan)
+	s.ctl = New("a", s.plan, ottosChange)
 	return s
 }
 
@@ -109,6 +112,8 @@ func (s *script) step(e Event) {
 			defer s.step(s.hearing)
 		case WatchdogDone:
 			s.dogs = append(s.dogs, eff)
+		case Tell:
+			s.told = append(s.told, eff.Told)
 		case Decided:
 			if eff.Level == Warn {
 				s.lines = append(s.lines, "warn "+eff.Message)

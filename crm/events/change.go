@@ -15,20 +15,9 @@ import (
 // most is how many objects one sentence names.
 const most = 8
 
-// changed tells what an entry did to the configuration, and who wanted it.
-func (s *story) changed(e command.Entry, before, after *cib.Element) {
+// differences calls note for everything that differs between two configurations. open says whether a value may be told.
+func differences(before, after *cib.Element, open func(value string) bool, note func(o *object, what string)) {
 	old, now := objects(before), objects(after)
-	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
-	var did []string
-	more := 0
-	note := func(o *object, what string) {
-		if len(did) == most {
-			more++
-			return
-		}
-		did = append(did, what)
-		h.Nodes, h.Resources, h.Objects = append(h.Nodes, o.nodes...), append(h.Resources, o.resources...), append(h.Objects, o.ids...)
-	}
 	for _, id := range now.order {
 		is, was := now.by[id], old.by[id]
 		switch {
@@ -37,6 +26,10 @@ func (s *story) changed(e command.Entry, before, after *cib.Element) {
 			note(o, "created "+o.title())
 		case is != was:
 			o := newObject(is)
+			for name, s := range o.settings {
+				s.open = s.open && open(s.value)
+				o.settings[name] = s
+			}
 			for _, what := range o.since(newObject(was)) {
 				note(o, what)
 			}
@@ -48,12 +41,28 @@ func (s *story) changed(e command.Entry, before, after *cib.Element) {
 			note(o, "deleted "+o.title())
 		}
 	}
+}
+
+// first are the first n of the words, and how many more there are.
+func first(n int, words []string) []string {
+	if len(words) > n {
+		return append(words[:n:n], fmt.Sprintf("and %d more", len(words)-n))
+	}
+	return words
+}
+
+// changed tells what an entry did to the configuration, and who wanted it.
+func (s *story) changed(e command.Entry, before, after *cib.Element) {
+	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
+	var did []string
+	differences(before, after, func(string) bool { return true }, func(o *object, what string) {
+		did = append(did, what)
+		h.Nodes, h.Resources, h.Objects = append(h.Nodes, o.nodes...), append(h.Resources, o.resources...), append(h.Objects, o.ids...)
+	})
 	if did == nil {
 		return
 	}
-	if more > 0 {
-		did = append(did, fmt.Sprintf("and %d more", more))
-	}
+	did = first(most, did)
 	for _, names := range []*[]string{&h.Nodes, &h.Resources, &h.Objects} {
 		slices.Sort(*names)
 		*names = slices.Compact(*names)

@@ -18,6 +18,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/display"
 	"systole/crm/redact"
 	"systole/resources"
 )
@@ -38,7 +39,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 			default:
 				s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
 			}
-			s.out[i].Text = alerts.OneLine(s.out[i].Text)
+			s.out[i].Text = display.OneLine(alerts.OneLine(s.out[i].Text))
 		}
 		out = s.out
 	}()
@@ -64,11 +65,17 @@ func (s *story) read(e command.Entry, before, after *cib.CIB) {
 			s.changed(e, before.Configuration(), after.Configuration())
 		}
 	}
-	for _, t := range e.Told {
+	told := e.Told
+	if c := e.Cleanup; c != nil && person(e) && e.Client != CleanupStep {
+		told = append(slices.Clip(told), Cleaned(e, []api.ResourceOnNode{{Resource: c.Resource, Node: c.Node}}))
+	}
+	for _, t := range told {
 		s.tell(ofTold(t), "%s", t.Text)
 	}
-	if e.Kind == command.KindCleanup && e.Cleanup != nil && person(e) {
-		s.cleaned(e)
+	for i, h := range s.out {
+		if (h.Kind == api.EventNode || h.Kind == api.EventFencing) && len(h.Nodes) == 1 {
+			s.out[i].Affected = command.RecordOf(before, h.Nodes[0]).MayRun()
+		}
 	}
 }
 
@@ -187,20 +194,4 @@ func person(e command.Entry) bool { return e.User != "" && e.Client != "systoled
 // by says who asked for an entry, and with what.
 func by(e command.Entry) string {
 	return fmt.Sprintf("%s (%s on %s)", e.User, e.Client, e.Origin)
-}
-
-func (s *story) cleaned(e command.Entry) {
-	c := e.Cleanup
-	h := api.HistoryEvent{Kind: api.EventChange, User: e.User}
-	what, of, where := "had the history forgotten", "", ""
-	if c.FailedOnly || c.FailuresOnly {
-		what = "had failures forgotten"
-	}
-	if c.Resource != "" {
-		h.Resources, of = []string{c.Resource}, " of "+c.Resource
-	}
-	if c.Node != "" {
-		h.Nodes, where = []string{c.Node}, " on node "+c.Node
-	}
-	s.tell(h, "%s %s%s%s", by(e), what, of, where)
 }

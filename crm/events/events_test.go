@@ -58,7 +58,7 @@ func TestStory(t *testing.T) {
 		{result(command.Result{Operation: "start", Key: "1:1:0:00000000-0000-0000-0000-000000000000"}), "resource: db started on a"},
 		{result(command.Result{Operation: "monitor", IntervalMS: 10000, RC: 7, Key: "2:1:0:00000000-0000-0000-0000-000000000000", Reason: "no answer\nfrom port 3306", Failure: command.Counted}),
 			"resource! monitor of db failed on a: not running: no answer from port 3306"},
-		{command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: "db", FailedOnly: true}}, "change: alice (crm on a) had failures forgotten of db"},
+		{command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: "db", FailedOnly: true}}, "change: alice (crm on a) cleaned up the failures of db"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "unproven": "true"}}},
 			"node! Node a is lost: it does not answer or does not work. What it ran starts elsewhere when it is proved silent"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Clear: true, Set: map[string]string{"unproven": ""}}},

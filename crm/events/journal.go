@@ -59,7 +59,7 @@ func size(e api.HistoryEvent) int {
 	if e.Problem != nil {
 		n *= 3 // it has the same words and names
 	}
-	for _, names := range [][]string{e.Nodes, e.Resources, e.Objects} {
+	for _, names := range [][]string{e.Nodes, e.Resources, e.Objects, e.Affected} {
 		for _, name := range names {
 			n += len(name) + 16
 		}
@@ -98,7 +98,5 @@ func (j *Journal) Newest() string {
 func wants(q api.EventQuery, resources []string, e api.HistoryEvent) bool {
 	return !(!q.Since.IsZero() && e.Time.Before(q.Since) || !q.Until.IsZero() && e.Time.After(q.Until) ||
 		q.Node != "" && !slices.Contains(e.Nodes, q.Node) ||
-		q.Resource != "" && !slices.ContainsFunc(resources, func(id string) bool {
-			return slices.Contains(e.Resources, id) || slices.Contains(e.Objects, id)
-		}))
+		q.Resource != "" && !slices.ContainsFunc(resources, e.Concerns))
 }

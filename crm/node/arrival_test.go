@@ -109,7 +109,7 @@ func TestCleanupAsksTheTargetOfAMigration(t *testing.T) {
 		if _, err := b.Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1", Node: from.name}); err != nil {
 			t.Fatal(err)
 		}
-		if told := strings.Join(c.dc().story(t), "\n"); strings.Count(told, "had the history forgotten of r1 on node "+to.name) != 1 {
+		if told := strings.Join(c.dc().story(t), "\n"); strings.Count(told, "refreshed the state of r1 on node "+to.name) != 1 {
 			t.Errorf("%s is not asked again:\n%s", to.name, told)
 		}
 	})

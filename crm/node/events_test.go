@@ -45,6 +45,12 @@ func TestEventsOfALostNode(t *testing.T) {
 				t.Errorf("nobody is told %q, but\n%s", want, strings.Join(told, "\n"))
 			}
 		}
+		of, _ := dc.Backend().Events(t.Context(), api.EventQuery{Resource: "r1"})
+		for _, want := range []string{"Node " + n.name + " is lost", "Node " + n.name + " was fenced"} {
+			if !slices.ContainsFunc(of, func(e api.HistoryEvent) bool { return strings.HasPrefix(e.Text, want) }) {
+				t.Errorf("the events of r1 lack %q: %v", want, of)
+			}
+		}
 		dc.api.history.events.Learn([]api.HistoryEvent{{ID: "1.9", Text: "before everything"}})
 		n.powerOff()
 		n.start(nil)
@@ -75,8 +81,41 @@ func TestFollowEvents(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if len(got) != 1 || !strings.Contains(got[0], "had failures forgotten of r1 on node a") {
+		if len(got) != 1 || !strings.Contains(got[0], "cleaned up the failures of r1 on node a") {
 			t.Errorf("followed %q", got)
+		}
+	})
+}
+
+func TestOneEventForACleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.until("settled", c.settled)
+		if _, err := c.dc().Backend().Resource(t.Context(), api.ResourceRequest{Verb: api.ResourceCleanup, Resource: "r1"}); err != nil {
+			t.Fatal(err)
+		}
+		if told := strings.Join(c.dc().story(t), "\n"); strings.Count(told, "cleaned up the failures of r1") != 1 {
+			t.Errorf("a cleanup on three nodes is told as\n%s", told)
+		}
+	})
+}
+
+// The cause of the first decision of a new DC is the loss of the old one, not its own election.
+func TestCauseAfterTheLossOfTheDC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 3)
+		c.until("settled", c.settled)
+		n := c.dc()
+		n.kernel.timer.Stop()
+		n.kill()
+		c.until("it is fenced", func() bool {
+			dc := c.dc()
+			return dc != nil && dc != n && c.settled() && strings.Contains(strings.Join(dc.story(t), "\n"), "was fenced")
+		})
+		if told := c.dc().story(t); !slices.ContainsFunc(told, func(line string) bool {
+			return strings.Contains(line, "is fenced (reboot)") && strings.HasSuffix(line, "Cause: node "+n.name+" lost")
+		}) {
+			t.Errorf("told\n%s", strings.Join(told, "\n"))
 		}
 	})
 }

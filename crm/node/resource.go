@@ -10,6 +10,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/effective"
+	"systole/crm/events"
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -31,6 +32,11 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 	}
 	var reply api.ResourceReply
 	var refused error
+	if r.Verb != api.ResourceFail {
+		asked := d.gateway.userEntry(ctx, command.KindTold, "crm_resource")
+		asked.Cleanup = &command.Cleanup{Node: r.Node, FailedOnly: r.Verb == api.ResourceCleanup}
+		defer func() { d.tellCleanup(ctx, asked, reply.Done) }()
+	}
 	for _, node := range nodes {
 		for _, target := range targets {
 			e := d.gateway.userEntry(ctx, command.KindCleanup, "crm_resource")
@@ -42,6 +48,7 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 					}
 				}
 			}
+			e.Client = events.CleanupStep
 			switch r.Verb {
 			case api.ResourceCleanup:
 				e.Cleanup = &command.Cleanup{Node: node, Resource: target, Operation: r.Operation,
@@ -70,6 +77,18 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 		}
 	}
 	return reply, failed(refused)
+}
+
+// tellCleanup writes the one event of a cleanup, also if only a part of it was done or the caller has not waited for its end.
+func (d *documents) tellCleanup(ctx context.Context, asked command.Entry, done []api.ResourceOnNode) {
+	if len(done) == 0 {
+		return
+	}
+	e := d.gateway.entry(command.KindTold)
+	e.Ignorable, e.Told = true, []command.Told{events.Cleaned(asked, done)}
+	if _, err := d.gateway.write(context.WithoutCancel(ctx), e); err != nil {
+		d.log.Warn("a cleanup is missing in the history", "user", asked.User, "err", err)
+	}
 }
 
 // wholeResource lists all primitives of the group or clone that a resource is or belongs to. People who clean up

@@ -136,7 +136,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}
-	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner)), events: forDriver, gateway: n.gateway, courier: courier,
+	n.driver = &driver{self: me, ctl: controller.New(cfg.Name, n.partner.Planner(cfg.Planner), events.Cause), events: forDriver, gateway: n.gateway, courier: courier,
 		fences: fences, inputs: inputs, survey: n.heart.survey, remember: history.remember, changed: news.Ring}
 	n.driver.snapshot.Store(&controller.Snapshot{})
 

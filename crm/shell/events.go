@@ -8,9 +8,12 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/cli/source"
+	"systole/crm/display"
 	"systole/crm/exit"
 	"systole/crm/isotime"
+	"systole/crm/status"
 )
 
 const (
@@ -31,7 +34,7 @@ func eventFlags(fs *pflag.FlagSet) {
 	fs.String("until", "", toUsage)
 	fs.String("around", "", "five minutes before and after this `time`")
 	fs.String("node", "", "only what is about this `node`")
-	fs.String("resource", "", "only what is about this `resource`, or what is in it")
+	fs.String("resource", "", "only what is about this `resource`, what is in it, and the nodes that it ran on")
 }
 
 // historyEvents are what happened in the cluster, in one time line.
@@ -50,9 +53,36 @@ func historyEvents(ctx context.Context, c *call) ([]api.HistoryEvent, error) {
 	}
 	slices.SortStableFunc(events, func(a, b api.HistoryEvent) int { return a.Time.Compare(b.Time) })
 	if len(events) == 0 {
+		if err := c.everKnown(ctx, client, q); err != nil {
+			return nil, err
+		}
 		c.info("nothing happened%s", within(q))
 	}
 	return events, nil
+}
+
+// everKnown refuses a node or resource that is neither configured nor named by any event, whatever its time.
+func (c *call) everKnown(ctx context.Context, client *api.Client, q api.EventQuery) error {
+	if q.Node == "" && q.Resource == "" {
+		return nil
+	}
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return err
+	}
+	root := base.Root()
+	unheard := func(q api.EventQuery) bool {
+		events, err := client.Events(ctx, q)
+		return err == nil && len(events) == 0
+	}
+	if q.Resource != "" && cib.FindID(base.Section("resources"), status.BaseName(q.Resource)) == nil && base.Section("tags").Find(q.Resource) == nil &&
+		unheard(api.EventQuery{Resource: q.Resource, Last: 1}) {
+		return noResource(root, q.Resource)
+	}
+	if q.Node != "" && !slices.Contains(nodeNames(root), q.Node) && unheard(api.EventQuery{Node: q.Node, Last: 1}) {
+		return exit.Errorf(exit.NoSuch, "there is no node %q%s", q.Node, didYouMean(q.Node, nodeNames(root)))
+	}
+	return nil
 }
 
 // tellEvents prints a line for each event, in which ! marks what a person must know.
@@ -62,7 +92,7 @@ func tellEvents(c *call, events []api.HistoryEvent) error {
 		if e.Warning {
 			mark = "!"
 		}
-		c.io.Printf("%s %s %s\n", e.Time.In(c.now().Location()).Format("2006-01-02 15:04:05.000 MST"), mark, e.Text)
+		c.io.Printf("%s %s %s\n", e.Time.In(c.now().Location()).Format("2006-01-02 15:04:05.000 MST"), mark, display.OneLine(e.Text))
 	}
 	return nil
 }

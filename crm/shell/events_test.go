@@ -26,10 +26,15 @@ var three = time.Date(2026, 3, 9, 3, 0, 0, 0, time.Local)
 
 func (c *told) Events(_ context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
 	c.asked = q
-	if q.Node == "quiet" {
+	if q.Node != "" || q.Resource != "" && q.Resource != "vip" && (q.Resource != "deleted" || !q.Since.IsZero()) {
 		return nil, nil
 	}
 	return []api.HistoryEvent{{ID: "4.0", Time: three.Add(time.Second), Text: "vip started on b"}, {ID: "5.0", Time: three, Text: "Node a is lost", Warning: true}}, nil
+}
+
+func (c *told) CIB(context.Context, bool) (api.CIBReply, error) {
+	return api.CIBReply{Version: "0.1.0", XML: `<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes><node id="1" uname="quiet"/></nodes>
+<resources><primitive id="idle" class="lsb" type="idle"/></resources><constraints/></configuration><status/></cib>`}, nil
 }
 
 func (c *told) History(context.Context) ([]api.Change, error) {
@@ -61,6 +66,10 @@ func TestHistoryEvents(t *testing.T) {
 		{"history events", 0, " ! Node a is lost\n2026-03-09 03:00:01.000"},
 		{"history events --around 3:00 --resource vip", 0, "vip started on b"},
 		{"history events --node quiet --since -1h", 0, "INFO: nothing happened since "},
+		{"history events --node quite", 105, `there is no node "quite"; did you mean quiet?`},
+		{"history events --resource idle", 0, "nothing happened"},
+		{"history events --resource idel -o json", 105, `there is no resource "idel"; did you mean idle?`},
+		{"history events --resource deleted --since -1h", 0, "nothing happened"},
 		{"history events -o json", 0, `"id": "4.0"`},
 		{"history events --around 3:00 --since 2:00", 64, "leave out --since"},
 		{"history events --since 2026-03-02 --until 2026-03-01", 64, "--until is before --since"},

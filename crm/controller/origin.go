@@ -1,0 +1,141 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/command"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file finds the cause of a decision. What triggers a plan is often only a consequence: a new DC, a proof, the end of a
+// transition. People ask for what it goes back to: the lost node, the failure, the change that somebody made.
+
+// origin is something that has happened to the cluster from outside, and that a plan has to answer.
+type origin struct {
+	text string
+	node string // the node that has come or gone, if that is what has happened
+}
+
+func loss(node string) origin      { return origin{"node " + node + " lost", node} }
+func departure(node string) origin { return origin{"node " + node + " is leaving", node} }
+
+// mostOrigins is how many a decision names: the first, and the newest ones.
+const mostOrigins = 3
+
+// origins are what the cluster is working on, oldest first.
+type origins struct {
+	list    []origin
+	planned int // so many of them were known to the last plan
+}
+
+func (all *origins) add(o origin) {
+	if slices.Contains(all.list, o) {
+		return
+	}
+	if all.list = append(all.list, o); len(all.list) > mostOrigins {
+		all.list, all.planned = slices.Delete(all.list, 1, 2), max(all.planned-1, min(all.planned, 1))
+	}
+}
+
+// completed forgets the origins that a complete transition has answered. They stay if all that follows is a consequence of theirs.
+func (all *origins) completed(followed bool) {
+	if !followed || len(all.list) > all.planned {
+		*all = origins{list: all.list[all.planned:]}
+	}
+}
+
+// because asks for a new plan that answers an origin.
+func (c *Controller) because(o origin) {
+	c.origins.add(o)
+	c.want(o.text)
+}
+
+// why is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.
+func (c *Controller) why(trigger string, intents []transition.Intent) (text string, nodes []string) {
+	for _, i := range intents {
+		// The loss may be older than all else: the cluster had no fence device then.
+		if i.Resource == "" && len(i.Nodes) == 1 && c.wasLost(i.Nodes[0]) && !slices.Contains(c.origins.list, loss(i.Nodes[0])) {
+			c.origins.list = slices.Insert(c.origins.list, 0, loss(i.Nodes[0]))
+		}
+	}
+	c.origins.planned = len(c.origins.list)
+	var texts []string
+	for _, o := range c.origins.list {
+		texts, nodes = append(texts, o.text), append(nodes, named(o.node)...)
+	}
+	return cmp.Or(strings.Join(texts, "; then "), trigger), nodes
+}
+
+// wasLost says whether a node that the cluster had counted on is lost, and not fenced yet.
+func (c *Controller) wasLost(node string) bool {
+	l, r := c.lifeOf(node), c.record(node)
+	return (l.unproven() || l == proven) && r.Seen && !r.Gone()
+}
+
+// stateNews describes a change of a node's state. A change that is no origin has only the text.
+func stateNews(was, is command.NodeRecord) origin {
+	switch {
+	case is.Online && !was.Online:
+		return origin{"node " + is.Name + " joined", is.Name}
+	case was.Unproven && !is.Unproven, was.Online && !is.Online && is.Expected:
+		return loss(is.Name)
+	}
+	return origin{text: "the state of node " + is.Name + " changed"}
+}
+
+// attributeNews describes the change of a transient attribute. Agents set promotion scores in answer to what the cluster does,
+// and failures are counted along with their results, so these are no origins.
+func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
+	resource, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(name, "fail-count-"), "last-failure-"), "#")
+	switch set := r.Attribute(name) != ""; {
+	case name == "shutdown" && set:
+		return departure(r.Name), true
+	case name == "terminate" && set:
+		return origin{"an administrator asked for the fencing of node " + r.Name, r.Name}, true
+	case strings.HasPrefix(name, "master-"):
+		return origin{text: fmt.Sprintf("the promotion score of %s on %s changed", strings.TrimPrefix(name, "master-"), r.Name)}, false
+	case counts(name):
+		return origin{text: fmt.Sprintf("the fail count of %s on %s changed", resource, r.Name)}, false
+	}
+	return origin{text: fmt.Sprintf("attribute %s of node %s changed", name, r.Name)}, true
+}
+
+// counts says whether an attribute keeps count of failures.
+func counts(attribute string) bool {
+	return strings.HasPrefix(attribute, "fail-count-") || strings.HasPrefix(attribute, "last-failure-")
+}
+
+// resultNews describes a result that the running transition did not expect. One that an earlier transition did expect is no origin.
+func resultNews(r command.NodeRecord, resource string, op command.Operation) (o origin, outside bool) {
+	key, _ := transition.ParseKey(op.Key())
+	action, code, done := op.Action(), op.Code().Plain(), op.Status() == resources.StatusDone
+	says := func(format string) origin { return origin{text: fmt.Sprintf(format, action, resource, r.Name)} }
+	unordered := key.UUID == NoTransition && (action == resources.ActionStop || action == resources.ActionDemote)
+	switch {
+	case op.Status() == resources.StatusCancelled:
+		return says("%s of %s was not carried out on %s"), false
+	case unordered && !r.Online:
+		return loss(r.Name), true
+	case unordered && done && code == resources.OK:
+		return origin{"node " + r.Name + " gave up its resources", r.Name}, true
+	case done && code == key.TargetRC:
+		return says("%s of %s ended on %s"), false
+	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):
+		return says("%[2]s was found running on %[3]s"), true
+	case action == "asyncmon":
+		return says("%[2]s was declared failed on %[3]s"), true
+	}
+	return says("%s of %s failed on %s"), true
+}
+
+// inWords is an action as people call it.
+func inWords(a *transition.Action) string {
+	if a.Resource == nil {
+		return describe(a)
+	}
+	return fmt.Sprintf("%s of %s on %s", a.Task, a.Resource.ID, a.Node)
+}

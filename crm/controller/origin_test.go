@@ -1,0 +1,106 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+func (s *script) configure(id string) {
+	s.t.Helper()
+	s.apply(command.Entry{Kind: command.KindCIB, Time: s.now, Change: &command.Change{Ops: []command.Op{
+		{Kind: cib.OpCreate, Section: "resources", Data: `<primitive id="` + id + `" class="ocf" provider="t" type="T"/>`}}}})
+	s.step(CIBChanged{CIB: s.cib, Index: s.index})
+	s.commit()
+}
+
+// A decision names what it goes back to, whatever has triggered its plan.
+func TestFirstCause(t *testing.T) {
+	for _, test := range []struct {
+		what string
+		play func(s *script)
+		want string
+	}{
+		{"the DC is lost", func(s *script) {
+			s.step(Deposed{Cause: "test"})
+			s.next(chain("start r a"))
+			s.elect("a")
+			s.step(NodeLost{Node: "b"})
+		}, "node b lost"},
+		{"the proof of a loss", func(s *script) {
+			s.step(NodeLost{Node: "b", Proof: time.Second})
+			s.commit()
+			s.next(chain("start r a"))
+			s.step(NodeProven{Node: "b"})
+		}, "node b lost"},
+		{"a DC that has handed over to leave", func(s *script) {
+			s.attribute("b", "shutdown", "1")
+			s.step(Deposed{Cause: "test"})
+			s.next(chain("stop r b"))
+			s.elect("a", "b")
+		}, "node b is leaving"},
+		{"a failure on the way", func(s *script) {
+			s.next(chain("start r b", "start q b"))
+			s.configure("r")
+			s.next(chain("stop r b"))
+			s.result("start r b", resources.ErrGeneric)
+		}, "otto changed it; then start of r failed on b"},
+		{"a promotion score that follows", func(s *script) {
+			s.next(chain("start r b"))
+			s.configure("r")
+			s.attribute("b", "master-r", "5")
+			s.next(chain("promote r b"))
+			s.result("start r b", resources.OK)
+		}, "otto changed it"},
+		{"what is over is forgotten", func(s *script) {
+			s.next(chain("start r b"))
+			s.configure("r")
+			s.result("start r b", resources.OK)
+			s.next(chain("promote r b"))
+			s.attribute("b", "master-r", "5")
+		}, "the promotion score of r on b changed"},
+	} {
+		t.Run(test.what, func(t *testing.T) {
+			s := newScript(t, "a b", noFencing...)
+			s.elect("a", "b")
+			test.play(s)
+			s.commit()
+			if got := s.ctl.Snapshot().Trigger; got != test.want {
+				t.Errorf("the cause is %q, want %q", got, test.want)
+			}
+		})
+	}
+}
+
+// However large a decision is, it is found under each resource, and under the id that the instances of a clone share.
+func TestLargeDecision(t *testing.T) {
+	for _, n := range []int{1, 12, 1000} {
+		s := newScript(t, "a", noFencing...)
+		s.ctl.plan = func(c *cib.CIB, now time.Time) (Plan, error) {
+			p, err := s.plan(c, now)
+			for i := range n {
+				p.Intents = append(p.Intents, transition.Intent{Text: fmt.Sprintf("r%d starts", i), Resource: fmt.Sprintf("r%d:0", i)})
+			}
+			return p, err
+		}
+		s.next(chain("start r a"))
+		s.elect("a")
+		if len(s.told) > mostParts {
+			t.Errorf("%d resources make %d events", n, len(s.told))
+		}
+		for i := range n {
+			id := fmt.Sprint("r", i)
+			at := slices.IndexFunc(s.told, func(t command.Told) bool { return slices.Contains(t.Resources, id) })
+			if at < 0 || i < 100 && !strings.Contains(s.told[at].Text, id+" starts") || !strings.HasSuffix(s.told[at].Text, "Cause: node a joined") {
+				t.Fatalf("%s of %d has no decision with a cause: %v", id, n, s.told)
+			}
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package events
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+)
+
+func TestCause(t *testing.T) {
+	attribute := func(name, value string) command.Entry {
+		return change(cib.OpModify, "nodes", "", fmt.Sprintf(`<node id="1"><instance_attributes id="n"><nvpair id="v" name=%q value=%q/></instance_attributes></node>`, name, value))
+	}
+	for want, e := range map[string]command.Entry{
+		`otto set standby of node a to "on"`: attribute("standby", "on"),
+		`otto changed site of node a`:        attribute("site", "north"),
+		`otto changed test_passwd of db`:     change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="true"/>`),
+	} {
+		e.Time, e.User, e.Client, e.Origin = at, "otto", "crm", "a"
+		c := start(t)
+		if next, _ := command.Apply(c, e); Cause(c, next) != want {
+			t.Errorf("the cause is %q, want %q", Cause(c, next), want)
+		}
+	}
+}
+
+// What a sentence only counts is found under its name all the same.
+func TestLargeChange(t *testing.T) {
+	var b strings.Builder
+	for i := range 12 {
+		fmt.Fprintf(&b, `<primitive id="r%d" class="ocf" provider="p" type="t"/>`, i)
+	}
+	c, e := start(t), change(cib.OpCreate, "resources", "", `<group id="g">`+b.String()+`</group>`)
+	next, _ := command.Apply(c, e)
+	if got := Of(Applied{Entry: e, Before: c, After: next}); len(got) != 1 || !got[0].Concerns("r11") || !strings.HasSuffix(got[0].Text, "and 5 more") {
+		t.Errorf("told %+v", got)
+	}
+}

@@ -1,0 +1,37 @@
+package events
+
+import (
+	"slices"
+	"strings"
+
+	"systole/crm/api"
+	"systole/crm/command"
+)
+
+// CleanupStep is the client of the entries that make up one cleanup, an entry for each resource and node. They have no events
+// of their own: [Cleaned] tells of all of them.
+const CleanupStep = "cleanup"
+
+// Cleaned is the event of a cleanup. The entry is what was asked for, done is where it took place.
+func Cleaned(e command.Entry, done []api.ResourceOnNode) command.Told {
+	t := command.Told{Kind: string(api.EventChange), Time: e.Time, User: e.User}
+	for _, d := range done {
+		if d.Node != "" && !slices.Contains(t.Nodes, d.Node) {
+			t.Nodes = append(t.Nodes, d.Node)
+		}
+		if d.Resource != "" && !slices.Contains(t.Resources, d.Resource) {
+			t.Resources = append(t.Resources, d.Resource)
+		}
+	}
+	what, of := " refreshed the state of ", "all resources"
+	if e.Cleanup.FailedOnly || e.Cleanup.FailuresOnly {
+		what = " cleaned up the failures of "
+	}
+	if t.Resources != nil {
+		of = strings.Join(first(most, t.Resources), ", ")
+	}
+	if t.Text = by(e) + what + of; e.Cleanup.Node != "" {
+		t.Text += " on node " + e.Cleanup.Node
+	}
+	return t
+}
