@@ -43,7 +43,10 @@ func (all *origins) add(o origin) {
 
 // completed forgets the origins that a complete transition has answered. They stay if all that follows is a consequence of theirs.
 func (all *origins) completed(followed bool) {
-	if !followed || len(all.list) > all.planned {
+	switch {
+	case !followed:
+		*all = origins{}
+	case len(all.list) > all.planned:
 		*all = origins{list: all.list[all.planned:]}
 	}
 }
