@@ -100,6 +100,8 @@ func TestResults(t *testing.T) {
 		{"exit 2", "off", resources.ErrGeneric, resources.StatusDone, "exit 2: it said nothing"},
 		{"echo '2026-01-01 00:00:00,000 ERROR: Failed: Unable to obtain plug status' >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone,
 			"fence_test off: exit 1: Failed: Unable to obtain plug status"},
+		{"echo 'ERROR: Failed: no plug' >&2; echo \"Please use '-h' for usage\" >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: Failed: no plug"},
+		{"echo wrong password; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: wrong password"},
 		{"sleep 60", "off", resources.ErrGeneric, resources.StatusTimeout, "did not end in time"},
 	} {
 		a, _ := device(t, true, c.body)

@@ -149,6 +149,22 @@ func TestLife(t *testing.T) {
 	})
 }
 
+func TestFailedUnitHasItsLastWords(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/journalctl", []byte("#!/bin/sh\necho out of memory\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	f, cfg := rig(t)
+	f.set("failed")
+	f.units["web.service"].Invocation = "1"
+	a, _ := cfg.New("web")
+	res := a.Execute(t.Context(), resources.Op{Action: resources.ActionMonitor, Interval: time.Second})
+	if res.Code != resources.NotRunning || res.Reason != "unit web.service is failed: out of memory" {
+		t.Errorf("result %+v", res)
+	}
+}
+
 // A stop goes out of turn if it would wait for the daemon, and only after the jobs that can end by themselves.
 func TestStopWhileTheDaemonStops(t *testing.T) {
 	daemon, target, proxy := Job{2, "systoled.service"}, Job{3, "remote-fs.target"}, Job{4, "proxy.service"}
