@@ -85,7 +85,7 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 	if row.target != RoleUnknown {
 		h.activate(r, target, row.target)
 	}
-	if row.unfinished && h.Nodes[n].usable() && h.Nodes[target].Online {
+	if row.unfinished && h.Nodes[n].Online && h.Nodes[target].Online {
 		rsc.PartialSource, rsc.PartialTarget = n, target
 	}
 	if row.dangling {

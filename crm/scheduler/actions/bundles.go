@@ -49,6 +49,9 @@ func (p *planner) bundle(r *status.Resource) {
 				}
 			}
 		}
+		if c.IP != status.NoRes && p.at(c.Container, start) != none {
+			p.missing(c.IP, start, false) // an address without a place keeps its container down
+		}
 		p.inside(c.IP, c.Container, waits|pulls|gates)
 		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), sticks)
 		e := waits
@@ -87,7 +90,9 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 	}
 	for _, x := range p.all(inner, stop) {
 		for _, y := range p.all(outer, stop) {
-			p.precede(x, y, waits|calls)
+			if !slices.Contains(p.s.Resources[outer].Dangling, p.steps[y].node) { // that stop only ends an old migration
+				p.precede(x, y, waits|calls)
+			}
 		}
 	}
 }

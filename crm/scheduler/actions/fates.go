@@ -7,34 +7,35 @@ import (
 	"systole/crm/status"
 )
 
-// fate is what becomes of a node in this transition.
+// fate is what becomes of a node in this transition, and why if it is to be fenced.
 type fate struct {
-	fenced bool
-	reason string
-	// stuck tells of a guest that would be fenced if its container could be stopped.
-	stuck bool
-	// recovered tells of a remote node that its connection has to be made anew before anything can stop there.
-	recovered bool
+	outcome outcome
+	reason  string
 }
+
+type outcome uint8
+
+const (
+	untouched   outcome = iota
+	reconnected         // the connection to a remote node has to be made again before anything can stop there
+	fenced
+	unfenceable // a guest that would be fenced if its container could be stopped; it counts as a lost node
+)
 
 // decideFates decides which nodes are fenced. It comes first, because it changes what is possible. Without a device for it, or
 // with nothing managed in the cluster, no node is.
 func (p *planner) decideFates() {
 	someManaged := slices.ContainsFunc(p.s.Resources, func(r status.Resource) bool { return r.Managed })
 	p.fates = make([]fate, len(p.s.Nodes))
-	decide := func(n status.NodeID, fenced bool, reason string) {
-		if fenced && someManaged && p.s.CanFence(n) {
-			p.fates[n] = fate{fenced: true, reason: cmp.Or(reason, nodeUnclean)}
+	decide := func(n status.NodeID, wanted bool, reason string) {
+		if wanted && someManaged && p.s.CanFence(n) {
+			p.fates[n] = fate{fenced, cmp.Or(reason, nodeUnclean)}
 		}
 	}
 	for i := range p.s.Nodes {
 		switch n := &p.s.Nodes[i]; n.Kind {
 		case status.Guest:
-			container := p.s.Resources[n.Connection].Container
-			decide(n.Index, n.RemoteReset && container != status.NoRes, guestUnclean)
-			if p.fates[i].fenced && p.s.Resources[container].Blocked {
-				p.fates[i] = fate{stuck: true}
-			}
+			decide(n.Index, n.RemoteReset && p.s.Resources[n.Connection].Container != status.NoRes, guestUnclean)
 		case status.Member:
 			decide(n.Index, n.Unclean, n.UncleanReason)
 		case status.Remote: // with a connection, see below
@@ -46,14 +47,20 @@ func (p *planner) decideFates() {
 	}
 	for i := range p.s.Nodes {
 		n := &p.s.Nodes[i]
+		if n.Kind == status.Guest && p.willBeFenced(n.Index) && p.outlives(p.s.Resources[n.Connection].Container) {
+			p.fates[i].outcome = unfenceable
+		}
 		if n.Kind != status.Remote || n.Connection == status.NoRes {
 			continue
 		}
 		c := &p.s.Resources[n.Connection]
 		placed := p.node[c.Index] != status.NoNode
-		hostLost := c.IsActive() && p.willBeFenced(p.s.CurrentNode(c.Index))
-		broken := c.Failed || !c.IsActive() || hostLost || p.outOfReach(p.s.CurrentNode(c.Index))
-		p.fates[i].recovered = placed && (broken || c.PartialTarget != status.NoNode)
+		host := p.s.CurrentNode(c.Index)
+		hostLost := c.IsActive() && (p.willBeFenced(host) || p.outOfReach(host))
+		broken := c.Failed || !c.IsActive() || hostLost
+		if placed && (broken || c.PartialTarget != status.NoNode) && !p.willBeFenced(n.Index) {
+			p.fates[i].outcome = reconnected
+		}
 		switch {
 		case n.Unclean:
 			decide(n.Index, n.RemoteReset && c.IsActive() || !placed, n.UncleanReason)
@@ -68,4 +75,12 @@ func (p *planner) decideFates() {
 	}
 }
 
-func (p *planner) willBeFenced(n status.NodeID) bool { return n != status.NoNode && p.fates[n].fenced }
+// outlives tells of a container that nothing ends in this transition: it is not managed, and its host is not fenced.
+func (p *planner) outlives(container status.ResID) bool {
+	c := &p.s.Resources[container]
+	return !c.Managed && slices.ContainsFunc(c.Active, func(host status.NodeID) bool { return !p.willBeFenced(host) })
+}
+
+func (p *planner) willBeFenced(n status.NodeID) bool {
+	return n != status.NoNode && p.fates[n].outcome == fenced
+}

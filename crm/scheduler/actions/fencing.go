@@ -40,7 +40,7 @@ func (p *planner) fenceConnections() {
 // leavers fences the unclean nodes and lets go those that ask to leave: one after the other, the DC last, because each loss of
 // the DC ends the transition.
 func (p *planner) leavers() {
-	var fenced, leaving []id
+	var fencings, leaving []id
 	for _, n := range p.s.NodesByName { // their place in the summary is behind the others
 		if p.fates[n].reason == activeBehindLost {
 			p.fence(n, activeBehindLost)
@@ -52,24 +52,24 @@ func (p *planner) leavers() {
 		case p.willBeFenced(n):
 			x := p.fence(n, p.fates[n].reason)
 			p.steps[x].needed = true
-			fenced = append(fenced, x)
+			fencings = append(fencings, x)
 			if node.Kind == status.Guest {
 				for _, y := range p.all(p.s.Resources[node.Connection].Container, stop) {
-					if host := p.fences[p.steps[y].node]; slices.Contains(fenced, host) {
+					if host := p.fences[p.steps[y].node]; slices.Contains(fencings, host) {
 						y = host // the container goes with it
 					}
 					p.relate(y, x, waits)
 				}
 			}
-		case p.fates[n].stuck:
-			s := &p.steps[p.fence(n, guestUnclean)]
+		case p.fates[n].outcome == unfenceable:
+			s := &p.steps[p.fence(n, p.fates[n].reason)]
 			s.needed, s.impossible = true, true
 		case node.Shutdown && node.Online && !node.IsRemote():
 			x := p.new(step{verb: shutdown, res: status.NoRes, node: n, key: "do_shutdown-" + node.Name, needed: true})
 			leaving = append(leaving, x)
 		}
 	}
-	real := slices.DeleteFunc(slices.Clone(fenced), func(x id) bool { return p.steps[x].pseudo })
+	real := slices.DeleteFunc(slices.Clone(fencings), func(x id) bool { return p.steps[x].pseudo })
 	dc := func(x id) bool { return p.s.Nodes[p.steps[x].node].IsDC }
 	for _, list := range [...][]id{real, leaving} {
 		slices.SortStableFunc(list, func(a, b id) int { return status.FalseFirst(dc(a), dc(b)) })
@@ -83,10 +83,10 @@ func (p *planner) leavers() {
 	}
 	for _, x := range leaving {
 		if dc(x) {
-			p.relateAll(fenced, []id{x}, waits)
+			p.relateAll(fencings, []id{x}, waits)
 		}
 	}
-	p.fenced, p.leaving = fenced, leaving
+	p.fenced, p.leaving = fencings, leaving
 }
 
 // afterFencing ties what a resource does to the nodes that go.

@@ -7,14 +7,16 @@ import (
 )
 
 // A node that is lost without fencing may still run everything it ran, until time proves that it does not. Until then nothing
-// starts elsewhere that may be there.
+// starts elsewhere that may be there. The same holds for a guest whose container has failed and is blocked or unmanaged.
 
 // unproven tells whether a node is lost, will not be fenced, and nothing proves that it has stopped.
-func (p *planner) unproven(n status.NodeID) bool { return p.s.Nodes[n].Unproven && !p.willBeFenced(n) }
+func (p *planner) unproven(n status.NodeID) bool {
+	return p.s.Nodes[n].Unproven && !p.willBeFenced(n) || p.fates[n].outcome == unfenceable
+}
 
 // awaitProof keeps a start or promotion from happening while the resource may still run, or be promoted, on a lost node.
 func (p *planner) awaitProof(r *status.Resource, s *step) {
-	clean := func(n status.NodeID) bool { return !p.s.Nodes[n].Unproven && !p.s.Nodes[n].Unclean }
+	clean := func(n status.NodeID) bool { return !p.unproven(n) && !p.s.Nodes[n].Unclean }
 	if s.verb == start && (p.s.Whole(r.Index) != r.Index || slices.ContainsFunc(r.Active, clean)) {
 		return // it is up, or any other instance of an anonymous clone would do
 	}
@@ -34,15 +36,15 @@ func (p *planner) awaitProof(r *status.Resource, s *step) {
 
 // mayBePromoted tells whether an instance of a clone may be promoted on a node that does not answer.
 func (p *planner) mayBePromoted(c *status.Resource, n status.NodeID) bool {
-	known := false
+	known, fits := false, !p.s.Nodes[n].BundleOnly
 	for _, i := range p.primitives(c) {
 		r := &p.s.Resources[i]
 		if r.ActiveOn(n) && (r.Role == status.RolePromoted || r.PendingNode == n && r.PendingTask == "promote") {
 			return true
 		}
-		known = known || r.Known.Has(n)
+		known, fits = known || r.Known.Has(n), fits || p.home(r) == n
 	}
-	return !known
+	return fits && !known
 }
 
 // awaitRoom keeps an instance of an anonymous clone from starting while the others fill clone-max. That happens only if there are more of

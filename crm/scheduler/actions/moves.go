@@ -65,7 +65,7 @@ func (p *planner) settled(r *status.Resource, place status.NodeID) bool {
 	if place == status.NoNode || !r.ActiveOn(place) || p.willBeFenced(place) && p.s.Nodes[place].Kind != status.Guest {
 		return false
 	}
-	if r.PartialTarget != status.NoNode && (r.PartialTarget != place || !r.ActiveOn(r.PartialSource)) {
+	if r.PartialTarget != status.NoNode && (r.PartialTarget != place || !r.ActiveOn(r.PartialSource) || p.s.Nodes[r.PartialSource].Unclean) {
 		return false // a live migration broke off: neither node has the whole of it
 	}
 	if p.miscast(r) {
@@ -193,7 +193,7 @@ func (p *planner) outOfReach(n status.NodeID) bool {
 		return node.Connection == status.NoRes || (node.Unclean || p.s.Resources[node.Connection].Failed) && p.node[node.Connection] == status.NoNode
 	case node.Kind == status.Guest:
 		host := p.s.CurrentNode(p.s.Resources[node.Connection].Container)
-		return host != status.NoNode && p.outOfReach(host)
+		return p.unproven(n) || host != status.NoNode && p.outOfReach(host)
 	}
 	return !answers(node)
 }

@@ -61,11 +61,15 @@ func (p *planner) throughConnections(r *status.Resource) {
 			switch {
 			case p.outOfReach(s.node):
 			case p.willBeFenced(s.node) && (node.Kind == status.Guest || p.node[c.Index] == status.NoNode):
-			case p.fates[s.node].recovered:
+			case p.fates[s.node].outcome == reconnected:
 				p.relate(up, x, waits|gates)
 			case s.verb == stop || !p.willBeFenced(s.node):
+				e := waits
+				if node.Kind == status.Remote { // a guest's connection goes where its container goes
+					e |= sticks
+				}
 				for _, y := range down {
-					p.relate(x, y, waits)
+					p.relate(x, y, e)
 					p.relateAll(p.looks(r.Index), []id{y}, waits|courtesy)
 				}
 			}

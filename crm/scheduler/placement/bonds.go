@@ -154,7 +154,11 @@ func limit(role string) status.Role {
 // implied binds the members of a group, and the parts of a bundle's replicas.
 func (p *run) implied(r *status.Resource) {
 	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
-		p.imply(containerBond, r.Index, c, infinity, true)
+		if !r.Blocked {
+			p.imply(containerBond, r.Index, c, infinity, true)
+		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
+			p.add(c, here, infinity, "it contains "+r.ID+", which is blocked")
+		}
 	}
 	switch r.Kind {
 	case model.Group:

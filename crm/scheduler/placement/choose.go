@@ -77,7 +77,7 @@ func (p *run) connected(r status.ResID, placed bool) {
 	}
 	for i := range p.s.Nodes {
 		if n := &p.s.Nodes[i]; n.Connection == r && !n.BundleOnly {
-			p.usable[i] = placed && !closed(n) && (!n.Unclean || n.Online || p.s.Resources[r].Role == status.RoleStopped)
+			p.usable[i] = placed && !closed(n) && (!n.Unclean || p.s.Resources[r].Role == status.RoleStopped)
 		}
 	}
 }
