@@ -204,9 +204,8 @@ func (a *attribute) on(v *effective.View, owner *cib.Element) effective.Attribut
 	return v.Node(owner.Get("uname"))
 }
 
-func (a *attribute) ask(p *program) error {
-	type found struct{ name, value string }
-	var list []found
+func (a *attribute) ask(p *program) (err error) {
+	var list []api.Attr
 	switch {
 	case a.typ == "crm_config" && a.name == "dc-version" && p.src.Live():
 		// Scripts poll it to learn whether the cluster is up. It is not stored, so that no election changes the configuration.
@@ -215,20 +214,19 @@ func (a *attribute) ask(p *program) error {
 			return err
 		}
 		if st.DC != "" {
-			list = []found{{a.name, options.Version}}
+			list = []api.Attr{{Name: a.name, Value: options.Version}}
 		}
-	case a.typ == "status":
-		attrs, err := p.transient(a.node, a.name)
+	case a.typ == "status" && (a.set != "" || a.id != ""):
+		_, pairs, err := a.recorded(p)
 		if err != nil {
 			return err
 		}
-		if a.pattern != "" {
-			if attrs, err = matching(attrs, a.pattern); err != nil {
-				return err
-			}
+		for _, f := range pairs {
+			list = append(list, api.Attr{Name: f.Name, Value: f.Value})
 		}
-		for _, t := range attrs {
-			list = append(list, found{t.Name, t.Value})
+	case a.typ == "status":
+		if list, err = p.transient(a.node, a.name); err != nil {
+			return err
 		}
 	default:
 		c, err := a.source(p).Read(p.Ctx)
@@ -243,32 +241,24 @@ func (a *attribute) ask(p *program) error {
 		if set, _ := v.Origin(owner, at.Tag, at.Name, a.on(v, owner)); set != nil && at.Set == "" && at.ID == "" {
 			values := map[string]string{}
 			v.Pairs(values, set)
-			list = []found{{at.Name, values[at.Name]}}
+			list = []api.Attr{{Name: at.Name, Value: values[at.Name]}}
 		} else {
 			for _, f := range change.Find(owner, at) {
-				list = append(list, found{f.Name, f.Value})
+				list = append(list, api.Attr{Name: f.Name, Value: f.Value})
 			}
 		}
-		if a.pattern != "" {
-			kept := list[:0]
-			for _, f := range list {
-				if m, err := matching([]api.Attr{{Name: f.name}}, a.pattern); err != nil {
-					return err
-				} else if len(m) > 0 {
-					kept = append(kept, f)
-				}
-			}
-			list = kept
-		}
+	}
+	if list, err = matching(list, a.pattern); err != nil {
+		return err
 	}
 	if len(list) == 0 {
 		if !a.hasFallback {
 			return exit.Errorf(exit.NoSuch, textNoDevice)
 		}
-		list = []found{{a.name, a.fallback}}
+		list = []api.Attr{{Name: a.name, Value: a.fallback}}
 	}
 	for _, f := range list {
-		a.print(p, f.name, f.value)
+		a.print(p, f.Name, f.Value)
 	}
 	return nil
 }
@@ -289,6 +279,9 @@ func (a *attribute) update(p *program) error {
 	if a.typ == "status" {
 		if a.pattern != "" {
 			return a.updateMatching(p, &a.value)
+		}
+		if err := a.aimAtID(p); err != nil {
+			return err
 		}
 		err := p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Value: &a.value, Set: a.set})
 		if exit.Of(err) == exit.NoSuch && !p.src.Live() {
@@ -318,6 +311,23 @@ func (a *attribute) update(p *program) error {
 	return err
 }
 
+// aimAtID finds the set of the transient attribute that --id names. A new one cannot get an id of the caller's choice.
+func (a *attribute) aimAtID(p *program) error {
+	if a.id == "" {
+		return nil
+	}
+	state, pairs, err := a.recorded(p)
+	switch {
+	case err != nil:
+		return err
+	case len(pairs) > 0:
+		a.set = pairs[0].Set.ID()
+	case a.id != cmp.Or(a.set, "status-"+state.ID())+"-"+cib.CleanID(a.name):
+		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and the cluster chooses the id of a new one: leave out --id", a.node, a.name, a.id)
+	}
+	return nil
+}
+
 // updateMatching changes all transient attributes whose names match.
 func (a *attribute) updateMatching(p *program, value *string) error {
 	attrs, err := p.transient(a.node, "")
@@ -340,12 +350,7 @@ func (a *attribute) delete(p *program) error {
 		if a.pattern != "" {
 			return a.updateMatching(p, nil)
 		}
-		had := p.fileAttribute(a)
-		err := p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Set: a.set})
-		if err == nil && had != nil && !a.quiet {
-			p.Printf("Deleted status attribute: id=%s name=%s\n", had.ID(), a.name)
-		}
-		return err
+		return a.deleteTransient(p)
 	}
 	var gone change.Found
 	ok := false
@@ -370,6 +375,32 @@ func (a *attribute) delete(p *program) error {
 		p.Printf(textAttributeDeleted, a.typ, what, gone.Pair.ID(), gone.Name)
 	}
 	return err
+}
+
+// deleteTransient reports only what it deletes from a file; the daemon's attributes are deleted without a word.
+func (a *attribute) deleteTransient(p *program) (err error) {
+	var had []change.Found
+	if a.id != "" || !p.src.Live() {
+		if _, had, err = a.recorded(p); err != nil || len(had) == 0 {
+			return err
+		}
+		a.set = had[0].Set.ID()
+	}
+	err = p.setTransient(api.AttrUpdate{Node: a.node, Name: a.name, Set: a.set})
+	if err == nil && !p.src.Live() && !a.quiet {
+		p.Printf("Deleted status attribute: id=%s name=%s\n", had[0].Pair.ID(), a.name)
+	}
+	return err
+}
+
+// recorded finds the node's state and the transient attributes that are meant in the CIB, because only there do they have sets and ids.
+func (a *attribute) recorded(p *program) (state *cib.Element, pairs []change.Found, err error) {
+	c, err := p.src.Read(p.Ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	state = command.RecordOf(c, a.node).Element()
+	return state, change.Find(state.Child("transient_attributes"), change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set, ID: a.id}), nil
 }
 
 // counted carries out value++ and value+=N (also written with the attribute's
@@ -400,21 +431,4 @@ func counted(name, value string, old func() string) string {
 		return was.Add(score.Of(step)).String()
 	}
 	return value
-}
-
-// fileAttribute is the nvpair of a transient attribute in a file; the daemon's
-// attributes are deleted without a word.
-func (p *program) fileAttribute(a *attribute) *cib.Element {
-	if p.src.Live() {
-		return nil
-	}
-	c, err := p.src.Read(p.Ctx)
-	if err != nil {
-		return nil
-	}
-	transient := command.RecordOf(c, a.node).Element().Child("transient_attributes")
-	if f := change.Find(transient, change.Attr{Tag: "instance_attributes", Name: a.name, Set: a.set}); len(f) > 0 {
-		return f[0].Pair
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -69,6 +70,7 @@ func TestStandby(t *testing.T) {
 	s := newStory(t)
 	s.play(CrmStandby,
 		step{"-G -q -N b", 0, "off\n"},
+		step{"-G -N nobody", 105, "there is no node nobody"},
 		step{"-v on -N b", 0, ""},
 		step{"-G -N b", 0, "scope=nodes  name=standby value=on\n"},
 		step{"-G -q", 0, "off\n"}, // of the local node, a
@@ -87,8 +89,38 @@ func TestFailcount(t *testing.T) {
 		step{"-G -q -r web -n start", 0, "0\n"},
 		step{"-G -q -r web -N b", 0, "0\n"},
 		step{"-G -q -r idle", 0, "0\n"},
+		step{"-G -r nothing", 105, "nothing"},
+		step{"-G -r web -N nobody", 105, "there is no node nobody"},
 		step{"-G", 64, "name the resource with -r"},
 		step{"-r web -v 5", 64, "a fail count can be set to 0 only"},
+	)
+}
+
+func TestFailcountOfGroupAndOfDeletedResource(t *testing.T) {
+	s := newStory(t)
+	grouped := strings.NewReplacer("<resources>", `<resources><group id="g">`, "</resources>", "</group></resources>").Replace(twoNodes)
+	if err := os.WriteFile(s.path, []byte(grouped), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.play(CrmAttribute, step{"-l reboot -n fail-count-idle#start_0 -v 1", 0, ""}, step{"-l reboot -n fail-count-gone#start_0 -v 2", 0, ""})
+	s.play(CrmFailcount, step{"-r g -q", 0, "4\n"}, step{"-r g -n start -q", 0, "1\n"}, step{"-r gone -q", 0, "2\n"})
+}
+
+func TestTransientAttributeBySetAndID(t *testing.T) {
+	const x = "-l reboot -n x "
+	newStory(t).play(CrmAttribute,
+		step{x + "-v 1 -i status-1-x", 0, ""},
+		step{x + "-v 2 -s other", 0, ""},
+		step{x + "-q -s other", 0, "2\n"},
+		step{x + "-q -s none", 105, ""},
+		step{"-l reboot -P . -q -s other", 0, "2\n"},
+		step{x + "-q -i none", 105, ""},
+		step{x + "-v 3 -i none", 105, "leave out --id"},
+		step{x + "-v 3 -i other-x", 0, ""},
+		step{x + "-q -i other-x", 0, "3\n"},
+		step{x + "-D -i none", 0, ""},
+		step{x + "-D -i other-x", 0, "Deleted status attribute: id=other-x name=x\n"},
+		step{x + "-q", 0, "1\n"},
 	)
 }
 

@@ -94,6 +94,11 @@ func (a *attribute) endStandby(p *program) (err error) {
 
 // askStandby looks at the permanent attribute first, then at the transient one.
 func (a *attribute) askStandby(p *program) error {
+	if a.node != "" && a.node != "localhost" {
+		if _, err := p.stateWith(a.node); err != nil {
+			return err
+		}
+	}
 	types := []string{"nodes", "status"}
 	if a.typ != "" || a.id != "" {
 		types = []string{cmp.Or(a.typ, "nodes")}

@@ -51,9 +51,13 @@ var CrmFailcount = call.Tool{
 	},
 }.Run
 
-// failcount prints the sum over the operations that are meant.
+// failcount prints the sum over the operations that are meant, of the resource and of all that is in it.
 func (a *resourceCall) failcount(p *program) error {
 	interval, err := failures(a.operation, a.interval)
+	if err != nil {
+		return err
+	}
+	s, err := p.stateWith(a.node)
 	if err != nil {
 		return err
 	}
@@ -61,16 +65,28 @@ func (a *resourceCall) failcount(p *program) error {
 	if err != nil {
 		return err
 	}
-	name := "fail-count-" + a.resource
+	operation := ""
 	if a.operation != "" {
-		name += fmt.Sprintf("#%s_%d", a.operation, interval.Milliseconds())
+		operation = fmt.Sprintf("%s_%d", a.operation, interval.Milliseconds())
 	}
-	total := score.Score(0)
-	for _, t := range attrs {
-		if t.Name == name || strings.HasPrefix(t.Name, name+"#") {
-			total = total.Add(score.ParseOr(t.Value, 0))
+	meant := map[string]bool{a.resource: true}
+	for i := range s.Resources {
+		if r := &s.Resources[i]; partOf(s, r, a.resource) {
+			meant[r.BaseID], meant[r.HistoryName()] = true, true
 		}
 	}
+	_, unknown := found(s, a.resource)
+	total := score.Score(0)
+	for _, t := range attrs {
+		key, isCount := strings.CutPrefix(t.Name, "fail-count-")
+		if rsc, op, _ := strings.Cut(key, "#"); isCount && meant[rsc] && (operation == "" || op == operation) {
+			total, unknown = total.Add(score.ParseOr(t.Value, 0)), nil // a count can outlive its resource
+		}
+	}
+	if unknown != nil {
+		return unknown
+	}
+	name := strings.TrimSuffix("fail-count-"+a.resource+"#"+operation, "#")
 	(&attribute{typ: "status", quiet: a.quiet}).print(p, name, total.String())
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/command"
 	"systole/crm/exit"
+	"systole/crm/status"
 )
 
 // localNode is the name of this node: what the executor told the agent that
@@ -45,6 +46,18 @@ func nodeElement(root *cib.Element, name string) (*cib.Element, error) {
 		return n, nil
 	}
 	return nil, exit.Errorf(exit.NoSuch, "there is no node %s", name)
+}
+
+// stateWith is the state of a cluster that must have a certain node.
+func (p *program) stateWith(node string) (*status.Status, error) {
+	_, s, err := p.state()
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := s.Node(node); !ok {
+		return nil, exit.Errorf(exit.NoSuch, "there is no node %s", node)
+	}
+	return s, nil
 }
 
 // client is the live cluster, or the status that says that there is none.

@@ -73,7 +73,7 @@ var usages = map[string]usage{
 		},
 	},
 	"crm_standby": {
-		lines:  []string{"--query --node=nobody --lifetime=forever", "--query", "--update=on", "--delete --node=b", "--delete --lifetime=forever"},
+		lines:  []string{"--query --node=nobody --lifetime=forever", "--query", "--update=on", "--delete --node=b", "--delete"},
 		values: "--node=b --lifetime=reboot --output-as=xml",
 		modest: "quiet id",
 	},
