@@ -308,7 +308,7 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 		return err
 	}
 	statements = objectsOnly(statements)
-	work := d.Clone()
+	work, keepOrder := d.Clone(), mode != LoadUpdate && d.sortedAsShown(statements)
 	if mode != LoadUpdate {
 		work.clear(mode == LoadPush)
 	}
@@ -343,6 +343,9 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 	}
 	if errs != nil {
 		return errors.Join(errs...)
+	}
+	if keepOrder {
+		work.Replace(inOrderOf(d.Configuration(), work.Configuration()))
 	}
 	work.previous, work.existedBefore = nil, d.existedBefore
 	work.Notes = append(work.Notes, work.followIntoContainer(d.Configuration(), written)...)

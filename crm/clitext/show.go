@@ -50,7 +50,7 @@ func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, 
 		return d.showXML(chosen, opt), nil
 	}
 	if !opt.DocumentOrder {
-		sortObjects(chosen)
+		slices.SortStableFunc(chosen, shownOrder)
 	}
 	var b strings.Builder
 	var inside []*cib.Element // containers printed as XML, which already have their members
@@ -70,14 +70,9 @@ func (d *Draft) Show(selection []string, base *Draft, opt ShowOptions) (string, 
 	return b.String(), nil
 }
 
-// sortObjects sorts by kind, then by id, as crmsh does.
-func sortObjects(list []object) {
-	slices.SortStableFunc(list, func(x, y object) int {
-		if c := rank(x.kind) - rank(y.kind); c != 0 {
-			return c
-		}
-		return strings.Compare(sortID(x), sortID(y))
-	})
+// shownOrder sorts by kind, then by id, as crmsh does.
+func shownOrder(x, y object) int {
+	return cmp.Or(rank(x.kind)-rank(y.kind), strings.Compare(sortID(x), sortID(y)))
 }
 
 func rank(k kind) int {
