@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,9 @@ const (
 
 // lockServices are the agents and units that run the distributed lock manager, or cannot do without it.
 var lockServices = []string{"controld", "dlm", "dlm_controld", "o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
+
+// notifying finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
+var notifying = regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
 
 func (c *checker) notHere(object, format string, args ...any) {
 	c.note(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
@@ -68,8 +72,18 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	}
 	params := c.view.PossibleParams(r)
 	for _, need := range []struct{ param, value string }{{"fstype", "gfs2"}, {"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
-		if slices.Contains(params[need.param], need.value) {
+		if slices.ContainsFunc(params[need.param], func(value string) bool { return strings.EqualFold(value, need.value) }) {
 			c.notHere(r.ID, "%s=%s depends on cluster-wide locking (DLM), %s", need.param, need.value, noLocks)
+		}
+	}
+	switch name {
+	case "fence_scsi", "fence_mpath":
+		if c.view.Meta(r)["provides"] != "unfencing" {
+			c.notHere(r.ID, "%s does not unfence automatically, so no node would register its key: add meta provides=unfencing", name)
+		}
+	case "ClusterMon":
+		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
+			c.notHere(r.ID, "extra_options has %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
 		}
 	}
 }

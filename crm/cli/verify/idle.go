@@ -2,23 +2,55 @@ package verify
 
 import (
 	"cmp"
+	"strconv"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 )
 
 // This file names attributes that are valid and have no effect.
 
-// valueless warns of names without a value. Most come from a forgotten equals sign or forgotten quotation marks.
-func (c *checker) valueless() {
+// idle looks at all sets of attributes, and at all lists of references.
+func (c *checker) idle() {
 	for owner := range cib.All(c.conf) {
-		for _, set := range owner.Children() {
-			for nv := range set.Each("nvpair") {
-				if _, given := nv.Lookup("value"); !given && nv.Get("id-ref") == "" {
-					c.add(cib.Warning, cmp.Or(owner.Get("uname"), owner.ID(), set.ID()),
-						"%s has no value, and so no effect; write NAME=VALUE, with quotation marks around a value that has blanks", nv.Get("name"))
-				}
+		for _, e := range owner.Children() {
+			object := cmp.Or(owner.Get("uname"), owner.ID(), e.ID())
+			c.repeated(object, e)
+			for nv := range e.Each("nvpair") {
+				c.value(object, e, nv)
 			}
 		}
+	}
+}
+
+// value warns of a name without a value, which mostly comes from a forgotten equals sign or forgotten quotation marks, and of
+// utilization that is not a number.
+func (c *checker) value(object string, set, nv *cib.Element) {
+	value, given := nv.Lookup("value")
+	switch _, err := strconv.Atoi(value); {
+	case nv.Get("id-ref") != "":
+	case !given:
+		c.add(cib.Warning, object, "%s has no value, and so no effect; write NAME=VALUE, with quotation marks around a value that has blanks", nv.Get("name"))
+	case set.Name() == "utilization" && err != nil:
+		c.add(cib.Warning, object, "utilization %s=%s counts as %d; write a whole number without a unit", nv.Get("name"), value, effective.Number(value))
+	}
+}
+
+// repeated warns of a name that occurs twice in one set of attributes, tag or resource set.
+func (c *checker) repeated(object string, list *cib.Element) {
+	seen := map[string]bool{}
+	for _, e := range list.Children() {
+		var name, text string
+		switch e.Name() {
+		case "nvpair":
+			name, text = e.Get("name"), "%s is set twice, and only the first value counts; remove one of them"
+		case "obj_ref", "resource_ref":
+			name, text = e.ID(), "%s is listed twice; remove one of them"
+		}
+		if name != "" && seen[name] {
+			c.add(cib.Warning, object, text, name)
+		}
+		seen[name] = true
 	}
 }
 

@@ -24,11 +24,11 @@ func TestPair(t *testing.T) {
 			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: it writes shared data, and with two-node-takeover=everything"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
 			"warning: property: two-node-takeover=everything: if all links", "warning: property: with two-node-takeover=everything"},
-		"primitive s stonith:fence_scsi":                                     {noProof},
-		power + "primitive d stonith:fence_scsi\nfencing_topology a: d b: s": {noProof},
-		power + "primitive d stonith:fence_scsi\nfencing_topology d s":       nil,
-		"property have-watchdog=true stonith-watchdog-timeout=10s":           {noProof},
-		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:      nil,
+		"primitive s stonith:fence_scsi meta provides=unfencing":                                     {noProof},
+		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology a: d b: s": {noProof},
+		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology d s":       nil,
+		"property have-watchdog=true stonith-watchdog-timeout=10s":                                   {noProof},
+		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:                              nil,
 		power + `property two-node-tiebreaker="gateway 192.0.2.1/24 0.0.0.0 127.0.0.1 192.0.2.10"`: {
 			`error: property: two-node-tiebreaker: "gateway"`, `error: property: two-node-tiebreaker: "192.0.2.1/24"`, `error: property: two-node-tiebreaker: "0.0.0.0"`,
 			"warning: property: two-node-tiebreaker: 127.0.0.1 is on the nodes", "warning: property: two-node-tiebreaker: 192.0.2.10 is on the nodes"},

@@ -82,7 +82,7 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.cycles()
 	c.apart()
 	c.properties()
-	c.valueless()
+	c.idle()
 	c.outweighed()
 	c.fencing()
 	c.pair()
