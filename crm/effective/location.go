@@ -79,6 +79,8 @@ func (v *View) Points(l *model.Location, s Subject, node string, on Attributes, 
 // Ban is a location constraint that gives a resource -INFINITY on a node.
 type Ban struct {
 	Node string
+	// Constraint is the id of the constraint, and Resource that of the resource which it names.
+	Constraint, Resource string
 	// Alone says that the constraint is about no other primitive.
 	Alone bool
 }
@@ -109,7 +111,7 @@ func (v *View) Bans(r Resource, nodes []Attributes) (bans []Ban) {
 				facts.Submatches, facts.Meta, facts.Param = s.Matches, Lookup(v.Meta(named)), Lookup(v.Params(named, on))
 				v.Points(l, s, on["#uname"], on, func(rule *cib.Element) bool { return v.Holds(rules.Eval(rule, facts)) }, func(points score.Score, role Role) {
 					if points <= score.MinusInfinity && role != RolePromoted {
-						bans = append(bans, Ban{Node: on["#uname"]})
+						bans = append(bans, Ban{Node: on["#uname"], Constraint: l.ID, Resource: about.ID})
 					}
 				})
 			}

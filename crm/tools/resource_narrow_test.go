@@ -191,9 +191,17 @@ func TestDeleteTakesNoConstraint(t *testing.T) {
 }
 
 func TestMoveNamesTheBanThatOutweighsIt(t *testing.T) {
-	s := newSite(t, shop+"location never site -inf: b\n")
-	if code, _, errs := s.call(CrmResource, "-r www -M -N b"); code != 0 || !strings.Contains(errs, "never keeps site off b") {
-		t.Errorf("status %d, %q", code, errs)
+	for _, tt := range []struct{ moved, ban, want string }{
+		{"www", "site -inf: b", "never keeps site off b"},
+		{"www", "site rule -inf: #uname ne a", "never keeps site off b"},
+		{"www", "/^si/ -inf: b", "never keeps site off b"},
+		{"site", "www -inf: b", "never keeps www off b"},
+		{"www", "site rule -inf: date lt 2001-01-01", ""},
+	} {
+		code, _, errs := newSite(t, shop+"location never "+tt.ban+"\n").call(CrmResource, "-M -N b -r "+tt.moved)
+		if code != 0 || !strings.Contains(errs, tt.want) || tt.want == "" && strings.Contains(errs, "never") {
+			t.Errorf("%s: status %d, %q", tt.ban, code, errs)
+		}
 	}
 }
 

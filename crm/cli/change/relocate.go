@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/isotime"
-	"systole/crm/score"
+	"systole/crm/model"
 	"systole/crm/status"
 )
 
@@ -65,20 +66,23 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
 	}
-	out.Obstacles = obstacles(root, s, rsc, node.Name)
+	out.Obstacles = obstacles(effective.Read(root, now), rsc.BaseID, node.Name)
 	return root, out, nil
 }
 
-// obstacles names the constraints that keep a resource, or one around it, off a node. Those with rules are not looked at.
-func obstacles(root *cib.Element, s *status.Status, r *status.Resource, node string) (found []string) {
-	for e := range root.Path("configuration", "constraints").Each("rsc_location") {
-		anyRole := e.Get("role") == "" || e.Get("role") == "Started"
-		if e.Get("rsc") == r.BaseID && e.Get("node") == node && anyRole && score.ParseOr(e.Get("score"), 0) == score.MinusInfinity {
-			found = append(found, fmt.Sprintf("the constraint %s keeps %s off %s; the move has no effect until that is deleted", e.ID(), r.BaseID, node))
+// obstacles names the constraints that keep a resource off a node: its own, and those of what is around it or in it.
+func obstacles(v *effective.View, id, node string) (found []string) {
+	on := []effective.Attributes{v.Node(node)}
+	for _, r := range v.Resources() {
+		if r.ID != id && !slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return outer.ID == id }) {
+			continue
 		}
-	}
-	if r.Parent != status.NoRes {
-		found = append(found, obstacles(root, s, &s.Resources[r.Parent], node)...)
+		for _, ban := range v.Bans(r, on) {
+			text := fmt.Sprintf("the constraint %s keeps %s off %s; the move has no effect until that is deleted", ban.Constraint, ban.Resource, node)
+			if !slices.Contains(found, text) {
+				found = append(found, text)
+			}
+		}
 	}
 	return found
 }
