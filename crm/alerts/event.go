@@ -21,6 +21,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/display"
 	"systole/crm/fencing"
 	"systole/crm/problem"
 	"systole/crm/redact"
@@ -282,7 +283,7 @@ func (e Event) Text() string {
 
 // OneLine keeps users' text from being more than text.
 func OneLine(s string) string {
-	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == ' ' }), " ")
+	return display.Folded(s)
 }
 
 // outcome is a result in words: the exit status of an operation that ended, and else why it did not.

@@ -163,6 +163,7 @@ func TestErrors(t *testing.T) {
 		{"fencing_topology n:", `no fencing device named`},
 		{"fencing_topology n: a,,b", `a device is missing beside a comma`},
 		{"bundle bu network x=y", `bundle bu has no container engine`},
+		{"alert x mail select problems attributes", `beside problems, attributes must be named`},
 		{"alert x", `the path of the alert program is missing`},
 		{"user joe role:r", `user is the old form of access control`},
 		{`primitive x Dummy params p="open`, `line 6: the quotation is not closed`},

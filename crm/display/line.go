@@ -10,6 +10,11 @@ import (
 // turn the direction of writing, becomes a question mark.
 func OneLine(text string) string { return harmless(strings.ReplaceAll(text, "\t", " "), "") }
 
+// Folded is [OneLine] for what an agent or a server has said: its line breaks, other control characters and runs of blanks become one blank.
+func Folded(text string) string {
+	return OneLine(strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }), " "))
+}
+
 // Lines is [OneLine] for a text that is laid out already: its line feeds and tabs stay.
 func Lines(text string) string { return harmless(text, "\n\t") }
 

@@ -39,7 +39,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 			default:
 				s.out[i].ID = fmt.Sprintf("%d.%d", a.Index, i)
 			}
-			s.out[i].Text = display.OneLine(alerts.OneLine(s.out[i].Text))
+			s.out[i].Text = display.Folded(s.out[i].Text)
 		}
 		out = s.out
 	}()

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
+	"systole/crm/display"
 	"systole/crm/pair"
 	"systole/crm/problem"
 	"systole/crm/status"
@@ -85,7 +85,7 @@ const longestCause = 1000
 
 // sentence puts a text on one line, and ends it with a full stop.
 func sentence(text string) string {
-	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), " ")
+	text = display.Folded(text)
 	if runes := []rune(text); len(runes) > longestCause {
 		return string(runes[:longestCause]) + "…"
 	}

@@ -27,6 +27,9 @@ func (c *testCluster) told(by string) func(context.Context, alerts.Call) error {
 			if e.Kind == alerts.Fencing {
 				what = fmt.Sprintf("%s %d", e.Task, e.RC)
 			}
+			if e.Kind == alerts.Problem {
+				what = fmt.Sprintf("%s %d", e.Problem.ID(), e.RC)
+			}
 			c.world.alerts = append(c.world.alerts, fmt.Sprintf("%s %s: %s %s %s", by, call.Alert, e.Kind, e.Node, what))
 		}
 		return nil
@@ -55,6 +58,9 @@ func TestAlertsOfALostNode(t *testing.T) {
 			}
 			if name == dc {
 				want["people"] = story
+				for alert, before := range want {
+					want[alert] = slices.Concat(before, []string{"problem " + dc + " offline:" + n.name + " 1"})
+				}
 			}
 			for _, alert := range []string{"all", "nodes", "people"} {
 				if name == n.name {

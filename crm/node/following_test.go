@@ -44,7 +44,7 @@ func TestHalfBrokenNodeStaysOut(t *testing.T) {
 				c.net.Impair(n.addr(), defect)
 				n.start(nil)
 				for range 80 {
-					if time.Sleep(100 * time.Millisecond); n.Remaining() > 0 || !c.settled() {
+					if time.Sleep(100 * time.Millisecond); n.Remaining() > 0 || !c.dc().Controller().Settled() {
 						t.Fatalf("the node was taken in\n%s", c.dump())
 					}
 				}

@@ -36,7 +36,7 @@ func TestNewcomerIsNotFenced(t *testing.T) {
 				t.Errorf("a node that comes (%v) was fenced: %v", comes, fenced)
 			}
 			told := strings.Join(c.dc().story(t), "\n")
-			if says := strings.Count(told, "fenced"); says != map[bool]int{true: 0, false: 1}[comes] {
+			if says := strings.Count(told, "d is fenced") + strings.Count(told, "d was fenced"); says != map[bool]int{true: 0, false: 1}[comes] {
 				t.Errorf("a node that comes (%v): fencing is mentioned %d times\n%s", comes, says, told)
 			}
 		})

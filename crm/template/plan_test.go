@@ -403,6 +403,18 @@ func TestAllVariantsRender(t *testing.T) {
 	}
 }
 
+func TestNotifySetsUpMailOfProblems(t *testing.T) {
+	const alert = "alert people mail attributes server=mx:587 select problems to ops@example.org\n"
+	for _, tmpl := range pairs {
+		for _, notify := range []string{"ops@example.org", "none"} {
+			site, err := tmpl.Render(map[string]string{"notify": notify, "mail-server": "mx:587"}, today)
+			if err != nil || strings.Contains(site.Script(), alert) != (notify != "none") {
+				t.Errorf("%s notify=%s: %v\n%s", tmpl.Name, notify, err, site.Script())
+			}
+		}
+	}
+}
+
 // An answer that is accepted must not be able to say more than itself in a shell script or a configuration, whether a person gave it
 // or a machine had saved it.
 func FuzzPairAnswers(f *testing.F) {

@@ -161,7 +161,7 @@ func exitPage() string {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
 	return "# Exit statuses\n\nAll command line tools end with one of these. `crm_error --exit 105` prints the meaning of one.\n" +
-		"`crm import`, `crm analyze failures` and `crm lvs doctor` end with 113 when they have found something, and `crm -w` when [a change did not have its effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
+		"`crm health` has [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). `crm import`, `crm analyze failures` and `crm lvs doctor` end with 113 when they have found something, and `crm -w` when [a change did not have its effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
 func metricsPage() string {

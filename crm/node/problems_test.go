@@ -1,0 +1,94 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+)
+
+const pager = `<alert id="pager" path="file"><select><select_attributes><attribute id="p" name="#problems"/></select_attributes></select><recipient id="p1" value="/log"/></alert>`
+
+func (n *testNode) problems(t *testing.T) (ids []string) {
+	t.Helper()
+	all, err := n.Backend().Problems(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range all {
+		ids = append(ids, p.ID())
+	}
+	return ids
+}
+
+// A node that is cut off reports that by itself, and shows as stopped what it has stopped. Afterwards all nodes have its events, once.
+func TestCutOffNodeReportsByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		c.allIn()
+		c.alert(pager)
+		n := c.holder("r1")
+		time.Sleep(time.Second)
+		c.net.Isolate(n.addr())
+		time.Sleep(5 * time.Second)
+		id := "no-quorum@" + n.name
+		opened := "problem " + n.name + " " + id + " 1"
+		if got := c.heard(n.name, "pager"); !slices.Equal(got, []string{opened}) || !slices.Equal(n.problems(t), []string{id}) {
+			t.Errorf("it has told %q, and lists %q", got, n.problems(t))
+		}
+		if last := command.RecordOf(n.Shown(), n.name).History("r1").Last(); !last.Stopped() {
+			t.Errorf("it shows r1 after %s", last.Action())
+		}
+		if story := strings.Join(n.story(t), "\n"); !strings.Contains(story, "do not answer. "+n.name+" has stopped everything") {
+			t.Errorf("its own history:\n%s", story)
+		}
+		c.net.HealAll()
+		time.Sleep(20 * time.Second)
+		for name, other := range c.nodes {
+			story := strings.Join(other.story(t), "\n")
+			if strings.Count(story, n.name+" has no quorum") != 2 || strings.Count(story, "Resolved after") != 2 || other.problems(t) != nil {
+				t.Errorf("%s lists %q, and has the history\n%s", name, other.problems(t), story)
+			}
+		}
+	})
+}
+
+// A new DC does not announce a problem again, knows when it began, and closes it.
+func TestProblemOutlivesItsDC(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 5, 1, noFencing...)
+		c.allIn()
+		c.alert(pager)
+		off := c.nodes["e"]
+		off.powerOff()
+		time.Sleep(5 * time.Second)
+		if err := c.dc().Store().HandOver(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		for name, n := range c.nodes {
+			if n == off {
+				continue
+			}
+			all, _ := n.Backend().Problems(t.Context())
+			if len(all) != 1 || all[0].Kind != problem.NodeOffline || time.Since(all[0].Since) < time.Minute {
+				t.Errorf("%s lists %+v", name, all)
+			}
+		}
+		off.start(nil)
+		time.Sleep(10 * time.Second)
+		if got, want := c.world.told(), []string{"a pager: problem a offline:e 1", c.dc().name + " pager: problem " + c.dc().name + " offline:e 0"}; !slices.Equal(got, want) || c.dc().name == "a" {
+			t.Errorf("told %q, want %q from two DCs", got, want)
+		}
+	})
+}
+
+func (w *world) told() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.alerts)
+}
