@@ -19,8 +19,9 @@ const (
 	announceEvery = 500 * time.Millisecond
 	// judgeEvery is when the DC judges a CIB again that has not changed: rules and failure-timeout depend on the time.
 	judgeEvery = 30 * time.Second
-	// restFactor limits the judging of a large cluster to a small share of the time.
-	restFactor = 20
+	// restFactor limits the judging of a large cluster to a small share of the time, up to longestRest: the machine may only have stood still.
+	restFactor  = 20
+	longestRest = 10 * time.Second
 )
 
 // watch is what a node answers for, beside the problems that only it sees.
@@ -111,7 +112,7 @@ func (l *lookout) noteQuorum(ctx context.Context) {
 func (l *lookout) look(w watch, last verdict) verdict {
 	s := l.view.store.Snapshot()
 	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
-	if w == following || age < restFactor*last.took || w == leading && v.of == last.of && v.plan == last.plan && age < judgeEvery {
+	if w == following || age < min(restFactor*last.took, longestRest) || w == leading && v.of == last.of && v.plan == last.plan && age < judgeEvery {
 		return last
 	}
 	v.found = l.judge(l.view.sight.of(s))

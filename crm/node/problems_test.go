@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/problem"
+	"systole/resources"
 )
 
 const pager = `<alert id="pager" path="file"><select><select_attributes><attribute id="p" name="#problems"/></select_attributes></select><recipient id="p1" value="/log"/></alert>`
@@ -91,4 +92,27 @@ func (w *world) told() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.alerts)
+}
+
+// Only the DC knows that fencing fails, and every node shows it.
+func TestFailedFencingIsShownEverywhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1)
+		c.allIn()
+		lost := c.holder("r1")
+		lost.kernel.timer.Stop()
+		c.world.change(func() { c.world.failOn["fence "+lost.name] = resources.ErrGeneric })
+		lost.killBoth()
+		for _, want := range []problem.Handling{problem.Retrying, problem.NeedsPerson} {
+			time.Sleep(map[problem.Handling]time.Duration{problem.Retrying: 8 * time.Second, problem.NeedsPerson: 5 * time.Minute}[want])
+			for name, n := range c.nodes {
+				if n == lost {
+					continue
+				}
+				if all, _ := n.Backend().Problems(t.Context()); len(all) != 1 || all[0].Kind != problem.Unfenced || all[0].Handling != want {
+					t.Errorf("%s lists %v, want %s", name, all, want)
+				}
+			}
+		}
+	})
 }

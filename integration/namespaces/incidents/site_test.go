@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -77,12 +78,22 @@ func begin(t *testing.T, nodes int, more string) *site {
 		t.Cleanup(s.Lab.Close)
 	}
 	s.must(err)
+	t.Cleanup(s.showLogs)
 	s.must(s.AwaitOnline(ctx))
 	s.must(s.Configure(ctx, s.GroupText()+"location first web 50: a\n"))
 	s.eventually("crm health", func() string { return s.crm("a", "health") }, "OK: There are no problems")
 	s.must(s.Configure(ctx, fmt.Sprintf("alert people mail attributes server=%s select problems to root@example.org\nalert chat webhook select problems to %s\n%s\n",
 		s.takeMails(), s.takeHooks(), more)))
 	return s
+}
+
+// showLogs adds the end of each daemon's log to a test that has failed.
+func (s *site) showLogs() {
+	for _, n := range s.Nodes {
+		if log, _ := os.ReadFile(filepath.Join(n.Dir, "systoled.log")); s.Failed() {
+			s.Logf("%s:\n%s", n.Name, log[max(0, len(log)-4000):])
+		}
+	}
 }
 
 func (s *site) takeMails() (server string) {
