@@ -243,6 +243,7 @@ func (l limited) Status(ctx context.Context) (Status, error) {
 		}
 		out.DC, out.Warnings, out.ReadOnly = s.Blot(out.DC), hideNamesIn(s, out.Warnings), s.ReadOnly()
 		out.Faults = hideNamesIn(s, out.Faults)
+		out.Restricted = !writesAll(s)
 		if p := out.Pair; p != nil {
 			out.Pair = &PairStatus{Peer: s.Blot(p.Peer), State: p.State, Sentence: s.Blot(p.Sentence), Trouble: p.Trouble}
 		}

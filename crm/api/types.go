@@ -131,6 +131,8 @@ type Status struct {
 	Faults []string `json:"faults,omitempty"`
 	// ReadOnly says that the user may not change anything.
 	ReadOnly bool `json:"read_only,omitempty"`
+	// Restricted says that the user may not change everything, and so may not fence.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // PairStatus is how the answering machine of a pair stands to the other.
