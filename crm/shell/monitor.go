@@ -61,6 +61,9 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.Coded(err)))
 	}
+	if f.Problems, err = c.src.Problems(ctx); err != nil {
+		return nil, errors.New(source.Message(err))
+	}
 	if f.Events, err = client.Events(ctx, api.EventQuery{Last: eventsOnBoard}); err != nil {
 		f.Events = nil // a daemon of an older release
 	}

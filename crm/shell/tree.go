@@ -15,7 +15,7 @@ func tree() *command {
 			{name: "status", aliases: []string{"st"}, args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", short: "Show the state of the cluster", max: -1, raw: true, shows: showsBeside(showStatus, statusBoard),
 				complete: words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
 			{name: "monitor", short: "Watch the cluster on a live screen, and act from there", run: runMonitor,
-				long: "The screen shows nodes and resources, what is waited for, failures, fencing and load balancing. The key ? lists the keys; what changes something asks first and says what will happen."},
+				long: "The screen shows problems, nodes and resources, what is waited for, load balancing and the last events. The key ? lists the keys; what changes something asks first and says what will happen."},
 			{name: "health", short: "Say what is wrong, why, and what helps", shows: shows(clusterHealth, tellHealth),
 				long: "The exit status is that of a Nagios plugin: 0 without problems, 1 for a warning, 2 if a service is down or systoled does not answer, 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},

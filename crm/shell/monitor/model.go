@@ -17,12 +17,15 @@ import (
 	"systole/crm/api"
 	"systole/crm/display"
 	"systole/crm/lvs"
+	"systole/crm/problem"
 )
 
 // Facts are what the cluster said at one moment.
 type Facts struct {
 	Board  display.Board
 	Status api.Status
+	// Problems are all that is wrong, the worst first. The screen finds none itself.
+	Problems []problem.Problem
 	// Weights are what every node is to take of the load.
 	Weights []lvs.Weight
 	// Events are the newest, in their order.
@@ -39,6 +42,7 @@ type Model struct {
 	why  string
 
 	balancers      balancers
+	filter         filter
 	resource, node string // what is chosen, by name, so that it stays chosen while others come and go
 	page           *page  // stands in place of the board
 	question       *question
@@ -69,7 +73,7 @@ type Happening interface{ happening() }
 
 // The happenings.
 type (
-	// Key is a key that was pressed: a character, or up, down, left, right, pgup, pgdn, home, end, enter, tab, esc.
+	// Key is a key that was pressed: a character, or up, down, left, right, pgup, pgdn, home, end, enter, tab, esc, backspace.
 	Key string
 	// Heard is an answer of the cluster.
 	Heard struct {
@@ -115,11 +119,17 @@ type Effect struct {
 	Quit      bool
 }
 
+// silentAfter is how old facts may be before the screen says so. A daemon that hangs gives no error.
+const silentAfter = 5 * time.Second
+
 // Update is the next state, and what is to be done for it.
 func (m Model) Update(h Happening) (Model, []Effect) {
 	switch h := h.(type) {
 	case Tick:
 		m.now = time.Time(h)
+		if m.facts != nil && m.away.IsZero() && m.now.Sub(m.heard) > silentAfter {
+			m.away, m.why = m.heard, "systoled accepts requests, but does not answer them"
+		}
 	case Heard:
 		if !m.away.IsZero() {
 			m.said = ""
@@ -142,10 +152,23 @@ func (m Model) Update(h Happening) (Model, []Effect) {
 			return m.replied(h)
 		case m.page != nil:
 			return m.read(h)
+		case m.filter.typing && h != "ctrl-c":
+			return m.searched(h), nil
 		}
 		return m.pressed(h)
 	}
 	return m, nil
+}
+
+// searched is a key in the search line. The choice goes to the first resource with the text in its own name, not to its group.
+func (m Model) searched(k Key) Model {
+	m.filter = m.filter.typed(k)
+	m.choose()
+	rows, text := m.rows(), strings.ToLower(m.filter.text)
+	if i := slices.IndexFunc(rows, func(id string) bool { return strings.Contains(strings.ToLower(id), text) }); i >= 0 && text != "" {
+		m.resource = rows[i]
+	}
+	return m
 }
 
 // choose keeps the choice among what there is.
@@ -166,10 +189,8 @@ func first(names []string) string {
 }
 
 func (m Model) rows() (ids []string) {
-	if m.facts != nil {
-		for _, r := range m.facts.Board.Resources {
-			ids = append(ids, r.ID)
-		}
+	for _, r := range m.filter.shown(m.facts) {
+		ids = append(ids, r.ID)
 	}
 	return ids
 }
@@ -221,6 +242,17 @@ func (m Model) pressed(k Key) (Model, []Effect) {
 		}
 	case "right":
 		m.node = moved(m.nodes(), m.node, 1)
+	case "/":
+		m.filter.text, m.filter.typing = "", true
+		m.choose()
+	case "!":
+		m.filter.problems = !m.filter.problems
+		m.choose()
+	case "esc":
+		m.filter = filter{}
+		m.choose()
+	case "p":
+		m.page = &page{title: "Problems, the worst first", lines: or(m.problemsInFull(), "There are no problems.")}
 	case "?":
 		m.page = &page{title: "Keys", lines: strings.Split(strings.TrimSpace(help), "\n")}
 	case "f":
@@ -251,6 +283,9 @@ func or(lines []string, none string) []string {
 
 const help = `
 arrows     choose a resource and a node; page up and down, home, end; also j, k and tab
+/          search by name, agent or node; enter keeps the search, esc ends it
+!          show only the resources with a problem, or all again
+p          all problems in full, and the daemon's notes
 e, enter   explain why the resource is where it is, and what would change that
 v          events of the cluster
 l          log of the daemon on this node
@@ -258,6 +293,7 @@ f          all failures and fencing
 b          load balancing
 
 These ask first, and say what will happen:
++, -       start or stop the resource
 c          clean up: forget the failures of the resource, and look again
 m          move the resource to the node
 u          undo moves: the resource may be where it likes again
@@ -281,6 +317,10 @@ func (m Model) act(k Key) (Model, []Effect) {
 	switch {
 	case k == "c" && m.resource != "":
 		q = question{text: "Clean up " + m.resource + "?", command: []string{"resource", "cleanup", m.resource}, lines: m.forgotten()}
+	case k == "+" && m.resource != "":
+		q = question{text: "Start " + m.resource + "?", command: []string{"resource", "start", m.resource}}
+	case k == "-" && m.resource != "":
+		q = question{text: "Stop " + m.resource + "?", command: []string{"resource", "stop", m.resource}}
 	case k == "m" && m.resource != "" && m.node != "":
 		q = question{text: fmt.Sprintf("Move %s to %s?", m.resource, m.node), command: []string{"resource", "move", m.resource, m.node}}
 	case k == "u" && m.resource != "":
@@ -308,7 +348,7 @@ func (m Model) act(k Key) (Model, []Effect) {
 // forgotten says what a cleanup of the chosen resource does.
 func (m Model) forgotten() []string {
 	var lines []string
-	names := m.below(m.resource)
+	names := m.facts.below(m.resource)
 	for _, f := range m.facts.Board.Failures {
 		if slices.Contains(names, f.Resource) {
 			lines = append(lines, fmt.Sprintf("  * forget: %s of %s failed on %s: %s", f.Operation, f.Resource, f.Node, f.Result))
@@ -326,9 +366,9 @@ func (m Model) forgotten() []string {
 }
 
 // below are a resource and all that is in it, as instances are called too.
-func (m Model) below(id string) []string {
+func (f *Facts) below(id string) []string {
 	names := []string{id}
-	for _, r := range m.facts.Board.Resources {
+	for _, r := range f.Board.Resources {
 		if r.ID != id && !slices.Contains(names, r.In) {
 			continue
 		}

@@ -25,7 +25,7 @@ type Cluster struct {
 
 // How often the cluster is looked at.
 const (
-	lookEvery = 2 * time.Second        // at the latest: what is awaited is not in the CIB
+	lookEvery = time.Second            // at the latest: problems and what is awaited change without a commit
 	lookRest  = 200 * time.Millisecond // at the soonest: a busy cluster commits more often
 )
 

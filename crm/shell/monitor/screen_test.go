@@ -16,7 +16,9 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/display"
+	"systole/crm/health"
 	"systole/crm/lvs"
+	"systole/crm/problem"
 	"systole/crm/status"
 )
 
@@ -34,7 +36,8 @@ func facts(t *testing.T, name string, changes ...string) *Facts {
 		t.Fatal(err)
 	}
 	v := display.View{Status: status.Unpack(root, start), Updated: start}
-	return &Facts{Board: v.Board(), Status: api.Status{Cluster: "prod", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
+	problems := health.Find(health.Facts{Status: v.Status, Now: start})
+	return &Facts{Board: v.Board(), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
 }
 
 // play changes facts in the ways that the golden screens name.
@@ -43,9 +46,16 @@ var play = map[string]func(*Facts){
 		f.Status.Transition = api.TransitionStatus{State: api.TransitionRunning, Waiting: []string{"proof that delta is silent"},
 			Awaited: []api.Awaited{{Node: "alpha", Resource: "nginx", Task: "start", Since: start.Add(-3 * time.Second), Until: start.Add(17 * time.Second)}}}
 	},
-	"lost": func(f *Facts) {
-		f.Board.Nodes[0].Clean, f.Board.Nodes[0].ProofBy = false, start.Add(2*time.Second)
-		f.Board.Quorum = false
+	"calm": func(f *Facts) { f.Problems = nil },
+	"no quorum": func(f *Facts) {
+		f.Problems = []problem.Problem{{Kind: problem.NoQuorum, Severity: problem.Critical, Handling: problem.NeedsPerson, Since: start.Add(-time.Minute), Resources: []string{"vip", "lazy"},
+			Summary: "Node beta has no quorum", Cause: "There is no majority, because alpha and delta do not answer.", Remedy: "Bring back a majority of the nodes."}}
+	},
+	"failed stop": func(f *Facts) {
+		f.Board.Nodes[0].Clean = false
+		f.Board.Fencing = []display.Fencing{{Target: "delta", State: "failed", Reason: "long settled", Completed: start.Add(-15 * time.Minute)}}
+		f.Problems = []problem.Problem{{Kind: problem.Unfenced, Subject: "alpha", Severity: problem.Critical, Handling: problem.NeedsPerson, Resources: []string{"vip"},
+			Summary: "Node alpha cannot be fenced", Cause: strings.Repeat("The cause is long. ", 40), Remedy: `Make sure that alpha is off and run "stonith_admin --confirm alpha".`}}
 	},
 	"events": func(f *Facts) {
 		f.Events = []api.HistoryEvent{{Time: start.Add(-time.Minute), Text: "vip started on alpha"}, {Time: start, Warning: true, Text: "Node delta is lost: nothing is heard of it"}}
@@ -55,6 +65,7 @@ var play = map[string]func(*Facts){
 		f.Board.Resources[0].ID = "vip\x1b[31m\u202eevil\x07"
 		f.Board.Nodes[0].Name = "a-node-with-a-very-long-name-01\x1b]0;x\x07"
 		f.Board.Failures[0].Reason = "two\nlines\x1b[2J and 日本語"
+		f.Problems = []problem.Problem{{Severity: problem.Warning, Summary: f.Board.Resources[0].ID, Cause: f.Board.Failures[0].Reason}, {Severity: problem.Warning, Summary: f.Board.Nodes[0].Name}}
 		for i := range f.Board.Resources[0].Instances {
 			f.Board.Resources[0].Instances[i].Node = f.Board.Nodes[0].Name
 		}
@@ -180,13 +191,34 @@ func TestFailureBehindAPage(t *testing.T) {
 	}
 }
 
-func TestPairIsShownWithItsRemedy(t *testing.T) {
-	for _, trouble := range []bool{false, true} {
-		f := facts(t, "well.xml")
-		f.Status.Pair = &api.PairStatus{State: "waiting", Trouble: trouble, Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "Confirm."}
-		m, _ := Model{}.Update(Heard{f, start})
-		if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: waiting") || !strings.Contains(got, "Confirm.") {
-			t.Errorf("trouble %v:\n%s", trouble, got)
+func TestPairIsShown(t *testing.T) {
+	f := facts(t, "well.xml")
+	f.Status.Pair = &api.PairStatus{State: "together", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
+	m, _ := Model{}.Update(Heard{f, start})
+	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together") || !strings.Contains(got, "The end.") {
+		t.Error(got)
+	}
+}
+
+// However much is wrong, the screen fits, and has the worst problem and the keys.
+func TestProblemsOnSmallScreens(t *testing.T) {
+	f := facts(t, "mixed.xml")
+	play["failed stop"](f)
+	for range 5 {
+		for _, keys := range [][]Key{nil, {"!"}, {"c"}, {"/", "x"}} {
+			m, _ := Model{}.Update(Heard{f, start})
+			for _, k := range keys {
+				m, _ = m.Update(k)
+			}
+			away, _ := m.Update(Lost{strings.Repeat("no answer ", 20), start})
+			for height := leastHeight; height < 30; height++ {
+				for _, width := range []int{leastWidth, 80} {
+					if got := screen(t, m, width, height) + screen(t, away, width, height); strings.Count(got, "CRITICAL: Node alpha") < 2 {
+						t.Errorf("keys %v, %d x %d:\n%s", keys, width, height, got)
+					}
+				}
+			}
 		}
+		f.Problems = append(f.Problems, f.Problems[0])
 	}
 }

@@ -1,43 +1,61 @@
 package monitor
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/clipperhouse/displaywidth"
 	"systole/crm/display"
+	"systole/crm/problem"
 )
 
 // Widths of the table's columns.
 const (
-	leastCell = 11 // "Unpromoted" and a blank
+	leastCell = 11 // "unpromoted" and a blank
+	oldCell   = 15 // with "was " before it
 	mostCell  = 18
 )
 
 // table is nodes x resources, with as many of both as there is room for around the chosen ones.
 func (m Model) table(width, height int) []Line {
-	b := m.facts.Board
+	b, shown := m.facts.Board, m.filter.shown(m.facts)
 	names := m.nameColumn(width)
 	cell := leastCell
 	for _, n := range b.Nodes {
 		cell = max(cell, min(displaywidth.String(clean(n.Name))+1, mostCell))
+		if _, old := m.obscuring(n.Name); old {
+			cell = max(cell, oldCell)
+		}
 	}
 	nodes := window(len(b.Nodes), slices.Index(m.nodes(), m.node), max((width-names)/cell, 1))
-	rows := window(len(b.Resources), slices.Index(m.rows(), m.resource), max(height-2, 1))
+	var out []Line
+	if text := m.filter.String(); text != "" {
+		out = append(out, line(Plain, cut(fmt.Sprintf("%s: %d of %d rows (esc: all)", text, len(shown), len(b.Resources)), width)))
+	}
+	rows := window(len(shown), slices.IndexFunc(shown, func(r display.ResourceState) bool { return r.ID == m.resource }), max(height-len(out)-2, 1))
 
-	head, states := Line{{fit(hidden(nodes, len(b.Nodes), "nodes "), names), Quiet}}, Line{{fit(hidden(rows, len(b.Resources), ""), names), Quiet}}
+	head, states := Line{{fit(hidden(nodes, len(b.Nodes), "nodes "), names), Quiet}}, Line{{fit(hidden(rows, len(shown), ""), names), Quiet}}
 	for _, n := range b.Nodes[nodes.from:nodes.to] {
 		style := Plain
 		if n.Name == m.node {
 			style = Chosen
 		}
 		head = append(head, Span{fit(n.Name, cell-1), style}, Span{" ", Plain})
-		states = append(states, Span{fit(nodeWord(n), cell), nodeStyle(n)})
+		word, style := nodeWord(n), nodeStyle(n)
+		if p, old := m.obscuring(n.Name); old {
+			word, style = "as of "+p.Since.Local().Format(time.TimeOnly), Quiet
+			if p.Since.IsZero() {
+				word = "was " + nodeWord(n)
+			}
+		}
+		states = append(states, Span{fit(word, cell), style})
 	}
-	out := []Line{head.within(width), states.within(width)}
-	for _, r := range b.Resources[rows.from:rows.to] {
-		out = append(out, m.row(r, b.Nodes[nodes.from:nodes.to], names, cell).within(width))
+	out = append(out, head.within(width), states.within(width))
+	for _, r := range shown[rows.from:rows.to] {
+		out = append(out, m.row(r, b.Nodes[nodes.from:nodes.to], names, cell, width).within(width))
 	}
 	return out
 }
@@ -84,23 +102,28 @@ func (m Model) label(r display.ResourceState) string {
 	return strings.Repeat("  ", depth) + r.ID
 }
 
-func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, cell int) Line {
-	mark, style := "  ", Plain
+// row is a resource. If a problem names it, it has the mark "!", and the problem's label where there is room.
+func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, cell, width int) Line {
+	l := Line{{" ", Plain}, {" ", Plain}, {fit(m.label(r), names-3), Plain}, {" ", Plain}}
 	if r.ID == m.resource {
-		mark, style = "> ", Chosen
+		l[0].Text, l[2].Style = ">", Chosen
 	}
-	l := Line{{mark, Plain}, {fit(m.label(r), names-3), style}, {" ", Plain}}
 	if r.Kind != "primitive" {
 		return append(l, Span{r.Kind, Quiet})
 	}
+	var remark Span
+	if p, troubled := problem.Of(m.facts.Problems, r.ID); troubled {
+		l[1], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
+	}
 	if !slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Node != "" }) {
-		word, style := "stopped", Alert
+		word := "stopped"
 		if r.Disabled {
-			word, style = "stopped, as it is told to be (target-role)", Quiet
-		} else if slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Blocked }) {
-			word = "stopped, and BLOCKED until it is cleaned up"
+			word = "stopped on purpose"
 		}
-		return append(l, Span{word, style})
+		if remark.Text != "" {
+			word += ": "
+		}
+		return append(l, Span{word, Quiet}, remark)
 	}
 	for _, n := range nodes {
 		word, style := "-", Quiet
@@ -112,9 +135,15 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 				}
 			}
 		}
+		if _, old := m.obscuring(n.Name); old && word != "-" {
+			word, style = "was "+word, Quiet
+		}
 		l = append(l, Span{fit(word, cell), style})
 	}
-	return l
+	if names+len(nodes)*cell+len(remark.Text) > width {
+		return l
+	}
+	return append(l, remark)
 }
 
 // doing are the words for operations in progress.
@@ -125,12 +154,12 @@ var doing = map[string]string{
 
 func instanceWord(r display.ResourceState, i display.InstanceState, n display.NodeState) (string, Style) {
 	switch {
-	case !n.Clean:
+	case !n.Clean && !n.Online:
 		return "unknown", Alert
 	case i.Blocked:
 		return "BLOCKED", Alert
 	case doing[i.Doing] != "":
-		return doing[i.Doing], Alert
+		return doing[i.Doing], Warning
 	case i.Failed:
 		return "FAILED", Alert
 	case r.Removed:
@@ -143,6 +172,8 @@ func instanceWord(r display.ResourceState, i display.InstanceState, n display.No
 
 func nodeWord(n display.NodeState) string {
 	switch {
+	case !n.Clean && n.Online:
+		return "TO FENCE"
 	case !n.Clean:
 		return "LOST"
 	case !n.Online:

@@ -46,9 +46,9 @@ type full struct {
 // styles are those of a screen with colours, and of one without: a colour there would be taken for reverse.
 func styles(colours bool) map[Style]tcell.Style {
 	d := tcell.StyleDefault
-	s := map[Style]tcell.Style{Plain: d, Quiet: d.Dim(true), Good: d, Alert: d.Bold(true), Chosen: d.Reverse(true)}
+	s := map[Style]tcell.Style{Plain: d, Quiet: d.Dim(true), Good: d, Warning: d.Bold(true), Alert: d.Bold(true), Chosen: d.Reverse(true)}
 	if colours {
-		s[Good], s[Alert] = d.Foreground(color.Green), s[Alert].Foreground(color.Red)
+		s[Good], s[Warning], s[Alert] = d.Foreground(color.Green), d.Foreground(color.Olive), s[Alert].Foreground(color.Red)
 	}
 	return s
 }
@@ -74,6 +74,7 @@ func (t *full) show(m Model) {
 var named = map[tcell.Key]Key{
 	tcell.KeyUp: "up", tcell.KeyDown: "down", tcell.KeyLeft: "left", tcell.KeyRight: "right", tcell.KeyPgUp: "pgup", tcell.KeyPgDn: "pgdn",
 	tcell.KeyHome: "home", tcell.KeyEnd: "end", tcell.KeyEnter: "enter", tcell.KeyEscape: "esc", tcell.KeyTab: "tab", tcell.KeyCtrlC: "ctrl-c",
+	tcell.KeyBackspace: "backspace",
 }
 
 // read passes keys on. After a change of the size comes the empty key, which only has the screen drawn again.
@@ -153,6 +154,8 @@ func (t *dumb) read() {
 				k = "enter"
 			case '\t':
 				k = "tab"
+			case '\b', 127:
+				k = "backspace"
 			case 27:
 				k = "esc"
 			}

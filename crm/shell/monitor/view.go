@@ -8,6 +8,8 @@ import (
 
 	"github.com/clipperhouse/displaywidth"
 	"systole/crm/api"
+	"systole/crm/display"
+	"systole/crm/problem"
 )
 
 // The smallest screen that makes sense.
@@ -29,6 +31,7 @@ func (m Model) View(width, height int) []Line {
 		return append(top, nil, line(Quiet, "q quit"))
 	}
 	bottom := m.bottom(width, height/2)
+	top = append(top, m.problems(width, (height-len(top)-len(bottom))*2/5)...)
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)
 	want := 0
@@ -37,7 +40,10 @@ func (m Model) View(width, height int) []Line {
 			want += len(s.lines) + 1
 		}
 	}
-	table := m.table(width, max(room-want, room*3/5))
+	table := m.table(width, max(room-want, room*2/3))
+	if !m.away.IsZero() {
+		table = styled(Quiet, plain(table))
+	}
 	room -= len(table)
 	out := append(top, table...)
 	for _, s := range sections {
@@ -51,15 +57,18 @@ func (m Model) View(width, height int) []Line {
 	return append(out, bottom...)
 }
 
-// top says which cluster this is, and what is out of order as a whole.
+// top says which cluster this is, and whether it answers.
 func (m Model) top(width int) []Line {
 	clock := m.now.Format(time.TimeOnly)
+	if width >= 2*leastWidth {
+		clock += m.now.Format(" MST")
+	}
 	if m.facts == nil {
 		title := Line{{fit("crm monitor", width-len(clock)), Chosen}, {clock, Chosen}}
 		if m.away.IsZero() {
 			return []Line{title, line(Plain, "Asking the cluster...")}
 		}
-		return append([]Line{title}, alerts(width, m.absence())...)
+		return append([]Line{title}, styled(Alert, clipped(m.absence(), width, noticeLines))...)
 	}
 	b, st := m.facts.Board, m.facts.Status
 	online := 0
@@ -68,47 +77,37 @@ func (m Model) top(width int) []Line {
 			online++
 		}
 	}
-	dc := "no DC"
-	if b.DC != "" {
-		dc = "DC " + b.DC
-	}
 	name := st.Cluster
 	if name == "" {
 		name = "cluster"
 	}
-	text := clean(fmt.Sprintf(" %s  %s  %d of %d nodes online", cut(clean(name), width/3), dc, online, len(b.Nodes)))
+	dc := "no DC"
+	if b.DC != "" {
+		dc = "DC " + b.DC
+	}
+	state := fmt.Sprintf("%s  %d of %d nodes online", dc, online, len(b.Nodes))
+	if slices.ContainsFunc(b.Nodes, func(n display.NodeState) bool { _, old := m.obscuring(n.Name); return old }) {
+		state = "only " + st.Node + " is known to be online"
+	}
+	text := fmt.Sprintf(" %s  %s", cut(clean(name), width/3), clean(state))
 	out := []Line{{{fit(displaywidth.TruncateString(text, width-len(clock)-2, ""), width-len(clock)-1), Chosen}, {clock + " ", Chosen}}}
-	var wrong []string
 	if !m.away.IsZero() {
-		wrong = append(wrong, m.absence())
+		out = append(out, styled(Alert, clipped(m.absence(), width, noticeLines))...)
 	}
-	if p := st.Pair; p != nil && p.Trouble {
-		wrong = append(wrong, strings.SplitAfter("Pair: "+p.String(), ". ")...) // so that the remedy is not cut off
-	} else if p != nil {
-		for _, l := range wrap("Pair: "+p.String(), width) {
-			out = append(out, line(Plain, l))
-		}
-	}
-	if !b.Quorum {
-		wrong = append(wrong, "NO QUORUM: what other nodes run is shown as it was last known.")
-	}
-	if b.Maintenance {
-		wrong = append(wrong, "Maintenance: nothing is started, stopped or repaired.")
-	}
-	if b.StopAll {
-		wrong = append(wrong, "All resources are kept stopped (stop-all-resources).")
+	if p := st.Pair; p != nil && !p.Trouble {
+		out = append(out, styled(Plain, wrap("Pair: "+p.String(), width))...)
 	}
 	if b.Danger != "" {
-		wrong = append(wrong, "Data is not protected: "+b.Danger)
+		out = append(out, styled(Warning, clipped("Data is not protected: "+b.Danger, width, noticeLines))...)
 	}
-	return append(out, alerts(width, wrong...)...)
+	return out
 }
 
 // absence says since when the cluster does not answer.
 func (m Model) absence() string {
-	text := fmt.Sprintf("No answer since %s (%s)", m.away.Format(time.TimeOnly), length(m.now.Sub(m.away)))
+	text := fmt.Sprintf("No answer since %s (%s)", m.away.Format(time.TimeOnly), problem.Length(m.now.Sub(m.away)))
 	if m.facts != nil {
-		text += ", what stands here is from then"
+		text += ", so all below is old"
 	}
 	return text + ": " + m.why
 }
@@ -116,27 +115,20 @@ func (m Model) absence() string {
 // noticeLines bounds one notice; the board matters more.
 const noticeLines = 2
 
-func alerts(width int, texts ...string) []Line {
-	var out []Line
-	for _, t := range texts {
-		lines := wrap(t, width)
-		if len(lines) > noticeLines {
-			lines = lines[:noticeLines]
-			lines[noticeLines-1] = displaywidth.TruncateString(lines[noticeLines-1]+" ...", width, "...")
-		}
-		for _, l := range lines {
-			out = append(out, line(Alert, l))
-		}
+// clipped is a text in at most so many lines.
+func clipped(text string, width, height int) []string {
+	lines := wrap(text, width)
+	if len(lines) > height && height > 0 {
+		lines[height-1] = displaywidth.TruncateString(lines[height-1]+" ...", width, "...")
 	}
-	return out
+	return lines[:min(len(lines), max(height, 0))]
 }
 
-// length is a time span in words short enough for a line.
-func length(d time.Duration) string {
-	if d < time.Minute {
-		return fmt.Sprintf("%d s", int(max(d, 0).Round(time.Second).Seconds()))
+func styled(style Style, texts []string) (lines []Line) {
+	for _, t := range texts {
+		lines = append(lines, line(style, t))
 	}
-	return strings.TrimSuffix(d.Round(time.Second).String(), "0s")
+	return lines
 }
 
 // section is a part of the board below the table.
@@ -177,7 +169,6 @@ func (l Line) within(width int) Line {
 func (m Model) sections(width int) []section {
 	return []section{
 		{"now", "crm cluster status", wrapped(m.waits(), width)},
-		{"failures and fencing", "key f", wrapped(m.troubles(), width)},
 		{"load balancing", "key b", wrapped(m.balancing(), width)},
 		{"lately", "key v", wrapped(m.lately(), width)},
 	}
@@ -211,7 +202,7 @@ func (m Model) waits() []Line {
 		}
 		text += " on " + a.Node
 		if !a.Since.IsZero() {
-			text += ", since " + length(m.now.Sub(a.Since))
+			text += ", since " + problem.Length(m.now.Sub(a.Since))
 		}
 		if !a.Until.IsZero() {
 			text += ", at most until " + a.Until.Local().Format(time.TimeOnly)
@@ -219,12 +210,7 @@ func (m Model) waits() []Line {
 		add(Plain, "%s", text)
 	}
 	for _, n := range m.facts.Board.Nodes {
-		switch {
-		case !n.ProofBy.IsZero():
-			add(Alert, "%s is lost: what it ran starts elsewhere from %s", n.Name, n.ProofBy.Local().Format(time.TimeOnly))
-		case !n.Clean:
-			add(Alert, "%s is lost: what it ran starts elsewhere once it is fenced. %s", n.Name, n.Why)
-		case n.Leaving && n.Online:
+		if n.Leaving && n.Online {
 			add(Plain, "%s is leaving", n.Name)
 		}
 	}
@@ -284,7 +270,7 @@ func (m Model) lately() []Line {
 	for _, e := range slices.Backward(m.facts.Events) {
 		style := Plain
 		if e.Warning {
-			style = Alert
+			style = Warning
 		}
 		out = append(out, line(style, " "+m.moment(e.Time)+e.Text))
 	}
@@ -313,11 +299,15 @@ func (m Model) bottom(width, height int) []Line {
 		}
 		return append(out, line(Alert, "y: do it    any other key: no"))
 	}
+	if m.filter.typing {
+		return []Line{line(Plain, cut("Search: "+m.filter.text+"_", width)), line(Quiet, "enter: keep it    esc: show all")}
+	}
 	said := line(Quiet, cut(clean(m.choice()), width))
 	if m.said != "" {
 		said = line(Alert, cut(clean(m.said), width))
 	}
-	return []Line{said, line(Quiet, displaywidth.TruncateString("e explain  v events  l log  c clean up  m move  s standby  o online  ? all  q", width, ""))}
+	keys := "? keys  / search  ! only problems  e explain  + start  - stop  c clean up  q"
+	return []Line{said, line(Quiet, displaywidth.TruncateString(keys, width, ""))}
 }
 
 // choice says in full what the keys are about.

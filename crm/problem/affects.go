@@ -1,0 +1,34 @@
+package problem
+
+import "slices"
+
+// This file says what a list of problems means for one resource or node, so that all screens mark the same things.
+
+// Of returns the first problem in a list that is about one of the resources. If the list is sorted, that is the worst one.
+func Of(all []Problem, resources ...string) (Problem, bool) {
+	return first(all, func(p Problem) bool {
+		return slices.ContainsFunc(resources, func(id string) bool { return slices.Contains(p.Resources, id) })
+	})
+}
+
+// Obscuring returns the problem because of which the node self has only old knowledge of another node. Its Since is the age of that knowledge.
+func Obscuring(all []Problem, self, node string) (Problem, bool) {
+	return first(all, func(p Problem) bool {
+		return node != self && (p.Kind == NoQuorum || p.Kind == PairWaits && p.Subject == node)
+	})
+}
+
+func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
+	if i := slices.IndexFunc(all, matches); i >= 0 {
+		return all[i], true
+	}
+	return Problem{}, false
+}
+
+// Label is a few words to put beside an affected resource: "runs nowhere".
+func (k Kind) Label() string {
+	return map[Kind]string{
+		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "runs nowhere",
+		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved",
+	}[k]
+}
