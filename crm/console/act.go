@@ -12,11 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cli"
 	"systole/crm/cli/change"
 	"systole/crm/cli/preview"
 	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/problem"
 )
 
 // Wish is something that a person wants done. What a deed needs not is left out.
@@ -34,7 +37,14 @@ const (
 	theVersion  = "VERSION"
 )
 
-// deeds are all that the page can change, each as the command of crm that does it.
+// confirm is the deed that tells the cluster that a node is off. It goes to the daemon directly, because "crm node clearstate"
+// does something else to a node that answers.
+const (
+	confirm        = "confirm"
+	confirmCommand = "stonith_admin --confirm "
+)
+
+// deeds are all else that the page can change, each as the command of crm that does it.
 var deeds = map[string][]string{
 	"move":        {"resource", "move", theResource, theNode},
 	"clear":       {"resource", "clear", theResource},
@@ -49,6 +59,21 @@ var deeds = map[string][]string{
 	"ready":       {"node", "ready", theNode},
 	"hands-on":    {"maintenance", "off"},
 	"rollback":    {"configure", "rollback", theVersion},
+}
+
+// wishFor is the command that a problem recommends, as a wish; nil if the console cannot run it.
+func wishFor(p problem.Problem) *Wish {
+	switch p.Command {
+	case confirmCommand + p.Subject:
+		return &Wish{Do: confirm, Node: p.Subject}
+	case "crm configure property maintenance-mode=false":
+		return &Wish{Do: "hands-on"}
+	}
+	words := strings.Fields(p.Command)
+	if len(words) == 4 && words[1] == "resource" && slices.Contains([]string{"cleanup", "clear", "start"}, words[2]) {
+		return &Wish{Do: words[2], Resource: words[3]}
+	}
+	return nil
 }
 
 var versionShape = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
@@ -89,52 +114,106 @@ type Answer struct {
 	Lines   []string `json:"lines"`
 }
 
+// asking is a wish that fits the cluster as the person sees it.
+type asking struct {
+	Wish
+	seen sight
+	args []string // of crm; none for a confirmation
+}
+
+// wish reads and checks the wish of a request.
+func (s *Server) wish(r *http.Request) (a asking, err error) {
+	if err := json.NewDecoder(r.Body).Decode(&a.Wish); err != nil {
+		return a, errors.New("the request cannot be read; load the page again")
+	}
+	if a.seen, err = s.look(r.Context(), sight{}); err != nil {
+		return a, err
+	}
+	if a.Do != confirm {
+		a.args, err = a.Wish.args(a.seen.cib.Root())
+		return a, err
+	}
+	// The question may have been open for a long time, and the node may be back.
+	if !slices.ContainsFunc(a.seen.problems, func(p problem.Problem) bool { w := wishFor(p); return w != nil && *w == a.Wish }) {
+		return a, fmt.Errorf("the cluster is not waiting for a confirmation that %s is off; nothing was confirmed", a.Node)
+	}
+	return a, nil
+}
+
+// command is what a person would type for it.
+func (a asking) command() string {
+	if a.Do == confirm {
+		return confirmCommand + a.Node
+	}
+	return "crm " + strings.Join(a.args, " ")
+}
+
+// permitted says whether the person's roles allow a wish, so that the page offers nothing that they do not. The daemon
+// judges a dry run of it. A refusal for another reason does not count, because the person should be able to read that reason.
+func (s *Server) permitted(r *http.Request, _ *session) (any, error) {
+	a, err := s.wish(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case !a.seen.of.Restricted:
+		return true, nil
+	case a.seen.of.ReadOnly || a.Do == confirm:
+		return false, nil
+	case a.Do == "cleanup": // it has no dry run, and needs the right to change the resource's history
+		after := api.CIBOperation{Op: api.OpReplace, Section: "status", XML: forgotten(a.seen.cib.Root(), a.Resource).Child("status").String()}
+		reply, err := s.Daemon.Propose(r.Context(), api.Proposal{DryRun: true, Operations: []api.CIBOperation{after}})
+		return reply.Code != api.CodePrivilege, err
+	}
+	_, err = s.crm(r.Context(), append([]string{"--dry-run"}, a.args...)...)
+	if code := int(exit.Of(err)); slices.Contains([]int{api.CodeQuorum, api.CodeNoDC, api.CodeNotConnected, api.CodeTimeout}, code) {
+		return nil, err // nobody has judged it
+	}
+	return exit.Of(err) != exit.InsufficientPriv, nil
+}
+
 // preview says what the cluster would do. Nothing is changed.
 func (s *Server) preview(r *http.Request, _ *session) (any, error) {
-	return s.grant(r, func(ctx context.Context, w Wish, root *cib.Element, args []string) (string, error) {
-		if args[1] == "cleanup" {
-			var out strings.Builder
-			now := time.Now()
-			err := preview.Write(&out, root, forgotten(root, w.Resource), now)
-			return out.String(), err
-		}
-		plan, err := s.deed(ctx, append([]string{"--dry-run"}, args...)...)
-		if w.Version == "" || err != nil {
-			return plan, err
-		}
-		now := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
-		changes, err := s.crm(ctx, "configure", "diff", now, w.Version) // people go back for what is written there
-		return changes + plan, err
-	})
+	a, err := s.wish(r)
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.foresee(r.Context(), a)
+	return Answer{a.command(), lines(out)}, err
+}
+
+func (s *Server) foresee(ctx context.Context, a asking) (string, error) {
+	root := a.seen.cib.Root()
+	switch a.Do {
+	case confirm:
+		return "", nil
+	case "cleanup":
+		var out strings.Builder
+		err := preview.Write(&out, root, forgotten(root, a.Resource), time.Now())
+		return out.String(), err
+	}
+	plan, err := s.deed(ctx, append([]string{"--dry-run"}, a.args...)...)
+	if a.Version == "" || err != nil {
+		return plan, err
+	}
+	now := fmt.Sprintf("%s.%s", root.Get("admin_epoch"), root.Get("epoch"))
+	changes, err := s.crm(ctx, "configure", "diff", now, a.Version) // people go back for what is written there
+	return changes + plan, err
 }
 
 // act does it, in the person's name.
 func (s *Server) act(r *http.Request, x *session) (any, error) {
-	return s.grant(r, func(ctx context.Context, _ Wish, _ *cib.Element, args []string) (string, error) {
-		out, err := s.deed(ctx, args...)
-		s.Log.Info("asked for at the console", "user", x.name, "command", strings.Join(args, " "), "err", err)
-		return out, err
-	})
-}
-
-func (s *Server) grant(r *http.Request, do func(context.Context, Wish, *cib.Element, []string) (string, error)) (any, error) {
-	var w Wish
-	if err := json.NewDecoder(r.Body).Decode(&w); err != nil {
-		return nil, errors.New("the request cannot be read; load the page again")
-	}
-	seen, err := s.look(r.Context(), sight{})
+	a, err := s.wish(r)
 	if err != nil {
 		return nil, err
 	}
-	args, err := w.args(seen.cib.Root())
-	if err != nil {
-		return nil, err
+	var out string
+	if a.Do == confirm {
+		err = s.Daemon.ConfirmFence(r.Context(), a.Node)
+	} else {
+		out, err = s.deed(r.Context(), a.args...)
 	}
-	out, err := do(r.Context(), w, seen.cib.Root(), args)
-	if err != nil {
-		return nil, err
-	}
-	return Answer{"crm " + strings.Join(args, " "), lines(out)}, nil
+	s.Log.Info("asked for at the console", "user", x.name, "command", a.command(), "err", err)
+	return Answer{a.command(), lines(out)}, err
 }
 
 // forgotten is the CIB without the failures of a resource.
@@ -172,7 +251,7 @@ func (s *Server) run(ctx context.Context, args []string) (output, warnings strin
 	var out, complaints bytes.Buffer
 	code := s.Crm(ctx, &cli.IO{In: strings.NewReader(""), Out: &out, Err: &complaints, Env: s.Env, Name: "crm"}, args)
 	if code != 0 && (out.Len() == 0 || complaints.Len() > 0) { // alone it says that two things differ, say
-		return "", "", errors.New(strings.Join(lines(out.String()+complaints.String()), " "))
+		return "", "", exit.Errorf(exit.Code(code), "%s", strings.Join(lines(out.String()+complaints.String()), " "))
 	}
 	for line := range strings.Lines(complaints.String()) {
 		if strings.HasPrefix(line, "WARNING: ") {

@@ -50,6 +50,72 @@ func TestActing(t *testing.T) {
 	}
 }
 
+// administrator gives alice the right to change everything.
+var administrator = []string{operator[0], operator[1], operator[2], strings.Replace(operator[3], `kind="read"`, `kind="write"`, 1)}
+
+// A role is offered exactly what it may do.
+func TestPermitted(t *testing.T) {
+	wishes := []Wish{{Do: "move", Resource: "vip", Node: "director-b"}, {Do: "cleanup", Resource: "vip"}, {Do: "unmanage", Resource: "vip"},
+		{Do: "standby", Node: "web-1"}, {Do: confirm, Node: "store-a"}}
+	for name, tt := range map[string]struct {
+		role []string
+		want []string
+	}{
+		"visitor":       {nil, nil},
+		"mover":         {[]string{operator[0], operator[1], operator[2], strings.Replace(operator[3], "/cib/status", "//constraints", 1)}, []string{"move"}},
+		"operator":      {operator, []string{"move", "cleanup"}},
+		"administrator": {administrator, []string{"move", "cleanup", "unmanage", "standby", confirm}},
+	} {
+		p := open(t, slices.Concat(tt.role, unproven)...)
+		p.signIn()
+		p.daemon.become(pretend(t, p.daemon.now(), simulate.Change{Kind: simulate.Operation, Value: "vip_monitor_5000@director-a=1"}))
+		before := p.daemon.now()
+		var got []string
+		for _, w := range wishes {
+			var yes bool
+			if status, text := p.ask(http.MethodPost, "/permitted", w, &yes); status != http.StatusOK {
+				t.Errorf("%s, %+v: %d %s", name, w, status, text)
+			}
+			if yes {
+				got = append(got, w.Do)
+			}
+		}
+		if !slices.Equal(got, tt.want) || p.daemon.now() != before {
+			t.Errorf("%s is offered %v, want %v; the CIB has changed: %t", name, got, tt.want, p.daemon.now() != before)
+		}
+	}
+}
+
+// Only a role that may fence confirms that a node is off, and only of a node for which the cluster waits.
+func TestConfirming(t *testing.T) {
+	for _, tt := range []struct {
+		changes []string
+		node    string
+		want    []string
+	}{
+		{slices.Concat(administrator, unproven), "store-a", []string{"store-a"}},
+		{slices.Concat(administrator, unproven), "store-b", nil},
+		{administrator, "store-a", nil}, // it is back
+		{slices.Concat(operator, unproven), "store-a", nil},
+	} {
+		p := open(t, tt.changes...)
+		p.signIn()
+		p.ask(http.MethodPost, "/preview", Wish{Do: confirm, Node: tt.node}, nil)
+		status, text := p.ask(http.MethodPost, "/act", Wish{Do: confirm, Node: tt.node}, nil)
+		if !slices.Equal(p.daemon.off, tt.want) || (status == http.StatusOK) != (tt.want != nil) {
+			t.Errorf("%s: %d %s; confirmed %v, want %v", tt.node, status, text, p.daemon.off, tt.want)
+		}
+	}
+}
+
+func TestStopGivesNoFalseReason(t *testing.T) {
+	p := open(t, administrator...)
+	p.signIn()
+	if _, text := p.ask(http.MethodPost, "/preview", Wish{Do: "stop", Resource: "vip"}, nil); !strings.Contains(text, `"Stop vip ( director-a )"`) {
+		t.Error(text)
+	}
+}
+
 // The end of a maintenance leaves an unmanaged resource so, and the person is told.
 func TestWarningsAreShown(t *testing.T) {
 	p := open(t, operator[0], operator[1], operator[2], strings.Replace(operator[3], "//constraints", "//resources", 1), `</resources>`,
@@ -95,6 +161,11 @@ func TestQuestions(t *testing.T) {
 		"/explain?resource=nothing":             "there is no resource nothing",
 		"/explain?resource=--help":              "there is no resource --help",
 		"/failures":                             `"outcomes"`,
+		"/resource?resource=nothing":            "there is no resource nothing",
+		"/node?node=nothing":                    "there is no node nothing",
+		"/node?node=web-2":                      `"address":"[2001:db8::2]:7737"`,
+		"/node?node=web-1":                      "the BMC does not answer",
+		"/events?since=3:00":                    "is not a time",
 		"/load":                                 `"node":"web-1"`,
 		"/directors":                            `"reason":"answers\u003cb\u003e500`,
 		"/diff?from=x&to=0.1":                   "not a version",

@@ -7,24 +7,23 @@ import (
 	"strings"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/cli/change"
 	"systole/crm/lvs"
 )
 
 // explain says why a resource is where it is and, of a node, why not there.
 func (s *Server) explain(r *http.Request, _ *session) (any, error) {
-	seen, err := s.look(r.Context(), sight{})
+	c, err := s.localCIB(r.Context())
 	if err != nil {
 		return nil, err
 	}
 	resource, node := r.FormValue("resource"), r.FormValue("node")
-	if e, _ := change.Resource(seen.cib.Root(), resource); e == nil || strings.HasPrefix(resource, "-") {
+	if e, _ := change.Resource(c.Root(), resource); e == nil || strings.HasPrefix(resource, "-") {
 		return nil, errors.New("there is no resource " + resource + " any more")
 	}
 	args := []string{"explain", "-o", "json", resource}
 	if node != "" {
-		if change.Node(seen.cib.Root(), node) == nil || strings.HasPrefix(node, "-") {
+		if change.Node(c.Root(), node) == nil || strings.HasPrefix(node, "-") {
 			return nil, errors.New("there is no node " + node + " any more")
 		}
 		args = append(args, node)
@@ -45,22 +44,11 @@ func (s *Server) asked(r *http.Request, args ...string) (any, error) {
 
 // load is what each node is to take of the load.
 func (s *Server) load(r *http.Request, _ *session) (any, error) {
-	seen, err := s.look(r.Context(), sight{})
+	c, err := s.localCIB(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	return lvs.Weights(seen.cib.Root(), time.Now()), nil
-}
-
-// eventsShown is how many events the page has: some screens.
-const eventsShown = 300
-
-func (s *Server) events(r *http.Request, _ *session) (any, error) {
-	return s.Daemon.Events(r.Context(), api.EventQuery{Last: eventsShown, Resource: r.FormValue("resource"), Node: r.FormValue("node")})
-}
-
-func (s *Server) history(r *http.Request, _ *session) (any, error) {
-	return s.Daemon.History(r.Context())
+	return lvs.Weights(c.Root(), time.Now()), nil
 }
 
 // diff is what differs between two versions of the configuration, in the language of crm configure.

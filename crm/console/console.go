@@ -27,6 +27,8 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cli"
+	"systole/crm/cli/ra"
+	"systole/crm/cli/source"
 	"systole/crm/cluster"
 	"systole/crm/console/account"
 	"systole/crm/secret"
@@ -42,6 +44,7 @@ type Server struct {
 	Env func(string) string
 	Log *slog.Logger
 
+	agents   *ra.Agents // their metadata says which parameters are secret
 	sessions sessions
 	attempts attempts
 	checking chan struct{} // held while a password is checked: one at a time
@@ -57,6 +60,7 @@ const maxBody = 16 << 10
 // Handler is everything, to be served by TLS only.
 func (s *Server) Handler() http.Handler {
 	s.checking, s.thinking = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.agents = ra.New(source.Open(s.Env))
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { s.asset(w, "index.html") })
 	mux.HandleFunc("GET /assets/{name}", func(w http.ResponseWriter, r *http.Request) { s.asset(w, r.PathValue("name")) })
@@ -66,12 +70,16 @@ func (s *Server) Handler() http.Handler {
 	mux.Handle("GET /picture", s.signedIn(func(r *http.Request, _ *session) (any, error) { return s.picture(r.Context()) }))
 	mux.HandleFunc("GET /live", s.live)
 	mux.Handle("GET /explain", s.signedIn(s.explain))
+	mux.Handle("GET /resource", s.signedIn(s.resource))
+	mux.Handle("GET /node", s.signedIn(s.node))
+	mux.Handle("GET /configuration", s.signedIn(s.configuration))
 	mux.Handle("GET /failures", s.signedIn(s.failures))
 	mux.Handle("GET /load", s.signedIn(s.load))
 	mux.Handle("GET /directors", s.signedIn(func(r *http.Request, _ *session) (any, error) { return s.Daemon.Directors(r.Context()) }))
 	mux.Handle("GET /events", s.signedIn(s.events))
 	mux.Handle("GET /history", s.signedIn(s.history))
 	mux.Handle("GET /diff", s.signedIn(s.diff))
+	mux.Handle("POST /permitted", s.signedIn(s.permitted))
 	mux.Handle("POST /preview", s.signedIn(s.preview))
 	mux.Handle("POST /act", s.signedIn(s.act))
 	return s.guard(mux)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"errors"
 	"net/http"
 	"regexp"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"systole/crm/cluster"
+	"systole/crm/problem"
 	"systole/crm/simulate"
 )
 
@@ -144,31 +146,44 @@ func TestLive(t *testing.T) {
 		t.Errorf("a stranger looks on: %d", status)
 	}
 	p.signIn()
-	answer, err := p.browser.Get(p.url + "/live")
+	await := p.listen()
+	await("picture", `"headline":"No problems"`)
+	p.daemon.become(pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "web-2"}))
+	await("picture", `"id":"unfenced:web-2"`)
+	await("beat", `"index":1`) // although nothing changes
+	p.daemon.change(func() { p.daemon.instead = []problem.Problem{{Kind: problem.Undelivered, Subject: "mail"}} })
+	await("picture", `"id":"alert:mail"`) // although nothing was committed
+	p.daemon.change(func() { p.daemon.failing = errors.New("it is stopping") })
+	await("lost", "it is stopping")
+}
+
+// An account without a role is told that, and not that the daemon does not answer.
+func TestAccountWithoutRole(t *testing.T) {
+	p := open(t, operator[:2]...)
+	p.signIn()
+	p.listen()("refused", "alice")
+}
+
+// listen opens the live stream. Its result waits for an event that contains a text.
+func (p *page) listen() func(name, text string) {
+	p.Helper()
+	browser := *p.browser
+	browser.Timeout = time.Minute
+	answer, err := browser.Get(p.url + "/live")
 	if err != nil {
-		t.Fatal(err)
+		p.Fatal(err)
 	}
-	defer answer.Body.Close()
+	p.Cleanup(func() { answer.Body.Close() })
 	lines := bufio.NewScanner(answer.Body)
 	lines.Buffer(nil, 1<<20)
-	next := func(want string) {
-		t.Helper()
+	return func(name, text string) {
+		p.Helper()
 		for lines.Scan() {
-			if strings.HasPrefix(lines.Text(), "data: {") {
-				if !strings.Contains(lines.Text(), want) {
-					t.Fatalf("want %q in %.200s", want, lines.Text())
-				}
+			if lines.Text() == "event: "+name && lines.Scan() && strings.Contains(lines.Text(), text) {
 				return
 			}
 		}
-		t.Fatal(lines.Err())
-	}
-	next(`"headline":"Everything runs"`)
-	p.daemon.become(pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "web-2"}))
-	begun := time.Now()
-	next(`"headline":"Node web-2 is lost"`)
-	if took := time.Since(begun); took > whileAtRest/2 {
-		t.Errorf("seen %v later: nobody listened", took)
+		p.Fatalf("no event %s with %s: %v", name, text, lines.Err())
 	}
 }
 

@@ -32,7 +32,10 @@ func TestContrast(t *testing.T) {
 		for _, front := range []string{"text", "soft", "fine", "busy", "warn", "bad"} {
 			check(4.5, front, "ground", "sheet")
 		}
-		check(4.5, "text", "busy-ground", "warn-ground", "bad-ground")
+		for _, front := range []string{"text", "soft"} {
+			check(4.5, front, "fine-ground", "busy-ground", "warn-ground", "bad-ground")
+		}
+		check(4.5, "fine", "fine-ground")
 		check(4.5, "bad", "bad-ground")
 		check(4.5, "warn", "warn-ground")
 		check(4.5, "busy", "busy-ground")

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,6 +24,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cluster"
 	"systole/crm/console/account"
+	"systole/crm/problem"
 	"systole/crm/secret"
 	"systole/crm/shell"
 )
@@ -36,15 +38,15 @@ type daemon struct {
 	news    chan struct{}
 	changes []api.Change // newest first
 	doing   api.TransitionStatus
-	says    []string       // warnings
+	says    []string          // warnings
+	instead []problem.Problem // if set, the problems in place of those that the CIB shows
+	events  []api.HistoryEvent
+	off     []string       // nodes that somebody has confirmed to be off
+	failing error          // the answer to a request for the status
 	hash    cluster.Secret // of alice's password, nil when there is no such account
 }
 
-func (d *daemon) setHash(hash cluster.Secret) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.hash = hash
-}
+func (d *daemon) setHash(hash cluster.Secret) { d.change(func() { d.hash = hash }) }
 
 func (d *daemon) now() *cib.CIB {
 	d.mu.Lock()
@@ -55,7 +57,42 @@ func (d *daemon) now() *cib.CIB {
 func (d *daemon) Status(context.Context) (api.Status, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return api.Status{Cluster: "shop", Node: "web-1", DC: "director-a", Quorum: true, Index: d.index, Transition: d.doing, Warnings: d.says}, nil
+	return api.Status{Cluster: "shop", Node: "web-1", DC: "director-a", Quorum: true, Index: d.index, Transition: d.doing, Warnings: d.says,
+		Nodes: []api.NodeStatus{{Name: "web-1", Address: "192.0.2.1:7737"}, {Name: "web-2", Address: "[2001:db8::2]:7737"}}}, d.failing
+}
+
+func (d *daemon) Problems(context.Context) ([]problem.Problem, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.instead != nil {
+		return d.instead, nil
+	}
+	return problemsOf(d.cib), nil
+}
+
+// Events selects only by time and number.
+func (d *daemon) Events(_ context.Context, q api.EventQuery) ([]api.HistoryEvent, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return q.Newest(slices.DeleteFunc(slices.Clone(d.events), func(e api.HistoryEvent) bool {
+		return e.Time.Before(q.Since) || !q.Until.IsZero() && e.Time.After(q.Until)
+	})), nil
+}
+
+func (d *daemon) FenceHistory(_ context.Context, target string) ([]api.FenceEvent, error) {
+	return []api.FenceEvent{{Target: target, Action: "reboot", State: "failed", Reason: "the BMC does not answer", Requested: at}}, nil
+}
+
+func (d *daemon) ConfirmFence(_ context.Context, target string) error {
+	d.change(func() { d.off = append(d.off, target) })
+	return nil
+}
+
+// change runs f while nobody else uses the daemon.
+func (d *daemon) change(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
 }
 
 func (d *daemon) CIB(context.Context, bool) (api.CIBReply, error) {

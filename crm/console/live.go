@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -11,21 +12,22 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/display"
 	"systole/crm/harm"
+	"systole/crm/problem"
 	"systole/crm/status"
 )
 
-// Times of the live stream. A commit is shown at once; what only the DC knows is asked for: often while
-// it works, seldom otherwise.
+// Times of the live stream. A commit is shown at once. Problems and the DC's work can change without one, so they are asked for
+// with every beat. The page (contact.js) takes a few missing beats for the loss of this node.
 const (
-	leastApart  = 200 * time.Millisecond
-	whileBusy   = time.Second
-	whileAtRest = 10 * time.Second
+	leastApart = 200 * time.Millisecond
+	beatEvery  = time.Second
 )
 
-// sight is the CIB as somebody has last seen it.
+// sight is the cluster as somebody has last seen it.
 type sight struct {
-	of  api.Status
-	cib *cib.CIB
+	of       api.Status
+	cib      *cib.CIB
+	problems []problem.Problem
 }
 
 // look reads what the signed-in person sees of the cluster. The CIB is only fetched when something has changed.
@@ -34,15 +36,26 @@ func (s *Server) look(ctx context.Context, last sight) (sight, error) {
 	if err != nil {
 		return last, err
 	}
-	if last.cib != nil && st.Quorum && last.of.Quorum && st.Index == last.of.Index {
-		return sight{st, last.cib}, nil
-	}
-	r, err := s.Daemon.CIB(ctx, true)
+	problems, err := s.Daemon.Problems(ctx)
 	if err != nil {
 		return last, err
 	}
-	c, err := cib.ParseCIB([]byte(r.XML))
-	return sight{st, c}, err
+	c := last.cib
+	if c == nil || !st.Quorum || !last.of.Quorum || st.Index != last.of.Index {
+		if c, err = s.localCIB(ctx); err != nil {
+			return last, err
+		}
+	}
+	return sight{st, c, problems}, nil
+}
+
+// localCIB is what the signed-in person sees of this node's copy. It needs no quorum.
+func (s *Server) localCIB(ctx context.Context) (*cib.CIB, error) {
+	r, err := s.Daemon.CIB(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	return cib.ParseCIB([]byte(r.XML))
 }
 
 func (s *Server) picture(ctx context.Context) (Picture, error) {
@@ -56,7 +69,7 @@ func (s *Server) picture(ctx context.Context) (Picture, error) {
 func paint(seen sight, now time.Time) Picture {
 	c := seen.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: harm.Look(c.Configuration(), now).Sentence()}
-	p := draw(v.Board(), seen.of)
+	p := draw(v.Board(), seen.of, seen.problems)
 	for i := range p.Rows {
 		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
 	}
@@ -64,7 +77,7 @@ func paint(seen sight, now time.Time) Picture {
 }
 
 // live sends the picture now and after every change, as server-sent events, until the browser goes or
-// the session ends. A picture that is as the last one is not sent.
+// the session ends. A picture that is as the last one is not sent; a beat is sent each time the daemon has answered.
 func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	x := s.session(r)
 	if x == nil {
@@ -80,29 +93,41 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request) {
 	var seen sight
 	var last string
 	for s.session(r) == x {
-		now, next, wait := time.Now(), "", whileAtRest
+		var next string
 		var err error
 		if seen, err = s.look(ctx, seen); err != nil {
-			next, wait = event("lost", map[string]string{"error": err.Error()}), whileBusy
+			next = failure(err)
 		} else {
-			p := paint(seen, now)
-			if next = event("picture", p); p.Work.Why != "" {
-				wait = whileBusy
-			}
+			next = event("picture", paint(seen, time.Now()))
 		}
-		text := ": still here\n\n"
+		now := time.Now()
+		text := event("beat", beat{now, seen.of.Index})
 		if next != last {
-			text = event("now", now) + next // so that a browser with another clock counts down rightly
+			text += next
 		}
 		last = next
 		_ = out.SetWriteDeadline(now.Add(writeWithin)) // a test's recorder has none
 		if _, err := w.Write([]byte(text)); err != nil || out.Flush() != nil {
 			return
 		}
-		if !pause(ctx, leastApart, nil) || !pause(ctx, wait, changes) {
+		if !pause(ctx, leastApart, nil) || !pause(ctx, beatEvery-leastApart, changes) {
 			return
 		}
 	}
+}
+
+// beat is the sign of life. With Now a browser corrects its clock; by Index it sees that there may be new events.
+type beat struct {
+	Now   time.Time `json:"now"`
+	Index uint64    `json:"index"`
+}
+
+// failure is the event for a daemon that shows nothing: it has refused the account, or it does not answer.
+func failure(err error) string {
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodePrivilege {
+		return event("refused", e.Message)
+	}
+	return event("lost", err.Error())
 }
 
 func event(name string, data any) string {
@@ -124,7 +149,7 @@ func (s *Server) changes(ctx context.Context) <-chan struct{} {
 				default: // one is waiting already
 				}
 			}
-			pause(ctx, whileBusy, nil)
+			pause(ctx, beatEvery, nil)
 		}
 	}()
 	return c

@@ -2,13 +2,14 @@ package console
 
 import (
 	"cmp"
-	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"systole/crm/api"
 	"systole/crm/display"
+	"systole/crm/problem"
 	"systole/resources"
 )
 
@@ -18,45 +19,52 @@ type Level string
 // The levels, from not at all to now.
 const (
 	Fine Level = "fine"
-	Off  Level = "off"  // as somebody wished
-	Busy Level = "busy" // the cluster is at work on it
+	Off  Level = "off"  // does not run
+	Old  Level = "old"  // this is how it was; nobody here knows how it is
+	Busy Level = "busy" // the cluster is working on it
 	Warn Level = "warn" // degraded, or held by a person
-	Bad  Level = "bad"  // a service is away, or may be
+	Bad  Level = "bad"  // a service is down, or may be
 )
 
-var levels = []Level{Fine, Off, Busy, Warn, Bad}
+var levels = []Level{Fine, Off, Old, Busy, Warn, Bad}
 
 func worse(a, b Level) Level { return levels[max(slices.Index(levels, a), slices.Index(levels, b))] }
+
+func levelOf(p problem.Problem) Level {
+	if p.Severity == problem.Critical {
+		return Bad
+	}
+	return Warn
+}
 
 // Picture is all that the first page shows.
 type Picture struct {
 	Cluster  string    `json:"cluster"`
 	Node     string    `json:"node"` // the one that answers
 	DC       string    `json:"dc"`
-	Version  string    `json:"version"`
+	Version  string    `json:"version"` // of the configuration
 	ReadOnly bool      `json:"read_only"`
 	Level    Level     `json:"level"`
 	Headline string    `json:"headline"`
 	Problems []Problem `json:"problems"` // worst first
-	Work     Work      `json:"work"`
-	Nodes    []Node    `json:"nodes"`
-	Rows     []Row     `json:"rows"`
-	// Maintenance: the cluster keeps its hands off everything.
-	Maintenance bool `json:"maintenance"`
-	// Pair says how the two machines of a pair stand, unless that is among the problems.
+	// Notes are the daemon's warnings. They do not count for the headline.
+	Notes []string `json:"notes,omitempty"`
+	Work  Work     `json:"work"`
+	Nodes []Node   `json:"nodes"`
+	Rows  []Row    `json:"rows"`
+	// Pair says how the two machines of a pair stand, unless that is among the notes.
 	Pair string `json:"pair,omitempty"`
 }
 
-// Problem is something wrong, and what happens about it.
+// Problem is one of the daemon's problems, with what the page adds to it.
 type Problem struct {
-	Level    Level     `json:"level"`
-	What     string    `json:"what"`
-	Then     string    `json:"then,omitempty"`
-	Resource string    `json:"resource,omitempty"`
-	Node     string    `json:"node,omitempty"`
-	Since    time.Time `json:"since,omitzero"`
-	// Failure is an operation that failed, which a person may clean up.
-	Failure bool `json:"failure,omitempty"`
+	problem.Problem
+	Key   string `json:"id"`
+	Level Level  `json:"level"`
+	// Handled is the handling as a sentence.
+	Handled string `json:"handled"`
+	// Wish is what its button does; nil if the console cannot help.
+	Wish *Wish `json:"wish,omitempty"`
 }
 
 // Work is what the cluster does now.
@@ -75,11 +83,18 @@ type Step struct {
 
 // Node is a column of the board.
 type Node struct {
-	Name        string `json:"name"`
-	Level       Level  `json:"level"`
-	State       string `json:"state"`
+	Name  string `json:"name"`
+	Level Level  `json:"level"`
+	State string `json:"state"`
+	// AsOf is the age of the whole column if its level is [Old].
+	AsOf time.Time `json:"as_of,omitzero"`
+	// Host is where its console would be; empty for a node without a daemon.
+	Host        string `json:"host,omitempty"`
+	Online      bool   `json:"online,omitempty"`
 	Standby     bool   `json:"standby,omitempty"`
 	Maintenance bool   `json:"maintenance,omitempty"`
+
+	unknown bool // nobody knows what it runs
 }
 
 // Row is a resource. A group or clone comes before its members.
@@ -87,13 +102,17 @@ type Row struct {
 	ID    string `json:"id"`
 	Kind  string `json:"kind"`
 	Agent string `json:"agent,omitempty"`
-	Depth int    `json:"depth,omitempty"`
+	In    string `json:"in,omitempty"` // the row of which it is a member
+	// Parts are the primitives of which it consists.
+	Parts []string `json:"parts"`
+	// Level is that of its worst problem, if it has one.
 	Level Level  `json:"level"`
 	State string `json:"state,omitempty"` // what the cells do not say
-	// Stopped, Unmanaged and Moved (or banned from a node) are what a person may take back.
+	// Stopped, Unmanaged, Moved (or banned from a node) and Failed are what a person may take back.
 	Stopped   bool   `json:"stopped,omitempty"`
 	Unmanaged bool   `json:"unmanaged,omitempty"`
 	Moved     bool   `json:"moved,omitempty"`
+	Failed    bool   `json:"failed,omitempty"`
 	Cells     []Cell `json:"cells"` // one for each of [Picture.Nodes]
 }
 
@@ -103,43 +122,54 @@ type Cell struct {
 	State string `json:"state,omitempty"`
 }
 
-// draw makes the picture of a cluster from its state and what the daemon says of it.
-func draw(b display.Board, st api.Status) Picture {
+// draw makes the picture of a cluster from its state and what the daemon says of it. It finds no problems itself.
+func draw(b display.Board, st api.Status, problems []problem.Problem) Picture {
 	p := Picture{
-		Cluster: st.Cluster, Node: st.Node, DC: cmp.Or(st.DC, b.DC), Version: b.Version, ReadOnly: st.ReadOnly, Level: Fine,
-		Maintenance: b.Maintenance, Problems: []Problem{}, Nodes: []Node{}, Rows: []Row{}, Work: workOf(st.Transition),
+		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: b.Version[:strings.LastIndex(b.Version, ".")], ReadOnly: st.ReadOnly,
+		Problems: []Problem{}, Notes: slices.Clone(st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
+	}
+	if b.Danger != "" {
+		p.Notes = append(p.Notes, "Data is not protected: "+b.Danger)
 	}
 	if st.Pair != nil && !st.Pair.Trouble {
 		p.Pair = st.Pair.Sentence
 	}
+	for _, x := range problems {
+		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), x.Handling.Sentence(), wishFor(x)})
+	}
 	for _, n := range b.Nodes {
 		if n.Kind != "ping" {
-			p.Nodes = append(p.Nodes, nodeOf(n))
+			p.Nodes = append(p.Nodes, nodeOf(n, st, problems))
 		}
 	}
-	p.Rows = append(p.Rows, rowsOf(b, p.Nodes)...)
-	p.Problems = append(p.Problems, problemsOf(b, st, p)...)
-	for _, x := range p.Problems {
-		p.Level = worse(p.Level, x.Level)
+	p.Rows = rowsOf(b, p.Nodes, problems)
+	switch {
+	case len(problems) > 0:
+		p.Level, p.Headline = levelOf(problems[0]), problems[0].Summary
+	case p.Work.Why != "":
+		p.Level, p.Headline = Busy, "The cluster is making changes"
+	default:
+		p.Level, p.Headline = Fine, "No problems"
 	}
-	if p.Work.Why != "" {
-		p.Level = worse(p.Level, Busy)
-	}
-	p.Headline = headline(p)
 	return p
 }
 
-func nodeOf(n display.NodeState) Node {
-	out := Node{Name: n.Name, Level: Fine, State: "online", Standby: n.Standby, Maintenance: n.Maintenance}
+func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node {
+	out := Node{Name: n.Name, Level: Fine, State: "online", Online: n.Online, Standby: n.Standby, Maintenance: n.Maintenance}
+	for _, member := range st.Nodes {
+		if member.Name == n.Name && !member.Witness {
+			out.Host, _, _ = net.SplitHostPort(member.Address) // without an address there is no link
+		}
+	}
 	switch {
-	case lost(n):
-		out.State, out.Level = "lost", Bad
+	case !n.Online && !n.Clean:
+		out.State, out.Level, out.unknown = "lost", Bad, true
 	case !n.Clean:
 		out.State, out.Level = "to be fenced", Bad
 	case !n.Online && n.State == "pending":
 		out.State, out.Level = "joining", Busy
 	case !n.Online:
-		out.State, out.Level = "off", Warn
+		out.State, out.Level = "offline", Warn
 	case n.Leaving:
 		out.State, out.Level = "leaving", Busy
 	case n.Maintenance:
@@ -147,11 +177,11 @@ func nodeOf(n display.NodeState) Node {
 	case n.Standby:
 		out.State, out.Level = "standby", Off
 	}
+	if x, old := problem.Obscuring(problems, st.Node, n.Name); old {
+		out.State, out.Level, out.AsOf, out.Online = "was "+out.State, Old, x.Since, false
+	}
 	return out
 }
-
-// lost says that a node is away and may still run something.
-func lost(n display.NodeState) bool { return !n.Online && !n.Clean }
 
 // tasks are what agents do, as people say it of a resource on a node.
 var tasks = map[string]string{
@@ -181,26 +211,4 @@ func workOf(t api.TransitionStatus) Work {
 		w.Steps = append(w.Steps, s)
 	}
 	return w
-}
-
-func headline(p Picture) string {
-	bad := 0
-	for _, x := range p.Problems {
-		if x.Level == Bad {
-			bad++
-		}
-	}
-	switch {
-	case bad == 1:
-		return p.Problems[0].What
-	case bad > 1:
-		return fmt.Sprintf("%d things need attention", bad)
-	case p.Work.Why != "":
-		return "The cluster is at work"
-	case len(p.Problems) > 0:
-		return "Everything runs, with remarks"
-	case len(p.Rows) == 0:
-		return "Nothing is configured yet"
-	}
-	return "Everything runs"
 }

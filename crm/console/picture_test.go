@@ -4,7 +4,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +15,10 @@ import (
 
 	"systole/crm/api"
 	"systole/crm/cib"
+	"systole/crm/health"
+	"systole/crm/problem"
 	"systole/crm/simulate"
+	"systole/crm/status"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
@@ -48,6 +53,15 @@ func pretend(t *testing.T, c *cib.CIB, events ...simulate.Change) *cib.CIB {
 	return after
 }
 
+// problemsOf are those that the daemon of web-1 finds in a CIB.
+func problemsOf(c *cib.CIB) []problem.Problem {
+	return health.Find(health.Facts{Status: status.Unpack(c.Root(), at), Now: at, Node: "web-1"})
+}
+
+// unproven changes the site so that store-a is lost and cannot be fenced.
+var unproven = []string{`uname="store-a" in_ccm="true" crmd="online" join="member"`, `uname="store-a" in_ccm="false" crmd="offline" join="down" unproven="true"`,
+	`name="stonith-enabled" value="true"`, `name="stonith-enabled" value="false"`}
+
 // What a person sees first of some nights, as text in golden files.
 func TestPictures(t *testing.T) {
 	fencing := api.TransitionStatus{State: api.TransitionRunning, Trigger: "node store-a is lost", Awaited: []api.Awaited{{Node: "store-a", Task: "stonith", Since: at, Until: at.Add(time.Minute)}}}
@@ -59,14 +73,12 @@ func TestPictures(t *testing.T) {
 		"lost": {cib: pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "store-a"}), st: api.Status{Transition: fencing}},
 		"failed": {cib: pretend(t, site(t), simulate.Change{Kind: simulate.Operation, Value: "vip_monitor_5000@director-a=1"},
 			simulate.Change{Kind: simulate.NodeDown, Value: "web-2"})},
-		"unproven": {cib: site(t, `uname="store-a" in_ccm="true" crmd="online" join="member"`, `uname="store-a" in_ccm="false" crmd="offline" join="down" unproven="true"`,
-			`name="stonith-enabled" value="true"`, `name="stonith-enabled" value="false"`), st: api.Status{Warnings: []string{
-			"Node store-a is lost, and it may still run db, which therefore cannot start elsewhere: bring the node back, or switch it off and confirm that with \"stonith_admin --confirm store-a\"."}}},
-		"alone": {cib: pretend(t, site(t), simulate.Change{Kind: simulate.Quorum, Value: "0"}, simulate.Change{Kind: simulate.NodeDown, Value: "web-2"}),
-			st: api.Status{Warnings: []string{"Node web-2 is lost and is not fenced. It may still be stopping db.", "Two machines vote."}}},
+		"unproven": {cib: site(t, unproven...)},
+		"alone":    {cib: pretend(t, site(t), simulate.Change{Kind: simulate.Quorum, Value: "0"}, simulate.Change{Kind: simulate.NodeDown, Value: "web-2"})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := text(paint(sight{tt.st, tt.cib}, at))
+			tt.st.Node = "web-1"
+			got := text(paint(sight{tt.st, tt.cib, problemsOf(tt.cib)}, at))
 			golden := filepath.Join("testdata", name+".txt")
 			if *rewrite {
 				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
@@ -84,15 +96,31 @@ func TestPictures(t *testing.T) {
 	}
 }
 
-func TestPair(t *testing.T) {
-	const sentence = "A sentence."
-	for state, want := range map[string]Level{"together": Fine, "alone": Warn, "waiting": Bad, "alone without proof": Bad} {
-		st := api.Status{Pair: &api.PairStatus{State: state, Sentence: sentence, Trouble: want != Fine}}
-		if st.Pair.Trouble {
-			st.Warnings = []string{sentence}
-		}
-		if p := paint(sight{st, site(t)}, at); p.Level != want || strings.Count(p.Pair+text(p), sentence) != 1 {
-			t.Errorf("%s: want %s and the sentence once, got %q and\n%s", state, want, p.Pair, text(p))
+// The headline is the daemon's worst problem. Neither a warning nor the board makes one.
+func TestNoConclusionsOfItsOwn(t *testing.T) {
+	lost := pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "store-a"})
+	st := api.Status{Warnings: []string{"Node web-2 was fenced yesterday."}}
+	if p := paint(sight{st, lost, nil}, at); p.Level != Fine || len(p.Problems) > 0 || !slices.Equal(p.Notes, st.Warnings) {
+		t.Errorf("without problems:\n%s", text(p))
+	}
+	mail := problem.Problem{Kind: problem.Undelivered, Severity: problem.Warning, Summary: "The alert mail cannot be delivered"}
+	if p := paint(sight{st, site(t), []problem.Problem{mail}}, at); p.Level != Warn || p.Headline != mail.Summary {
+		t.Errorf("with %v:\n%s", mail, text(p))
+	}
+}
+
+// What a node cannot know is shown as old, with its age; what it runs itself is not.
+func TestOldState(t *testing.T) {
+	for kind, want := range map[problem.Kind][]string{
+		problem.NoQuorum:  {"director-a", "director-b", "store-a", "store-b", "web-2"},
+		problem.PairWaits: {"web-2"},
+	} {
+		p := paint(sight{api.Status{Node: "web-1"}, site(t), []problem.Problem{{Kind: kind, Subject: "web-2", Since: at}}}, at)
+		for i, n := range p.Nodes {
+			old := slices.Contains(want, n.Name)
+			if old != (n.Level == Old) || old != n.AsOf.Equal(at) || slices.ContainsFunc(p.Rows, func(r Row) bool { return r.Cells[i].State != "" && old != (r.Cells[i].Level == Old) }) {
+				t.Errorf("%s: the column of %s should be old: %t\n%s", kind, n.Name, old, text(p))
+			}
 		}
 	}
 }
@@ -101,7 +129,10 @@ func text(p Picture) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", p.Level, p.Headline)
 	for _, x := range p.Problems {
-		fmt.Fprintf(&b, "  %s: %s | %s\n", x.Level, x.What, x.Then)
+		fmt.Fprintf(&b, "  %s: %s\n", x.Level, x.Key)
+		if x.Wish != nil {
+			fmt.Fprintf(&b, "    button: %s %s%s\n", x.Wish.Do, x.Wish.Resource, x.Wish.Node)
+		}
 	}
 	if p.Work.Why != "" {
 		fmt.Fprintf(&b, "now: %s\n", p.Work.Why)
@@ -113,7 +144,7 @@ func text(p Picture) string {
 		fmt.Fprintf(&b, "%s: %s (%s)\n", n.Name, n.State, n.Level)
 	}
 	for _, r := range p.Rows {
-		fmt.Fprintf(&b, "%s%s %s (%s) %s:", strings.Repeat("  ", r.Depth), r.ID, r.Agent, r.Level, r.State)
+		fmt.Fprintf(&b, "%s %s (%s) %s:", path.Join(r.In, r.ID), r.Agent, r.Level, r.State)
 		for i, c := range r.Cells {
 			if c.State != "" {
 				fmt.Fprintf(&b, " %s=%s", p.Nodes[i].Name, c.State)

@@ -5,52 +5,56 @@ import (
 	"strings"
 
 	"systole/crm/display"
+	"systole/crm/problem"
 )
 
 // rowsOf are the rows of the board, fence devices last.
-func rowsOf(b display.Board, nodes []Node) []Row {
-	t := table{all: map[string]*display.ResourceState{}, below: map[string][]*display.ResourceState{}, nodes: nodes, lost: map[string]bool{}}
+func rowsOf(b display.Board, nodes []Node, problems []problem.Problem) []Row {
+	t := table{below: map[string][]*display.ResourceState{}, failed: map[string]bool{}, nodes: nodes, problems: problems}
 	for i := range b.Resources {
 		r := &b.Resources[i]
-		t.all[r.ID] = r
 		t.below[r.In] = append(t.below[r.In], r)
 	}
-	for _, n := range b.Nodes {
-		t.lost[n.Name] = lost(n)
+	for _, f := range b.Failures {
+		t.failed[primitiveOf(f.Resource)] = true
 	}
-	var rows, devices []Row
+	for _, f := range b.FailCounts {
+		t.failed[primitiveOf(f.Resource)] = true
+	}
+	rows, devices := []Row{}, []Row{}
 	for _, r := range t.below[""] {
 		if strings.HasPrefix(r.Agent, "stonith:") {
-			devices = append(devices, t.rows(r, 0)...)
+			devices = append(devices, t.rows(r, "")...)
 		} else {
-			rows = append(rows, t.rows(r, 0)...)
+			rows = append(rows, t.rows(r, "")...)
 		}
 	}
 	return append(rows, devices...)
 }
 
+// primitiveOf is the id of an instance without its number.
+func primitiveOf(instance string) string {
+	id, _, _ := strings.Cut(instance, ":")
+	return id
+}
+
 // table is the resources by what they are in.
 type table struct {
-	all   map[string]*display.ResourceState
-	below map[string][]*display.ResourceState
-	nodes []Node
-	lost  map[string]bool
+	below    map[string][]*display.ResourceState
+	failed   map[string]bool // primitives with a failure on record
+	nodes    []Node
+	problems []problem.Problem
 }
 
 // rows are that of a resource and those of its members. A clone of one primitive is one row.
-func (t *table) rows(r *display.ResourceState, depth int) []Row {
-	members := t.below[r.ID]
-	if r.Kind == "clone" && len(members) == 1 && members[0].Kind == "primitive" {
-		row := t.row(r, depth)
-		row.Agent = members[0].Agent
-		return []Row{row}
+func (t *table) rows(r *display.ResourceState, in string) []Row {
+	row, members := t.row(r, in), t.below[r.ID]
+	if r.Kind == "clone" && len(members) == 1 { // the primitive or group in it would say the same
+		row.Agent, members = members[0].Agent, t.below[members[0].ID]
 	}
-	rows := []Row{t.row(r, depth)}
-	if r.Kind == "clone" && len(members) == 1 { // the group in it would say the same
-		members = t.below[members[0].ID]
-	}
+	rows := []Row{row}
 	for _, m := range members {
-		rows = append(rows, t.rows(m, depth+1)...)
+		rows = append(rows, t.rows(m, r.ID)...)
 	}
 	return rows
 }
@@ -67,70 +71,54 @@ func (t *table) primitives(r *display.ResourceState) []*display.ResourceState {
 	return all
 }
 
-func (t *table) row(r *display.ResourceState, depth int) Row {
-	out := Row{ID: r.ID, Kind: r.Kind, Agent: r.Agent, Depth: depth, Level: Fine, Unmanaged: !r.Managed}
+func (t *table) row(r *display.ResourceState, in string) Row {
 	parts := t.primitives(r)
-	here := 0 // cells with something in them
-	for _, n := range t.nodes {
-		c := t.cell(parts, n.Name)
-		out.Cells = append(out.Cells, c)
-		out.Level = worse(out.Level, c.Level)
-		if c.State != "" {
-			here++
-		}
-	}
-	var missing []string // configured to run, and nowhere
-	starting, served := false, true
-	out.Stopped = len(parts) > 0
+	out := Row{ID: r.ID, Kind: r.Kind, Agent: r.Agent, In: in, Parts: []string{}, Level: Fine, Stopped: len(parts) > 0, Unmanaged: !r.Managed}
 	for _, x := range parts {
-		out.Stopped = out.Stopped && x.Disabled
-		if !x.Disabled && !slices.ContainsFunc(x.Instances, active) {
-			missing = append(missing, x.ID)
-		}
-		starting = starting || slices.ContainsFunc(x.Instances, func(i display.InstanceState) bool { return i.Doing != "" })
-		served = served && slices.ContainsFunc(x.Instances, func(i display.InstanceState) bool { return active(i) && !i.Blocked && !i.Failed && !t.lost[i.Node] })
+		out.Parts, out.Stopped, out.Failed = append(out.Parts, x.ID), out.Stopped && x.Disabled, out.Failed || t.failed[x.ID]
 	}
-	switch {
+	for _, n := range t.nodes {
+		out.Cells = append(out.Cells, cell(parts, n))
+	}
+	idle := !slices.ContainsFunc(out.Cells, func(c Cell) bool { return c.State != "" })
+	switch p, troubled := problem.Of(t.problems, out.Parts...); {
+	case troubled:
+		out.State, out.Level = p.Kind.Label(), levelOf(p)
+		if p.Kind == problem.Down && !idle && len(parts) > 1 {
+			out.State = "partly down"
+		}
 	case len(parts) == 0:
 		out.State, out.Level = "nothing to run", Off
 	case r.Removed:
-		out.State, out.Level = "no longer configured", worse(out.Level, Warn)
-	case out.Stopped && here == 0:
+		out.State, out.Level = "no longer configured", Off
+	case idle && out.Stopped:
 		out.State, out.Level = "stopped on purpose", Off
-	case len(missing) == 0 && served && out.Level == Bad: // another instance does the work
-		out.Level = Warn
-	case len(missing) == 0:
-	case starting:
-		out.Level = worse(out.Level, Busy)
-	case len(missing) == len(parts):
-		out.State, out.Level = nowhere, Bad
-	default:
-		out.State, out.Level = "without "+strings.Join(missing, ", "), Bad
+	case idle:
+		out.State, out.Level = "stopped", Off
 	}
 	if out.Unmanaged {
-		out.State, out.Level = strings.TrimPrefix(out.State+", not managed", ", "), worse(out.Level, Warn)
+		out.State, out.Level = strings.TrimPrefix(out.State+", not managed", ", "), worse(out.Level, Off)
 	}
 	return out
 }
 
-// nowhere is the state of what should run and does not.
-const nowhere = "runs nowhere"
-
 func active(i display.InstanceState) bool { return i.Node != "" && i.Role != "Stopped" }
 
 // cell joins what is of some primitives on a node: the state that needs a person most.
-func (t *table) cell(parts []*display.ResourceState, node string) Cell {
+func cell(parts []*display.ResourceState, n Node) Cell {
 	var out Cell
 	for _, x := range parts {
 		for _, i := range x.Instances {
-			if i.Node != node {
+			if i.Node != n.Name {
 				continue
 			}
-			c := cellOf(i, t.lost[node])
-			if out.State == "" || slices.Index(levels, c.Level) > slices.Index(levels, out.Level) {
+			if c := cellOf(i, n.unknown); slices.Index(levels, c.Level) > slices.Index(levels, out.Level) {
 				out = c
 			}
 		}
+	}
+	if n.Level == Old && out.State != "" {
+		return Cell{Old, "was " + out.State}
 	}
 	return out
 }

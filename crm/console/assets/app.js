@@ -1,66 +1,77 @@
-// The frame of the console: who is signed in, the live stream, and the pages.
-import { el, update } from "./dom.js";
-import { ask, state } from "./server.js";
-import { board, arrows, reachable } from "./board.js";
-import { failures, load, events, history } from "./pages.js";
+// The frame of the console: who is signed in, and which page is shown.
+import { box, el, sign, update } from "./dom.js";
+import { ask, state, Unanswered } from "./server.js";
+import { hangUp, listen, silence } from "./contact.js";
+import { board, reachable } from "./board.js";
+import { whatIf } from "./whatif.js";
+import { load } from "./load.js";
+import { events } from "./events.js";
+import { configuration, history } from "./configuration.js";
+import "./detail.js";
 
 const $ = (id) => document.getElementById(id);
 
+// A page has draw(data, picture, filters). If it has load(filters), that fetches its data: when the page is opened, and again when
+// its version() has changed. The filters are kept in the address, as in #events?node=a, so that a view can be passed on.
 const pages = {
-  "": ["Board", { draw: (_, p) => board(p) }],
-  failures: ["What if", failures],
-  load: ["Load", load],
+  "": ["Board", board],
   events: ["Events", events],
+  failures: ["What if", whatIf],
+  load: ["Load", load],
+  configuration: ["Configuration", configuration],
   history: ["History", history],
 };
-const hash = () => (Object.hasOwn(pages, location.hash.slice(1)) ? location.hash.slice(1) : "");
 
-let data = null; // of the open page, if it has some
+function place() {
+  const [name, query] = location.hash.slice(1).split("?");
+  return { name: Object.hasOwn(pages, name) ? name : "", filters: Object.fromEntries(new URLSearchParams(query)) };
+}
 
-// fetchPage fetches what the open page shows.
+// leastApart keeps a busy cluster from being asked after every commit, in milliseconds.
+const leastApart = 2000;
+let data = {}; // of the open page: value or error, and the version and time of the last request
+
 async function fetchPage() {
-  const at = hash(), [, page] = pages[at];
-  if (!page.load) return;
-  const got = await page.load().then((x) => ({ x }), (e) => ({ error: e.message }));
-  if (at !== hash()) return;
-  data = got;
-  show();
+  const { name, filters } = place(), [, page] = pages[name], mine = data, version = page.version?.(filters) ?? "";
+  if (state.silence || document.hidden || mine.waiting || mine.version === version || Date.now() - mine.at < leastApart) return;
+  Object.assign(mine, { waiting: true, version, at: Date.now() });
+  Object.assign(mine, await page.load(filters).then((value) => ({ value, error: null }), (e) => ({ error: e.message, version: null })), { waiting: false });
+  if (mine === data) show();
 }
 
 function show() {
-  const p = state.picture;
-  if (!p) return;
-  const [title, page] = pages[hash()];
-  document.title = (p.level === "bad" ? "(!) " : "") + p.cluster + ": " + p.headline;
+  const p = state.picture, { name, filters } = place(), [, page] = pages[name];
+  const [lost, notice] = state.silence ? silence() : [];
+  document.body.classList.toggle("stale", Boolean(lost));
+  $("contact").hidden = !lost;
+  update($("contact"), el("div", {}, notice));
+  document.title = lost ? `(?) ${lost}` : p ? `${p.level === "bad" ? "(!) " : ""}${p.cluster}: ${p.headline}` : "Systole";
+  if (!p) return ["view", "pages", "about"].forEach((id) => $(id).replaceChildren());
   $("cluster").textContent = p.cluster;
   const directors = p.rows.some((r) => /:(ipvs|ldirectord)$/.test(r.agent ?? ""));
-  update($("pages"), el("nav", {}, Object.entries(pages).filter(([to]) => to !== "load" || directors).map(([to, [name]]) =>
-    el("a", { href: "#" + to, "aria-current": name === title && "page" }, name))));
-  if (page.load && !data) $("view").replaceChildren(el("p", { class: "soft" }, "…"));
-  else if (data?.error) $("view").replaceChildren(el("p", { class: "box warn" }, data.error));
-  else update($("view"), el("div", {}, page.load && p.level === "bad" && el("p", { class: "box bad" }, el("a", { href: "#" }, p.headline)), page.draw(data?.x, p)));
+  update($("pages"), el("nav", {}, Object.entries(pages).filter(([to]) => to !== "load" || directors).map(([to, [text]]) =>
+    el("a", { href: "#" + to, "aria-current": to === name && "page" }, text))));
+  const drawn = data.value !== undefined || page.drawsAtOnce;
+  update($("view"), el("div", {},
+    el("div", { class: "above" },
+      name && p.problems.length > 0 && el("a", { href: "#", class: "box " + p.level }, el("span", {}, sign(p.level), " ", p.headline)),
+      data.error && box("warn", data.error)),
+    el("div", { class: "page", "data-key": name }, drawn ? page.draw(data.value, p, filters) : !data.error && el("p", { class: "soft" }, "Loading…"))));
   reachable();
   if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait
-  update($("about"), el("p", {}, el("span", {}, `Seen by node ${p.node}. ${p.dc ? "Node " + p.dc + " decides." : "No node decides now."} Configuration ${p.version}.` +
-    (p.pair ? " " + p.pair : "") + (p.read_only ? " This account looks on and changes nothing." : ""))));
+  update($("about"), el("p", {}, `As node ${p.node} sees it. ${p.dc ? `The DC is ${p.dc}.` : "There is no DC."} Configuration ${p.version}.` +
+    (p.pair ? " " + p.pair : "") + (p.read_only ? " This account is read-only." : "")));
+  fetchPage();
 }
 
-let stream = null;
-function listen() {
-  stream?.close();
-  stream = new EventSource("/live");
-  stream.addEventListener("now", (e) => { state.skew = new Date(JSON.parse(e.data)) - Date.now(); });
-  stream.addEventListener("picture", (e) => { contact(""); state.picture = JSON.parse(e.data); show(); if (pages[hash()][1].live || !data) fetchPage(); });
-  stream.addEventListener("lost", (e) => contact("systoled does not answer on this node: " + JSON.parse(e.data).error));
-  stream.onerror = () => {
-    contact("No contact with this node. What you see may be old; another node shows the same console.");
-    if (stream.readyState === EventSource.CLOSED) setTimeout(begin, 2000);
-  };
-}
-
-function contact(text) {
-  $("contact").hidden = !text;
-  if ($("contact").textContent !== text) $("contact").textContent = text;
+// filter puts a field of the open page into the address.
+function filter(field) {
+  const { name, filters } = place();
+  filters[field.name] = field.type === "checkbox" ? (field.checked ? "1" : "") : field.value;
+  const query = String(new URLSearchParams(Object.entries(filters).filter(([, value]) => value)));
+  window.history.replaceState(null, "", `#${name}${query && "?" + query}`);
+  data.at = 0;
+  show();
 }
 
 function signedIn(who) {
@@ -72,11 +83,11 @@ function signedIn(who) {
 }
 
 function signedOut() {
-  stream?.close();
-  state.token = "";
-  state.picture = null;
+  hangUp();
+  Object.assign(state, { token: "", picture: null, silence: null });
+  data = {};
+  show();
   $("detail").close();
-  $("view").replaceChildren();
   $("console").hidden = true;
   $("sign-in").hidden = false;
   $("sign-in").elements.name.focus();
@@ -86,7 +97,7 @@ async function begin() {
   try {
     signedIn(await ask("GET", "/session"));
   } catch (e) {
-    if (e instanceof TypeError) setTimeout(begin, 2000); // the node does not answer
+    if (e instanceof Unanswered) setTimeout(begin, 2000);
     else signedOut();
   }
 }
@@ -101,26 +112,31 @@ $("sign-in").addEventListener("submit", async (e) => {
     form.reset();
     signedIn(who);
   } catch (err) {
-    $("sign-in-error").textContent = err instanceof TypeError ? "This node does not answer." : err.message;
+    $("sign-in-error").textContent = err.message;
     form.elements.password.select();
   }
   button.disabled = false;
 });
 
 $("sign-out").addEventListener("click", async () => {
-  await ask("DELETE", "/session").catch(() => {});
+  await ask("DELETE", "/session", undefined, 3000).catch(() => {});
   signedOut();
 });
 
-addEventListener("hashchange", () => { data = null; show(); fetchPage(); $("view").focus(); });
-addEventListener("keydown", arrows);
+document.querySelector(".skip").addEventListener("click", (e) => { e.preventDefault(); $("view").focus(); }); // the address names the page
+$("view").addEventListener("input", (e) => filter(e.target));
+addEventListener("keydown", (e) => {
+  const search = document.querySelector("#view [type=search]");
+  if (e.key !== "/" || !search || e.target.matches("input, select") || $("detail").open) return;
+  e.preventDefault();
+  search.focus();
+});
+addEventListener("hashchange", () => { data = {}; $("detail").close(); show(); $("view").focus({ preventScroll: true }); scrollTo(0, 0); });
+addEventListener("redraw", show);
 addEventListener("signed-out", signedOut);
-let fetched = 0; // when a page that asks by the clock did so
 setInterval(() => {
-  const every = pages[hash()][1].every;
-  if (!every || !state.picture || document.hidden || Date.now() - fetched < every) return;
-  fetched = Date.now();
-  fetchPage();
+  const p = state.picture;
+  if (state.silence || p?.problems.length || p?.work.steps) show(); // ages go on
+  else if (p) fetchPage();
 }, 1000);
-setInterval(() => { if (state.picture?.work.steps) show(); }, 1000); // the time that is left
 begin();

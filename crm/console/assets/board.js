@@ -1,92 +1,109 @@
-// The first page: what is wrong, what happens about it, and the board of resources by nodes.
-import { el } from "./dom.js";
-import { now, when } from "./server.js";
+// The first page: the problems, the board of resources by nodes, and the latest events.
+import { button, count, el, sign } from "./dom.js";
+import { ask, redraw, state } from "./server.js";
+import { age, now } from "./time.js";
+import { summary } from "./summary.js";
+import { brief } from "./events.js";
 
-// Each level has a sign of its own, so that nothing is said by colour alone.
-const signs = { fine: "●", off: "–", busy: "◐", warn: "▲", bad: "✖" };
-export const sign = (level) => el("span", { class: level, "aria-hidden": "true" }, signs[level] ?? "");
+const manyRows = 30; // with more, groups are folded at first, unless a problem is about a member
+const fewNodes = 4; // these leave room for the events beside the board
+const manyNodes = 6; // with more, the board scrolls sideways
 
-export function board(p) {
-  return [summary(p), p.rows.length ? el("div", { class: "scroll" }, grid(p)) : nothing()];
+export const board = {
+  drawsAtOnce: true,
+  version: () => state.index,
+  load: async () => (state.picture.nodes.length > fewNodes ? null : ask("GET", "/events?last=10&since=" + new Date(now() - 86400000).toISOString())),
+  draw: (latest, p, filters) => [
+    summary(p),
+    el("div", { class: p.nodes.length <= fewNodes ? "beside" : null },
+      el("section", { class: "page", "aria-label": "Resources" }, resources(p, filters)),
+      p.nodes.length <= fewNodes && el("aside", { "aria-label": "Latest events" },
+        el("div", { class: "tools" }, el("h2", {}, "Latest events"), el("a", { href: "#events" }, "All events")),
+        el("div", { class: "sheet" }, latest && brief(latest.events, "Nothing has happened in the last 24 hours."))))],
+};
+
+const chosen = new Map(); // whether a group is folded, where the user has said so
+
+const troubled = (r) => r.level === "bad" || r.level === "warn" || r.cells.some((c) => c.level === "bad");
+
+// visible are the rows to show, each with its depth, its number of members and whether these are folded away.
+function visible(p, { q = "", problems }) {
+  const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems;
+  const members = Map.groupBy(p.rows, (r) => r.in ?? "");
+  const below = (id, path) => (members.get(id) ?? []).flatMap((r) => {
+    const text = [...path, r.id, r.agent, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
+    const inside = below(r.id, [...path, r.id]);
+    if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || troubled(r)))) return [];
+    const folded = !filtered && (chosen.get(r.id) ?? (p.rows.length > manyRows && !p.problems.some((x) => r.parts.includes(x.subject))));
+    return [{ ...r, depth: path.length, folded, foldable: !filtered && inside.length > 0 }, ...(folded ? [] : inside)];
+  });
+  return below("", []);
 }
 
-const nothing = () => el("p", { class: "box" }, "No resource is configured. ", el("code", {}, "crm configure"), " makes one.");
-
-function summary(p) {
-  const alone = p.problems.length && p.headline === p.problems[0].what;
-  return el("section", { class: "state " + p.level, "aria-label": "State of the cluster" },
-    el("h1", { role: "status" }, sign(p.level), " ", p.headline),
-    p.problems.length > 0 && el("ul", { class: "problems" }, p.problems.map((x, i) => problem(x, alone && i === 0, p.read_only))),
-    p.maintenance && !p.read_only && el("div", { class: "do" }, el("button", { type: "button", "data-wish": JSON.stringify({ do: "hands-on" }) }, "End the maintenance")),
-    work(p.work));
+function resources(p, filters) {
+  const rows = visible(p, filters), groups = rows.filter((r) => r.foldable), allFolded = groups.every((r) => r.folded);
+  return [
+    el("div", { class: "tools" },
+      el("input", { type: "search", name: "q", value: filters.q ?? "", placeholder: "Search", "aria-label": "Search by name, agent, node or state", autocapitalize: "none" }),
+      el("label", {}, el("input", { type: "checkbox", name: "problems", checked: Boolean(filters.problems) }), " Only problems"),
+      groups.length > 0 && button(allFolded ? "Unfold all" : "Fold all", { class: "small last", "data-fold-all": String(!allFolded) })),
+    el("div", { class: p.nodes.length > manyNodes ? "sheet scroll" : "sheet" }, grid(p, rows),
+      rows.length === 0 && el("p", { class: "none" }, p.rows.length === 0 ? ["No resource is configured. ", el("code", {}, "crm configure"), " creates one."] :
+        filters.q ? "No resource matches." : "No resource has a problem."))];
 }
 
-function problem(x, told, readOnly) {
-  return el("li", {}, sign(x.level),
-    el("div", {},
-      !told && el("b", {}, x.what), " ",
-      x.since && el("span", { class: "soft" }, when(x.since)),
-      x.then && el("p", { class: "then" }, x.then)),
-    el("div", { class: "do" },
-      x.resource && el("button", { type: "button", "data-resource": x.resource }, "Why?"),
-      x.failure && !readOnly && el("button", { type: "button", "data-wish": JSON.stringify({ do: "cleanup", resource: x.resource }) }, "Clean up")));
-}
-
-function work(w) {
-  if (!w.why) return null;
-  return el("div", { class: "work" },
-    el("p", {}, el("b", {}, "Now"), " because of: ", w.why),
-    el("ul", {},
-      (w.waiting ?? []).map((x) => el("li", {}, "Waits for ", x)),
-      (w.steps ?? []).map((s) => el("li", {}, el("span", {}, s.text), el("span", { class: "soft" }, left(s))))));
-}
-
-function left(s) {
-  const seconds = (ms) => Math.max(0, Math.round(ms / 1000));
-  return `for ${seconds(now() - new Date(s.since))} s, until ${when(s.until)} at most`;
-}
-
-function grid(p) {
-  return el("table", { class: "board", role: "grid", "aria-label": "Resources by nodes" },
-    el("thead", {}, el("tr", {},
-      el("th", { scope: "col" }, el("span", { class: "soft" })),
-      p.nodes.map((n) => el("th", { scope: "col" }, cell({ "data-node-only": n.name }, el("b", {}, n.name), " ", el("span", { class: n.level }, n.level !== "fine" && sign(n.level), " ", n.state)))))),
-    el("tbody", {}, p.rows.map((r) => row(r, p.nodes))));
-}
-
-const kinds = { group: "group", clone: "clone", bundle: "bundle" };
+const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-label": "Resources by nodes" },
+  el("thead", {}, el("tr", {},
+    el("th", { scope: "col", class: "soft" }, "Resource"),
+    p.nodes.map((n) => el("th", { scope: "col", class: "is-" + n.level }, cell({ "data-node": n.name }, el("b", {}, n.name), " ",
+      el("small", { class: n.level }, sign(n.level), " ", n.state, n.as_of && ` ${age(n.as_of).replaceAll(" ", "\u00a0")}\u00a0ago`)))))),
+  el("tbody", {}, rows.map((r) => row(r, p.nodes))));
 
 function row(r, nodes) {
-  const quiet = r.level === "fine";
-  return el("tr", { class: [r.depth > 1 ? "part2" : r.depth ? "part" : "", quiet ? "" : "is-" + r.level].join(" ").trim(), "data-key": r.id },
-    el("th", { scope: "row" }, cell({ "data-resource": r.id },
-      el("span", { class: "name" }, r.id), " ", el("small", {}, r.agent?.split(":").pop() ?? kinds[r.kind] ?? ""),
-      r.state && el("span", { class: r.level }, " ", sign(r.level), " ", r.state))),
-    r.cells.map((c, i) => el("td", { class: c.level ?? null },
+  const kind = r.agent?.split(":").pop() || (r.folded ? `${r.kind} of ${r.parts.length}` : r.kind);
+  return el("tr", { class: `depth${Math.min(r.depth, 2)} is-${r.level}`, "data-key": r.id },
+    el("th", { scope: "row" }, el("div", {},
+      r.foldable ? button(r.folded ? "▸" : "▾", { class: "fold", tabindex: "-1", "data-fold": r.id, "aria-expanded": String(!r.folded), "aria-label": `${count(r.parts.length, "member")} of ${r.id}` }) : el("span", { class: "fold" }),
+      cell({ "data-resource": r.id }, el("span", { class: "name" }, r.id), " ", el("small", { class: "soft" }, kind), " ",
+        r.state && el("small", { class: "tag is-" + r.level }, r.state)))),
+    r.cells.map((c, i) => el("td", { class: c.level ? "is-" + c.level : null },
       cell({ "data-resource": r.id, "data-node": nodes[i].name, "aria-label": `${r.id} on ${nodes[i].name}: ${c.state ?? "not here"}` },
-        c.state && [sign(c.level), " " + c.state]))));
+        c.state && el("span", { class: "pill " + c.state }, sign(c.level), " " + c.state)))));
 }
 
 // cell is what one reaches in the board with the arrow keys; Tab goes past the board at once.
-const cell = (attributes, ...children) => el("button", { ...attributes, tabindex: "-1" }, ...children);
+const cell = (attributes, ...children) => el("button", { ...attributes, class: "cell", tabindex: "-1" }, ...children);
 
 // reachable lets Tab lead into the board, to where one was last.
 export function reachable() {
-  if (!document.querySelector('.board button[tabindex="0"]')) document.querySelector(".board tbody button")?.setAttribute("tabindex", "0");
+  if (!document.querySelector('.cell[tabindex="0"]')) (document.querySelector("tbody .cell") ?? document.querySelector(".cell"))?.setAttribute("tabindex", "0");
 }
 
-export function arrows(e) {
-  const at = e.target.closest?.(".board button");
+function fold(ids, folded) {
+  ids.forEach((id) => chosen.set(id, folded));
+  redraw();
+}
+
+addEventListener("click", (e) => {
+  const { fold: one, foldAll } = e.target.dataset ?? {};
+  if (one) fold([one], e.target.ariaExpanded === "true");
+  else if (foldAll) fold(state.picture.rows.map((r) => r.id), foldAll === "true");
+});
+
+addEventListener("keydown", (e) => {
+  const at = e.target.closest?.(".cell");
+  if (!at || e.ctrlKey || e.altKey || e.metaKey) return;
+  if (e.key === "+" || e.key === "-") return fold([at.dataset.resource], e.key === "-");
   const step = { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1], Home: [0, -99], End: [0, 99] }[e.key];
-  if (!at || !step || e.ctrlKey || e.altKey || e.metaKey) return;
+  if (!step) return;
   e.preventDefault();
-  const rows = [...at.closest("table").rows].map((r) => [...r.cells].map((c) => c.querySelector("button")));
+  const rows = [...at.closest("table").rows].map((r) => [...r.cells].map((c) => c.querySelector(".cell")));
   const y = rows.findIndex((r) => r.includes(at));
   const x = rows[y].indexOf(at);
   const row = rows[Math.min(Math.max(y + step[0], 0), rows.length - 1)];
-  const next = row[Math.min(Math.max(x + step[1], 0), row.length - 1)];
+  const next = row[Math.min(Math.max(x + step[1], 0), row.length - 1)] ?? row[1]; // the head has nothing in its corner
   if (!next) return;
   at.tabIndex = -1;
   next.tabIndex = 0;
   next.focus();
-}
+});

@@ -1,148 +1,121 @@
-// What there is to know and to do about one resource or node, in a dialog. Whatever
-// changes something first shows what the cluster would do, and then asks.
-import { el } from "./dom.js";
+// What there is to know and to do about one resource or node, in the dialog.
+import { box, button, el, row, sign, table } from "./dom.js";
 import { ask, state } from "./server.js";
-import { sign } from "./board.js";
+import { age, when } from "./time.js";
+import { area, open } from "./dialog.js";
+import { deed } from "./deeds.js";
+import { folded } from "./summary.js";
+import { brief } from "./events.js";
+import { outcome } from "./whatif.js";
+import { statement } from "./configuration.js";
 
-const dialog = document.getElementById("detail");
-let subject = {}; // {resource, node} that the dialog is about
+const get = (path, about) => ask("GET", path + "?" + new URLSearchParams(about));
+const heading = (text, ...more) => el("div", { class: "heading" }, el("h3", {}, text), more);
+const facts = (pairs) => el("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) => [el("dt", { class: "soft" }, name), el("dd", {}, value)]));
 
-const button = (text, attributes, main) => el("button", { type: "button", class: main && "main", ...attributes }, text);
-const box = (level, ...children) => el("div", { class: "box " + level }, ...children);
-const list = (names) => names.join(", ");
+const lastEvents = (about) => area("Last events", get("/events", { ...about, last: 6 }), (got) =>
+  [heading("Last events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All of them")), brief(got.events, "None is on record.")]);
 
-function fill(title, ...parts) {
-  dialog.replaceChildren(
-    el("div", { class: "top" }, el("h2", { id: "detail-title" }, title), button("Close", { "data-close": true })),
-    ...parts.flat(Infinity).filter(Boolean));
-  if (!dialog.open) dialog.showModal();
+// openResource shows a resource, on one node if that is given. whyFirst is for people who come from its problem.
+function openResource(resource, node, whyFirst) {
+  const r = state.picture.rows.find((x) => x.id === resource);
+  if (!r) return;
+  const here = r.cells[state.picture.nodes.findIndex((n) => n.name === node)];
+  const details = area("Details", get("/resource", { resource }), (d) => resourceDetails(d, r));
+  const reasons = area("Why", get("/explain", node ? { resource, node } : { resource }), why);
+  open(resource + (node ? " on " + node : ""), (p) => resourceNow(p, resource, node),
+    whyFirst || node ? [reasons, details] : [details, reasons], lastEvents({ resource }),
+    here?.state && r.kind === "primitive" && el("div", { class: "do" }, button("What if it fails here?", { "data-what-if": true, "data-resource": resource, "data-node": node })));
 }
 
-// area is a part of the dialog that is filled when the answer is there.
-function area(label, question, draw) {
-  const here = subject;
-  const place = el("section", { "aria-label": label, "aria-busy": "true" }, el("p", { class: "soft" }, "…"));
-  question.then((x) => draw(x), (e) => box("warn", e.message)).then((content) => {
-    if (here !== subject) return;
-    place.replaceChildren(...[content].flat(Infinity).filter(Boolean));
-    place.removeAttribute("aria-busy");
-  });
-  return place;
-}
-
-export function open(about) {
-  subject = about;
-  const p = state.picture;
-  const row = p.rows.find((r) => r.id === about.resource);
-  const column = p.nodes.findIndex((n) => n.name === about.node);
-  if (row) {
-    const cell = row.cells[column];
-    const place = column < 0 ? row.state : cell.state ?? "not here";
-    fill(row.id + (column < 0 ? "" : " on " + about.node),
-      el("p", {}, [row.agent ?? row.kind, place].filter(Boolean).join(": ")),
-      !p.read_only && el("div", { class: "do" }, resourceDeeds(row, about.node, cell)),
-      area("Why", ask("GET", "/explain?" + new URLSearchParams(about)), why),
-      column >= 0 && row.kind === "primitive" && cell.state && button("What if it fails here?", { "data-what-if": true }));
-  } else if (column >= 0) {
-    const n = p.nodes[column];
-    fill("Node " + n.name, el("p", {}, sign(n.level), " ", n.state),
-      !p.read_only && el("div", { class: "do" }, nodeDeeds(n)),
-      area("What if", ask("GET", "/failures"), (r) => [el("h3", {}, "If it is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === n.name))]));
-  }
-}
-
-const deed = (text, wish, main) => button(text, { "data-wish": JSON.stringify(wish) }, main);
-
-function resourceDeeds(r, node, cell) {
-  const resource = r.id;
-  const elsewhere = state.picture.nodes.filter((n, i) => !r.cells[i].state && n.level !== "bad");
+function resourceNow(p, resource, node) {
+  const r = p.rows.find((x) => x.id === resource);
+  if (!r) return el("p", {}, "It is no longer configured.");
+  const targets = p.nodes.filter((n, i) => (node ? n.name === node : r.kind !== "clone" && !r.in) && !r.cells[i].state && n.online);
   return [
-    r.level === "bad" || r.level === "warn" ? deed("Clean up failures", { do: "cleanup", resource }, true) : null,
-    node && !cell.state && deed("Move here", { do: "move", resource, node }, true),
-    !node && r.kind !== "clone" && r.depth === undefined && elsewhere.map((n) => deed("Move to " + n.name, { do: "move", resource, node: n.name })),
-    r.moved && deed("Take back moves and bans", { do: "clear", resource }),
-    !node && (r.stopped ? deed("Start", { do: "start", resource }, true) : deed("Stop", { do: "stop", resource })),
-    !node && (r.unmanaged ? deed("End maintenance", { do: "manage", resource }, true) : deed("Maintenance", { do: "unmanage", resource })),
-  ];
+    el("p", { class: "do" }, el("span", { class: "soft" }, r.agent || r.kind), r.state && el("small", { class: "tag is-" + r.level }, r.state),
+      r.cells.map((c, i) => c.state && el("span", {}, sign(c.level), ` ${c.state} on ${p.nodes[i].name}`))),
+    el("div", { class: "do" },
+      r.failed && deed({ do: "cleanup", resource }, { main: true }),
+      targets.map((n) => deed({ do: "move", resource, node: n.name })),
+      r.moved && deed({ do: "clear", resource }),
+      !node && deed({ do: r.stopped ? "start" : "stop", resource }, { main: r.stopped }),
+      !node && deed({ do: r.unmanaged ? "manage" : "unmanage", resource }, { main: r.unmanaged }))];
 }
 
-const nodeDeeds = (n) => [
-  n.standby ? deed("Use it again", { do: "online", node: n.name }, true) : deed("Standby", { do: "standby", node: n.name }),
-  n.maintenance ? deed("End maintenance", { do: "ready", node: n.name }, true) : deed("Maintenance", { do: "maintenance", node: n.name }),
-];
+const infinity = 1000000;
+const primitive = (instance) => instance.split(":")[0];
+
+function resourceDetails(d, r) {
+  const running = state.picture.nodes.filter((n, i) => r.cells[i].level === "fine" && d.started[n.name]);
+  const failures = [...Map.groupBy([...d.fail_counts, ...d.failures], (f) => primitive(f.resource) + " on " + f.node)].map(([where, all]) => {
+    const counted = all.find((f) => f.count), last = all.findLast((f) => f.operation);
+    return row(where, counted ? [counted.count >= infinity ? "INFINITY" : counted.count, counted.threshold > 0 && counted.threshold < infinity && ` of ${counted.threshold}`] : "0",
+      last && [`${last.operation}: ${last.result}`, last.time && el("span", { class: "soft" }, ` at ${when(last.time)}`), el("div", {}, last.reason)]);
+  });
+  return [
+    heading("Details"),
+    facts([["Description", d.description], ...running.map((n) => [`On ${n.name} since`, `${when(d.started[n.name])} (${age(d.started[n.name])})`]), ["Failures", !failures.length && "none"]]),
+    failures.length > 0 && table(["Failed", "Fail count", "Last failure"], failures, "cards"),
+    heading("Parameters and constraints"), el("div", { class: "sheet statements" }, d.configuration.map(statement))];
+}
+
+const found = (f) => `${f.resources.join(", ")} ${f.resources.length > 1 ? f.state.replace(/^is /, "are ").replace(/^has /, "have ") : f.state}`;
 
 function why(answer) {
+  const accounts = answer.accounts.map((a) => el("div", { class: "reasons" },
+    el("p", {}, el("b", {}, a.resource, ": ", a.now.join(", ")), ". ", a.why, a.role_why && ". " + a.role_why),
+    a.planned?.map((x) => el("p", {}, "Planned: " + x)),
+    facts(a.nodes.map((n) => [n.node, [n.verdict, n.reasons?.filter((x) => !n.verdict.includes(x.text)).map((x) => el("div", { class: "soft" }, x.text))]]))));
   return [
-    answer.accounts.map((a) => el("div", { class: "reasons" },
-      el("h3", {}, a.resource, ": ", list(a.now)),
-      el("p", {}, a.why, a.role_why && ". " + a.role_why),
-      a.planned?.map((x) => el("p", {}, "Planned: " + x)),
-      a.nodes.map((n) => el("div", {}, el("b", {}, n.node), ": ", n.verdict,
-        n.reasons && el("ul", {}, n.reasons.filter((x) => !n.verdict.includes(x.text)).map((x) => el("li", {}, x.text))))))),
-    answer.blocking?.map((x) => box("warn", x)),
-    answer.suggestions?.map((s) => box("", el("p", {}, `To have it on ${s.node}: ${s.text}`), el("code", {}, s.command))),
-  ].flat();
+    heading("Why"),
+    answer.pair && box("warn", answer.pair),
+    answer.findings?.map((f) => box("warn", el("b", {}, found(f)), f.causes.map((x) => el("p", {}, x)))) ?? answer.blocking?.map((x) => box("warn", x)),
+    answer.suggestions?.map((s) => box("", el("p", {}, `To have it ${s.promoted ? "promoted " : ""}on ${s.node}: ${s.text}`), el("code", {}, s.command))),
+    answer.findings || accounts.length > 1 ? el("details", {}, el("summary", {}, "The scores on each node"), accounts) : accounts];
 }
 
-export function outcome(o) {
-  if (!o) return el("p", {}, "It is not at work now, so this was not tried.");
-  const line = (level, title, names) => names?.length > 0 && el("p", {}, sign(level), " ", el("b", {}, title), " ", list(names));
+function openNode(node) {
+  open("Node " + node, (p) => nodeNow(p, node),
+    area("Details", get("/node", { node }), nodeDetails),
+    area("What if", ask("GET", "/failures"), (r) => [heading("If it is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === node))]),
+    lastEvents({ node }));
+}
+
+function nodeNow(p, node) {
+  const i = p.nodes.findIndex((n) => n.name === node), n = p.nodes[i];
+  if (!n) return el("p", {}, "It is no longer in the cluster.");
+  const runs = p.rows.filter((r) => !r.in && r.cells[i].state).length;
   return [
-    !o.quorum && el("p", {}, sign("bad"), " ", el("b", {}, "No majority is left")),
-    line("bad", "Stops:", o.stops), line("bad", "Loses its promoted role:", o.demotes),
-    line("fine", "Goes elsewhere:", o.moves?.map((m) => `${m.resource} to ${list(m.to)}`)),
-    line("warn", "Would not survive another loss:", o.unprotected),
-    !o.stops && !o.demotes && !o.moves && el("p", {}, sign("fine"), " Nothing stops."),
-  ].filter(Boolean);
+    el("p", { class: "do" }, el("span", {}, sign(n.level), " ", n.state, n.as_of && ` at ${when(n.as_of)}`), p.dc === node && el("small", { class: "tag" }, "DC"),
+      runs > 0 && el("a", { href: "#?" + new URLSearchParams({ q: node }) }, "Show its resources")),
+    el("div", {}, p.problems.filter((x) => x.subject === node).map((x) => folded(x, p, true))),
+    el("div", { class: "do" }, deed({ do: n.standby ? "online" : "standby", node }, { main: n.standby }), deed({ do: n.maintenance ? "ready" : "maintenance", node }, { main: n.maintenance }))];
 }
 
-// differences shows what one version of the configuration changed.
-function differences(from, to) {
-  subject = { to };
-  fill("Changes of " + to, area("Changes", ask("GET", "/diff?" + new URLSearchParams({ from, to })), (d) =>
-    el("pre", { class: "diff" }, d.lines.map((x) => [el("span", { class: { "+": "new", "-": "gone" }[x[0]] }, x), "\n"]))));
-}
+const fencingsShown = 5;
 
-// preview shows what a wish would do, and asks.
-async function preview(wish) {
-  subject = { wish };
-  fill("What would happen", el("p", { class: "soft" }, "…"));
-  try {
-    const answer = await ask("POST", "/preview", wish);
-    fill("Do this?", el("pre", {}, answer.command),
-      box("", answer.lines.map((x) => el("p", {}, x.replace("( ", "(").replace(" )", ")").replaceAll("->", "→")))),
-      el("div", { class: "do" }, button("Do it", { "data-act": JSON.stringify(wish) }, true), button("Leave it", { "data-close": true })));
-    dialog.querySelector(".do [data-close]").focus(); // Enter by mistake changes nothing
-  } catch (e) {
-    fill("This is not possible", box("bad", e.message));
-  }
-}
-
-async function act(wish, pressed) {
-  pressed.disabled = true;
-  try {
-    const answer = await ask("POST", "/act", wish);
-    if (answer.lines.length === 0) return dialog.close();
-    fill("Done", box("", answer.lines.map((x) => el("p", {}, x))));
-  } catch (e) {
-    fill("This has failed", box("bad", e.message));
-  }
+function nodeDetails({ kind, member: m, attributes, fencings, fencings_unknown: unknown }) {
+  const fencing = (f) => ({
+    time: f.completed ?? f.requested, warning: f.state !== "success",
+    text: `${f.action}: ${f.state}${f.delegate ? ", by " + f.delegate : ""}${f.reason ? ": " + f.reason : ""}`,
+  });
+  const newest = (fencings ?? []).map(fencing).sort((a, b) => new Date(b.time) - new Date(a.time)).slice(0, fencingsShown);
+  return [
+    heading("Details"),
+    facts([
+      ["Kind", m ? `${m.witness ? "witness" : kind}, ${m.voter ? "has a vote" : "has no vote"}` : kind], ["Address", m?.address],
+      ["Links", m?.links?.map((l) => `${l.address} ${l.state}`).join(", ")], ["Trouble", m?.trouble], ["Release", m?.version],
+      ["Certificate expires", m?.certificate_expires && when(m.certificate_expires)]]),
+    Object.keys(attributes).length > 0 && [heading("Attributes"), facts(Object.entries(attributes))],
+    heading("Fencing"), brief(newest, unknown ? "Its history cannot be read now: " + unknown : "No fencing is on record.")];
 }
 
 addEventListener("click", (e) => {
   const b = e.target.closest?.("button");
-  if (!b) return;
-  const { resource, node, nodeOnly, wish, act: done, from, to } = b.dataset;
-  if (wish) preview(JSON.parse(wish));
-  else if (done) act(JSON.parse(done), b);
-  else if ("close" in b.dataset) dialog.close();
-  else if ("whatIf" in b.dataset) b.replaceWith(area("What if", ask("GET", "/failures"), (r) => {
-    const parts = r.outcomes.filter((o) => o.on === subject.node && o.failed === subject.resource);
-    return [el("h3", {}, "If it fails here for good"), outcome(parts[0])];
-  }));
-  else if (from) differences(from, to);
-  else if (nodeOnly) open({ node: nodeOnly });
-  else if (resource) open(node ? { resource, node } : { resource });
+  const { resource, node, whatIf, why } = b?.dataset ?? {};
+  if (whatIf !== undefined) b.parentNode.replaceWith(area("What if", ask("GET", "/failures"), (r) =>
+    [heading("If it fails here for good"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
+  else if (resource) openResource(resource, node, why !== undefined);
+  else if (node) openNode(node);
 });
-dialog.addEventListener("close", () => { subject = {}; });
-

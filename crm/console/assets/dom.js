@@ -6,11 +6,28 @@ export function el(tag, attributes = {}, ...children) {
   for (const [name, value] of Object.entries(attributes)) {
     if (value !== false && value != null) e.setAttribute(name, value === true ? "" : value);
   }
-  e.append(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false).map(String_));
+  e.append(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false && c !== "").map(String_));
   return e;
 }
 
 const String_ = (c) => (c instanceof Node ? c : String(c));
+
+// Each level has a sign of its own, so that nothing is said by colour alone.
+const signs = { fine: "●", off: "○", old: "◌", busy: "◐", warn: "▲", bad: "✖" };
+export const sign = (level) => el("span", { class: "sign " + level, "aria-hidden": "true" }, signs[level] ?? "");
+
+export const button = (text, attributes) => el("button", { type: "button", ...attributes }, text);
+export const box = (level, ...children) => el("div", { class: "box " + level }, ...children);
+export const title = (text, more) => el("div", {}, el("h1", {}, text), more && el("p", { class: "soft" }, more));
+export const count = (n, thing) => `${n} ${thing}${n === 1 ? "" : "s"}`;
+
+export const table = (heads, rows, more = "") => el("div", { class: "sheet" }, el("table", { class: ("plain " + more).trim() },
+  el("thead", {}, el("tr", {}, heads.map((h) => el("th", { scope: "col" }, h)))),
+  el("tbody", {}, rows)));
+export const row = (...cells) => el("tr", {}, cells.map((c) => el("td", {}, c)));
+
+// theirs are attributes that the user changes. They are set when an element is made, and then left alone.
+const theirs = ["tabindex", "open"];
 
 // update makes the content of an element like fresh, and keeps what is the same: focus,
 // selection and a click that has begun survive.
@@ -24,9 +41,11 @@ export function update(old, fresh) {
     else if (n.nodeType === Node.TEXT_NODE) {
       if (o.data !== n.data) o.data = n.data;
     } else {
-      for (const a of [...o.attributes]) if (!n.hasAttribute(a.name) && a.name !== "tabindex") o.removeAttribute(a.name);
-      for (const a of n.attributes) if (o.getAttribute(a.name) !== a.value && !(a.name === "tabindex" && o.hasAttribute("tabindex"))) o.setAttribute(a.name, a.value);
+      for (const a of [...o.attributes]) if (!n.hasAttribute(a.name) && !theirs.includes(a.name)) o.removeAttribute(a.name);
+      for (const a of n.attributes) if (o.getAttribute(a.name) !== a.value && !theirs.includes(a.name)) o.setAttribute(a.name, a.value);
       update(o, n);
+      if (!n.matches("input, select") || o === document.activeElement) return;
+      for (const property of ["value", "checked"]) if (o[property] !== n[property]) o[property] = n[property];
     }
   });
   now.slice(next.length).forEach((o) => o.remove());

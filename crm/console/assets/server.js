@@ -1,26 +1,27 @@
 // What the page knows of the server, and how it asks.
 
-// state is what the server said last; skew is how far its clock is ahead of this one's.
-export const state = { picture: null, skew: 0, token: "" };
+// state is what the server said last. skew is how far its clock is ahead of this one's, index its place in the cluster's log.
+// silence is null while it answers, and otherwise {since, why}.
+export const state = { picture: null, skew: 0, index: 0, token: "", silence: null };
+
+// redraw has everything that is shown drawn again.
+export const redraw = () => dispatchEvent(new Event("redraw"));
+
+// patience is a little more than the server allows itself for an answer, in milliseconds.
+const patience = 65000;
+
+export class Unanswered extends Error {}
 
 // ask puts a question; a refusal is an Error with its sentence.
-export async function ask(method, path, body) {
+export async function ask(method, path, body, within = patience) {
   const answer = await fetch(path, {
     method,
     headers: { "Content-Type": "application/json", "X-Systole-Token": state.token },
     body: body === undefined ? undefined : JSON.stringify(body),
-  });
+    signal: AbortSignal.timeout(within),
+  }).catch(() => { throw new Unanswered("This node does not answer."); });
   const out = await answer.json();
   if (answer.status === 401 && path !== "/session") dispatchEvent(new Event("signed-out"));
   if (!answer.ok) throw new Error(out.error);
   return out;
 }
-
-const clock = (time) => new Date(time).toLocaleTimeString([], { hour12: false });
-const day = (time) => new Date(time).toLocaleDateString();
-
-// now is the server's time, in milliseconds.
-export const now = () => Date.now() + state.skew;
-
-// when tells a time as people do: the day only if it is another.
-export const when = (time) => (day(time) === day(now()) ? "" : day(time) + " ") + clock(time);

@@ -1,0 +1,36 @@
+// The one dialog of the page.
+import { box, button, el, update } from "./dom.js";
+import { state } from "./server.js";
+
+export const dialog = document.getElementById("detail");
+let live = null; // draws the part of the dialog that follows the cluster
+
+// open fills the dialog. drawLive, which may be null, is called again with each new picture; the parts stay as they are.
+export function open(title, drawLive, ...parts) {
+  live = drawLive;
+  dialog.replaceChildren(...el("div", {},
+    el("div", { class: "top" }, el("h2", { id: "detail-title" }, title), button("Close", { "data-close": true })),
+    el("div", { class: "live" }), parts).childNodes);
+  follow();
+  if (dialog.open) dialog.querySelector("[data-close]").focus();
+  else dialog.showModal();
+}
+
+function follow() {
+  const place = dialog.querySelector(".live");
+  if (!state.picture) dialog.close();
+  else if (place) update(place, el("div", {}, state.silence && box("warn", "There is no contact with this node, so this may be out of date."), live?.(state.picture)));
+}
+
+// area is a part of the dialog that is filled when the answer is there.
+export function area(label, question, draw) {
+  const place = el("section", { "aria-label": label, "aria-busy": "true" }, el("p", { class: "soft" }, "Loading…"));
+  question.then(draw, (e) => box("warn", e.message)).then((content) => {
+    place.replaceChildren(...el("div", {}, content).childNodes);
+    place.removeAttribute("aria-busy");
+  });
+  return place;
+}
+
+addEventListener("redraw", () => dialog.open && follow());
+dialog.addEventListener("click", (e) => { if ("close" in e.target.dataset) dialog.close(); });

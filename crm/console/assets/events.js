@@ -1,0 +1,46 @@
+// What has happened: the page with its filters, and the short list that other places show.
+import { el, sign, title } from "./dom.js";
+import { ask, state } from "./server.js";
+import { clock, day, local, now, when, zone } from "./time.js";
+
+const mark = (e) => (e.problem?.until ? "fine" : e.problem?.severity === "critical" ? "bad" : e.warning ? "warn" : "");
+const item = (e, time) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], e.text));
+
+// brief lists a few events; none is the sentence for no event.
+export const brief = (all, none) => (all.length ? el("ul", { class: "events brief" }, all.map((e) => item(e, when(e.time)))) : el("p", { class: "none" }, none));
+
+const field = (text, control) => el("label", { class: "field" }, el("small", { class: "soft" }, text), control);
+const choice = (name, value, all) => el("select", { name }, el("option", { value: "" }, "All"),
+  [...new Set([...all, value].filter(Boolean))].map((x) => el("option", { selected: x === value }, x)));
+const moment = (name, value = "") => el("input", { type: "datetime-local", name, value });
+
+// query is the filters as the server takes them. "To 03:05" includes all of that minute, and a time with seconds all of that second.
+function query({ since, until, ...rest }) {
+  const iso = (text, more) => new Date(+new Date(text) + more).toISOString();
+  return new URLSearchParams({ ...rest, ...(since && { since: iso(since, 0) }), ...(until && { until: iso(until, until.length > 16 ? 999 : 59999) }) });
+}
+
+export const events = {
+  drawsAtOnce: true,
+  version: (filters) => JSON.stringify([state.index, state.picture.problems, filters]), // without quorum there are events, but no commits
+  load: async (filters) => ask("GET", "/events?" + query(filters)),
+  draw: (got, p, filters) => [
+    title("Events", "Newest first."),
+    el("div", { class: "tools" },
+      field(`From (${zone(now())})`, moment("since", filters.since)), field(`To (${zone(now())})`, moment("until", filters.until)),
+      field("Node", choice("node", filters.node, p.nodes.map((n) => n.name))),
+      field("Resource", choice("resource", filters.resource, p.rows.map((r) => r.id).sort())),
+      el("label", {}, el("input", { type: "checkbox", name: "important", checked: Boolean(filters.important) }), " Only important"),
+      Object.keys(filters).length > 0 && el("a", { href: "#events", class: "last" }, "Clear the filters")),
+    got && el("div", { class: "sheet" },
+      got.events.length === 0 && el("p", { class: "none" }, "No event matches."),
+      [...Map.groupBy(got.events, (e) => `${day(e.time)}, ${zone(e.time)}`)].map(([head, all]) => el("section", {},
+        el("h2", { class: "day" }, head), el("ul", { class: "events" }, all.map((e) => item(e, clock(e.time))))))),
+    got?.more && el("a", { href: "#events?" + new URLSearchParams({ ...filters, until: older(got.events) }) }, "Older events")],
+};
+
+// older is where the next page ends. It repeats the last second of this one, unless that second fills the whole page.
+function older(all) {
+  const last = all.at(-1).time;
+  return local(local(last) === local(all[0].time) ? new Date(last) - 1000 : last);
+}

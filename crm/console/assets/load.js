@@ -1,0 +1,36 @@
+// The page of the load balancers.
+import { el, row, sign, table, title } from "./dom.js";
+import { ask } from "./server.js";
+import { when } from "./time.js";
+
+// A service of an active director, with its real servers.
+const service = (node, v) => [
+  el("div", {}, el("h2", {}, !v.quorum && [sign("bad"), " "], v.service),
+    el("p", { class: "soft" }, `Balanced by ${node} (${v.scheduler}). Weight ${v.alive} is up, ${v.needed} is needed${v.quorum ? "" : ": not enough"}.` +
+      (v.sorry ? ` The sorry server ${v.sorry} answers.` : "") + (v.panic ? " Too many are down: checks are not believed." : ""))),
+  table(["Real server", "Checks", "Weight", "Connections"], (v.servers ?? []).map((s) => row(
+    [s.server, s.node && el("div", { class: "soft" }, s.node)],
+    [s.state !== "up" && [sign(s.state === "down" ? "bad" : "warn"), " "], s.state, s.since && ` since ${when(s.since)}`, s.state !== "up" && s.reason && el("div", {}, s.reason)],
+    [`${s.weight} of ${s.configured}`, s.drained && el("div", { class: "soft" }, `drained by the ${s.drained}`)], s.active)))];
+
+// What there is to say of the directors beside the services of the active ones.
+const remarks = (n) => [
+  n.error && [sign("warn"), ` What directors on ${n.node} say is not known: ${n.error}`],
+  ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} does not answer: ${d.why}`]),
+  ...n.directors.filter((d) => d.problem).map((d) => [sign("bad"), ` ${d.resource} on ${n.node}: ${d.problem}`]),
+  ...n.directors.filter((d) => d.role !== "active").map((d) => `${d.resource} stands by on ${n.node}.`),
+].filter(Boolean);
+
+export const load = {
+  load: async () => {
+    const [weights, nodes] = await Promise.all([ask("GET", "/load"), ask("GET", "/directors").catch((e) => e)]);
+    return { weights, nodes: Array.isArray(nodes) ? nodes : [], problem: nodes.message };
+  },
+  version: () => Math.floor(Date.now() / 3000), // checks and connections change without the cluster's log
+  draw: (got) => [title("Load balancing", "What the directors say of their real servers."),
+    got.problem && el("p", { class: "box warn" }, got.problem),
+    got.nodes.map((n) => n.directors.filter((d) => d.role === "active").map((d) => (d.services ?? []).map((v) => service(n.node, v)))),
+    el("ul", {}, got.nodes.flatMap(remarks).map((r) => el("li", {}, r))),
+    el("h2", {}, "What each node is to take"),
+    table(["Node", "Takes", "Why"], got.weights.map((w) => row(w.node, w.drain ? [sign("warn"), " nothing new"] : w.set ? `weight ${w.number}` : "its configured weight", w.why ?? "")))],
+};

@@ -1,0 +1,74 @@
+package console
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"systole/crm/api"
+)
+
+// This file answers what has happened: events, and changes of the configuration.
+
+// eventsShown is how many events the page has at most: some screens.
+const eventsShown = 300
+
+// Events are the newest of those that a filter selects, newest first. More says that there are older ones.
+type Events struct {
+	Events []api.HistoryEvent `json:"events"`
+	More   bool               `json:"more"`
+}
+
+// events takes the filters since, until, node, resource and important; last asks for fewer events.
+func (s *Server) events(r *http.Request, _ *session) (any, error) {
+	most, important := eventsShown, r.FormValue("important") != ""
+	if n, err := strconv.Atoi(r.FormValue("last")); err == nil && n > 0 {
+		most = min(most, n)
+	}
+	q := api.EventQuery{Resource: r.FormValue("resource"), Node: r.FormValue("node")}
+	if !important {
+		q.Last = most + 1
+	}
+	for name, limit := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
+		if text := r.FormValue(name); text != "" && limit.UnmarshalText([]byte(text)) != nil {
+			return nil, fmt.Errorf("%s=%q is not a time such as 2026-03-09T04:05:06Z", name, text)
+		}
+	}
+	all, err := s.Daemon.Events(r.Context(), q)
+	// The end of a problem is no warning, but without it the problem would seem to last.
+	all = slices.DeleteFunc(all, func(e api.HistoryEvent) bool { return important && !e.Warning && e.Kind != api.EventProblem })
+	slices.Reverse(all)
+	return Events{all[:min(most, len(all))], len(all) > most}, err
+}
+
+// Change is a version of the configuration. What is the sentence of its event; empty if that is no longer kept.
+type Change struct {
+	api.Change
+	What string `json:"what,omitempty"`
+}
+
+func (s *Server) history(r *http.Request, _ *session) (any, error) {
+	changes, err := s.Daemon.History(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	events, err := s.Daemon.Events(r.Context(), api.EventQuery{})
+	if err != nil {
+		return nil, err
+	}
+	told := map[string]string{} // by the place in the log
+	for _, e := range events {
+		if index, _, _ := strings.Cut(e.ID, "."); e.Kind == api.EventChange && told[index] == "" {
+			told[index] = e.Text
+		}
+	}
+	all := []Change{}
+	for _, c := range changes {
+		sentence := told[strconv.FormatUint(c.Index, 10)]
+		all = append(all, Change{c, strings.TrimPrefix(sentence, c.User+" ("+c.Origin+") ")}) // the page has those beside it
+	}
+	return all, nil
+}
