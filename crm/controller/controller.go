@@ -323,6 +323,9 @@ func (c *Controller) finish() {
 	switch state {
 	case transition.Complete: // the plan expected these results; only a new fact needs another plan
 		c.forgetOwned()
+		if c.run.demotes() { // a failure has kept this plan from promoting the instance, and the next may
+			c.cause = cmp.Or(c.cause, "an instance was demoted")
+		}
 		c.origins.completed(c.cause != "" || c.run.basis.changed != "")
 	case transition.Stalled:
 		level = Warn

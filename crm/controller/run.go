@@ -242,3 +242,11 @@ func (c *Controller) inFlight(node string, tasks ...string) (actions []*transiti
 	}
 	return actions
 }
+
+// demotes says whether the transition demotes something, and promotes nothing.
+func (r *run) demotes() bool {
+	has := func(task resources.Action) bool {
+		return slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool { return s.Action.Task == string(task) })
+	}
+	return has(resources.ActionDemote) && !has(resources.ActionPromote)
+}
