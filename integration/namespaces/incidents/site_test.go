@@ -2,13 +2,14 @@ package incidents
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +33,8 @@ const (
 	calm = 3 * time.Second
 	// alikeWithin is how long after crm health has first named a problem all other outputs must name it.
 	alikeWithin = 5 * time.Second
+
+	password = "four wild horses sing"
 )
 
 // site is a cluster whose alerts go to the test. Its address and nginx run on a.
@@ -41,6 +44,7 @@ type site struct {
 	ctx             context.Context
 	dir, mailServer string
 	mails, hooks    inbox
+	browser         *http.Client
 }
 
 // inbox is all that a receiver has taken.
@@ -80,6 +84,12 @@ func begin(t *testing.T, nodes int, more string) *site {
 	s.must(err)
 	t.Cleanup(s.showLogs)
 	s.must(s.AwaitOnline(ctx))
+	_, err = s.Nodes[0].Run(ctx, stage.Env(stage.Bin(), s.Nodes[0].Dir), "sh", "-c", "echo '"+password+"' | crm console passwd alice")
+	s.must(err)
+	s.eventually("the accounts on b", func() string { return s.crm("b", "console", "accounts") }, "alice") // a node that has just joined fetches them later
+	cookies, _ := cookiejar.New(nil) // it has no options that could be wrong
+	s.browser = &http.Client{Jar: cookies, Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	t.Cleanup(s.browser.CloseIdleConnections)
 	s.must(s.Configure(ctx, s.GroupText()+"location first web 50: a\n"))
 	s.eventually("crm health", func() string { return s.crm("a", "health") }, "OK: There are no problems")
 	s.must(s.Configure(ctx, fmt.Sprintf("alert people mail attributes server=%s select problems to root@example.org\nalert chat webhook select problems to %s\n%s\n",
@@ -151,6 +161,33 @@ func (s *site) metrics(node string) string {
 	return strings.Join(slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.HasPrefix(line, "systole_problem") }), "\n")
 }
 
+// console returns the problems on the first page. integration/namespaces/console looks at them in a browser.
+func (s *site) console(node string) string {
+	at := fmt.Sprintf("https://%s:%d/", s.Node(node).Addr, stage.ConsolePort)
+	page, err := s.browser.Get(at + "picture")
+	if err != nil {
+		return err.Error()
+	}
+	defer page.Body.Close()
+	if page.StatusCode == http.StatusUnauthorized {
+		if session, err := s.browser.Post(at+"session", "application/json", strings.NewReader(`{"name": "alice", "password": "`+password+`"}`)); err == nil {
+			session.Body.Close()
+		}
+	}
+	var shown struct{ Problems any }
+	err = json.NewDecoder(page.Body).Decode(&shown)
+	return fmt.Sprint(page.Status, shown, err)
+}
+
+// monitor returns what the screen has above its events, on a terminal that is wide enough for every sentence. Without
+// quorum the first picture takes a second, in which the daemon asks who is there.
+func (s *site) monitor(node string) string {
+	n := s.Node(node)
+	screen, _ := n.Run(s.ctx, append(stage.Env(stage.Bin(), n.Dir), "TERM=dumb"), "sh", "-c", `(sleep 2.5; echo q) | script -qc 'stty cols 600 rows 60; crm monitor' /dev/null`)
+	screen, _, _ = strings.Cut(screen, "-- lately")
+	return strings.Join(strings.Fields(screen), " ")
+}
+
 // told is what people must be told of a problem.
 type told struct {
 	summary, cause, remedy string
@@ -164,6 +201,8 @@ func (s *site) views(node string, p told) map[string]func() string {
 		"crm health":  func() string { return s.crm(node, "health") },
 		"crm status":  func() string { return s.crm(node, "status") },
 		"the metrics": func() string { return s.metrics(node) },
+		"the console": func() string { return s.console(node) },
+		"crm monitor": func() string { return s.monitor(node) },
 	}
 	if p.resource != "" {
 		all["crm explain"] = func() string { return s.crm(node, "explain", p.resource) }
@@ -185,14 +224,18 @@ func (s *site) expect(node string, p told) {
 	most := alikeWithin + 10*time.Since(began) // and the time that this machine needs to ask
 	all := s.views(node, p)
 	maps.Copy(all, s.records(node))
+	var wait sync.WaitGroup
 	for name, read := range all {
-		s.eventually(name, read, p.summary, p.cause, p.remedy)
+		wait.Go(func() {
+			if s.await(name, read, p.summary, p.cause, p.remedy); time.Since(began) > most {
+				s.Errorf("%s has named %q only after %v", name, p.summary, time.Since(began))
+			}
+		})
 	}
-	if took := time.Since(began); took > most {
-		s.Errorf("%q was in all outputs only after %v", p.summary, took)
-	} else {
-		s.Logf("%q was in all outputs after %v", p.summary, took.Round(100*time.Millisecond))
+	if wait.Wait(); s.Failed() {
+		s.FailNow()
 	}
+	s.Logf("%q was in all outputs after %v", p.summary, time.Since(began).Round(100*time.Millisecond))
 }
 
 // resolved waits until all records say that a problem is over. No view may have it then.
@@ -210,15 +253,23 @@ func (s *site) resolved(node string, p told) {
 
 func (s *site) eventually(name string, read func() string, wants ...string) {
 	s.Helper()
-	for last := ""; ; {
+	if s.await(name, read, wants...); s.Failed() {
+		s.FailNow()
+	}
+}
+
+// await reads an output until it has all that is wanted. If the time is over before that, the test has failed.
+func (s *site) await(name string, read func() string, wants ...string) {
+	s.Helper()
+	for last := ""; ; time.Sleep(200 * time.Millisecond) {
 		text := read()
 		if !slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(text, want) }) {
 			return
 		}
-		if errors.Is(s.ctx.Err(), context.DeadlineExceeded) {
-			s.Fatalf("%s lacks one of %q:\n%s", name, wants, last)
+		if s.ctx.Err() != nil {
+			s.Errorf("%s lacks one of %q:\n%s", name, wants, last)
+			return
 		}
 		last = text
-		time.Sleep(200 * time.Millisecond)
 	}
 }
