@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sync"
 
 	"systole/crm/acl"
 	"systole/crm/cib"
@@ -57,7 +58,7 @@ func readable(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]
 		return nil, denied(err)
 	}
 	configured, reported := subjects(shown.Child("configuration")), subjects(shown.Child("status"))
-	all := s.Reads("configuration")
+	all, unreadable := s.Reads("configuration"), sync.OnceValue(func() map[string]bool { return hiddenResources(s) })
 	out := make([]HistoryEvent, 0, len(events))
 	for _, e := range events {
 		hidden := func(kind string) func(string) bool {
@@ -80,7 +81,8 @@ func readable(s *acl.Sight, c *cib.CIB, q EventQuery, events []HistoryEvent) ([]
 		e.Affected = slices.DeleteFunc(slices.Clone(e.Affected), hidden("resource"))
 		e.Text, e.User = s.Blot(e.Text), s.Blot(e.User)
 		if e.Problem != nil {
-			e.Problem = new(blotted(s, *e.Problem))
+			e.Problem = new(blotted(s, unreadable(), *e.Problem))
+			e.Text = e.Problem.String()
 		}
 		out = append(out, e)
 	}

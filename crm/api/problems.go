@@ -2,10 +2,13 @@ package api
 
 import (
 	"context"
+	"regexp"
 	"slices"
 
 	"systole/crm/acl"
+	"systole/crm/cib"
 	"systole/crm/problem"
+	"systole/crm/redact"
 )
 
 // This file serves the list of problems.
@@ -16,26 +19,49 @@ func (c *Client) Problems(ctx context.Context) ([]problem.Problem, error) {
 	return get[[]problem.Problem](ctx, c, PathProblems)
 }
 
-// Problems implements Backend. A user sees the problems of the resources that the access lists let them read, and those of no resource.
+// Problems implements Backend. A user sees all problems except for those of a resource that the access lists hide.
 func (l limited) Problems(ctx context.Context) ([]problem.Problem, error) {
 	return within(ctx, l, nil, func() ([]problem.Problem, error) { return l.Backend.Problems(ctx) }, func(s *acl.Sight, all []problem.Problem) ([]problem.Problem, error) {
-		seen := []problem.Problem{}
+		seen, hidden := []problem.Problem{}, hiddenResources(s)
 		for _, p := range all {
-			if shown := blotted(s, p); shown.Subject == p.Subject || len(shown.Resources) > 0 {
-				seen = append(seen, shown)
+			if !hidden[p.Subject] {
+				seen = append(seen, blotted(s, hidden, p))
 			}
 		}
 		return seen, nil
 	})
 }
 
-// blotted returns a problem without the names and values that the user may not read.
-func blotted(s *acl.Sight, p problem.Problem) problem.Problem {
+// hiddenResources returns the ids of the resources that a user may not read.
+func hiddenResources(s *acl.Sight) map[string]bool {
+	shown, hidden := subjects(s.Shown().Child("configuration")), map[string]bool{}
+	for e := range cib.All(s.Whole().Path("configuration", "resources")) {
+		// Of a group or clone that is not hidden only the id may be left.
+		if e.Name() == "primitive" && !shown[subject{"object", e.ID()}] || cib.IsResource(e.Name()) && cib.FindID(s.Shown(), e.ID()) == nil {
+			hidden[e.ID()] = true
+		}
+	}
+	return hidden
+}
+
+// identifier matches what may be an id in a sentence.
+var identifier = regexp.MustCompile(`[\pL\pN_]+([.-]+[\pL\pN_]+)*`)
+
+// blotted returns a problem without the resources and values that the user may not read.
+func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Problem {
+	blot := func(text string) string {
+		return identifier.ReplaceAllStringFunc(s.Blot(text), func(word string) string {
+			if hidden[word] {
+				return redact.Blotted
+			}
+			return word
+		})
+	}
 	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.Summary, &p.Cause, &p.Remedy, &p.Command} {
-		*text = s.Blot(*text)
+		*text = blot(*text)
 	}
 	for _, names := range []*[]string{&p.Nodes, &p.Resources} {
-		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return s.Blot(name) != name })
+		*names = slices.DeleteFunc(slices.Clone(*names), func(name string) bool { return blot(name) != name })
 	}
 	return p
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -44,7 +45,7 @@ func (c *Controller) fenced(e FenceDone) {
 	if !e.On {
 		why := m.fenceCause
 		if e.Action == 0 || why == "" {
-			why = "an administrator asked for it"
+			why = cmp.Or(e.Reason, "an administrator asked for it")
 		}
 		m.lastFenced = command.Fencing{At: c.now, Cause: why, By: e.By}
 		facts = append(facts, "cause", why)

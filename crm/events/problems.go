@@ -73,3 +73,22 @@ func (j *Journal) OpenProblems() (open []problem.Problem) {
 	}
 	return open
 }
+
+// Departed returns the nodes whose last event is that they have left in good order.
+func (r *Recorder) Departed() (nodes []string) {
+	r.CatchUp()
+	j := r.Journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	seen := map[string]bool{}
+	for i := len(j.events) - 1; i >= 0; i-- {
+		e := &j.events[i]
+		if e.Kind != api.EventNode || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
+			continue
+		}
+		if seen[e.Nodes[0]] = true; strings.HasPrefix(e.Text, "Node "+e.Nodes[0]+" has left") {
+			nodes = append(nodes, e.Nodes[0])
+		}
+	}
+	return nodes
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/command"
 	"systole/crm/problem"
@@ -34,6 +35,38 @@ func (c *cluster) blocked() {
 	}
 }
 
+// A resource that has failed loopCount times, the last time within loopWithin, is taken to fail again after each recovery.
+const (
+	loopCount  = 5
+	loopWithin = 15 * time.Second
+)
+
+// loops are the resources that the cluster recovers over and over. That they run at this moment means nothing.
+func (c *cluster) loops() {
+	for _, v := range c.services {
+		failed := c.failuresOf(v.name)
+		if count, last := c.failCount(failed); count >= loopCount && c.Now.Sub(last) < loopWithin && !c.critical(v.name) && slices.ContainsFunc(v.instances, c.wanted) {
+			c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
+				Summary: v.name + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("It has failed %d times", count)),
+				Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean})
+		}
+	}
+}
+
+// failCount is how often a service has failed, and when last, on the nodes that it may still use.
+func (c *cluster) failCount(failed []status.Failure) (count int32, last time.Time) {
+	counted := map[status.NodeID]bool{}
+	for _, f := range failed {
+		n, at := c.s.Evaluator().FailCount(f.Res, f.Node, true, false, nil)
+		if !counted[f.Node] && n < c.s.Resources[f.Res].MigrationThreshold {
+			if counted[f.Node], count = true, count+n; at.After(last) {
+				last = at
+			}
+		}
+	}
+	return count, last
+}
+
 // failures are those that no graver problem has for its cause.
 func (c *cluster) failures() {
 	for _, v := range c.services {
@@ -43,14 +76,21 @@ func (c *cluster) failures() {
 		}
 		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean}
-		now := "It is not running now"
-		if nodes := c.places(v); nodes != nil {
-			now = "It runs on " + some(nodes) + " now"
-		}
+		p.Summary, p.Cause = v.name+" has failed on "+some(p.Nodes), c.describeAll(failed)
 		if v.instances[0].FailureTimeout > 0 {
 			p.Handling = problem.Retrying
 		}
-		p.Summary, p.Cause = v.name+" has failed on "+some(p.Nodes), sentences(c.describeAll(failed), now)
+		switch nodes := c.places(v); {
+		case nodes != nil:
+			p.Cause = sentences(p.Cause, "It runs on "+some(nodes)+" now")
+		case !slices.ContainsFunc(v.instances, c.wanted): // it stays the problem that it was before somebody took it in hand
+			p.Kind, p.Handling, p.Cause = problem.Down, problem.Deliberate, sentences(p.Cause, "It is stopped or unmanaged, so the cluster does not recover it")
+		}
+		for _, f := range failed {
+			if n := &c.s.Nodes[f.Node]; n.StandbyOnFail && !strings.Contains(p.Cause, n.Name+" is in standby") {
+				p.Cause = sentences(p.Cause, "Node "+n.Name+" is in standby until the cleanup (on-fail=standby)")
+			}
+		}
 		c.add(p)
 	}
 }

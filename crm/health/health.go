@@ -31,6 +31,8 @@ type Facts struct {
 	Fencings map[string]problem.Attempts
 	// Silent are the voters that do not answer a node without quorum.
 	Silent []string
+	// Departed are the nodes that were last seen to leave in good order, which the CIB does not say.
+	Departed []string
 	// Starting says that the daemon has only just started, and has not had quorum yet.
 	Starting bool
 }
@@ -47,6 +49,7 @@ func Find(f Facts) []problem.Problem {
 	default:
 		c.nodes()
 		c.blocked()
+		c.loops()
 		c.outages()
 		c.degraded()
 		c.failures()

@@ -131,7 +131,7 @@ func reported(t *testing.T, root *cib.Element, text string) *cib.Element {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := command.Result{Node: spec.Node, Call: 1000, Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC),
+	r := command.Result{Node: spec.Node, Call: 1000 + int(c.Version().NumUpdates), Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC),
 		IntervalMS: spec.Interval.Milliseconds(), Reason: strings.ReplaceAll(reason, `\r`, "\r"), Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: now}
 	switch {
 	case spec.RC != spec.RC.Plain():

@@ -113,7 +113,7 @@ func (c *cluster) unfenced(n *status.Node) {
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
 	}
 	for _, r := range n.Active {
-		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) {
+		if name := c.s.Resources[r].BaseID; !slices.Contains(p.Resources, name) && !c.spare(r) {
 			p.Resources = append(p.Resources, name)
 		}
 	}
@@ -123,6 +123,14 @@ func (c *cluster) unfenced(n *status.Node) {
 	}
 	p.Cause = sentences(why, tried, waits)
 	c.add(p)
+}
+
+// spare says whether a resource is an instance of a clone that nothing waits for, as other instances do the same work.
+func (c *cluster) spare(id status.ResID) bool {
+	r := &c.s.Resources[id]
+	return r.Instance != "" && !r.Unique && r.Role != status.RolePromoted && slices.ContainsFunc(c.leaves(&c.s.Resources[c.s.Top(id)]), func(other *status.Resource) bool {
+		return other != r && other.BaseID == r.BaseID && c.serving(other)
+	})
 }
 
 // failedStop describes a stop that has failed on a node; "" if there is none.
@@ -139,14 +147,14 @@ func (c *cluster) offline(n *status.Node) {
 	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
 		Remedy: "Start it again; %s shows what happened to it."}
-	why, left := "It was lost", "The cluster can survive one failure less"
+	why, left := "", "The cluster can survive one failure less"
 	switch r := command.ReadRecord(n.State); {
 	case !r.Seen || n.Pending:
 		p.Handling, why = problem.Recovering, "It has not joined the cluster yet"
+	case slices.Contains(c.Departed, n.Name):
+		p.Handling, why = problem.Deliberate, "It was shut down"
 	case c.Now.Sub(r.Fenced.At) < time.Hour:
 		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
-	case r.Dismissed():
-		why = "It has left the cluster"
 	}
 	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
 		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, the site is down"

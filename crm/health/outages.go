@@ -88,13 +88,10 @@ func (o outage) down(v *service) {
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
 		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and others depend on it"
 		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
-	case failed != nil:
-		p.Cause, p.Command, p.Remedy = o.describeAll(failed), "crm resource cleanup "+r.BaseID, fixAndClean
-		if r.FailureTimeout > 0 {
+	default:
+		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
 			p.Handling = problem.Retrying
 		}
-	default:
-		p.Cause = sentence(strings.Join(o.Causes(r.Index), "; "))
 	}
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
@@ -105,9 +102,23 @@ func (o outage) down(v *service) {
 	if at < 0 {
 		at = len(o.found)
 		o.add(p)
+	} else if !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
+		o.found[at].Summary = o.found[at].Subject + " and other resources run nowhere"
 	}
 	o.join(at, r.BaseID)
 	o.join(at, v.name)
+}
+
+// stuck writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.
+func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
+	causes := o.Causes(r.Index)
+	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && strings.Contains(cause, "fail") })
+	if p.Cause = sentence(strings.Join(others, "; ")); failed == nil || len(causes) > 0 && len(others) == len(causes) {
+		return nil
+	}
+	p.Cause = sentences(o.describeAll(failed), p.Cause, "The cluster does not try it again before the failures are cleaned up or expire")
+	p.Command, p.Remedy = "crm resource cleanup "+r.BaseID, fixAndClean
+	return failed
 }
 
 // switchedOff names the outermost resource around r that says that it is to be stopped.

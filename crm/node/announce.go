@@ -18,7 +18,9 @@ const (
 	// announceEvery is the pause between two looks. A look at a cluster in which nothing has changed costs next to nothing.
 	announceEvery = 500 * time.Millisecond
 	// judgeEvery is when the DC judges a CIB again that has not changed: rules and failure-timeout depend on the time.
-	judgeEvery = 30 * time.Second
+	// What the cluster is working on depends on it more, and is judged every judgeWorkEvery.
+	judgeEvery     = 30 * time.Second
+	judgeWorkEvery = 3 * time.Second
 	// restFactor limits the judging of a large cluster to a small share of the time, up to longestRest: the machine may only have stood still.
 	restFactor  = 20
 	longestRest = 10 * time.Second
@@ -112,7 +114,13 @@ func (l *lookout) noteQuorum(ctx context.Context) {
 func (l *lookout) look(w watch, last verdict) verdict {
 	s := l.view.store.Snapshot()
 	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
-	if w == following || age < min(restFactor*last.took, longestRest) || w == leading && v.of == last.of && v.plan == last.plan && age < judgeEvery {
+	holds := judgeEvery
+	if slices.ContainsFunc(last.found, func(p problem.Problem) bool {
+		return p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
+	}) {
+		holds = judgeWorkEvery
+	}
+	if w == following || age < min(restFactor*last.took, longestRest) || w == leading && v.of == last.of && v.plan == last.plan && age < holds {
 		return last
 	}
 	v.found = l.judge(l.view.sight.of(s))

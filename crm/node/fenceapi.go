@@ -69,7 +69,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		f.history.Begin(e)("a human", nil, time.Now())
 		f.note(ctx, target, false, confirmed)
 		f.heart.fenced(target, f.lastRun(target))
-		f.post(controller.FenceDone{Target: target, OK: true, By: alerts.By(e)})
+		f.post(controller.FenceDone{Target: target, OK: true, Reason: e.Reason, By: alerts.By(e)})
 		return struct{}{}, nil
 	}, func(ctx context.Context, dc *api.Client) (struct{}, error) {
 		return struct{}{}, dc.ConfirmFence(ctx, target)

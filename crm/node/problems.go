@@ -61,7 +61,7 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 		}
 	}()
 	v := l.view
-	f := health.Facts{Node: v.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings}
+	f := health.Facts{Node: v.name, Now: time.Now(), Fencings: v.snapshot.Load().Fencings, Departed: l.history.events.Departed()}
 	l.mu.Lock()
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(v.started) < startsWithin
 	l.mu.Unlock()
@@ -71,7 +71,7 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	f.Status = status.Unpack(c.Root(), f.Now)
 	found = health.Find(f)
 	if w := v.unmanaged.warnings(); w != nil {
-		found = append(found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Critical, Handling: problem.NeedsPerson,
+		found = append(found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
 	}
 	return found

@@ -116,3 +116,21 @@ func TestFailedFencingIsShownEverywhere(t *testing.T) {
 		}
 	})
 }
+
+// A reboot wakes nobody.
+func TestCleanShutdownIsDeliberate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...)
+		c.allIn()
+		c.alert(pager)
+		if err := c.dc().Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.nodes["a"].powerOff()
+		time.Sleep(10 * time.Minute)
+		all, _ := c.nodes["b"].Backend().Problems(t.Context())
+		if told := c.world.told(); told != nil || len(all) != 1 || all[0].Handling != problem.Deliberate {
+			t.Errorf("told %q, and lists %v", told, all)
+		}
+	})
+}

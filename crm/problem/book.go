@@ -102,9 +102,17 @@ func (pg *page) due(now time.Time) bool {
 	return restless || now.Sub(pg.changed) >= patience[p.Handling]
 }
 
-// partOf says whether p has only merged into another problem. It is not over then: a resource that failed is no better for running nowhere.
+// partOf says whether p has only merged into another problem. It is not over then: a resource that failed is no better for running
+// nowhere, and one that runs nowhere is no better for a maintenance.
 func (p Problem) partOf(q Problem) bool {
-	return q.Severity == Critical && (slices.Contains(q.Resources, p.Subject) || q.Subject == p.Subject)
+	if q.Kind == Maintenance {
+		return p.Severity == Critical && p.Resources != nil
+	}
+	first := p.Subject
+	if p.Kind == NoPrimary && len(p.Resources) > 0 { // the subject is the clone
+		first = p.Resources[0]
+	}
+	return q.Severity == Critical && (slices.Contains(q.Resources, first) || q.Subject == p.Subject)
 }
 
 // Open returns the problems of the last step, also those that are not announced yet.

@@ -64,6 +64,8 @@ func TestAnnouncements(t *testing.T) {
 		"what has become worse is not resolved": {[]phase{during(5*s, failed), during(5*s, down)},
 			[]string{"1s needs-person: www has failed", "6s needs-person: www runs nowhere",
 				"10.5s needs-person: Resolved after 10 s: www has failed", "11s needs-person: Resolved after 5 s: www runs nowhere"}},
+		"nor is what a maintenance hides": {[]phase{during(5*s, down), during(5*s, Problem{Kind: Maintenance, Severity: Warning, Handling: Deliberate}), during(5*s, down)},
+			[]string{"1s needs-person: www runs nowhere", "16s needs-person: Resolved after 15 s: www runs nowhere"}},
 		"a move is forgotten after an hour": {[]phase{during(59*time.Minute, moved), during(s), during(61*time.Minute, moved)},
 			[]string{"1h59m1s deliberate: www was moved", "2h0m2s deliberate: Resolved after 1 h 1 min: www was moved"}},
 	} {
