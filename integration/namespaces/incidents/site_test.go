@@ -87,7 +87,7 @@ func begin(t *testing.T, nodes int, more string) *site {
 	_, err = s.Nodes[0].Run(ctx, stage.Env(stage.Bin(), s.Nodes[0].Dir), "sh", "-c", "echo '"+password+"' | crm console passwd alice")
 	s.must(err)
 	s.eventually("the accounts on b", func() string { return s.crm("b", "console", "accounts") }, "alice") // a node that has just joined fetches them later
-	cookies, _ := cookiejar.New(nil) // it has no options that could be wrong
+	cookies, _ := cookiejar.New(nil)                                                                       // it has no options that could be wrong
 	s.browser = &http.Client{Jar: cookies, Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	t.Cleanup(s.browser.CloseIdleConnections)
 	s.must(s.Configure(ctx, s.GroupText()+"location first web 50: a\n"))
