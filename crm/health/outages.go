@@ -102,7 +102,7 @@ func (o outage) down(v *service) {
 	if at < 0 {
 		at = len(o.found)
 		o.add(p)
-	} else if !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
+	} else if !starts && !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
 		o.found[at].Summary = o.found[at].Subject + " and other resources run nowhere"
 	}
 	o.join(at, r.BaseID)
