@@ -247,8 +247,8 @@ func (m *maker) ofConstraints(node string) {
 			if !m.about(all, append(setMembers(c.Sets), c.Resource), c.Pattern) {
 				continue
 			}
-			if madeByHand(c.Source, c.Resource) {
-				at := constraintNode(c.Source)
+			if model.ByHand(c.Source) {
+				at := model.NodeOf(c.Source)
 				m.add(undo, cleared(c.Resource, at), "take back the move or ban of "+c.Resource+" ("+id+")", "crm resource clear "+c.Resource+" "+at)
 				continue
 			}
@@ -366,7 +366,7 @@ func (m *maker) moves(node string) {
 			}
 		}
 		for _, name := range targets {
-			id := "cli-prefer-" + name
+			id := model.MovePrefix + name
 			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
 			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // as the command takes back a ban from there
 				"move "+name+" there (until crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)

@@ -2,11 +2,11 @@ package explain
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/model"
 )
 
 // edit is one change of a document, as one command makes it.
@@ -98,28 +98,10 @@ func cleared(resource, node string) func(*cib.Element) *cib.Element {
 	return func(root *cib.Element) *cib.Element {
 		return in(root, constraints, func(e *cib.Element) *cib.Element {
 			return e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool {
-				return madeByHand(c, resource) && (node == "" || constraintNode(c) == node)
+				return model.ByHand(c) && c.Get("rsc") == resource && (node == "" || model.NodeOf(c) == node)
 			})...)
 		})
 	}
-}
-
-func madeByHand(c *cib.Element, resource string) bool {
-	return c.Name() == "rsc_location" && c.Get("rsc") == resource &&
-		(c.ID() == "cli-prefer-"+resource || strings.HasPrefix(c.ID(), "cli-ban-"+resource+"-on-"))
-}
-
-// constraintNode is the node of a constraint of move or ban, in its simple form or its rule.
-func constraintNode(c *cib.Element) string {
-	if n, ok := c.Lookup("node"); ok {
-		return n
-	}
-	for x := range c.Child("rule").Each("expression") {
-		if x.Get("attribute") == "#uname" {
-			return x.Get("value")
-		}
-	}
-	return ""
 }
 
 // withMeta sets a meta attribute of a resource; what is inside it loses its own, which would outweigh it.

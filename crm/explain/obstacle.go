@@ -17,10 +17,20 @@ import (
 // bears on the resource, the nearest first.
 type obstacle struct {
 	text string
+	kind obstacleKind
 	// of is the resource that has the first cause.
 	of   status.ResID
 	ties []string
 }
+
+// obstacleKind tells apart the causes that a caller treats in a way of their own. The text cannot: it has names that people chose.
+type obstacleKind uint8
+
+const (
+	otherCause obstacleKind = iota
+	pastFailure
+	missingTicket
+)
 
 // A source of the scheduler's notes says more or less about the first cause. The order is that of the better answer.
 const (
@@ -101,13 +111,13 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	case source == "nothing allows the resource there":
 		return obstacle{text: "no location allows " + name + " here (symmetric-cluster is false)"}, own
 	case strings.HasPrefix(source, "ticket "):
-		return obstacle{text: source}, own
+		return obstacle{text: source, kind: missingTicket}, own
 	case strings.HasPrefix(source, "failed too often"):
 		why := "has failed for good"
 		if count, _ := t.ev.FailCount(id, n, true, true, nil); count < int32(score.Infinity) {
 			why = fmt.Sprintf("has failed too often (migration-threshold %d)", t.result.Status.Resources[id].MigrationThreshold)
 		}
-		return obstacle{text: name + " " + why + t.lastFailure(id, n)}, own
+		return obstacle{text: name + " " + why + t.lastFailure(id, n), kind: pastFailure}, own
 	case strings.HasPrefix(source, "not enough capacity"):
 		return obstacle{text: t.room(id, n)}, own
 	}
@@ -116,12 +126,12 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	}
 	for _, lost := range []string{"no ticket ", "loss of ticket "} {
 		if ticket, is := strings.CutPrefix(source, lost); is {
-			return obstacle{text: "ticket " + ticket + " is not granted"}, own
+			return obstacle{text: "ticket " + ticket + " is not granted", kind: missingTicket}, own
 		}
 	}
 	for _, c := range t.result.Status.Config.Constraints {
 		if l, is := c.(*model.Location); is && l.ID == source {
-			if madeByHand(l.Source, l.Resource) {
+			if model.ByHand(l.Source) {
 				return obstacle{text: fmt.Sprintf("%s was moved or banned from here by hand (%s)", l.Resource, l.ID)}, own
 			}
 			if l.Resource != "" {
@@ -131,7 +141,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 		}
 	}
 	if strings.Contains(source, "failed") {
-		source += t.lastFailure(id, n)
+		return obstacle{text: name + ": " + source + t.lastFailure(id, n), kind: pastFailure}, own
 	}
 	return obstacle{text: name + ": " + source}, own
 }
@@ -229,8 +239,8 @@ func (t *teller) parts(id status.ResID, inGroup bool) []status.ResID {
 	return primitives(s, []status.ResID{id})
 }
 
-// everywhere is what keeps a resource from each node.
-func (t *teller) everywhere(id status.ResID) []string {
+// everywhere is what keeps a resource from each node; if kinds are given, only what is of these kinds.
+func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
 	s := t.result.Status
 	var all remarks
 	for _, n := range s.NodesByName {
@@ -238,7 +248,7 @@ func (t *teller) everywhere(id status.ResID) []string {
 		if node.Kind == status.Ping {
 			continue
 		}
-		if o, ok := t.obstacle(id, n); ok {
+		if o, ok := t.obstacle(id, n); ok && (only == nil || slices.Contains(only, o.kind)) {
 			all.add(node.Name, t.told(id, o))
 		}
 	}

@@ -2,7 +2,6 @@ package explain
 
 import (
 	"slices"
-	"strings"
 
 	"systole/crm/scheduler"
 	"systole/crm/status"
@@ -56,20 +55,15 @@ func (t *teller) serves(id status.ResID) bool {
 	return t.goes[id] != status.NoNode && (!s.Resources[s.Top(id)].Promotable || t.result.Placement.Role[id] == status.RolePromoted)
 }
 
-// Causes says why a primitive runs nowhere. A cause that holds for some nodes begins with their names.
-func (o Outages) Causes(id status.ResID) []string {
+// Causes says why a primitive runs nowhere, and which of these causes are failures. A cause that holds for some nodes begins with their names.
+func (o Outages) Causes(id status.ResID) (all, failures []string) {
 	o.t.subject = []status.ResID{id}
-	_, causes := o.t.fate(id)
-	return causes
+	_, all = o.t.fate(id)
+	return all, o.t.everywhere(id, pastFailure)
 }
 
 // Unpromoted says of each instance of a clone why it is not promoted.
 func (o Outages) Unpromoted(clone status.ResID) []string { return o.t.unpromoted(clone) }
 
 // LacksTicket says whether a primitive is kept from running by a ticket, which means that another site is to run it.
-func (o Outages) LacksTicket(id status.ResID) bool {
-	return slices.ContainsFunc(o.t.result.Status.NodesByName, func(n status.NodeID) bool {
-		found, ok := o.t.obstacle(id, n)
-		return ok && strings.HasPrefix(found.text, "ticket ")
-	})
-}
+func (o Outages) LacksTicket(id status.ResID) bool { return o.t.everywhere(id, missingTicket) != nil }

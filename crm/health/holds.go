@@ -24,7 +24,7 @@ func (c *cluster) holds() {
 	var moved []string
 	for _, k := range c.s.Config.Constraints {
 		l, is := k.(*model.Location)
-		if !is || l.Node == "" || !l.ByHand() || slices.Contains(moved, l.Resource) { // one with a lifetime has a rule instead of a node
+		if !is || l.Node == "" || !model.ByHand(l.Source) || slices.Contains(moved, l.Resource) { // one with a lifetime has a rule instead of a node
 			continue
 		}
 		moved = append(moved, l.Resource)

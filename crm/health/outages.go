@@ -111,8 +111,8 @@ func (o outage) down(v *service) {
 
 // stuck writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.
 func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
-	causes := o.Causes(r.Index)
-	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && strings.Contains(cause, "fail") })
+	causes, failures := o.Causes(r.Index)
+	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
 	if p.Cause = sentence(strings.Join(others, "; ")); failed == nil || len(causes) > 0 && len(others) == len(causes) {
 		return nil
 	}

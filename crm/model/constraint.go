@@ -28,9 +28,28 @@ type Location struct {
 	Source    *cib.Element
 }
 
-// ByHand says whether "crm resource move" or "ban" has made the constraint.
-func (l *Location) ByHand() bool {
-	return strings.HasPrefix(l.ID, "cli-prefer-") || strings.HasPrefix(l.ID, "cli-ban-")
+// The constraints of move and ban are known by the beginning of their ids. The rest may be a former name of the resource.
+const (
+	MovePrefix = "cli-prefer-"
+	BanPrefix  = "cli-ban-"
+)
+
+// ByHand says whether "crm resource move" or "ban" has made a constraint.
+func ByHand(e *cib.Element) bool {
+	return e.Name() == "rsc_location" && (strings.HasPrefix(e.ID(), MovePrefix) || strings.HasPrefix(e.ID(), BanPrefix))
+}
+
+// NodeOf is the node of a constraint that was made [ByHand], in its simple form or in its rule.
+func NodeOf(e *cib.Element) string {
+	if n, ok := e.Lookup("node"); ok {
+		return n
+	}
+	for x := range e.Child("rule").Each("expression") {
+		if x.Get("attribute") == "#uname" {
+			return x.Get("value")
+		}
+	}
+	return ""
 }
 
 // Colocation places the dependent in relation to the primary.

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/effective"
+	"systole/crm/model"
 )
 
 // Location is a constraint that a person made with move or ban.
@@ -26,17 +27,11 @@ func (l Location) roleName() string {
 	return "Started"
 }
 
-// The constraints of move and ban are known by the beginning of their ids. The rest may be a former name of the resource.
-const (
-	preferPrefix = "cli-prefer-"
-	banPrefix    = "cli-ban-"
-)
-
 // PreferID is the id of the constraint move makes.
-func PreferID(rsc string) string { return preferPrefix + rsc }
+func PreferID(rsc string) string { return model.MovePrefix + rsc }
 
 // BanID is the id of the constraint ban makes.
-func BanID(rsc, node string) string { return banPrefix + rsc + "-on-" + node }
+func BanID(rsc, node string) string { return model.BanPrefix + rsc + "-on-" + node }
 
 // Prefer makes the constraint of a move: a preference of INFINITY.
 func Prefer(root *cib.Element, l Location) *cib.Element {
@@ -67,9 +62,9 @@ func (l Location) element(id, score, ruleID, exprID, dateID string) *cib.Element
 // last move of the resource, a ban its ban from the same node.
 func addConstraint(root, e *cib.Element) *cib.Element {
 	root, section := ensure(root, "configuration", "constraints")
-	same := Cleared{Resource: e.Get("rsc"), kind: preferPrefix}
-	if strings.HasPrefix(e.ID(), banPrefix) {
-		same.kind, same.Node = banPrefix, constraintNode(e)
+	same := Cleared{Resource: e.Get("rsc"), kind: model.MovePrefix}
+	if strings.HasPrefix(e.ID(), model.BanPrefix) {
+		same.kind, same.Node = model.BanPrefix, model.NodeOf(e)
 	}
 	at := section.IndexFunc(same.matches)
 	if at < 0 {
@@ -91,7 +86,7 @@ type Cleared struct {
 	// Expired, if not nil, takes only constraints it says have ended.
 	Expired func(rule *cib.Element) bool
 
-	kind string // preferPrefix or banPrefix for only those constraints
+	kind string // model.MovePrefix or model.BanPrefix for only those constraints
 }
 
 // Clear takes away what move and ban made, and gives the ids.
@@ -115,14 +110,11 @@ func Clear(root *cib.Element, c Cleared) (*cib.Element, []string) {
 }
 
 func (c Cleared) matches(e *cib.Element) bool {
-	if e.Name() != "rsc_location" || e.Get("rsc") != c.Resource {
+	if !model.ByHand(e) || e.Get("rsc") != c.Resource || !strings.HasPrefix(e.ID(), c.kind) {
 		return false
 	}
-	prefer := strings.HasPrefix(e.ID(), preferPrefix)
-	if !prefer && !strings.HasPrefix(e.ID(), banPrefix) || !strings.HasPrefix(e.ID(), c.kind) {
-		return false
-	}
-	if c.Node != "" && !(prefer && c.AnyPrefer) && constraintNode(e) != c.Node {
+	prefer := strings.HasPrefix(e.ID(), model.MovePrefix)
+	if c.Node != "" && !(prefer && c.AnyPrefer) && model.NodeOf(e) != c.Node {
 		return false
 	}
 	if c.Promoted && effective.ParseRole(e.Get("role")) != effective.RolePromoted {
@@ -133,19 +125,6 @@ func (c Cleared) matches(e *cib.Element) bool {
 		return rule != nil && c.Expired(rule)
 	}
 	return true
-}
-
-// constraintNode is the node of such a constraint, in its simple form or its rule.
-func constraintNode(e *cib.Element) string {
-	if n, ok := e.Lookup("node"); ok {
-		return n
-	}
-	for x := range e.Child("rule").Each("expression") {
-		if x.Get("attribute") == "#uname" {
-			return x.Get("value")
-		}
-	}
-	return ""
 }
 
 // Made lists the constraints that move and ban made for a resource.
@@ -162,6 +141,6 @@ func Made(root *cib.Element, rsc string) []*cib.Element {
 // Moved says whether a move holds the resource on the node, for good.
 func Moved(root *cib.Element, rsc, node string) bool {
 	return slices.ContainsFunc(Made(root, rsc), func(e *cib.Element) bool {
-		return strings.HasPrefix(e.ID(), preferPrefix) && e.Get("node") == node
+		return strings.HasPrefix(e.ID(), model.MovePrefix) && e.Get("node") == node
 	})
 }

@@ -61,7 +61,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 	if len(at) == 1 && at[0] == node.Index && !r.Force {
 		return root, out, exit.Errorf(exit.Exists, "%s is on %s already", r.Resource, node.Name)
 	}
-	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: banPrefix})
+	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
 	if r.Force && len(at) == 1 && at[0] != node.Index {
 		root = out.ban(root, s.Nodes[at[0]].Name)
@@ -115,7 +115,7 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 func (r *Relocated) ban(root *cib.Element, node string) *cib.Element {
 	root = Ban(root, Location{Resource: r.Resource, Node: node, Promoted: r.Promoted, Until: r.Until})
 	made := Made(root, r.Resource)
-	at := slices.IndexFunc(made, Cleared{Resource: r.Resource, Node: node, kind: banPrefix}.matches)
+	at := slices.IndexFunc(made, Cleared{Resource: r.Resource, Node: node, kind: model.BanPrefix}.matches)
 	r.Banned, r.BanID = node, made[at].ID()
 	return root
 }
