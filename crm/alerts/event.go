@@ -244,6 +244,9 @@ func (e Event) Routine() bool {
 	return e.Kind == Resource && e.Task == string(resources.ActionMonitor) && !e.Failed()
 }
 
+// Left says that a node has left in good order.
+func (e Event) Left() bool { return e.Kind == Node && e.Desc != "member" && !e.Failed() }
+
 // probe says that somebody looked whether a resource runs. Nobody is told when it is as expected.
 func (e Event) probe() bool { return e.Task == string(resources.ActionMonitor) && e.Interval == 0 }
 
@@ -253,12 +256,12 @@ func (e Event) Text() string {
 	switch e.Kind {
 	case Node:
 		switch {
-		case e.Desc == "member":
-			text = fmt.Sprintf("Node %s is in the cluster", e.Node)
+		case e.Left():
+			text = fmt.Sprintf("Node %s has left", e.Node)
 		case e.Failed():
 			text = fmt.Sprintf("Node %s is lost", e.Node)
 		default:
-			text = fmt.Sprintf("Node %s has left", e.Node)
+			text = fmt.Sprintf("Node %s is in the cluster", e.Node)
 		}
 	case Fencing:
 		text = fmt.Sprintf("Node %s was fenced (%s)", e.Node, e.Task)

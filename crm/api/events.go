@@ -56,6 +56,8 @@ type HistoryEvent struct {
 	Attribute string   `json:"attribute,omitempty"`
 	// Problem is set for the kind "problem".
 	Problem *problem.Problem `json:"problem,omitempty"`
+	// Left says that the node of an event of the kind "node" has left in good order.
+	Left bool `json:"left,omitempty"`
 	// Affected are the resources that may have been running on the node that an event of a node or of a fencing is about.
 	Affected []string `json:"affected,omitempty"`
 }

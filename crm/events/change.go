@@ -81,7 +81,7 @@ type named struct {
 }
 
 // inside are elements that belong to the object around them.
-var inside = []string{"meta_attributes", "instance_attributes", "utilization", "nvpair", "operations", "op", "rule", "expression", "date_expression", "rsc_expression", "op_expression"}
+var inside = []string{"meta_attributes", "instance_attributes", "utilization", "nvpair", "operations", "op", "rule", "expression", "date_expression", "rsc_expression", "op_expression", "select", "role"}
 
 func objects(configuration *cib.Element) named {
 	out := named{by: map[string]*cib.Element{}}
@@ -146,6 +146,10 @@ func (o *object) read(e *cib.Element, open bool) {
 		switch {
 		case c.Name() == "nvpair":
 			o.settings[c.Get("name")] = setting{value: c.Get("value"), open: open, id: c.ID()}
+		case c.Name() == "role":
+			o.settings["role "+c.ID()] = setting{value: c.ID()}
+		case c.Name() == "select":
+			o.settings["select"] = setting{value: c.String()}
 		case c.Name() == "op":
 			name := "operation " + c.Get("name")
 			if i := c.Get("interval"); i != "" && i != "0" {

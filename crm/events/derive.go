@@ -118,7 +118,7 @@ func (s *story) happened(a alerts.Event) {
 	e := api.HistoryEvent{Time: a.Time, Nodes: []string{a.Node}, Warning: a.Failed()}
 	switch a.Kind {
 	case alerts.Node:
-		e.Kind = api.EventNode
+		e.Kind, e.Left = api.EventNode, a.Left()
 		text := a.Text()
 		if by := s.proofBy(a.Node); e.Warning && by != "" {
 			text += ": it does not answer or does not work. " + by

@@ -86,7 +86,7 @@ func (r *Recorder) Departed() (nodes []string) {
 		if e.Kind != api.EventNode || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
 			continue
 		}
-		if seen[e.Nodes[0]] = true; strings.HasPrefix(e.Text, "Node "+e.Nodes[0]+" has left") {
+		if seen[e.Nodes[0]] = true; e.Left {
 			nodes = append(nodes, e.Nodes[0])
 		}
 	}

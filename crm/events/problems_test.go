@@ -34,3 +34,15 @@ func TestNotedAndHandedIn(t *testing.T) {
 		}
 	}
 }
+
+func TestDeparted(t *testing.T) {
+	for expected, want := range map[string]int{"down": 1, "member": 0} {
+		before, r := start(t), NewRecorder(nil, slog.New(slog.DiscardHandler))
+		e := command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "expected": expected}}}
+		after, _ := command.Apply(before, e)
+		r.See(Applied{Index: 7, Before: before, After: after, Entry: e})
+		if got := r.Departed(); len(got) != want {
+			t.Errorf("a node that is expected to be %s goes away: %v have left in good order", expected, got)
+		}
+	}
+}
