@@ -1,6 +1,7 @@
 package redact
 
 import (
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -67,6 +68,19 @@ func TestBlotter(t *testing.T) {
 		if got := b.Replace(text); got != want {
 			t.Errorf("%s became %s, want %s", text, got, want)
 		}
+	}
+}
+
+// The real shell writes the value, as an agent does that traces its commands.
+func TestBlotterKnowsTheShell(t *testing.T) {
+	for _, v := range []string{"it's 4711", `47$11 & (a|b), "c"; \d*`, "4711{x}[y]<z>!?^`#~=%+@:/"} {
+		said, err := exec.Command("bash", "-xc", `printf '%q\n' "$1"`, "-", v).CombinedOutput()
+		if got := Blotter(v).Replace(string(said)); err != nil || strings.Count(got, Blotted) != 2 || strings.Contains(got, "47") {
+			t.Errorf("%s became %s (%v)", said, got, err)
+		}
+	}
+	if got := Blotter("a b&c").Replace("?pw=a+b%26c /a%20b&c"); got != "?pw=(hidden) /(hidden)" {
+		t.Errorf("in a URL: %s", got)
 	}
 }
 

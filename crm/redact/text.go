@@ -2,6 +2,8 @@ package redact
 
 import (
 	"cmp"
+	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,11 +42,19 @@ func Blotter(values ...string) *strings.Replacer {
 	return strings.NewReplacer(pairs...)
 }
 
-// spellings are a value as it is, and as XML and errors (%q) write it.
+// shellSpecial are the characters before which the shell's printf %q puts a backslash.
+var shellSpecial = regexp.MustCompile("[][ !\"$&'()*,;<>?\\\\^`{|}]")
+
+// spellings are a value as it is, and as XML, errors (%q), a shell (set -x and printf %q) and a URL write it.
 func spellings(v string) []string {
 	xml := cib.New("x", "v", v).String()
 	quoted := strconv.Quote(v)
-	return slices.Compact([]string{v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1]})
+	all := []string{
+		v, xml[len(`<x v="`) : len(xml)-len(`"/>`)], quoted[1 : len(quoted)-1],
+		strings.ReplaceAll(v, `'`, `'\''`), shellSpecial.ReplaceAllString(v, `\$0`), url.QueryEscape(v), url.PathEscape(v),
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // credential is the part of a value that a web server may repeat by itself: the path of a URL, or the token of an Authorization header.

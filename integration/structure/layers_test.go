@@ -137,11 +137,11 @@ func agentOf(pkg string) string {
 }
 
 // banned are the packages that the core must not import, because its functions must depend only on their arguments.
-// net/netip is allowed.
+// net/netip and net/url are allowed.
 var banned = []string{"os", "net", "log", "math/rand", "sync", "syscall", "os/exec", "os/signal", "crypto/rand", "io/ioutil"}
 
 func bannedImport(i string) bool {
-	if i == "net/netip" {
+	if i == "net/netip" || i == "net/url" {
 		return false
 	}
 	return slices.ContainsFunc(banned, func(b string) bool { return under(i, b) }) || under(i, "golang.org/x/sys")
