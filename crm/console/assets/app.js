@@ -55,7 +55,7 @@ function show() {
   update($("view"), el("div", {},
     el("div", { class: "above" },
       name && p.problems.length > 0 && el("a", { href: "#", class: "box " + p.level }, el("span", {}, sign(p.level), " ", p.headline)),
-      data.error && box("warn", data.error)),
+      data.error && !lost && box("warn", data.error)),
     el("div", { class: "page", "data-key": name }, drawn ? page.draw(data.value, p, filters) : !data.error && el("p", { class: "soft" }, "Loading…"))));
   reachable();
   if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait

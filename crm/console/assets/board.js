@@ -3,7 +3,7 @@ import { button, count, el, sign } from "./dom.js";
 import { ask, redraw, state } from "./server.js";
 import { age, now } from "./time.js";
 import { summary } from "./summary.js";
-import { brief } from "./events.js";
+import { brief, eventsVersion } from "./events.js";
 
 const manyRows = 30; // with more, groups are folded at first, unless a problem is about a member
 const fewNodes = 4; // these leave room for the events beside the board
@@ -11,7 +11,7 @@ const manyNodes = 6; // with more, the board scrolls sideways
 
 export const board = {
   drawsAtOnce: true,
-  version: () => state.index,
+  version: eventsVersion,
   load: async () => (state.picture.nodes.length > fewNodes ? null : ask("GET", "/events?last=10&since=" + new Date(now() - 86400000).toISOString())),
   draw: (latest, p, filters) => [
     summary(p),

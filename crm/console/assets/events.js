@@ -4,10 +4,14 @@ import { ask, state } from "./server.js";
 import { clock, day, local, now, when, zone } from "./time.js";
 
 const mark = (e) => (e.problem?.until ? "fine" : e.problem?.severity === "critical" ? "bad" : e.warning ? "warn" : "");
-const item = (e, time) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], e.text));
+const item = (e, time, text = e.text) => el("li", { class: mark(e) ? "is-" + mark(e) : null }, el("time", { class: "soft" }, time), el("span", {}, mark(e) && [sign(mark(e)), " "], text));
 
-// brief lists a few events; none is the sentence for no event.
-export const brief = (all, none) => (all.length ? el("ul", { class: "events brief" }, all.map((e) => item(e, when(e.time)))) : el("p", { class: "none" }, none));
+// eventsVersion changes when there may be new events. What a node notes of its own problems is no commit, so then it asks every other second.
+export const eventsVersion = () => [state.index, state.picture.problems.some((x) => x.seen_by) && Math.floor(Date.now() / 2000)].join();
+
+// brief lists a few events, and of a problem only its headline; none is the sentence for no event.
+export const brief = (all, none) => all.length === 0 ? el("p", { class: "none" }, none) :
+  el("ul", { class: "events brief" }, all.map((e) => item(e, when(e.time), e.problem && !e.problem.until ? e.problem.summary : e.text)));
 
 const field = (text, control) => el("label", { class: "field" }, el("small", { class: "soft" }, text), control);
 const choice = (name, value, all) => el("select", { name }, el("option", { value: "" }, "All"),
@@ -22,7 +26,7 @@ function query({ since, until, ...rest }) {
 
 export const events = {
   drawsAtOnce: true,
-  version: (filters) => JSON.stringify([state.index, state.picture.problems, filters]), // without quorum there are events, but no commits
+  version: (filters) => JSON.stringify([eventsVersion(), filters]),
   load: async (filters) => ask("GET", "/events?" + query(filters)),
   draw: (got, p, filters) => [
     title("Events", "Newest first."),
