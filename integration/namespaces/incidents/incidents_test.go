@@ -1,6 +1,7 @@
 package incidents
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,12 +20,13 @@ func TestMain(m *testing.M) {
 }
 
 func TestQuorumIsLost(t *testing.T) {
-	s := begin(t, 3, "")
+	s := begin(t, 3, "b", "")
 	s.Node("a").PowerCut()
 	s.expect("b", told{summary: "Node a is offline", remedy: "crm history events --node a", status: 1})
 	s.Node("c").PowerCut()
 	p := told{summary: "Node b has no quorum", cause: "a and c do not answer. b has stopped everything", remedy: "crm cluster status", status: 2, resource: "www"}
 	s.expect("b", p)
+	s.must(s.page.Await(s.ctx, `document.querySelector(".events").textContent.includes("no quorum")`)) // although nothing is committed
 	if out := s.crm("b", "resource", "status", "www"); !strings.Contains(out, "NOT running") {
 		t.Errorf("b shows what it has stopped as running: %s", out)
 	}
@@ -34,7 +36,7 @@ func TestQuorumIsLost(t *testing.T) {
 }
 
 func TestFencingIsGivenUp(t *testing.T) {
-	s := begin(t, 3, `primitive power stonith:fence_dummy params pcmk_host_list="a b c" type=fail power_timeout=1
+	s := begin(t, 3, "b", `primitive power stonith:fence_dummy params pcmk_host_list="a b c" type=fail power_timeout=1
 property stonith-enabled=true stonith-max-attempts=2 stonith-action=off`)
 	s.Node("a").PowerCut()
 	p := told{summary: "Node a cannot be fenced", cause: "given up after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
@@ -45,7 +47,7 @@ property stonith-enabled=true stonith-max-attempts=2 stonith-action=off`)
 }
 
 func TestWrongNginxConf(t *testing.T) {
-	s := begin(t, 3, "")
+	s := begin(t, 3, "b", "")
 	edit := func(from, to string) {
 		for _, n := range s.Nodes {
 			path := filepath.Join(n.Dir, "www", "nginx.conf")
@@ -72,7 +74,7 @@ func TestWrongNginxConf(t *testing.T) {
 }
 
 func TestStopFails(t *testing.T) {
-	s := begin(t, 3, "")
+	s := begin(t, 3, "b", "")
 	state := filepath.Join(s.dir, "state")
 	s.must(s.Configure(s.ctx, fmt.Sprintf("primitive backup ocf:systole:Dummy params state=%s\nlocation only backup resource-discovery=exclusive 100: a", state)))
 	s.must(os.Remove(state))
@@ -87,9 +89,15 @@ func TestStopFails(t *testing.T) {
 }
 
 // The power cut of the DC that runs the site is one incident: one message, and one when the node is back.
+// The console that was open on that node says so within seconds.
 func TestPowerCut(t *testing.T) {
-	s := begin(t, 3, "")
+	s := begin(t, 3, "a", "")
 	s.Node("a").PowerCut()
+	soon, cancel := context.WithTimeout(s.ctx, 2*alikeWithin)
+	defer cancel()
+	s.must(s.page.Await(soon, `document.title.includes("No contact with a")`))
+	s.shoot("no contact")
+	s.watch("b")
 	p := told{summary: "Node a is offline", remedy: "crm history events --node a", status: 1}
 	s.expect("b", p)
 	s.must(s.Boot(s.Node("a")))
@@ -100,7 +108,7 @@ func TestPowerCut(t *testing.T) {
 }
 
 func TestPairWaitsForProof(t *testing.T) {
-	s := begin(t, 2, "")
+	s := begin(t, 2, "b", "")
 	s.Node("a").PowerCut()
 	p := told{summary: "Node b of the pair has lost a", cause: "not served by b", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
@@ -110,7 +118,7 @@ func TestPairWaitsForProof(t *testing.T) {
 }
 
 func TestMailServerIsDown(t *testing.T) {
-	s := begin(t, 3, "")
+	s := begin(t, 3, "b", "")
 	down := netlab.ClientPrefix.Addr().String() + ":1" // the test listens on no such port
 	s.must(s.Configure(s.ctx, "alert pager mail attributes server="+down+" select problems to pager@example.org"))
 	s.must(s.KillWeb(s.Node("a")))

@@ -2,14 +2,12 @@ package incidents
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
-	"net/http/cookiejar"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,6 +18,7 @@ import (
 
 	"systole/crm/alerts/alerttest"
 	"systole/crm/api"
+	"systole/integration/namespaces/console/browser"
 	"systole/integration/namespaces/netlab"
 	"systole/integration/namespaces/stage"
 )
@@ -33,8 +32,6 @@ const (
 	calm = 3 * time.Second
 	// alikeWithin is how long after crm health has first named a problem all other outputs must name it.
 	alikeWithin = 5 * time.Second
-
-	password = "four wild horses sing"
 )
 
 // site is a cluster whose alerts go to the test. Its address and nginx run on a.
@@ -44,7 +41,8 @@ type site struct {
 	ctx             context.Context
 	dir, mailServer string
 	mails, hooks    inbox
-	browser         *http.Client
+	page            *browser.Page
+	watched         string // the node whose console the page shows
 }
 
 // inbox is all that a receiver has taken.
@@ -65,7 +63,8 @@ func (b *inbox) String() string {
 	return b.text
 }
 
-func begin(t *testing.T, nodes int, more string) *site {
+// begin starts the site with more configuration, and opens the console of one node.
+func begin(t *testing.T, nodes int, watched, more string) *site {
 	t.Helper()
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
@@ -84,16 +83,12 @@ func begin(t *testing.T, nodes int, more string) *site {
 	s.must(err)
 	t.Cleanup(s.showLogs)
 	s.must(s.AwaitOnline(ctx))
-	_, err = s.Nodes[0].Run(ctx, stage.Env(stage.Bin(), s.Nodes[0].Dir), "sh", "-c", "echo '"+password+"' | crm console passwd alice")
-	s.must(err)
-	s.eventually("the accounts on b", func() string { return s.crm("b", "console", "accounts") }, "alice") // a node that has just joined fetches them later
-	cookies, _ := cookiejar.New(nil)                                                                       // it has no options that could be wrong
-	s.browser = &http.Client{Jar: cookies, Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	t.Cleanup(s.browser.CloseIdleConnections)
+	s.openBrowser()
 	s.must(s.Configure(ctx, s.GroupText()+"location first web 50: a\n"))
 	s.eventually("crm health", func() string { return s.crm("a", "health") }, "OK: There are no problems")
 	s.must(s.Configure(ctx, fmt.Sprintf("alert people mail attributes server=%s select problems to root@example.org\nalert chat webhook select problems to %s\n%s\n",
 		s.takeMails(), s.takeHooks(), more)))
+	s.watch(watched)
 	return s
 }
 
@@ -161,24 +156,6 @@ func (s *site) metrics(node string) string {
 	return strings.Join(slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return !strings.HasPrefix(line, "systole_problem") }), "\n")
 }
 
-// console returns the problems on the first page. integration/namespaces/console looks at them in a browser.
-func (s *site) console(node string) string {
-	at := fmt.Sprintf("https://%s:%d/", s.Node(node).Addr, stage.ConsolePort)
-	page, err := s.browser.Get(at + "picture")
-	if err != nil {
-		return err.Error()
-	}
-	defer page.Body.Close()
-	if page.StatusCode == http.StatusUnauthorized {
-		if session, err := s.browser.Post(at+"session", "application/json", strings.NewReader(`{"name": "alice", "password": "`+password+`"}`)); err == nil {
-			session.Body.Close()
-		}
-	}
-	var shown struct{ Problems any }
-	err = json.NewDecoder(page.Body).Decode(&shown)
-	return fmt.Sprint(page.Status, shown, err)
-}
-
 // monitor returns what the screen has above its events, on a terminal that is wide enough for every sentence. Without
 // quorum the first picture takes a second, in which the daemon asks who is there.
 func (s *site) monitor(node string) string {
@@ -236,16 +213,21 @@ func (s *site) expect(node string, p told) {
 		s.FailNow()
 	}
 	s.Logf("%q was in all outputs after %v", p.summary, time.Since(began).Round(100*time.Millisecond))
+	s.shoot(p.summary)
 }
 
-// resolved waits until all records say that a problem is over. No view may have it then.
+// resolved waits until all records say that a problem is over. All views must drop it within seconds.
 func (s *site) resolved(node string, p told) {
 	s.Helper()
 	for name, read := range s.records(node) {
 		s.eventually(name, read, " s: "+p.summary)
 	}
 	for name, read := range s.views(node, p) {
-		if text := read(); strings.Contains(text, p.summary) {
+		text := read()
+		for began := time.Now(); strings.Contains(text, p.summary) && time.Since(began) < alikeWithin; text = read() {
+			time.Sleep(200 * time.Millisecond)
+		}
+		if strings.Contains(text, p.summary) {
 			s.Errorf("%s still has the problem:\n%s", name, text)
 		}
 	}

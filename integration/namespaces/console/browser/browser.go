@@ -132,6 +132,15 @@ func (p *Page) Show(v View) error {
 	return p.do("Emulation.setDeviceMetricsOverride", map[string]any{"width": v.Width, "height": v.Height, "deviceScaleFactor": 1, "mobile": v.Phone}, nil)
 }
 
+// Shot saves what is on the screen as a PNG file.
+func (p *Page) Shot(path string) error {
+	var shot struct{ Data []byte }
+	if err := p.do("Page.captureScreenshot", map[string]any{}, &shot); err != nil {
+		return err
+	}
+	return os.WriteFile(path, shot.Data, 0o644)
+}
+
 // Go loads an address.
 func (p *Page) Go(url string) error { return p.do("Page.navigate", map[string]any{"url": url}, nil) }
 
