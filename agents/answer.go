@@ -17,13 +17,14 @@ import (
 // those. All other actions complain.
 type frank struct {
 	resources.Agent
-	log *slog.Logger
+	log    *slog.Logger
+	absent *absences
 }
 
 // Execute runs one operation.
 func (f frank) Execute(ctx context.Context, op resources.Op) resources.Result {
 	ctx = process.WithLog(ctx, f.log)
-	complaint := f.Agent.Execute(ctx, op)
+	complaint := f.absent.execute(ctx, f.Agent, op)
 	stop := op.Action == resources.ActionStop
 	if !refused(complaint) || !stop && op.Action != resources.ActionMonitor {
 		return complaint

@@ -45,6 +45,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"nginx":      {"configfile": file("nginx.conf", "pid "+dir+"/nginx.pid;\n")},
 		"php-fpm":    {"config": file("fpm.conf", "[global]\npid = "+dir+"/fpm.pid\n")},
 		"realserver": {"vip": "192.0.2.77"},
+		"track":      {"attribute": "x"},
 		"wordpress":  {"docroot": dir, "url": "http://blog.example.org", "db_host": "192.0.2.1", "db_name": "a", "db_user": "a", "db_password": "a"},
 	}
 	r := New(Config{OCF: ocf.Config{Root: dir, RscTmp: dir}, LSB: lsb.Config{Dir: dir}})

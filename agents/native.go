@@ -31,9 +31,10 @@ import (
 )
 
 // natives makes the native agents by type.
-func natives(cfg Config) map[string]resources.Agent {
-	tmp := cmp.Or(cfg.OCF.RscTmp, "/run/resource-agents")
+func natives(cfg Config, absent *absences) map[string]resources.Agent {
+	tmp := cfg.tmp()
 	cluster := record{cfg}
+	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
@@ -51,16 +52,21 @@ func natives(cfg Config) map[string]resources.Agent {
 		"mysql":      mysql.Agent{Cluster: cluster, Log: cfg.Log},
 		"nginx":      nginx.Agent{Lease: cfg.Lease},
 		"nfsserver":  nfs.NewServer(nfs.Config{Log: cfg.Log}),
+		"notify":     script.NewNotifier(scripts),
 		"php-fpm":    phpfpm.Agent{Lease: cfg.Lease},
 		"realserver": realserver.New(realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Log: cfg.Log}),
-		"script":     script.New(script.Config{Dir: tmp, Attribute: cluster.Set}),
+		"script":     script.New(scripts),
+		"track":      script.NewTracker(scripts),
 		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
 	}
 	for name, a := range all {
-		all[name] = frank{a, cfg.Log}
+		all[name] = frank{a, cfg.Log, absent}
 	}
 	return all
 }
+
+// tmp is the directory for state that ends with the boot.
+func (cfg Config) tmp() string { return cmp.Or(cfg.OCF.RscTmp, "/run/resource-agents") }
 
 // versions is where web nodes tell theirs; a script that runs alone has nobody to tell.
 func versions(cfg Config) wordpress.Cluster {
@@ -91,7 +97,7 @@ func unfence(cfg Config) func(ctx context.Context, op resources.Op, resource str
 }
 
 // Native is the types of the native agents, sorted.
-func Native() []string { return slices.Sorted(maps.Keys(natives(Config{}))) }
+func Native() []string { return slices.Sorted(maps.Keys(natives(Config{}, nil))) }
 
 // director is what the IPVS director needs of the node.
 func director(cfg Config) ipvs.Config {

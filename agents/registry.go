@@ -53,6 +53,7 @@ type Config struct {
 type Registry struct {
 	cfg     Config
 	natives map[string]resources.Agent // by type
+	absent  *absences
 
 	mu     sync.Mutex // guards fences: a leaf cache, since each agent caches its metadata
 	fences map[string]*fence.Agent
@@ -63,7 +64,8 @@ func New(cfg Config) *Registry {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Registry{cfg: cfg, natives: natives(cfg), fences: map[string]*fence.Agent{}}
+	absent := newAbsences(cfg)
+	return &Registry{cfg: cfg, natives: natives(cfg, absent), absent: absent, fences: map[string]*fence.Agent{}}
 }
 
 // Close ends what agents do in the background. It stops no resource.

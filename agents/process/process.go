@@ -104,10 +104,7 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	killed, err := await(ctx, cmd)
 	exit := Exit{Code: -1, Killed: killed, Took: time.Since(began)}
 	if err == nil {
-		exit.Code = cmd.ProcessState.ExitCode()
-		if ws := cmd.ProcessState.Sys().(syscall.WaitStatus); ws.Signaled() {
-			exit.Signal = ws.Signal()
-		}
+		exit.read(cmd.ProcessState)
 	}
 	exit.Stdout, exit.Stderr = stdout.finish(), stderr.finish()
 	return exit, err
@@ -117,16 +114,60 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 // returns its pid. It outlives this program; while this program lives it is reaped. It carries the
 // mark of ctx for [Kill]; the end of ctx means nothing to it.
 func Spawn(ctx context.Context, c Command) (pid int, err error) {
+	cmd, err := c.spawn(ctx)
+	if err != nil {
+		return 0, err
+	}
+	go cmd.Wait() // ends with the daemon or with us; its status says nothing a monitor does not
+	return cmd.Process.Pid, nil
+}
+
+// Launch is [Spawn] for a program that ends by itself, however long it takes. If this program still lives
+// then, the channel gets its exit, with the beginning of all its output as Stderr. Nobody has to read it.
+func Launch(ctx context.Context, c Command) (<-chan Exit, error) {
+	said, err := NewTranscript()
+	if err != nil {
+		return nil, err
+	}
+	began := time.Now()
+	c.Said = said
+	cmd, err := c.spawn(ctx)
+	if err != nil {
+		said.Close()
+		return nil, err
+	}
+	ended := make(chan Exit, 1)
+	go func() {
+		defer said.Close()
+		cmd.Wait() // the state is in cmd
+		exit := Exit{Code: -1, Stderr: said.bytes(), Took: time.Since(began)}
+		exit.read(cmd.ProcessState)
+		ended <- exit
+	}()
+	return ended, nil
+}
+
+// read fills in how a process has ended.
+func (e *Exit) read(state *os.ProcessState) {
+	if state == nil {
+		return
+	}
+	e.Code = state.ExitCode()
+	if ws := state.Sys().(syscall.WaitStatus); ws.Signaled() {
+		e.Signal = ws.Signal()
+	}
+}
+
+func (c Command) spawn(ctx context.Context) (*exec.Cmd, error) {
 	cmd := c.cmd(&syscall.SysProcAttr{Setsid: true})
 	cmd.Env = append(slices.Clip(cmd.Env), mark(ctx)...)
 	if c.Said != nil {
 		cmd.Stdout, cmd.Stderr = c.Said.file, c.Said.file
 	}
 	if err := c.begin(ctx, cmd); err != nil { // nil Stdin, Stdout and Stderr are /dev/null
-		return 0, fmt.Errorf("start %s: %w", c.Path, err)
+		return nil, fmt.Errorf("start %s: %w", c.Path, err)
 	}
-	go cmd.Wait() // ends with the daemon or with us; its status says nothing a monitor does not
-	return cmd.Process.Pid, nil
+	return cmd, nil
 }
 
 func (c Command) cmd(attr *syscall.SysProcAttr) *exec.Cmd {

@@ -6,14 +6,18 @@
 package route
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
+	"syscall"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
@@ -31,6 +35,9 @@ type route struct {
 	gateway netip.Addr
 	source  netip.Addr
 	table   int
+	metric  int  // 0 is the kernel's choice
+	onlink  bool // the gateway is on the device, whatever its subnets are
+	skip    bool // this node does without it
 }
 
 // Execute runs one operation.
@@ -38,6 +45,9 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	r, err := readRoute(op.Params)
 	if err != nil {
 		return ocferr.Configured(err)
+	}
+	if r.skip {
+		return skipped(op)
 	}
 	switch op.Action {
 	case resources.ActionStart:
@@ -54,12 +64,53 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return ocferr.Result(ctx, err)
 }
 
+// skipped answers for a route that this node does without: there is nothing to find, and nothing that can fail.
+func skipped(op resources.Op) resources.Result {
+	if op.IsProbe() {
+		return resources.Result{Code: resources.NotRunning}
+	}
+	return resources.Result{}
+}
+
+// Ready returns nil if the route's device, if it names one, is there and switched on.
+func (Route) Ready(params map[string]string) error {
+	r, err := readRoute(params)
+	if err != nil || r.device == "" || r.skip {
+		return err
+	}
+	link, err := links.Find(r.device)
+	if err != nil {
+		return err
+	}
+	return links.Up(link)
+}
+
+// Watch notices that the route has gone. The kernel does not announce that of a route that leaves with its device or address.
+func (Route) Watch(ctx context.Context, op resources.Op) bool {
+	r, err := readRoute(op.Params)
+	if err != nil || r.skip {
+		<-ctx.Done()
+		return false
+	}
+	gone := func() bool { return ocferr.Is(r.monitor(), resources.NotRunning) }
+	concerns := func(m syscall.NetlinkMessage) bool {
+		switch m.Header.Type {
+		case unix.RTM_DELROUTE: // a router's tables change all the time
+			return len(m.Data) > 1 && int(m.Data[1]) == r.to.Bits() && (r.to.Bits() == 0 || bytes.Contains(m.Data, r.to.Addr().AsSlice()))
+		case unix.RTM_NEWLINK, unix.RTM_DELLINK, unix.RTM_DELADDR:
+			return true
+		}
+		return false
+	}
+	return links.Await(ctx, gone, concerns, links.Devices, links.Addresses4, links.Addresses6, links.Routes4, links.Routes6)
+}
+
 func readRoute(params map[string]string) (route, error) {
 	v, err := RouteMetadata.Resolve(params)
 	if err != nil {
 		return route{}, err
 	}
-	r := route{device: v.String("device")}
+	r := route{device: v.String("device"), metric: v.Int("metric"), onlink: v.Bool("onlink"), skip: v.Bool("skip")}
 	var errs []error
 	problem := func(name string, err error) {
 		if err != nil {
@@ -97,7 +148,13 @@ func readRoute(params map[string]string) (route, error) {
 	}
 	r.table, err = number(tables, v.String("table"))
 	problem("table", err)
-	if r.device == "" && !r.gateway.IsValid() {
+	if r.metric < 0 || int64(r.metric) > math.MaxUint32 {
+		problem("metric", fmt.Errorf("%d is not between 0 and %d", r.metric, uint32(math.MaxUint32)))
+	}
+	if r.onlink && (r.device == "" || !r.gateway.IsValid()) {
+		problem("onlink", errors.New("it needs a device and a gateway"))
+	}
+	if r.device == "" && !r.gateway.IsValid() && !r.skip {
 		problem("device", errors.New("set a device, a gateway or both"))
 	}
 	return r, errors.Join(errs...)
@@ -126,11 +183,14 @@ func familyOf(a netip.Addr) int {
 
 // make is the route for the kernel.
 func (r route) make() (netlink.Route, error) {
-	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: r.family(), Protocol: unix.RTPROT_STATIC}
+	n := netlink.Route{Dst: ipNet(r.to), Table: r.table, Family: r.family(), Protocol: unix.RTPROT_STATIC, Priority: r.metric}
+	if r.onlink {
+		n.SetFlag(netlink.FLAG_ONLINK)
+	}
 	if r.device != "" {
-		link, err := netlink.LinkByName(r.device)
+		link, err := links.Find(r.device)
 		if err != nil {
-			return n, ocferr.Errorf(resources.ErrInstalled, "device %s: %w", r.device, err)
+			return n, ocferr.With(resources.ErrInstalled, err)
 		}
 		n.LinkIndex = link.Attrs().Index
 	}
@@ -153,18 +213,18 @@ func (r route) find() (mine *netlink.Route, others []netlink.Route, err error) {
 	}
 	index := 0
 	if r.device != "" {
-		link, err := netlink.LinkByName(r.device)
-		if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
+		link, err := links.Find(r.device)
+		if errors.Is(err, links.ErrUnusable) {
 			return nil, nil, nil // a route leaves with its device
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("device %s: %w", r.device, err)
+			return nil, nil, err
 		}
 		index = link.Attrs().Index
 	}
 	for _, have := range all {
 		switch {
-		case prefixOf(have.Dst, r.family() == unix.AF_INET6) != r.to || have.Type != unix.RTN_UNICAST:
+		case prefixOf(have.Dst, r.family() == unix.AF_INET6) != r.to || have.Type != unix.RTN_UNICAST || r.metric != 0 && have.Priority != r.metric:
 		case sameIP(have.Gw, r.gateway) && (index == 0 || have.LinkIndex == index) && (!r.source.IsValid() || sameIP(have.Src, r.source)):
 			mine = &have
 		default:
@@ -217,6 +277,7 @@ func (r route) stop() error {
 	if err != nil || mine == nil {
 		return err
 	}
+	mine.Flags &= unix.RTNH_F_ONLINK // the kernel refuses those that it has set itself, such as linkdown
 	if err := netlink.RouteDel(mine); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("%v: %w", r, err)
 	}

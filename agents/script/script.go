@@ -1,41 +1,39 @@
-// Package script is the agent ocf:systole:script: programs of the
-// administrator's own, run where and when a resource begins and ends, and one
-// that is asked regularly. It takes over what keepalived called notify scripts
-// and tracked scripts.
+// Package script has three agents for what keepalived calls tracking and notification:
 //
-// That it runs is in a state file for each instance, which outlives the daemon and not a
-// boot. How often in a row the check has failed is in memory only: after a restart its next result counts.
+//   - ocf:systole:script runs the administrator's programs where a resource begins and ends, and asks one regularly;
+//   - ocf:systole:track keeps the state of a link, or the number in a file, in a node attribute;
+//   - ocf:systole:notify tells programs whether a node is master, backup or faulty.
+//
+// None of them may ever keep an address from moving: what a program returns, and an attribute that
+// cannot be written, are reported and are no failure.
+//
+// That an instance runs is in a state file, which outlives the daemon and not a boot. How often in a row
+// a check has failed is in memory only: after a restart its next result counts.
 package script
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"sync"
-	"time"
 
 	"systole/agents/internal/ocferr"
-	"systole/agents/process"
 	"systole/resources"
 )
 
 // Metadata describes the agent.
 var Metadata = resources.Metadata{
-	Name: "script", Version: "1.0", API: "1.0",
+	Name: "script", Version: "1.0", API: "1.1",
 	Short: "Runs programs of your own",
 	Long: "Runs one program when it starts on a node, one when it stops, and asks a third one at every monitor. In a group, the first two are told that the group comes and goes. " +
-		"As a clone with attribute, the third one tells location rules how each node is: location web-by-disk web rule -inf: disk eq 0. " +
+		"As a clone with attribute, the third one tells location rules how each node is: location web-by-disk web rule -inf: not_defined disk or disk eq 0. " +
 		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. " +
 		"When a node is lost, another one starts before anybody could run stop on the first: the programs must bear that. What must never run twice needs an agent of its own.",
 	Parameters: []resources.Parameter{
-		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "What it returns is logged and does not count."},
-		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run at the stop", Long: "What it returns is logged and does not count."},
+		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "The start waits for it until shortly before its timeout; then it goes on in the background. What it returns is logged and does not count."},
+		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run at the stop", Long: "The stop waits for it until shortly before its timeout; then it goes on in the background. What it returns is logged and does not count."},
 		{Name: "check", Type: resources.ParamString, Reloadable: true, Short: "Command run by every monitor", Long: "Exit status 0 is well; another one, or no end within the monitor's timeout, is a failure."},
-		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute for the check's result", Long: "It is 1 while the check is well and 0 when it is not, and the resource itself does not fail. Left out, a failed check is a failure of the resource."},
+		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute for the check's result", Long: "It is 1 while the check is well and 0 when it is not, and the resource itself does not fail. Before the first result it is not defined. Left out, a failed check is a failure of the resource."},
 		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Successes in a row that count", Long: "How many it takes after a failure."},
 		{Name: "fall", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Failures in a row that count", Long: "How many it takes after a success."},
 	},
@@ -47,13 +45,6 @@ var Metadata = resources.Metadata{
 		{Name: "validate-all", Timeout: "5s"},
 		{Name: "meta-data", Timeout: "5s"},
 	},
-}
-
-// Config is what the agent needs of the node.
-type Config struct {
-	Dir string // for state files
-	// Attribute sets a transient attribute of this node, or removes it when value is "".
-	Attribute func(ctx context.Context, op resources.Op, name, value string) error
 }
 
 // Agent is safe for concurrent use.
@@ -82,10 +73,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil {
 		return ocferr.Configured(err)
 	}
-	for _, name := range []string{"start", "stop", "check"} {
-		if _, err := command(v.String(name)); err != nil {
-			return ocferr.Configured(Metadata.Wrong(name, "%v", err))
-		}
+	if err := commands(&Metadata, v, "start", "stop", "check"); err != nil {
+		return ocferr.Configured(err)
 	}
 	if v.Int("rise") < 1 || v.Int("fall") < 1 {
 		return ocferr.Configured(Metadata.Wrong("rise", "rise and fall are 1 at least"))
@@ -103,132 +92,53 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("script has no action %s", op.Action)}
 }
 
-// command cuts a command line; "" means no command.
-func command(s string) ([]string, error) {
-	words, err := process.Words(s)
-	if err == nil && len(words) > 0 && !filepath.IsAbs(words[0]) {
-		err = fmt.Errorf("%q: name the program by its whole path", words[0])
-	}
-	return words, err
-}
-
-func (a *Agent) file(op resources.Op) string {
-	return filepath.Join(a.cfg.Dir, "script-"+strings.ReplaceAll(instance(op), "/", "_")+".state")
-}
-
-func instance(op resources.Op) string {
-	if op.Instance != "" {
-		return op.Instance
-	}
-	return op.Resource
-}
-
-func (a *Agent) runs(op resources.Op) (bool, error) {
-	_, err := os.Stat(a.file(op))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 func (a *Agent) start(ctx context.Context, op resources.Op, v resources.Values) resources.Result {
-	there, err := a.runs(op)
+	there, err := a.cfg.state("script", op).read(nil)
 	if there || err != nil {
 		return ocferr.Result(ctx, err)
 	}
-	note := run(ctx, op, v.String("start"))
-	if err := os.MkdirAll(a.cfg.Dir, 0o755); err != nil {
-		return ocferr.Result(ctx, err)
-	}
-	if err := os.WriteFile(a.file(op), nil, 0o644); err != nil {
+	note := a.cfg.outlast(ctx, op, v.String("start"))
+	if err := a.cfg.state("script", op).write(nil); err != nil {
 		return ocferr.Result(ctx, err)
 	}
 	return told(note)
 }
 
 func (a *Agent) stop(ctx context.Context, op resources.Op, v resources.Values) resources.Result {
-	there, err := a.runs(op)
+	there, err := a.cfg.state("script", op).read(nil)
 	if !there || err != nil {
 		return ocferr.Result(ctx, err)
 	}
-	note := run(ctx, op, v.String("stop"))
+	note := a.cfg.outlast(ctx, op, v.String("stop"))
 	if name := v.String("attribute"); name != "" {
-		if err := a.cfg.Attribute(ctx, op, name, ""); err != nil {
-			note = errors.Join(note, err)
-		}
+		note = errors.Join(note, a.cfg.publish(ctx, op, name, ""))
 	}
 	a.mu.Lock()
 	delete(a.checks, instance(op))
 	a.mu.Unlock()
-	if err := os.Remove(a.file(op)); err != nil {
+	if err := a.cfg.state("script", op).remove(); err != nil {
 		return ocferr.Result(ctx, err)
 	}
 	return told(note)
 }
 
-// told is a success with what there is to say about it.
-func told(note error) resources.Result {
-	if note == nil {
-		return resources.Result{}
-	}
-	res := resources.Result{Reason: note.Error(), Output: note.Error()}
-	if f, ok := errors.AsType[failed](note); ok {
-		res.Output = f.with(f.exit.Text())
-	}
-	return res
-}
-
-// failed is the error of a program that has not exited with status 0.
-type failed struct {
-	program string
-	exit    process.Exit
-}
-
-func (f failed) Error() string { return f.with(f.exit.LastLine()) }
-
-func (f failed) with(words string) string {
-	return strings.TrimSuffix(fmt.Sprintf("%s: exit status %d: %s", f.program, f.exit.Code, words), ": ")
-}
-
-// margin is left of an operation's time when a program is ended, so that its failure is a result and not a timeout.
-const margin = 500 * time.Millisecond
-
-// run runs a command; "" means that there is none.
-func run(ctx context.Context, op resources.Op, line string) error {
-	words, err := command(line)
-	if err != nil || len(words) == 0 {
-		return err
-	}
-	if end, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-margin))
-		defer cancel()
-	}
-	exit, err := process.Run(ctx, process.Command{Path: words[0], Args: words[1:], Service: op.Action == resources.ActionStart, Env: []string{
-		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
-		"OCF_RESOURCE_INSTANCE=" + instance(op), "SYSTOLE_NODE=" + op.Node,
-	}})
-	switch {
-	case err != nil:
-		return fmt.Errorf("%s: %w", words[0], err)
-	case exit.Code != 0:
-		return failed{words[0], exit}
-	}
-	return nil
-}
-
 func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values) resources.Result {
-	there, err := a.runs(op)
+	there, err := a.cfg.state("script", op).read(nil)
 	switch {
 	case err != nil:
 		return ocferr.Result(ctx, err)
 	case !there:
 		return resources.Result{Code: resources.NotRunning}
-	case op.IsProbe() || v.String("check") == "":
+	case v.String("check") == "", op.IsProbe() && v.String("attribute") == "":
 		return resources.Result{}
 	}
-	failure := run(ctx, op, v.String("check"))
-	well := a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
+	// A probe writes the attribute too, because the cluster may have forgotten it together with the resource.
+	var failure error
+	well, known := a.counted(instance(op))
+	if !known || !op.IsProbe() {
+		failure = run(ctx, op, v.String("check"))
+		well = a.count(instance(op), failure == nil, v.Int("rise"), v.Int("fall"))
+	}
 	name := v.String("attribute")
 	if name == "" {
 		res := told(failure)
@@ -238,10 +148,15 @@ func (a *Agent) monitor(ctx context.Context, op resources.Op, v resources.Values
 		return res
 	}
 	value := map[bool]string{true: "1", false: "0"}[well]
-	if err := a.cfg.Attribute(ctx, op, name, value); err != nil {
-		return ocferr.Result(ctx, fmt.Errorf("attribute %s: %w", name, err))
-	}
-	return told(failure)
+	return told(errors.Join(failure, a.cfg.publish(ctx, op, name, value)))
+}
+
+// counted returns what counts, if there is a result.
+func (a *Agent) counted(instance string) (well, known bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	r := a.checks[instance]
+	return r != nil && r.well, r != nil
 }
 
 // count adds a result and returns what counts. The first one does at once.

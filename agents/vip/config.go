@@ -22,6 +22,7 @@ type config struct {
 	broadcast     string // "", "+", "-" or an address
 	label         string
 	lvs           bool
+	checkLink     bool
 	count         int
 	interval      time.Duration
 	monitorCount  int
@@ -44,7 +45,7 @@ func read(params map[string]string) (config, error) {
 		lvs: v.Bool("lvs_support"), count: v.Int("arp_count"), monitorCount: v.Int("arp_count_refresh"),
 		interval: time.Duration(v.Int("arp_interval")) * time.Millisecond, refresh: v.Duration("announce_refresh"),
 		background: v.Bool("arp_bg"), duplicate: v.String("duplicate_check"),
-		nodad: v.Bool("nodad"), noprefixroute: v.Bool("noprefixroute"), preferred: -1,
+		nodad: v.Bool("nodad"), noprefixroute: v.Bool("noprefixroute"), preferred: -1, checkLink: v.Bool("link_check"),
 	}
 	var errs []error
 	problem := func(name, format string, args ...any) {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 	"systole/agents/internal/addrs"
+	"systole/agents/internal/links"
 )
 
 const loopback = "lo"
@@ -51,20 +52,14 @@ func (c config) locate() (place, bool, error) {
 	return place{}, false, nil
 }
 
-// errNoDevice: there is no place for the address on this node.
-var errNoDevice = errors.New("no device")
-
 // destine says where the address is to be added: the configured device, or the
 // one with the longest direct route to it.
 func (c config) destine() (place, error) {
 	var p place
 	if c.nic != "" {
-		link, err := netlink.LinkByName(c.nic)
-		if errors.As(err, &netlink.LinkNotFoundError{}) {
-			return p, fmt.Errorf("%w %s on this node", errNoDevice, c.nic)
-		}
+		link, err := links.Find(c.nic)
 		if err != nil {
-			return p, fmt.Errorf("device %s: %w", c.nic, err)
+			return p, err
 		}
 		p.link = link
 	}
@@ -90,7 +85,7 @@ func (c config) destine() (place, error) {
 	p.bits = best
 	switch {
 	case p.link == nil:
-		return p, fmt.Errorf("%w has a direct route to %v: set nic, and cidr_netmask if needed", errNoDevice, c.ip)
+		return p, links.Unusable("no device has a direct route to %v: set nic, and cidr_netmask if needed", c.ip)
 	case c.bits >= 0:
 		p.bits = c.bits
 	case best < 0:

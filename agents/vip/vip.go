@@ -21,6 +21,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
@@ -67,7 +68,9 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		err = a.start(ctx, c, op)
+		if err = a.start(ctx, c, op); errors.Is(err, links.ErrUnusable) { // no use in trying again here
+			return resources.Result{Code: resources.ErrInstalled, Reason: err.Error()}
+		}
 	case resources.ActionStop:
 		err = a.stop(ctx, c)
 	case resources.ActionMonitor, "status":
@@ -88,18 +91,13 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 const MetaOwnerGone = "owner_gone"
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
-	p, there, err := c.locate()
+	p, there, err := c.home()
 	if err != nil {
 		return err
 	}
-	if !there {
-		if p, err = c.destine(); err != nil {
+	if !there && c.duplicate != "off" && op.Meta[MetaOwnerGone] != "true" {
+		if err := a.askFor(ctx, c, p); err != nil {
 			return err
-		}
-		if c.duplicate != "off" && op.Meta[MetaOwnerGone] != "true" {
-			if err := a.askFor(ctx, c, p); err != nil {
-				return err
-			}
 		}
 	}
 	if err := a.protect(ctx, c, p); err != nil {
@@ -254,13 +252,22 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 	}
 	if !there {
 		a.announcing.end(c.ip)
-		return resources.Result{Code: resources.NotRunning}
+		res := resources.Result{Code: resources.NotRunning}
+		if !op.IsProbe() {
+			if _, _, err := c.home(); errors.Is(err, links.ErrUnusable) {
+				res.Reason = err.Error()
+			}
+		}
+		return res
 	}
 	// The cluster relies on the guard also for an address that it has only found, or whose guard was flushed while no daemon ran.
 	if on, _ := a.guarded.Load(c.ip); on != p.index() {
 		if err := a.protect(ctx, c, p); err != nil {
 			return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 		}
+	}
+	if err := c.linked(p); err != nil {
+		return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
 	}
 	if !op.IsProbe() && p.ethernet() && !a.cfg.Alone {
 		for range c.monitorCount {
@@ -310,43 +317,4 @@ func (c config) leaveLoopback() error {
 		return err
 	}
 	return c.remove(lo)
-}
-
-// Watch notices that the address has gone.
-func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
-	c, err := read(op.Params)
-	if err != nil {
-		<-ctx.Done()
-		return false
-	}
-	updates, done := make(chan netlink.AddrUpdate, 16), make(chan struct{})
-	defer func() {
-		close(done)
-		go func() { // the library's goroutine must not hang on a full channel; it closes it
-			for range updates {
-			}
-		}()
-	}()
-	if err := netlink.AddrSubscribe(updates, done); err != nil {
-		close(updates)
-		a.cfg.Log.Warn("changes of addresses are not watched; monitors will find them", "vip", c.ip, "err", err)
-		<-ctx.Done()
-		return false
-	}
-	if _, there, err := c.locate(); err == nil && !there {
-		return true
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return false
-		case u, ok := <-updates:
-			if !ok {
-				return true // overrun: better look
-			}
-			if ip, ok := netip.AddrFromSlice(u.LinkAddress.IP); ok && ip.Unmap() == c.ip && !u.NewAddr {
-				return true
-			}
-		}
-	}
 }

@@ -140,8 +140,8 @@ func TestLife(t *testing.T) {
 	if got := addresses(r.w.Near); !slices.Equal(got, []string{"192.0.2.1", "2001:db8::1"}) {
 		t.Errorf("left on the device: %v", got)
 	}
-	r.run(resources.ActionStart, resources.ErrGeneric, "ip=198.51.100.1") // no route
-	r.run(resources.ActionStart, resources.ErrGeneric, ip4, "nic=nosuch0")
+	r.run(resources.ActionStart, resources.ErrInstalled, "ip=198.51.100.1") // no route
+	r.run(resources.ActionStart, resources.ErrInstalled, ip4, "nic=nosuch0")
 	r.run(resources.ActionMonitor, resources.NotRunning, ip4, "nic=nosuch0")
 	r.run(resources.ActionStop, resources.OK, ip4, "nic=nosuch0")
 	r.run("promote", resources.ErrUnimplemented, ip4)

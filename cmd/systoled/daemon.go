@@ -413,6 +413,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	if d.watchdog != nil {
 		part(d.feedWatchdog)
 	}
+	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Version())
 	if err := d.reachable(); err != nil {

@@ -31,10 +31,12 @@ const (
 var kinds = map[string]Kind{
 	"Dummy": None, "Delay": None,
 	"nginx": None, "httpd": None, "apache": None, // reached through an address, which is exclusive
+	"Route": None, "IPsrcaddr": None, // they only steer what their own node sends
+	"ping": None, "pingd": None, "ClusterMon": None, "MailTo": None, // they only look and tell
 	"IPaddr2": Address,
-	"IPaddr":  Clients, "IPv6addr": Clients, "IPsrcaddr": Clients, "Route": Clients, "SendArp": Clients, "Stateful": Clients,
-	"php-fpm": Clients, "wordpress": Clients, "exportfs": Clients, "haproxy": Clients, "ping": Clients, "pingd": Clients,
-	"ClusterMon": Clients, "MailTo": Clients, "apache2": Clients, "squid": Clients, "keepalived": Clients,
+	"IPaddr":  Clients, "IPv6addr": Clients, "SendArp": Clients, "Stateful": Clients,
+	"php-fpm": Clients, "wordpress": Clients, "exportfs": Clients, "haproxy": Clients,
+	"apache2": Clients, "squid": Clients, "keepalived": Clients,
 	"Filesystem": Data, "drbd": Data, "nfsserver": Data, "LVM": Data, "LVM-activate": Data, "ZFS": Data, "Raid1": Data, "mdraid": Data,
 	"iSCSITarget": Data, "iSCSILogicalUnit": Data,
 	"mysql": Data, "mysqld": Data, "mariadb": Data, "galera": Data, "pgsql": Data, "postgresql": Data, "oracle": Data, "db2": Data,
@@ -42,10 +44,18 @@ var kinds = map[string]Kind{
 	"VirtualDomain": Data, "Xen": Data, "nfs-server": Data, "nfs-kernel-server": Data,
 }
 
+// bearable are Systole's own agents of the kind [None]; another provider may use the name for something else.
+var bearable = []string{
+	"ipvs",             // reached through an address
+	"realserver",       // keeps quiet about its address
+	"script", "notify", // their programs are told that they must bear it
+	"track", // only looks
+}
+
 // Of is the kind of an agent.
 func Of(id resources.AgentID) Kind {
-	if (id.Type == "ipvs" || id.Type == "realserver" || id.Type == "script") && id.Provider == "systole" {
-		return None // the first is reached through an address, the second keeps quiet about its own, the third is told that it must bear it
+	if id.Provider == "systole" && slices.Contains(bearable, id.Type) {
+		return None
 	}
 	name := strings.TrimSuffix(id.Type, ".service")
 	if id.Class != resources.ClassOCF {

@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/resources"
 )
 
 func TestLook(t *testing.T) {
@@ -44,6 +45,18 @@ func TestLook(t *testing.T) {
 		}
 		if said := u.Sentence(); (said == "") != (c.data == "") || strings.Contains(said, "accepted on") != (c.accepted != "") {
 			t.Errorf("%s\nsays %q", c.text, said)
+		}
+	}
+}
+
+// What only goes with an address is not waited for when its node is lost.
+func TestCompanionsAreHarmless(t *testing.T) {
+	for name, want := range map[string]Kind{
+		"ocf:systole:Route": None, "ocf:heartbeat:IPsrcaddr": None, "ocf:heartbeat:MailTo": None, "ocf:pacemaker:ping": None,
+		"ocf:systole:notify": None, "ocf:systole:track": None, "ocf:acme:notify": Unknown, "ocf:heartbeat:SendArp": Clients,
+	} {
+		if id, _ := resources.ParseAgentID(name); Of(id) != want {
+			t.Errorf("%s is of the kind %d, want %d", name, Of(id), want)
 		}
 	}
 }

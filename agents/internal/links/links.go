@@ -1,0 +1,99 @@
+// Package links asks the kernel whether a network device can carry packets, and waits for it to
+// announce a change of devices, addresses or routes. It never changes anything.
+package links
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// ErrUnusable is wrapped by the errors for a device that is missing, is down or has no carrier.
+var ErrUnusable = errors.New("the device cannot be used")
+
+// unusable is such an error in its own words.
+type unusable string
+
+func (u unusable) Error() string { return string(u) }
+func (unusable) Unwrap() error   { return ErrUnusable }
+
+// Unusable makes an error that wraps [ErrUnusable] without repeating its text.
+func Unusable(format string, args ...any) error { return unusable(fmt.Sprintf(format, args...)) }
+
+// Find returns the device of a name, whatever its state.
+func Find(name string) (netlink.Link, error) {
+	link, err := netlink.LinkByName(name)
+	if _, missing := errors.AsType[netlink.LinkNotFoundError](err); missing {
+		return nil, Unusable("no device %s on this node", name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("device %s: %w", name, err)
+	}
+	return link, nil
+}
+
+// Up returns nil if the device is switched on.
+func Up(link netlink.Link) error {
+	if link.Attrs().RawFlags&unix.IFF_UP == 0 {
+		return Unusable("device %s is down", link.Attrs().Name)
+	}
+	return nil
+}
+
+// Carrier returns nil if the device is switched on and has a link. It goes by IFF_LOWER_UP,
+// because the kernel may take a second to bring IFF_RUNNING up to date.
+func Carrier(link netlink.Link) error {
+	if err := Up(link); err != nil || link.Attrs().RawFlags&unix.IFF_LOWER_UP != 0 {
+		return err
+	}
+	return Unusable("device %s has no link (carrier)", link.Attrs().Name)
+}
+
+// The announcements that [Await] can listen to.
+const (
+	Devices    = unix.RTNLGRP_LINK
+	Addresses4 = unix.RTNLGRP_IPV4_IFADDR
+	Addresses6 = unix.RTNLGRP_IPV6_IFADDR
+	Routes4    = unix.RTNLGRP_IPV4_ROUTE
+	Routes6    = unix.RTNLGRP_IPV6_ROUTE
+)
+
+// Await returns true as soon as changed does, and false when ctx is done. It calls changed at once, and
+// again after each announcement of the groups that concerns accepts; a nil concerns accepts all.
+// If the kernel cannot be listened to, it only waits for ctx: the caller's monitor has to find the change.
+func Await(ctx context.Context, changed func() bool, concerns func(syscall.NetlinkMessage) bool, groups ...uint) bool {
+	s, err := nl.Subscribe(unix.NETLINK_ROUTE, groups...)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	defer s.Close()
+	defer context.AfterFunc(ctx, s.Close)()
+	for look := true; ctx.Err() == nil; {
+		if look && changed() {
+			return true
+		}
+		messages, _, err := s.Receive()
+		if err != nil && !errors.Is(err, unix.ENOBUFS) {
+			return ctx.Err() == nil
+		}
+		look = err != nil // announcements were lost
+		for _, m := range messages {
+			look = look || concerns == nil || concerns(m)
+		}
+	}
+	return false
+}
+
+// Of returns the index of the device that an announcement of [Devices] or of addresses is about.
+func Of(m syscall.NetlinkMessage) int {
+	if len(m.Data) < 8 {
+		return 0
+	}
+	return int(nl.NativeEndian().Uint32(m.Data[4:])) // the same place in ifinfomsg and ifaddrmsg
+}

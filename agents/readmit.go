@@ -1,0 +1,149 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"systole/agents/internal/links"
+	"systole/resources"
+)
+
+// This file lets a resource back onto this node when it has failed for want of a network device, and the device works
+// again. It only asks the cluster to forget the failures and to look again; it never starts or stops anything.
+
+// dependent is a native agent whose resources need a network device.
+type dependent interface {
+	// Ready returns an error that wraps [links.ErrUnusable] while the device is missing or cannot be used.
+	Ready(params map[string]string) error
+}
+
+// absences are the resources that wait for their device. Each is a file, so that a restart of the daemon forgets
+// none; a boot removes the files together with the failures.
+type absences struct {
+	cfg   Config
+	dir   string
+	noted chan struct{} // wakes Readmit
+}
+
+func newAbsences(cfg Config) *absences {
+	return &absences{cfg: cfg, dir: filepath.Join(cfg.tmp(), "awaiting-device"), noted: make(chan struct{}, 1)}
+}
+
+// execute runs an operation, and notes the resource if it has failed without its device. The device may come or go during a start.
+func (a *absences) execute(ctx context.Context, agent resources.Agent, op resources.Op) resources.Result {
+	d, ok := agent.(dependent)
+	if !ok || a.cfg.alone {
+		return agent.Execute(ctx, op)
+	}
+	lacks := func() bool { return errors.Is(d.Ready(op.Params), links.ErrUnusable) }
+	start := op.Action == resources.ActionStart
+	lacked := start && lacks()
+	res := agent.Execute(ctx, op)
+	if (start || op.Action == resources.ActionMonitor) && res.Failed(op) && (lacked || lacks()) {
+		if err := a.note(op); err != nil {
+			a.cfg.Log.Warn("the return of the device will not be noticed; run crm resource cleanup then", "rsc", op.Resource, "err", err)
+		}
+	}
+	return res
+}
+
+// absence is the content of a file.
+type absence struct {
+	Resource string            `json:"resource"`
+	Node     string            `json:"node"`
+	Type     string            `json:"type"`
+	Params   map[string]string `json:"params"`
+}
+
+func (a *absences) note(op resources.Op) error {
+	id := cmp.Or(op.Instance, op.Resource)
+	doc, err := json.Marshal(absence{id, op.Node, op.Agent.Type, op.Params})
+	if err == nil {
+		err = os.MkdirAll(a.dir, 0o700)
+	}
+	if err == nil {
+		err = renameio.WriteFile(filepath.Join(a.dir, url.PathEscape(id)+".json"), doc, 0o600, renameio.WithTempDir(a.dir))
+	}
+	select {
+	case a.noted <- struct{}{}:
+	default:
+	}
+	return err
+}
+
+const (
+	// lookEvery is the time between two looks at the devices. A device must work at two in a row, so that
+	// the cluster has recorded the failure before it is asked to forget it.
+	lookEvery = 500 * time.Millisecond
+	// cleanupWithin bounds one request; one that fails is repeated.
+	cleanupWithin = 10 * time.Second
+)
+
+// Readmit clears the failures of resources whose device works again, until ctx is done. The daemon runs it.
+func (r *Registry) Readmit(ctx context.Context) {
+	worked := map[string]os.FileInfo{} // the files whose device worked at the last look
+	for {
+		files, _ := filepath.Glob(filepath.Join(r.absent.dir, "*.json"))
+		works := map[string]os.FileInfo{}
+		for _, file := range files {
+			info, err := os.Stat(file)
+			if one, ready := r.ready(file); ready && err == nil {
+				if works[file] = info; unchanged(file, worked[file]) && r.forgive(ctx, one) && unchanged(file, info) {
+					os.Remove(file)
+				}
+			}
+		}
+		worked = works
+		later, noted := time.After(lookEvery), r.absent.noted
+		if len(files) == 0 {
+			later = nil
+		} else {
+			noted = nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-later:
+		case <-noted:
+		}
+	}
+}
+
+// unchanged says that the resource has not failed again since its file was looked at.
+func unchanged(file string, was os.FileInfo) bool {
+	now, err := os.Stat(file)
+	return err == nil && was != nil && os.SameFile(now, was) && now.ModTime().Equal(was.ModTime())
+}
+
+// ready reads a file, and says whether the device of its resource works.
+func (r *Registry) ready(file string) (one absence, ready bool) {
+	doc, err := os.ReadFile(file)
+	if err != nil || json.Unmarshal(doc, &one) != nil {
+		return one, false
+	}
+	f, _ := r.natives[one.Type].(frank)
+	d, ok := f.Agent.(dependent)
+	return one, ok && d.Ready(one.Params) == nil
+}
+
+// forgive asks the cluster to forget the failures of one resource on this node, and says whether it has.
+func (r *Registry) forgive(ctx context.Context, one absence) bool {
+	ctx, cancel := context.WithTimeout(ctx, cleanupWithin)
+	defer cancel()
+	// With --force, the other members of its group keep their failures.
+	_, err := record{r.cfg}.tool(ctx, resources.Op{Node: one.Node}, "crm_resource", "--cleanup", "--force", "--resource", one.Resource, "--node", one.Node)
+	if err != nil {
+		r.cfg.Log.Debug("failures are not cleared yet", "rsc", one.Resource, "err", err)
+		return false
+	}
+	r.cfg.Log.Info("the device works again: the resource may return to this node", "rsc", one.Resource)
+	return true
+}

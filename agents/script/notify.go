@@ -1,0 +1,194 @@
+package script
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file is the agent ocf:systole:notify. No operation of it ever waits for a program.
+
+// NotifyMetadata describes the agent.
+var NotifyMetadata = resources.Metadata{
+	Name: "notify", Version: "1.0", API: "1.1",
+	Short: "Tells programs whether this node is master, backup or faulty",
+	Long: "Runs a program whenever the state of a node changes, as keepalived runs its notify scripts. Use it as a promotable clone with notify=true, promoted where the addresses are. " +
+		"A promoted instance is MASTER, another one is BACKUP or FAULT as the parameter unpromoted says, and one that stops is STOP. A node is always BACKUP before it is MASTER. " +
+		"The cluster does not wait for the programs and never kills them; a failure is logged. The programs of one change begin when those of the change before have ended, or have had 3 seconds. " +
+		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. A node that loses its power runs nothing.",
+	Parameters: []resources.Parameter{
+		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes MASTER", Long: "The instance has been promoted."},
+		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes BACKUP", Long: "Also after a boot, and when a fault is over."},
+		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes FAULT", Long: "Also after a boot."},
+		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run when the instance stops", Long: "The node shuts down, goes into standby, or has lost the cluster."},
+		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command run at every change", Long: "It begins after the other one, with two more arguments: the new state, and priority."},
+		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument of any", Long: "It has no other meaning."},
+		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
+			Long: "Give it to demote and to the monitor of the unpromoted role, by rules: op_params 1: rule uplink eq 0 unpromoted=FAULT. While it is unknown, no program is told of it."},
+	},
+	Actions: []resources.ActionSpec{
+		{Name: "start", Timeout: "20s"},
+		{Name: "stop", Timeout: "20s"},
+		{Name: "promote", Timeout: "20s"},
+		{Name: "demote", Timeout: "20s"},
+		{Name: "notify", Timeout: "20s"},
+		{Name: "monitor", Timeout: "20s", Interval: "60s", Depth: "0", Role: "Promoted"},
+		{Name: "monitor", Timeout: "20s", Interval: "61s", Depth: "0", Role: "Unpromoted"},
+		{Name: "reload-agent", Timeout: "20s"},
+		{Name: "validate-all", Timeout: "5s"},
+		{Name: "meta-data", Timeout: "5s"},
+	},
+}
+
+// state is what programs are told; in lower case it names the parameter with its command.
+type state string
+
+const (
+	unknown state = "unknown" // is never told
+	master  state = "MASTER"
+	backup  state = "BACKUP"
+	fault   state = "FAULT"
+	stopped state = "STOP"
+)
+
+// standing is the state file of an instance.
+type standing struct {
+	Promoted bool  `json:"promoted"`
+	Told     state `json:"told"`
+}
+
+// after returns the standing after an action, and the states to tell. leaving says that a stop will follow.
+func (s standing) after(action resources.Action, unpromoted state, leaving bool) (standing, []state) {
+	s.Promoted = action == resources.ActionPromote || s.Promoted && action != resources.ActionDemote
+	var tell []state
+	switch {
+	case action == resources.ActionStop:
+		tell = []state{stopped}
+	case s.Promoted && s.Told == master, leaving:
+	case s.Promoted:
+		tell = []state{backup, master}
+	case unpromoted != unknown:
+		tell = []state{unpromoted}
+	case s.Told == master:
+		tell = []state{backup}
+	}
+	if len(tell) > 0 && tell[0] == s.Told {
+		tell = tell[1:]
+	}
+	if len(tell) > 0 {
+		s.Told = tell[len(tell)-1]
+	}
+	return s, tell
+}
+
+// Notifier is safe for concurrent use.
+type Notifier struct {
+	cfg Config
+
+	mu    sync.Mutex                 // guards turns
+	turns map[string]<-chan struct{} // by instance: closed when its next programs may begin
+	begun sync.WaitGroup             // the changes whose programs have not begun
+}
+
+// NewNotifier makes the agent.
+func NewNotifier(cfg Config) *Notifier {
+	return &Notifier{cfg: cfg, turns: map[string]<-chan struct{}{}}
+}
+
+// Close waits until all programs that are due have begun.
+func (n *Notifier) Close() { n.begun.Wait() }
+
+// MetaData is the OCF document.
+func (n *Notifier) MetaData(context.Context) ([]byte, error) { return NotifyMetadata.XML(), nil }
+
+// Execute runs one operation.
+func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Result {
+	v, err := NotifyMetadata.Resolve(op.Params)
+	if err == nil {
+		err = commands(&NotifyMetadata, v, "master", "backup", "fault", "stop", "any")
+	}
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	var s standing
+	file := n.cfg.state("notify", op)
+	runs, err := file.read(&s)
+	switch action := op.Action; {
+	case err != nil:
+		return ocferr.Result(ctx, err)
+	case action == resources.ActionValidateAll, action == resources.ActionNotify, action == resources.ActionStop && !runs:
+		return resources.Result{}
+	case !slices.ContainsFunc(NotifyMetadata.Actions, func(a resources.ActionSpec) bool { return a.Name == string(action) }):
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("notify has no action %s", action)}
+	case action != resources.ActionStart && !runs:
+		return resources.Result{Code: resources.NotRunning}
+	case action == resources.ActionMonitor && s.Promoted:
+		return resources.Result{Code: resources.RunningPromoted}
+	case op.IsProbe():
+		return resources.Result{}
+	}
+	leaving := op.Action == resources.ActionDemote && slices.Contains(strings.Fields(op.Meta["notify_stop_uname"]), op.Node)
+	was := s
+	s, tell := s.after(op.Action, state(v.String("unpromoted")), leaving)
+	if op.Action == resources.ActionStop {
+		err = file.remove()
+	} else if s != was || !runs {
+		err = file.write(s)
+	}
+	if err != nil {
+		return ocferr.Result(ctx, err)
+	}
+	for _, now := range tell {
+		n.tell(ctx, op, v, now)
+	}
+	return resources.Result{}
+}
+
+// headStart is how long the programs of one change may keep those of the next waiting. Scripts written for VRRP count on
+// about as much between BACKUP and MASTER: the three advertisements that a backup must miss.
+const headStart = 3 * time.Second
+
+// tell has the programs of a state run when it is their turn.
+func (n *Notifier) tell(ctx context.Context, op resources.Op, v resources.Values, now state) {
+	var programs [][]string
+	if words, _ := command(v.String(strings.ToLower(string(now)))); len(words) > 0 {
+		programs = append(programs, words)
+	}
+	if words, _ := command(v.String("any")); len(words) > 0 {
+		programs = append(programs, append(words, string(now), v.String("priority")))
+	}
+	if n.cfg.Log != nil {
+		n.cfg.Log.Info("programs are told of a new state", "rsc", instance(op), "state", now)
+	}
+	ctx, next := context.WithoutCancel(ctx), make(chan struct{})
+	n.mu.Lock()
+	turn := n.turns[instance(op)]
+	n.turns[instance(op)] = next
+	n.mu.Unlock()
+	n.begun.Add(1)
+	go func() {
+		defer close(next)
+		if turn != nil {
+			<-turn
+		}
+		var running []<-chan error
+		for _, words := range programs {
+			running = append(running, n.cfg.launch(ctx, op, words))
+		}
+		n.begun.Done()
+		over := time.After(headStart)
+		for _, ended := range running {
+			select {
+			case <-ended:
+			case <-over:
+				return
+			}
+		}
+	}()
+}

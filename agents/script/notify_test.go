@@ -1,0 +1,125 @@
+package script
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/resources"
+)
+
+// Each story is actions with the parameter unpromoted, and what is told in the end.
+func TestStates(t *testing.T) {
+	for story, want := range map[string]string{
+		"start/BACKUP promote/BACKUP demote/BACKUP stop/BACKUP":                       "[BACKUP MASTER BACKUP STOP]",
+		"start/unknown reload-agent/FAULT reload-agent/BACKUP":                        "[FAULT BACKUP]",
+		"start/BACKUP promote/BACKUP reload-agent/FAULT demote/FAULT":                 "[BACKUP MASTER FAULT]",
+		"start/FAULT promote/BACKUP promote/BACKUP":                                   "[FAULT BACKUP MASTER]",
+		"start/BACKUP promote/BACKUP demote/unknown reload-agent/BACKUP start/BACKUP": "[BACKUP MASTER BACKUP]",
+		"start/BACKUP promote/BACKUP demote/leaving stop/BACKUP":                      "[BACKUP MASTER STOP]",
+		"start/BACKUP promote/BACKUP demote/leaving reload-agent/BACKUP":              "[BACKUP MASTER BACKUP]",
+	} {
+		var s standing
+		var all []state
+		for word := range strings.FieldsSeq(story) {
+			action, h, _ := strings.Cut(word, "/")
+			var tell []state
+			s, tell = s.after(resources.Action(action), state(h), h == "leaving")
+			all = append(all, tell...)
+		}
+		if got := fmt.Sprint(all); got != want {
+			t.Errorf("%s: %s, want %s", story, got, want)
+		}
+	}
+}
+
+// await waits until a file has a text.
+func await(t *testing.T, file, want string) {
+	t.Helper()
+	var got []byte
+	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+		if got, _ = os.ReadFile(file); string(got) == want {
+			return
+		}
+	}
+	t.Fatalf("%s has %q, want %q", filepath.Base(file), got, want)
+}
+
+// No operation waits for a program, and the programs of MASTER wait for those of BACKUP.
+func TestProgramsRunInTurn(t *testing.T) {
+	dir := t.TempDir()
+	log, gate := filepath.Join(dir, "log"), filepath.Join(dir, "gate")
+	params := map[string]string{
+		"backup":   "/bin/sh -c 'for i in $(seq 500); do test -e " + gate + " && break; sleep 0.02; done; echo backup >>" + log + "'",
+		"master":   "/bin/sh -c 'echo master >>" + log + "; exit 1'",
+		"any":      "/bin/sh -c 'echo $0 $* >>" + log + ".any' INSTANCE WEB",
+		"priority": "110",
+	}
+	do := func(action resources.Action, want resources.Code) {
+		t.Helper()
+		if res := NewNotifier(Config{Dir: dir}).Execute(t.Context(), resources.Op{Resource: "n", Action: action, Params: params}); res.Code != want {
+			t.Fatalf("%s: %+v", action, res)
+		}
+	}
+	do("monitor", resources.NotRunning)
+	n := NewNotifier(Config{Dir: dir})
+	for _, action := range []resources.Action{"start", "promote"} {
+		ctx, cancel := context.WithCancel(t.Context())
+		if res := n.Execute(ctx, resources.Op{Resource: "n", Action: action, Params: params}); res.Code != resources.OK {
+			t.Fatalf("%s: %+v", action, res)
+		}
+		cancel()
+	}
+	await(t, log+".any", "INSTANCE WEB BACKUP 110\n")
+	if err := os.WriteFile(gate, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	await(t, log, "backup\nmaster\n")
+	await(t, log+".any", "INSTANCE WEB BACKUP 110\nINSTANCE WEB MASTER 110\n")
+	do("monitor", resources.RunningPromoted) // another daemon knows it, and tells nothing again
+	do("stop", resources.OK)
+	await(t, log+".any", "INSTANCE WEB BACKUP 110\nINSTANCE WEB MASTER 110\nINSTANCE WEB STOP 110\n")
+}
+
+// The program of a start or stop that takes too long is not killed.
+func TestSlowProgramEnds(t *testing.T) {
+	done := filepath.Join(t.TempDir(), "done")
+	ctx, cancel := context.WithTimeout(t.Context(), margin+10*time.Millisecond)
+	defer cancel()
+	res := newNode(t).Execute(ctx, resources.Op{Resource: "r", Action: "start", Params: map[string]string{"start": "/bin/sh -c 'sleep 0.2; echo yes >" + done + "'"}})
+	if res.Code != resources.OK || res.Status != resources.StatusDone {
+		t.Errorf("%+v", res)
+	}
+	await(t, done, "yes\n")
+}
+
+// An attribute that cannot be written is no failure: the restart would remove it, and the addresses would move.
+func TestAttributeIsNotWritten(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), Attribute: func(context.Context, resources.Op, string, string) error { return os.ErrDeadlineExceeded }}
+	for _, agent := range []resources.Agent{New(cfg), NewTracker(cfg)} {
+		for _, action := range []resources.Action{"start", "monitor", "stop"} {
+			op := resources.Op{Resource: "r", Action: action, Interval: time.Second, Params: map[string]string{"attribute": "x", "check": "/bin/true"}}
+			if res := agent.Execute(t.Context(), op); res.Failed(op) || action != "start" && !strings.Contains(res.Reason, "attribute x") {
+				t.Errorf("%T %s: %+v", agent, action, res)
+			}
+		}
+	}
+}
+
+// When a pair meets again, the cluster may forget a node's attributes and probe its resources. Without the attribute, the addresses would leave.
+func TestProbeWritesTheAttribute(t *testing.T) {
+	n := newNode(t)
+	for _, agent := range []resources.Agent{n.Agent, NewTracker(n.cfg)} {
+		for _, action := range []resources.Action{"start", "monitor", "monitor"} {
+			clear(n.attributes)
+			agent.Execute(t.Context(), resources.Op{Resource: "r", Action: action, Params: map[string]string{"attribute": "x", "check": "/bin/true"}})
+			if action == "monitor" && n.attributes["x"] != "1" {
+				t.Errorf("%T: after a probe x=%q", agent, n.attributes["x"])
+			}
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package script
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// This file runs the administrator's programs. Only a check is ever killed: any other may be in the middle of its work.
+
+// command cuts a command line; "" means no command.
+func command(s string) ([]string, error) {
+	words, err := process.Words(s)
+	if err == nil && len(words) > 0 && !filepath.IsAbs(words[0]) {
+		err = fmt.Errorf("%q: name the program by its whole path", words[0])
+	}
+	return words, err
+}
+
+// commands checks the parameters that are command lines.
+func commands(m *resources.Metadata, v resources.Values, names ...string) error {
+	for _, name := range names {
+		if _, err := command(v.String(name)); err != nil {
+			return m.Wrong(name, "%v", err)
+		}
+	}
+	return nil
+}
+
+func program(op resources.Op, words []string) process.Command {
+	return process.Command{Path: words[0], Args: words[1:], Env: []string{
+		"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LANG=C.UTF-8",
+		"OCF_RESOURCE_INSTANCE=" + instance(op), "SYSTOLE_NODE=" + op.Node,
+	}}
+}
+
+// margin is left of an operation's time when the wait for a program ends, so that there is a result and not a timeout.
+const margin = 500 * time.Millisecond
+
+// early ends a margin before the operation does.
+func early(ctx context.Context) (context.Context, context.CancelFunc) {
+	if end, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(ctx, end.Add(-margin))
+	}
+	return context.WithCancel(ctx)
+}
+
+// run runs a check; "" means that there is none.
+func run(ctx context.Context, op resources.Op, line string) error {
+	words, err := command(line)
+	if err != nil || len(words) == 0 {
+		return err
+	}
+	ctx, cancel := early(ctx)
+	defer cancel()
+	exit, err := process.Run(ctx, program(op, words))
+	if err != nil {
+		return fmt.Errorf("%s: %w", words[0], err)
+	}
+	return verdict(words[0], exit)
+}
+
+// launch begins a program that takes as long as it likes, also beyond the life of the daemon. The
+// channel gets its failure or nil. A failure is logged, since nobody may be waiting any more.
+func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-chan error {
+	cmd := program(op, words)
+	cmd.Service = true
+	ended, err := process.Launch(ctx, cmd)
+	result := make(chan error, 1)
+	go func() {
+		if err == nil {
+			err = verdict(words[0], <-ended)
+		}
+		if err != nil && c.Log != nil {
+			c.Log.Warn("a program has failed", "rsc", instance(op), "err", err)
+		}
+		result <- err
+	}()
+	return result
+}
+
+// outlast runs a command and waits for it as long as the operation can; "" means that there is none.
+func (c Config) outlast(ctx context.Context, op resources.Op, line string) error {
+	words, err := command(line)
+	if err != nil || len(words) == 0 {
+		return err
+	}
+	ctx, cancel := early(ctx)
+	defer cancel()
+	select {
+	case err := <-c.launch(ctx, op, words):
+		return err
+	case <-ctx.Done():
+		if c.Log != nil {
+			c.Log.Warn("a program takes longer than its operation and goes on in the background", "rsc", instance(op), "op", op.Action, "program", words[0])
+		}
+		return fmt.Errorf("%s has not ended yet, and goes on in the background", words[0])
+	}
+}
+
+// verdict is nil for a program that has exited with status 0.
+func verdict(program string, exit process.Exit) error {
+	if exit.Code == 0 {
+		return nil
+	}
+	return failed{program, exit}
+}
+
+// failed is the error of a program that has not exited with status 0.
+type failed struct {
+	program string
+	exit    process.Exit
+}
+
+func (f failed) Error() string { return f.with(f.exit.LastLine()) }
+
+func (f failed) with(words string) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s: exit status %d: %s", f.program, f.exit.Code, words), ": ")
+}
+
+// told is a success with what there is to say about it.
+func told(note error) resources.Result {
+	if note == nil {
+		return resources.Result{}
+	}
+	res := resources.Result{Reason: note.Error(), Output: note.Error()}
+	if f, ok := errors.AsType[failed](note); ok {
+		res.Output = f.with(f.exit.Text())
+	}
+	return res
+}

@@ -1,0 +1,246 @@
+package script
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/links"
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file is the agent ocf:systole:track. It changes nothing on the node, except for the first content of its file.
+
+// TrackMetadata describes the agent.
+var TrackMetadata = resources.Metadata{
+	Name: "track", Version: "1.0", API: "1.1",
+	Short: "Keeps the state of a link or a file in a node attribute",
+	Long: "Keeps a number in a node attribute, for location rules: location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0. " +
+		"The number comes from a network device, a file or the parameter value. Use it as a clone with a monitor; it notices changes at once, whatever the interval. The resource itself does not fail.",
+	Parameters: []resources.Parameter{
+		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute for the number", Long: "It is defined while the resource runs on the node."},
+		{Name: "nic", Type: resources.ParamString, Short: "Network device", Long: "The number is 1 while the device exists, is up and has a carrier, else 0."},
+		{Name: "file", Type: resources.ParamString, Short: "File with a number", Long: "The whole path of a file that begins with a whole number. If it does not, or is missing, the number is 0."},
+		{Name: "content", Type: resources.ParamInteger, Short: "First content of the file", Long: "The start writes it if the file is missing."},
+		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write content at every start", Long: "Also if the file exists."},
+		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "The number itself", Long: "It counts if neither nic nor file is set. Rules can make it depend on other attributes."},
+		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "What the number is multiplied by", Long: "For a rule that uses the attribute as its score. The product is limited to 500000 either way."},
+		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "How long a greater number must last", Long: "Until then the attribute keeps its value."},
+		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "How long a smaller number must last", Long: "Until then the attribute keeps its value."},
+		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute at the start", Long: "For rise and fall. Left out, the first number counts at once."},
+	},
+	Actions: []resources.ActionSpec{
+		{Name: "start", Timeout: "20s"},
+		{Name: "stop", Timeout: "20s"},
+		{Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},
+		{Name: "reload-agent", Timeout: "20s"},
+		{Name: "validate-all", Timeout: "5s"},
+		{Name: "meta-data", Timeout: "5s"},
+	},
+}
+
+// mostTracked keeps a score finite.
+const mostTracked = 500_000
+
+// reading is the state file of an instance.
+type reading struct {
+	Counts int           `json:"counts"` // what the attribute says
+	Seen   int           `json:"seen"`   // the latest number
+	Since  time.Duration `json:"since"`  // after the boot: when Seen went to its present side of Counts
+	// Value is the parameter. It is kept here because a monitor may still have that from before a reload.
+	Value int `json:"value"`
+}
+
+// after returns the reading when a number has been seen.
+func (r reading) after(seen int, now, rise, fall time.Duration) reading {
+	if (seen > r.Counts) != (r.Seen > r.Counts) || (seen < r.Counts) != (r.Seen < r.Counts) {
+		r.Since = now
+	}
+	r.Seen = seen
+	if seen > r.Counts && now-r.Since >= rise || seen < r.Counts && now-r.Since >= fall {
+		r.Counts = seen
+	}
+	return r
+}
+
+// Tracker has no state in memory and is safe for concurrent use.
+type Tracker struct{ cfg Config }
+
+// NewTracker makes the agent.
+func NewTracker(cfg Config) Tracker { return Tracker{cfg} }
+
+// MetaData is the OCF document.
+func (Tracker) MetaData(context.Context) ([]byte, error) { return TrackMetadata.XML(), nil }
+
+func readTrack(params map[string]string) (resources.Values, error) {
+	v, err := TrackMetadata.Resolve(params)
+	if err != nil {
+		return v, err
+	}
+	switch device, file := v.String("nic"), v.String("file"); {
+	case len(device) >= unix.IFNAMSIZ || strings.ContainsAny(device, "/ :"):
+		err = TrackMetadata.Wrong("nic", "%q is not the name of a device", device)
+	case file != "" && !filepath.IsAbs(file):
+		err = TrackMetadata.Wrong("file", "%q: name the file by its whole path", file)
+	case file != "" && device != "":
+		err = TrackMetadata.Wrong("file", "set nic or file, not both")
+	case file == "" && v.String("content") != "":
+		err = TrackMetadata.Wrong("content", "it needs a file")
+	}
+	return v, err
+}
+
+// Execute runs one operation.
+func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result {
+	v, err := readTrack(op.Params)
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	var r reading
+	file := t.cfg.state("track", op)
+	runs, err := file.read(&r)
+	var note error
+	switch action := op.Action; {
+	case err != nil:
+		return ocferr.Result(ctx, err)
+	case action == resources.ActionValidateAll, action == resources.ActionStop && !runs:
+		return resources.Result{}
+	case action == resources.ActionStop:
+		if err := file.remove(); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+		return told(t.cfg.publish(ctx, op, v.String("attribute"), ""))
+	case action == resources.ActionStart && !runs:
+		note = initialise(v)
+		r.Counts, r.Seen = v.Int("initial"), v.Int("initial")
+	case action != resources.ActionStart && action != resources.ActionMonitor && action != resources.ActionReloadAgent:
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("track has no action %s", action)}
+	case !runs:
+		return resources.Result{Code: resources.NotRunning}
+	}
+	was := r // from here on also for a probe: the cluster may have forgotten the attribute together with the resource
+	if op.Action != resources.ActionMonitor {
+		r.Value = v.Int("value")
+	}
+	r, why := r.look(v)
+	if !runs && v.String("initial") == "" {
+		r.Counts = r.Seen
+	}
+	if r != was || !runs {
+		if err := file.write(r); err != nil {
+			return ocferr.Result(ctx, err)
+		}
+	}
+	if r.Counts != was.Counts && runs && t.cfg.Log != nil {
+		t.cfg.Log.Info("a tracked value has changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Counts, "reason", why)
+	}
+	return told(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Counts))))
+}
+
+// initialise gives the file its first content, if there is one.
+func initialise(v resources.Values) error {
+	if _, err := os.Lstat(v.String("file")); v.String("content") == "" || err == nil && !v.Bool("overwrite") {
+		return nil
+	}
+	f, err := os.OpenFile(v.String("file"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, v.Int("content"))
+	return errors.Join(err, f.Close())
+}
+
+// look returns the reading as of now, and the reason if the number is 0 for want of a link or a readable file.
+func (r reading) look(v resources.Values) (_ reading, why error) {
+	n := r.Value
+	switch {
+	case v.String("nic") != "":
+		n, why = linked(v.String("nic"))
+	case v.String("file") != "":
+		n, why = number(v.String("file"))
+	}
+	limit := func(n int64) int64 { return max(-mostTracked, min(n, mostTracked)) }
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel has this clock
+	return r.after(int(limit(limit(int64(n))*limit(int64(v.Int("factor"))))), time.Duration(now.Nano()), v.Duration("rise"), v.Duration("fall")), why
+}
+
+func linked(device string) (int, error) {
+	link, err := links.Find(device)
+	if err == nil {
+		err = links.Carrier(link)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return 1, nil
+}
+
+var leadingNumber = regexp.MustCompile(`^\s*([-+]?(?:0[xX][0-9a-fA-F]+|[0-9]+))`)
+
+// number reads the number with which a file begins.
+func number(path string) (int, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	_ = f.SetReadDeadline(time.Now().Add(margin)) // only a pipe has one, and needs one
+	text, err := io.ReadAll(io.LimitReader(f, 128))
+	m := leadingNumber.FindSubmatch(text)
+	if m == nil {
+		return 0, err
+	}
+	base := 10
+	if strings.ContainsAny(string(m[1]), "xX") {
+		base = 0
+	}
+	n, _ := strconv.ParseInt(string(m[1]), base, 32) // one that is too great is the greatest
+	return int(n), nil
+}
+
+// glance is the time between two looks at a file, or at a delay that runs.
+const glance = 100 * time.Millisecond
+
+// Watch notices that the number has changed, or that a delay is over.
+func (t Tracker) Watch(ctx context.Context, op resources.Op) bool {
+	v, err := readTrack(op.Params)
+	delayed := err == nil && (v.Duration("rise") > 0 || v.Duration("fall") > 0)
+	changed := func() bool {
+		var r reading
+		runs, err := t.cfg.state("track", op).read(&r)
+		now, _ := r.look(v)
+		return err == nil && runs && now != r
+	}
+	switch {
+	case err == nil && (delayed || v.String("file") != ""):
+		for tick := time.Tick(glance); ; {
+			select {
+			case <-ctx.Done():
+				return false
+			case <-tick:
+				if changed() {
+					return true
+				}
+			}
+		}
+	case err == nil && v.String("nic") != "":
+		return links.Await(ctx, changed, nil, links.Devices)
+	}
+	<-ctx.Done()
+	return false
+}

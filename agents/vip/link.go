@@ -1,0 +1,71 @@
+package vip
+
+import (
+	"bytes"
+	"context"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/links"
+	"systole/resources"
+)
+
+// This file notices that an address has gone, or that its device can no longer carry it.
+// It only looks; a stop never depends on it.
+
+// linked returns nil if the device is good enough for the address.
+func (c config) linked(p place) error {
+	if !c.checkLink || p.device() == loopback {
+		return nil
+	}
+	return links.Carrier(p.link)
+}
+
+// Ready returns nil if this node has a device on which the address can be started.
+func (*Agent) Ready(params map[string]string) error {
+	c, err := read(params)
+	if err == nil {
+		_, _, err = c.home()
+	}
+	return err
+}
+
+// home says where the address is or is to be, provided that the device is good enough.
+func (c config) home() (p place, there bool, err error) {
+	if p, there, err = c.locate(); err == nil && !there {
+		p, err = c.destine()
+	}
+	if err == nil {
+		err = c.linked(p)
+	}
+	return p, there, err
+}
+
+// Watch notices that the address has gone or its device has lost its link.
+func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
+	c, err := read(op.Params)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	index := 0 // of the device, once it is known
+	lost := func() bool {
+		p, there, err := c.locate()
+		if there {
+			index = p.index()
+		}
+		return err == nil && (!there || c.linked(p) != nil)
+	}
+	// A machine may have thousands of addresses, so each looks only at what may be about itself.
+	concerns := func(m syscall.NetlinkMessage) bool {
+		switch m.Header.Type {
+		case unix.RTM_NEWLINK, unix.RTM_DELLINK:
+			return index == 0 || links.Of(m) == index
+		case unix.RTM_DELADDR:
+			return bytes.Contains(m.Data, c.ip.AsSlice())
+		}
+		return false
+	}
+	return links.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
+}

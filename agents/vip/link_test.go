@@ -1,0 +1,71 @@
+package vip
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/internal/nstest"
+	"systole/resources"
+)
+
+// However the device fails, the watch notices, the monitor and a start say why, and the stop works.
+func TestDeviceFails(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	set := func(name string, do func(netlink.Link) error) {
+		if err := do(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
+			t.Error(err)
+		}
+	}
+	far := func(do func(netlink.Link) error) func() { return func() { r.w.Do(t, func() { set(r.w.Far, do) }) } }
+	near := func(do func(netlink.Link) error) func() { return func() { set(r.w.Near, do) } }
+	params := []string{ip4, "nic=" + r.w.Near}
+	for _, c := range []struct {
+		fail, mend func()
+		monitor    resources.Code
+		reason     string
+	}{
+		{near(netlink.LinkSetDown), near(netlink.LinkSetUp), resources.ErrGeneric, "near0 is down"},
+		{far(netlink.LinkSetDown), far(netlink.LinkSetUp), resources.ErrGeneric, "near0 has no link"},
+		{near(netlink.LinkDel), nil, resources.NotRunning, "no device near0"},
+	} {
+		r.run(resources.ActionStart, resources.OK, params...)
+		monitor := op(resources.ActionMonitor, params...)
+		monitor.Interval = time.Hour
+		noticed := make(chan bool, 1)
+		go func() { noticed <- r.a.Watch(t.Context(), monitor) }()
+		select {
+		case <-noticed:
+			t.Fatalf("%s: noticed something while all is well", c.reason)
+		case <-time.After(30 * time.Millisecond):
+		}
+		c.fail()
+		select {
+		case <-noticed:
+		case <-time.After(10 * time.Second):
+			t.Fatalf("%s: not noticed", c.reason)
+		}
+		if res := r.a.Execute(t.Context(), monitor); res.Code != c.monitor || !strings.Contains(res.Reason, c.reason) {
+			t.Errorf("%s: the monitor says %+v", c.reason, res)
+		}
+		r.run(resources.ActionStop, resources.OK, params...)
+		r.run(resources.ActionMonitor, resources.NotRunning, params...)
+		if res := r.run(resources.ActionStart, resources.ErrInstalled, params...); !strings.Contains(res.Reason, c.reason) || r.a.Ready(monitor.Params) == nil {
+			t.Errorf("%s: the start says %+v", c.reason, res)
+		}
+		if c.mend == nil {
+			break
+		}
+		unchecked := append(params, "link_check=false")
+		r.run(resources.ActionStart, resources.OK, unchecked...)
+		r.run(resources.ActionMonitor, resources.OK, unchecked...)
+		if c.mend(); r.a.Ready(monitor.Params) != nil {
+			t.Errorf("%s: not ready after the repair", c.reason)
+		}
+	}
+}
