@@ -274,6 +274,14 @@ func TestOptions(t *testing.T) {
 	}
 }
 
+func TestHelpAndVersionWithOneDash(t *testing.T) {
+	for line, want := range map[string]string{"-help": usage(), "-h -A": usage(), "--help": usage(), "-version": "ipvsadm v1.31 (Systole)\n"} {
+		if out, _ := (&play{t: t}).run(0, "", line); out != want {
+			t.Errorf("%s prints %q", line, out)
+		}
+	}
+}
+
 // FuzzParse: what is understood can be saved and understood again, to the same.
 func FuzzParse(f *testing.F) {
 	for line := range strings.Lines(setup) {

@@ -49,6 +49,12 @@ const maxWeight = math.MaxInt32
 
 // parse reads a command line without the program's name.
 func parse(args []string, names Names) (command, error) {
+	// The first option decides if it asks for the help or the version, so -help and -version work too.
+	if len(args) > 0 && len(args[0]) > 1 && args[0][0] == '-' {
+		if o := cmp.Or(byShort(args[0][1]), byLong(args[0][2:])); o != nil && (o.verb == help || o.verb == version) {
+			return command{do: o.verb}, nil
+		}
+	}
 	given, rest, err := split(args)
 	if err != nil {
 		return command{}, err
