@@ -52,7 +52,7 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		if err := c.noDryRun(); err != nil && output != "" {
 			return err
 		}
-		r, err := read(c)
+		r, err := unlessEnded(ctx, func() (importer.Result, error) { return read(c) })
 		if err != nil {
 			return err
 		}
@@ -79,6 +79,23 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 			return exit.Errorf(exit.Unsatisfied, "%d lines are not supported, the first is %s; the report above says why, the rest is done", len(lost), lost[0].Place)
 		}
 		return err
+	}
+}
+
+// unlessEnded returns what read does, or an error as soon as ctx is done. Reading changes nothing, so it can be left behind.
+func unlessEnded(ctx context.Context, read func() (importer.Result, error)) (importer.Result, error) {
+	var r importer.Result
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		r, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return r, err
+	case <-ctx.Done():
+		return importer.Result{}, fmt.Errorf("%w: nothing was written", context.Cause(ctx))
 	}
 }
 

@@ -60,7 +60,9 @@ func located(from, name string, copied bool) (string, error) {
 		return name, nil
 	}
 	for tail := name; tail != ""; _, tail, _ = strings.Cut(strings.TrimPrefix(tail, "/"), "/") {
-		if beside := filepath.Join(dir, tail); exists(beside) {
+		// What lies right beside the file is that of the program's own directory, such as /etc/keepalived, and of no other.
+		stray := !strings.Contains(tail, "/") && strings.ContainsAny(tail, "*?[{") && filepath.Base(filepath.Dir(filepath.Dir(name))) != "etc"
+		if beside := filepath.Join(dir, tail); !stray && beside != filepath.Clean(from) && exists(beside) {
 			return beside, nil
 		}
 	}

@@ -25,7 +25,7 @@ func TestBraces(t *testing.T) {
 // A file that another machine's configuration names is taken from beside it, never from here.
 func TestIncludedOfAnotherMachine(t *testing.T) {
 	dir := t.TempDir()
-	for name, text := range map[string]string{"copy/conf.d/own.conf": "its own", "here/shared.conf": "this machine's"} {
+	for name, text := range map[string]string{"copy/conf.d/own.conf": "its own", "copy/old.conf": "beside", "here/shared.conf": "this machine's"} {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -43,6 +43,12 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 	}
 	if files, err := open(from, "conf.d/none-*.conf"); err != nil || files != nil {
 		t.Errorf("a pattern without files: %v, %v", files, err)
+	}
+	if files, err := open(from, "/etc/keepalived/not-copied/*.conf"); err == nil || !strings.Contains(err.Error(), "copy it from its machine") {
+		t.Errorf("a directory that was not copied: %v, %v", files, err)
+	}
+	if files, err := open(from, "/etc/keepalived/*.conf"); err != nil || len(files) != 1 || files[0].Text != "beside" {
+		t.Errorf("the file's own directory: %v, %v", files, err)
 	}
 	if _, err := open(from, "none.conf"); err == nil || !strings.Contains(err.Error(), "copy it from its machine") {
 		t.Errorf("a missing file: %v", err)
