@@ -44,6 +44,8 @@ type Result struct {
 // Config is a configuration: objects in the order in which they are defined.
 type Config struct {
 	objects []Object
+	index   map[string]int // of objects, by id
+	numbers map[string]int // the last one that an id has got after it
 }
 
 // Object is one statement of crm configure.
@@ -56,28 +58,36 @@ type Object struct {
 // Define adds an object. Where its id is taken it gets a number after it; the
 // id it has now is returned.
 func (c *Config) Define(o Object) (id string) {
-	id = SanitizeID(o.ID)
-	for n := 2; c.Defined(id); n++ {
-		id = fmt.Sprintf("%s-%d", SanitizeID(o.ID), n)
+	if c.index == nil {
+		c.index, c.numbers = map[string]int{}, map[string]int{}
 	}
-	o.ID = id
+	wanted := SanitizeID(o.ID)
+	for id = wanted; c.Defined(id); id = fmt.Sprintf("%s-%d", wanted, c.numbers[wanted]) {
+		c.numbers[wanted] = max(2, c.numbers[wanted]+1)
+	}
+	o.ID, c.index[id] = id, len(c.objects)
 	c.objects = append(c.objects, o)
 	return id
 }
 
 // Share is Define for what several others use: an equal object is there once.
 func (c *Config) Share(o Object) (id string) {
-	for _, p := range c.objects {
-		if p.Kind == o.Kind && p.ID == SanitizeID(o.ID) && slices.Equal(p.Words, o.Words) {
-			return p.ID
-		}
+	if i, ok := c.index[SanitizeID(o.ID)]; ok && c.objects[i].Kind == o.Kind && slices.Equal(c.objects[i].Words, o.Words) {
+		return c.objects[i].ID
 	}
 	return c.Define(o)
 }
 
+// Extend adds words to an object that is defined.
+func (c *Config) Extend(id string, words ...string) {
+	o := &c.objects[c.index[id]]
+	o.Words = slices.Concat(o.Words, words)
+}
+
 // Defined tells whether an id is taken.
 func (c *Config) Defined(id string) bool {
-	return slices.ContainsFunc(c.objects, func(o Object) bool { return o.ID == id })
+	_, ok := c.index[id]
+	return ok
 }
 
 // Empty tells whether there is nothing but options.

@@ -3,7 +3,10 @@ package keepalived
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"systole/crm/importer"
 )
@@ -16,14 +19,42 @@ func (p *plan) assemble(c *importer.Config) {
 	for _, u := range p.units {
 		p.unit(c, u, factor)
 	}
+	p.placeWatchers(c)
 	if len(rest.Services) > 0 {
-		rest.Define(c, p.report, "director")
+		p.balance(c, rest)
 	}
 	p.mails(c)
 	for _, pair := range p.alike {
 		p.report.Like(pair[0], pair[1])
 	}
 	c.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false", "two-node-takeover=addresses"}})
+}
+
+// retry makes a failure pass, as keepalived never gives a node up for good.
+const retry = "failure-timeout=30s"
+
+// balance writes the director of the services that no instance has an address for. It runs on all machines that had it, side by side.
+func (p *plan) balance(c *importer.Config, d importer.Director) {
+	id, _ := d.Define(c, p.report, "director")
+	c.Extend(id, importer.Break, "meta", retry)
+	where := "it runs on one node of the cluster; give the files as NODE=FILE to have it on each of theirs"
+	if p.nodes != nil {
+		names := map[string]bool{}
+		for _, v := range d.Services {
+			names[v.Name()] = true
+		}
+		var nodes []string
+		for _, s := range p.sites {
+			if slices.ContainsFunc(s.services, func(v importer.Service) bool { return names[v.Name()] }) {
+				nodes = append(nodes, s.node)
+			}
+		}
+		p.only(c, c.Define(importer.Object{Kind: "clone", ID: id + "s", Words: []string{id}}), nodes)
+		where = "it runs on " + strings.Join(nodes, " and ")
+	}
+	for _, v := range d.Services {
+		p.report.Changed(v.At, "no instance has its address, which must reach the director by other means: %s", where)
+	}
 }
 
 func (p *plan) unit(c *importer.Config, u *unit, factor int) {
@@ -33,6 +64,7 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 		id, promotable := u.director.Define(c, p.report, u.name+"-director")
 		if promotable {
 			clone = id
+			c.Extend(clone, retry)
 		} else {
 			members = append(members, id)
 		}
@@ -40,42 +72,51 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	for _, m := range u.members {
 		members = append(members, p.addresses(c, u, m)...)
 	}
-	if len(members) == 0 {
+	var routes []string
+	for _, m := range u.members {
+		routes = append(routes, p.routes(c, u, m)...)
+	}
+	if len(members)+len(routes) == 0 {
 		return
 	}
-	members = append(members, p.notified(c, u)...)
-	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", p.stickiness(u)))})
+	tracks := p.tracksOf(u)
+	rights := p.preemption(u, tracks)
+	all := slices.Concat(rights.mark(c, u), members, routes)
+	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(all, "meta", fmt.Sprintf("resource-stickiness=%d", rights.stickiness()), retry)})
 	if clone != "" {
 		c.Follow(group, clone)
 	}
-	tracks := u.allTracks(p.report)
 	p.prefer(c, u, group, factor, tracks)
+	var h health
 	for _, t := range tracks {
-		p.follow(c, group, t, factor)
+		h = h.and(p.follow(c, u, group, t, factor, rights))
 	}
-	var has []string
-	for _, i := range u.members[0].of {
-		has = append(has, i.node)
+	p.preempt(c, u, group, rights, h)
+	p.confine(c, cmp.Or(clone, group), u.nodes())
+	serving := group
+	if len(routes) > 0 && len(members) > 0 { // a node is master even if a route fails
+		serving = members[len(members)-1]
 	}
-	p.confine(c, cmp.Or(clone, group), has)
+	p.notifications(c, u, group, serving, h)
 }
 
-// addresses defines the addresses and routes of an instance, as all files have them.
+// addresses defines the addresses of an instance, as all files have them.
 func (p *plan) addresses(c *importer.Config, u *unit, m *member) (ids []string) {
 	type held struct {
 		address
 		on map[string]string // the device by node
 	}
 	var all []held
+	index := map[netip.Addr]int{} // in all
 	for n, i := range m.of {
 		for _, a := range i.addresses {
-			k := slices.IndexFunc(all, func(b held) bool { return a.ip == b.ip })
-			if k < 0 {
+			k, known := index[a.ip]
+			if !known {
 				if n > 0 {
 					p.report.Changed(a.at, "%s does not have it: it moves with the others to every director now", m.of[0].at)
 				}
+				k, index[a.ip] = len(all), len(all)
 				all = append(all, held{a, map[string]string{}})
-				k = len(all) - 1
 			}
 			b := all[k]
 			if _, twice := b.on[i.node]; twice && b.at != a.at && p.nodes != nil {
@@ -103,19 +144,13 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (ids []string) 
 				a.on[i.node] = cmp.Or(a.device, i.device.text)
 			}
 		}
-		ids = append(ids, c.Define(a.object(u.name+"-vip", p.device(m, a.on))))
-	}
-	var routes []route
-	for _, i := range m.of {
-		for _, r := range i.routes {
-			own := r
-			own.at, own.device = importer.Place{}, cmp.Or(r.device, i.device.text)
-			p.report.Taken(r.at)
-			if !slices.Contains(routes, own) {
-				routes = append(routes, own)
-				ids = append(ids, c.Define(own.object(u.name+"-route")))
+		untracked := map[string]string{}
+		for _, i := range m.of {
+			if !i.needs(a.on[i.node]) {
+				untracked[i.node] = "false"
 			}
 		}
+		ids = append(ids, c.Define(a.object(u.name+"-vip", slices.Concat(p.device(m, a.on), p.param("link_check", untracked, m.nodes())))))
 	}
 	return ids
 }
@@ -147,6 +182,18 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	return []string{importer.Set("nic", first)}
 }
 
+// param writes a parameter that has a value on some of the nodes: once if all have the same, else by rules.
+// If the nodes are not known, there is one value at most.
+func (p *plan) param(name string, values map[string]string, nodes []string) []string {
+	switch {
+	case len(values) == 0 || len(nodes) == 0:
+		return nil
+	case p.nodes == nil || !slices.ContainsFunc(nodes, func(n string) bool { return values[n] != values[nodes[0]] }):
+		return []string{importer.Break, "params", importer.Set(name, cmp.Or(values[nodes[0]], slices.Min(slices.Collect(maps.Values(values)))))}
+	}
+	return importer.PerNode(name, values)
+}
+
 // A promoted director with a warm table of connections is worth 5 more than the
 // other one (agents/ipvs/DESIGN.md). Where priorities differ by less, scores are
 // a multiple of them, so that the greater one still wins.
@@ -173,22 +220,6 @@ func (p *plan) factor() int {
 	return 1
 }
 
-// stickiness is that of nopreempt, which means something on the node that would take the addresses back.
-func (p *plan) stickiness(u *unit) int {
-	first := slices.MaxFunc(u.members[0].of, func(a, b *instance) int { return cmp.Compare(a.score, b.score) })
-	for _, m := range u.members {
-		for _, i := range m.of {
-			if i.noPreempt != (said{}) && i.node == first.node {
-				p.report.Changed(i.noPreempt.at, "stickiness %d: more than any priority, so a node that returns takes nothing back", sticky)
-			}
-		}
-	}
-	if first.noPreempt != (said{}) {
-		return sticky
-	}
-	return 0
-}
-
 // prefer writes the priorities as scores of the nodes. Weights that are subtracted must
 // not make one negative, which would forbid the node: then all scores are greater by the same.
 func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tracks []tracked) {
@@ -198,10 +229,10 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 		lowest = 0
 	}
 	for _, t := range tracks {
-		lowest += min(0, factor*t.weight)
+		lowest -= factor * t.cost()
 	}
 	lift := 0
-	if lowest < 1 && slices.ContainsFunc(tracks, func(t tracked) bool { return t.weight < 0 }) {
+	if lowest < 1 && slices.ContainsFunc(tracks, func(t tracked) bool { return t.cost() > 0 }) {
 		lift = 1 - lowest
 	}
 	if p.nodes == nil && lift > 0 {
@@ -241,9 +272,13 @@ func times(factor int) string {
 
 // confine keeps a resource on the directors that have it, where the files of more than one are known.
 func (p *plan) confine(c *importer.Config, rsc string, nodes []string) {
-	if len(p.nodes) < 2 {
-		return
+	if len(p.nodes) > 1 {
+		p.only(c, rsc, nodes)
 	}
+}
+
+// only keeps a resource on some nodes.
+func (p *plan) only(c *importer.Config, rsc string, nodes []string) {
 	var outside []string
 	for _, node := range p.nodes {
 		if !slices.Contains(nodes, node) {
@@ -271,14 +306,4 @@ func (a address) object(id string, device []string) importer.Object {
 	}
 	words = append(append(words, device...), importer.Break, "op monitor", "interval=5s", "timeout=20s")
 	return importer.Object{Kind: "primitive", ID: id, Words: words}
-}
-
-func (r route) object(id string) importer.Object {
-	words := []string{"ocf:systole:Route", importer.Break, "params", importer.Set("destination", r.destination)}
-	for _, p := range []struct{ name, value string }{{"gateway", r.gateway}, {"device", r.device}, {"source", r.source}, {"table", r.table}} {
-		if p.value != "" {
-			words = append(words, importer.Set(p.name, p.value))
-		}
-	}
-	return importer.Object{Kind: "primitive", ID: id, Words: append(words, importer.Break, "op monitor", "interval=10s", "timeout=20s")}
 }

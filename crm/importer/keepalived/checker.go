@@ -239,25 +239,8 @@ func (t *translator) expression(s *statement, modifiers string, not said) import
 	return importer.Statement{{At: s.at, Text: importer.Option(name, regex)}, {At: not.at, Silent: true}}
 }
 
-// trackFile is a block track_file or vrrp_track_file.
-type trackFile struct {
-	at           importer.Place
-	path, weight said
-}
-
-func (t *translator) trackFile(s *statement) {
-	t.heard(s)
-	f := trackFile{at: s.at}
-	t.each(s.block, keywords{
-		"file":      keep(func(_ *translator, s *statement) { f.path = s.said() }),
-		"weight":    keep(func(_ *translator, s *statement) { f.weight = s.said() }),
-		"init_file": idle("a missing file counts as 0"),
-	})
-	t.files[s.arg(0)] = f
-}
-
 func (t *translator) file(s *statement, c *checker) {
-	f, ok := t.files[s.arg(0)]
+	f, ok := t.site.files[s.arg(0)]
 	if !ok {
 		t.lost(s, "there is no track_file %q", s.arg(0))
 		return

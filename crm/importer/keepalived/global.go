@@ -10,7 +10,7 @@ import (
 
 // collect finds the blocks that others refer to by name, wherever they stand.
 func (t *translator) collect(statements []*statement) {
-	t.addresses, t.files = map[string][]*statement{}, map[string]trackFile{}
+	t.addresses = map[string][]*statement{}
 	for _, s := range statements {
 		switch s.keyword() {
 		case "global_defs":
@@ -60,7 +60,8 @@ func init() { // the handlers refer to root through translator.each
 		"config_id":     idle("the name given as NODE=FILE decides which @ lines count"),
 	}
 	root.alias(idle("without meaning here"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
-	root.alias(idle("links are watched by the kernel's own state"), "linkbeat_interfaces", "interface_up_down_delays")
+	root.alias(idle("links are watched by the kernel's own state"), "linkbeat_interfaces")
+	root["interface_up_down_delays"] = drop("a link counts as soon as it changes; to ride out short losses, set rise and fall of its ocf:systole:track, and link_check=false on the addresses")
 }
 
 func global() keywords {
@@ -80,8 +81,9 @@ func global() keywords {
 	k.alias(drop("no program gets events through a pipe: notify, notify_up, quorum_up and their like are called"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
 	k.alias(idle("programs run by their whole path and without a shell"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
-	k.alias(idle("the cluster does not speak VRRP"), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_strict", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_startup_delay", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority", "dynamic_interfaces",
+	k.alias(idle("the cluster does not speak VRRP"), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_strict", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_startup_delay", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "vrrp_notify_priority_changes", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
+	k["dynamic_interfaces"] = idle("devices may always come and go: a node without one is not chosen, and is chosen again when it has it")
 	k.alias(idle("the daemon's own priority is set by its unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")
 	k.alias(idle("the metrics tell what SNMP and DBus told"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
@@ -173,14 +175,11 @@ func (t *translator) syncGroup(s *statement) {
 		}
 	}
 	k := keywords{"group": members}
-	k["track_interface"] = func(t *translator, s *statement) { t.tracks(s, &g.shared, "interface") }
-	k["track_script"] = func(t *translator, s *statement) { t.tracks(s, &g.shared, "script") }
-	k["track_process"] = func(t *translator, s *statement) { t.tracks(s, &g.shared, "script") }
+	k.with(tracking(&g.shared))
 	k.alias(keep(func(*translator, *statement) { g.weights = true }), "sync_group_tracking_weight", "global_tracking")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, &g.shared) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 	k.alias(idle(neverText), "notify_deleted", "notify_priority_changes")
 	k["smtp_alert"] = mailSwitch
-	k.alias(drop(untrackedText), "track_file", "track_bfd")
 	for _, line := range s.block { // long ago the names stood without a group around them
 		if k[line.keyword()] == nil && line.block == nil && len(line.words) == 1 {
 			k[line.keyword()] = func(t *translator, s *statement) {

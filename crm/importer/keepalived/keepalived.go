@@ -1,7 +1,11 @@
 // Package keepalived imports keepalived.conf (2.2): VRRP instances become
 // groups of addresses that prefer the nodes they came from, virtual servers
 // become the IPVS director in the group that holds their address, checkers
-// become health checks, tracked scripts and notifications programs that the cluster runs.
+// become health checks, what is tracked becomes node attributes, and notify scripts
+// follow the group in a clone of their own.
+//
+// Where keepalived's manual and the program differ, the program counts:
+// integration/namespaces/keepalived compares the two sites step by step.
 //
 // Reading has three steps, each a function: lines (comments, conditions,
 // definitions, include files), then the tree of blocks, then its translation to
@@ -65,10 +69,13 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	p.file(src.File, home)
 	p.strangers()
 	statements, err := tree(p.lines, report)
+	if p.err != nil {
+		err = p.err
+	}
 	if err == nil && len(statements) == 0 {
 		err = fmt.Errorf("%s: there is no configuration in it", src.File.Name)
 	}
-	t := &translator{report: report, site: &site{node: src.Node, file: src.File.Name, scripts: map[string]*script{}}, defined: p.defined}
+	t := &translator{report: report, site: &site{node: src.Node, file: src.File.Name, scripts: map[string]*script{}, files: map[string]trackFile{}}, defined: p.defined, open: src.Open}
 	t.collect(statements)
 	t.each(statements, root)
 	t.site.tellOfServers()
@@ -81,7 +88,7 @@ type translator struct {
 	site      *site
 	defined   []importer.Place        // lines of definitions
 	addresses map[string][]*statement // virtual_server_group by name
-	files     map[string]trackFile    // track_file by name
+	open      importer.Opener         // for the scripts that the file names; may be nil
 	user      *statement              // script_user
 }
 

@@ -1,6 +1,7 @@
 package keepalived_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -91,49 +92,66 @@ func TestMeaning(t *testing.T) {
 		"blank in an argument": {service("", `MISC_CHECK {
  misc_path "/bin/probe -s 'all is well'"
 }`), []string{`path=/bin/probe arg=-s arg=\\"all is well\\"`}},
-		"script that says no":         {"vrrp_script busy {\n script /bin/busy\n weight 0 reverse\n}\n" + director("track_script {\n busy\n}"), []string{"rule -inf: busy eq 1"}},
-		"script that is tracked":      {"vrrp_script up {\n script \"/bin/up web\"\n interval 3\n fall 2\n weight -20\n}\n" + director("track_script {\n up\n}"), []string{`attribute=up fall=2 check="/bin/up web"`, "interval=3s", "rule -20: up eq 0", "clone watch-up-everywhere", "0 not supported"}},
-		"script nobody tracks":        {"vrrp_script up {\n script /bin/up\n}\n" + director(""), []string{"!ocf:systole:script", "not needed +script /bin/up", "0 not supported"}},
-		"weight below zero":           {"vrrp_script up {\n script /bin/up\n weight -200\n}\n" + director("track_script {\n up\n}"), []string{"location VI_1-on-a VI_1 201: a"}},
-		"processes":                   {"vrrp_track_process px {\n process /usr/sbin/haproxy\n weight 0\n}\n" + director("track_process {\n px\n}"), []string{`check="/usr/bin/pgrep -x haproxy"`, "rule -inf: px eq 0"}},
-		"notifications":               {director("notify_master /bin/up\n notify_backup /bin/down\n notify /bin/any"), []string{"start=/bin/up", "stop=/bin/down", `start="/bin/any INSTANCE VI_1 MASTER 100"`, "VI_1-notify VI_1-notify-2 meta", "0 not supported"}},
-		"netmask with dots":           {strings.Replace(director(""), "/24", "/255.255.255.0", 1), []string{"cidr_netmask=24"}},
-		"odd option of an address":    {strings.Replace(director(""), "/24", "/24 colour blue", 1), []string{"ip=192.0.2.10"}},
-		"old sync group":              {"vrrp_sync_group G {\n VI_1\n}\n" + director(""), []string{"group G G-vip"}},
-		"password in a definition":    {"$PW=hunter22\n" + director("authentication {\n auth_pass $PW\n}"), []string{"!hunter22"}},
-		"definition inside a block":   {"$RS= \\\n real_server 10.0.0.${N} 80 { \\\n @a weight 5 \\\n\n @b weight 1 \\\n}\nvirtual_server 192.0.2.1 80 {\n protocol TCP\n $N=7\n $RS\n}\n", []string{"real 10.0.0.7:80 weight=5"}},
-		"condition after a tab":       {director("@a\tpriority 77"), []string{"VI_1 77: a"}},
-		"names given to keepalived":   {director("@main priority 77"), []string{"if keepalived runs there with --config-id main, write @a"}},
-		"hexadecimal sequence":        {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQx(N, 0x9, 2, 0xd) fe80::${N}\n }\n}\n", []string{"ip=fe80::9 ", "ip=fe80::b ", "ip=fe80::d "}},
-		"list of pairs":               {"vrrp_instance V {\n virtual_ipaddress {\n ~LST({A, B}, {1,2}, {3,4}) 10.0.${A}.${B}\n }\n}\n", []string{"ip=10.0.1.2 ", "ip=10.0.3.4 "}},
-		"sequence that counts down":   {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQ(N, 3, 2) 10.0.0.${N}\n }\n}\n", []string{"ip=10.0.0.3 ", "ip=10.0.0.2 "}},
-		"definition before a dot":     {"$N=1\nvrrp_instance V {\n virtual_ipaddress {\n 10.0.$N.1\n }\n}\n", []string{`"10.0.\$N.1" is not an address`}},
-		"script for a shell":          {"vrrp_script up {\n script \"killall -0 x >/dev/null 2>&1\"\n}\n" + director("track_script {\n up\n}"), []string{`check="/bin/bash -c 'killall -0 x >/dev/null 2>&1'"`}},
-		"odd detail of a tunnel":      {strings.Replace(service("", ""), "NAT", "TUN type gre remcsum", 1), []string{"forward=tun tunnel=gre panic", "real 10.0.0.11:80", "tunnel-checksum=remcsum is left out"}},
-		"address of two instances":    {director("") + strings.Replace(director(""), "VI_1", "VI_2", 1), []string{"VI_1-vip", "!VI_2-vip", "cannot be in two places"}},
-		"one odd option of a check":   {service("", "HTTP_GET {\n url {\n path /\n status_code ok\n}\n}"), []string{"check http interval", "status=ok is left out"}},
-		"mark of a byte order":        {"\ufeff" + director(""), []string{"ip=192.0.2.10"}},
-		"apostrophe before a comment": {director("snmp_name Bob's\n priority 7 # Bob's"), []string{"VI_1 7: a", "0 not supported"}},
-		"mails of a tutorial":         {mailing("") + director(""), []string{`alert mails mail`, `attributes server=192.168.200.1 tls=no from="a@firewall.loc"`, "!meta timeout", `to "acassen@firewall.loc"`, `to "sysadmin@firewall.loc"`, "0 not supported"}},
-		"port of the mail server":     {strings.Replace(mailing("smtp_connect_timeout 45.5"), "200.1", "200.1 2525", 1), []string{`server=192.168.200.1:2525`, "timeout=46s"}},
-		"mail server of IPv6":         {strings.Replace(mailing(""), "192.168.200.1", "2001:db8::1", 1), []string{`server="\[2001:db8::1\]:25"`}},
-		"odd mail server":             {strings.Replace(mailing(""), "192.168.200.1", "[a", 1), []string{"!attributes server=", `not supported +smtp_server`, `to "acassen`}},
-		"no mails of instances":       {mailing("") + director("smtp_alert off"), []string{"meta enabled=false", "changed +smtp_alert off"}},
-		"mails of one instance":       {mailing("smtp_alert off") + director("smtp_alert"), []string{"!meta enabled=", "taken over +smtp_alert$"}},
-		"mails of servers":            {mailing("") + service("smtp_alert", "smtp_alert off"), []string{"real 10.0.0.11:80 alerts=no;", "!panic=off alerts", "taken over +smtp_alert$", "taken over +smtp_alert off"}},
-		"no mails of servers":         {mailing("smtp_alert_checker off") + service("", ""), []string{"virtual tcp 192.0.2.10:80 .* alerts=no;", "!real 10.0.0.11:80 alerts", "taken over +smtp_alert_checker off"}},
-		"mails of one server":         {mailing("no_checker_emails") + service("", "smtp_alert"), []string{"virtual tcp 192.0.2.10:80 .* alerts=no;", "real 10.0.0.11:80 alerts=yes;", "taken over +smtp_alert$"}},
-		"mails of servers only":       {mailing("smtp_alert_vrrp off") + service("", ""), []string{"!meta enabled=", "!alerts=", "changed +smtp_alert_vrrp off"}},
-		"no mails at all":             {mailing("smtp_alert off") + service("", ""), []string{"meta enabled=false", "alerts=no"}},
-		"odd port of a mail server":   {strings.Replace(mailing(""), "200.1", "200.1 99999", 1), []string{"!attributes server=", "not supported +smtp_server"}},
-		"server without mails":        {service("smtp_alert", ""), []string{"not needed +smtp_alert", "0 not supported"}},
-		"switch without mails":        {director("smtp_alert"), []string{"!alert mails", "not needed +smtp_alert", "0 not supported"}},
-		"mails to a user":             {"global_defs {\n notification_email {\n root\n Ops <ops@example.org>\n [email protected]\n }\n}\n", []string{`to "root@localhost"`, `to "Ops <ops@example.org>"`, "!protected@", "1 not supported"}},
-		"default route":               {director("virtual_routes {\n default via 192.0.2.1\n}"), []string{"destination=default gateway=192.0.2.1", "0 not supported"}},
-		"two keywords on a line":      {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `"TCP_CHECK" and what follows had no effect`}},
-		"comment in Latin-1":          {director("priority 7 # B\xfcro"), []string{"VI_1 7: a", "# Büro", "0 not supported"}},
-		"line break in a value":       {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "becomes a blank"}},
-		"typographic quotation marks": {director("notify_master “/bin/up web”"), []string{`start="/bin/up web"`}},
+		"script that says no":             {"vrrp_script busy {\n script /bin/busy\n weight 0 reverse\n}\n" + director("track_script {\n busy\n}"), []string{"rule -inf: busy ne 0 or not_defined busy"}},
+		"script that is tracked":          {"vrrp_script up {\n script \"/bin/up web\"\n interval 3\n fall 2\n weight -20\n}\n" + director("track_script {\n up\n}"), []string{`attribute=up fall=2 check="/bin/up web"`, "interval=3s timeout=3500ms", "rule -20: up eq 0", "rule -inf: not_defined up", "clone watch-up-everywhere", "0 not supported"}},
+		"script nobody tracks":            {"vrrp_script up {\n script /bin/up\n}\n" + director(""), []string{"!ocf:systole:script", "not needed +script /bin/up", "0 not supported"}},
+		"weight below zero":               {"vrrp_script up {\n script /bin/up\n weight -200\n}\n" + director("track_script {\n up\n}"), []string{"location VI_1-on-a VI_1 201: a"}},
+		"processes":                       {"vrrp_track_process px {\n process /usr/sbin/haproxy\n weight 0\n}\n" + director("track_process {\n px\n}"), []string{`check="/usr/bin/pgrep -x haproxy"`, "rule -inf: px eq 0"}},
+		"notifications":                   {director("notify_master /bin/up\n notify_backup /bin/down\n notify_fault /bin/bad\n notify /bin/any"), []string{`master=/bin/up backup=/bin/down fault=/bin/bad any="/bin/any INSTANCE VI_1" priority=100`, "rule link-eth0 eq 0 unpromoted=FAULT", "group VI_1 VI_1-vip meta", "0 not supported"}},
+		"own interface":                   {director("track_interface {\n eth0 weight -5\n}"), []string{"rule -inf: link-eth0 eq 0 or not_defined link-eth0", "!rule -5", "!link_check", "failure-timeout=30s"}},
+		"own interface not tracked":       {director("dont_track_primary"), []string{"!link-eth0", "link_check=false", "taken over +dont_track_primary"}},
+		"devices of addresses and routes": {director("virtual_ipaddress {\n 10.1.0.1 dev eth1\n 10.2.0.1 dev eth2 no_track\n}\n virtual_routes {\n 10.3.0.0/16 dev eth3\n 10.4.0.0/16 dev eth4 no_track\n}"), []string{"-inf: link-eth1", "!link-eth2", `nic=eth2 \\\n +params link_check=false`, "-inf: link-eth3", "!link-eth4"}},
+		"weight in a sync group":          {"vrrp_script up {\n script /bin/up\n weight -5\n}\nvrrp_sync_group G {\n VI_1\n}\n" + director("track_script {\n up\n}"), []string{"!attribute=up", "keepalived ignores it"}},
+		"weight of the owner":             {"vrrp_script up {\n script /bin/up\n weight -5\n}\n" + director("priority 255\n track_script {\n up\n}"), []string{"!attribute=up", "keepalived ignores it"}},
+		"weight in reverse":               {director("track_interface {\n eth1 weight 150 reverse\n}"), []string{"rule -150: link-eth1 eq 1", "VI_1 151: a"}},
+		"file with a weight":              {"track_file f {\n file /run/f\n weight 2 reverse\n init_file 3 overwrite\n}\n" + director("track_file {\n f\n}"), []string{"factor=-2 content=3 file=/run/f overwrite=true", "rule file-f: defined file-f", "-inf: file-f number:lt -253", "VI_1 254: a", "0 not supported"}},
+		"file without a weight":           {"track_file f {\n file /run/f\n}\n" + director("track_file {\n f weight 0\n}"), []string{"-inf: file-f ne 0", "!factor", "0 not supported"}},
+		"file that is not defined":        {director("track_file {\n f\n}"), []string{"there is no track_file f"}},
+		"delay":                           {director("preempt_delay 4.5"), []string{"initial=0 rise=4500ms", "10000: VI_1-here eq 1 or VI_1-settled eq 1", "group VI_1 VI_1-here VI_1-vip", "taken over +preempt_delay"}},
+		"delay of 0":                      {director("preempt_delay 0"), []string{"!settled", "0 not supported"}},
+		"delay of a master":               {director("state MASTER\n preempt_delay 9"), []string{"!settled", "0 not supported"}},
+		"delay that is no time":           {director("preempt_delay NaN"), []string{"!settled", "1 not supported"}},
+		"route without a device":          {director("virtual_routes {\n 10.3.0.0/16 via 10.1.0.1\n}"), []string{"gateway=10.1.0.1", "!device=", "critical=false"}},
+		"options of routes":               {director("virtual_routes {\n 10.3.0.0/16 dev eth0 scope link\n default via 10.1.0.1 dev eth0 onlink no_track protocol static metric 5\n}"), []string{"destination=10.3.0.0/16", "metric=5 onlink=true", "0 not supported"}},
+		"option that a route loses":       {director("virtual_routes {\n 10.3.0.0/16 mtu lock 1400 via 10.1.0.1\n}"), []string{"gateway=10.1.0.1", `without "mtu lock 1400"`}},
+		"routes of other kinds":           {director("virtual_routes {\n blackhole 10.3.0.0/16\n 10.4.0.0/16 via 10.1.0.1 table mine\n}"), []string{"!ocf:systole:Route", "2 not supported"}},
+		"netmask with dots":               {strings.Replace(director(""), "/24", "/255.255.255.0", 1), []string{"cidr_netmask=24"}},
+		"odd option of an address":        {strings.Replace(director(""), "/24", "/24 colour blue", 1), []string{"ip=192.0.2.10"}},
+		"old sync group":                  {"vrrp_sync_group G {\n VI_1\n}\n" + director(""), []string{"group G G-vip"}},
+		"password in a definition":        {"$PW=hunter22\n" + director("authentication {\n auth_pass $PW\n}"), []string{"!hunter22"}},
+		"definition inside a block":       {"$RS= \\\n real_server 10.0.0.${N} 80 { \\\n @a weight 5 \\\n\n @b weight 1 \\\n}\nvirtual_server 192.0.2.1 80 {\n protocol TCP\n $N=7\n $RS\n}\n", []string{"real 10.0.0.7:80 weight=5"}},
+		"condition after a tab":           {director("@a\tpriority 77"), []string{"VI_1 77: a"}},
+		"names given to keepalived":       {director("@main priority 77"), []string{"if keepalived runs there with --config-id main, write @a"}},
+		"hexadecimal sequence":            {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQx(N, 0x9, 2, 0xd) fe80::${N}\n }\n}\n", []string{"ip=fe80::9 ", "ip=fe80::b ", "ip=fe80::d "}},
+		"list of pairs":                   {"vrrp_instance V {\n virtual_ipaddress {\n ~LST({A, B}, {1,2}, {3,4}) 10.0.${A}.${B}\n }\n}\n", []string{"ip=10.0.1.2 ", "ip=10.0.3.4 "}},
+		"sequence that counts down":       {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQ(N, 3, 2) 10.0.0.${N}\n }\n}\n", []string{"ip=10.0.0.3 ", "ip=10.0.0.2 "}},
+		"definition before a dot":         {"$N=1\nvrrp_instance V {\n virtual_ipaddress {\n 10.0.$N.1\n }\n}\n", []string{`"10.0.\$N.1" is not an address`}},
+		"script for a shell":              {"vrrp_script up {\n script \"killall -0 x >/dev/null 2>&1\"\n}\n" + director("track_script {\n up\n}"), []string{`check="/bin/bash -c 'killall -0 x >/dev/null 2>&1'"`}},
+		"odd detail of a tunnel":          {strings.Replace(service("", ""), "NAT", "TUN type gre remcsum", 1), []string{"forward=tun tunnel=gre panic", "real 10.0.0.11:80", "tunnel-checksum=remcsum is left out"}},
+		"address of two instances":        {director("") + strings.Replace(director(""), "VI_1", "VI_2", 1), []string{"VI_1-vip", "!VI_2-vip", "cannot be in two places"}},
+		"one odd option of a check":       {service("", "HTTP_GET {\n url {\n path /\n status_code ok\n}\n}"), []string{"check http interval", "status=ok is left out"}},
+		"mark of a byte order":            {"\ufeff" + director(""), []string{"ip=192.0.2.10"}},
+		"apostrophe before a comment":     {director("snmp_name Bob's\n priority 7 # Bob's"), []string{"VI_1 7: a", "0 not supported"}},
+		"mails of a tutorial":             {mailing("") + director(""), []string{`alert mails mail`, `attributes server=192.168.200.1 tls=no from="a@firewall.loc"`, "!meta timeout", `to "acassen@firewall.loc"`, `to "sysadmin@firewall.loc"`, "0 not supported"}},
+		"port of the mail server":         {strings.Replace(mailing("smtp_connect_timeout 45.5"), "200.1", "200.1 2525", 1), []string{`server=192.168.200.1:2525`, "timeout=46s"}},
+		"mail server of IPv6":             {strings.Replace(mailing(""), "192.168.200.1", "2001:db8::1", 1), []string{`server="\[2001:db8::1\]:25"`}},
+		"odd mail server":                 {strings.Replace(mailing(""), "192.168.200.1", "[a", 1), []string{"!attributes server=", `not supported +smtp_server`, `to "acassen`}},
+		"no mails of instances":           {mailing("") + director("smtp_alert off"), []string{"meta enabled=false", "changed +smtp_alert off"}},
+		"mails of one instance":           {mailing("smtp_alert off") + director("smtp_alert"), []string{"!meta enabled=", "taken over +smtp_alert$"}},
+		"mails of servers":                {mailing("") + service("smtp_alert", "smtp_alert off"), []string{"real 10.0.0.11:80 alerts=no;", "!panic=off alerts", "taken over +smtp_alert$", "taken over +smtp_alert off"}},
+		"no mails of servers":             {mailing("smtp_alert_checker off") + service("", ""), []string{"virtual tcp 192.0.2.10:80 .* alerts=no;", "!real 10.0.0.11:80 alerts", "taken over +smtp_alert_checker off"}},
+		"mails of one server":             {mailing("no_checker_emails") + service("", "smtp_alert"), []string{"virtual tcp 192.0.2.10:80 .* alerts=no;", "real 10.0.0.11:80 alerts=yes;", "taken over +smtp_alert$"}},
+		"mails of servers only":           {mailing("smtp_alert_vrrp off") + service("", ""), []string{"!meta enabled=", "!alerts=", "changed +smtp_alert_vrrp off"}},
+		"no mails at all":                 {mailing("smtp_alert off") + service("", ""), []string{"meta enabled=false", "alerts=no"}},
+		"odd port of a mail server":       {strings.Replace(mailing(""), "200.1", "200.1 99999", 1), []string{"!attributes server=", "not supported +smtp_server"}},
+		"server without mails":            {service("smtp_alert", ""), []string{"not needed +smtp_alert", "0 not supported"}},
+		"switch without mails":            {director("smtp_alert"), []string{"!alert mails", "not needed +smtp_alert", "0 not supported"}},
+		"mails to a user":                 {"global_defs {\n notification_email {\n root\n Ops <ops@example.org>\n [email protected]\n }\n}\n", []string{`to "root@localhost"`, `to "Ops <ops@example.org>"`, "!protected@", "1 not supported"}},
+		"default route":                   {director("virtual_routes {\n default via 192.0.2.1\n}"), []string{"destination=default gateway=192.0.2.1", "0 not supported"}},
+		"two keywords on a line":          {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `"TCP_CHECK" and what follows had no effect`}},
+		"comment in Latin-1":              {director("priority 7 # B\xfcro"), []string{"VI_1 7: a", "# Büro", "0 not supported"}},
+		"line break in a value":           {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "becomes a blank"}},
+		"typographic quotation marks":     {director("notify_master “/bin/up web”"), []string{`master="/bin/up web"`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := importer.File{Name: "conf", Text: c.text}
@@ -153,22 +171,26 @@ func TestDirectorsDiffer(t *testing.T) {
 		a, b string
 		want []string
 	}{
-		"device":                        {director(""), strings.Replace(director(""), "eth0", "ens192", 1), []string{"params rule #uname eq a nic=eth0", "params rule #uname eq b nic=ens192", "changed +interface ens192"}},
-		"name":                          {director("priority 150"), strings.Replace(director(""), "VI_1", "STANDBY", 1), []string{"VI_1 150: a", "VI_1 100: b", "!STANDBY-", "it is VI_1 of a.conf:1"}},
-		"address":                       {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "a.conf:1 does not have it"}},
-		"instance":                      {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
-		"service":                       {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
-		"time":                          {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "configures tcp 192.0.2.10:80 otherwise"}},
-		"nopreempt":                     {director("priority 150"), director("nopreempt"), []string{"resource-stickiness=0"}},
-		"nopreempt that counts":         {director("priority 150\n nopreempt"), director(""), []string{"resource-stickiness=10000"}},
-		"script":                        {script("/bin/a") + director("track_script {\n up\n}"), script("/bin/b") + director("track_script {\n up\n}"), []string{"#uname eq a check=/bin/a", "#uname eq b check=/bin/b"}},
-		"track":                         {script("/bin/a") + director("track_script {\n up\n}"), director(""), []string{"rule -inf: #uname eq a and up eq 0"}},
-		"notifications of a sync group": {"vrrp_sync_group G {\n group {\n VI_1\n }\n notify /bin/a\n}\n" + director("priority 150"), "vrrp_sync_group G {\n group {\n VI_1\n }\n notify /bin/b\n}\n" + director(""), []string{`#uname eq a start="/bin/a GROUP G MASTER 150"`, `#uname eq b start="/bin/b GROUP G MASTER 100"`, "group G G-vip G-notify meta"}},
-		"server":                        {director("") + service("", ""), director("") + strings.Replace(service("", ""), "10.0.0.11", "10.0.0.12", 1), []string{"real 10.0.0.11:80", "b.conf:8 has no such server", "not supported +real_server 10.0.0.12"}},
-		"sync daemon":                   {"global_defs {\n lvs_sync_daemon eth1 VI_1\n}\n" + director("") + service("", ""), "global_defs {\n lvs_sync_daemon eth2 VI_1\n}\n" + director("") + service("", ""), []string{"#uname eq b sync_interface=eth2"}},
-		"recipient of mails":            {mailing(""), strings.ReplaceAll(mailing(""), "sysadmin", "ops"), []string{`to "sysadmin@firewall.loc"`, `to "ops@firewall.loc"$`, "0 not supported"}},
-		"mail server":                   {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc gets mails as a.conf:3 has it", "0 not supported"}},
-		"notification":                  {director("notify_master /bin/a"), director("notify_master /bin/b"), []string{"#uname eq b start=/bin/b"}},
+		"device":                         {director(""), strings.Replace(director(""), "eth0", "ens192", 1), []string{"params rule #uname eq a nic=eth0", "params rule #uname eq b nic=ens192", "changed +interface ens192"}},
+		"name":                           {director("priority 150"), strings.Replace(director(""), "VI_1", "STANDBY", 1), []string{"VI_1 150: a", "VI_1 100: b", "!STANDBY-", "it is VI_1 of a.conf:1"}},
+		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "a.conf:1 does not have it"}},
+		"instance":                       {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
+		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
+		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "configures tcp 192.0.2.10:80 otherwise"}},
+		"nopreempt":                      {director("priority 150"), director("nopreempt"), []string{"resource-stickiness=0"}},
+		"nopreempt that counts":          {director("priority 150\n nopreempt"), director(""), []string{"resource-stickiness=10000"}},
+		"script":                         {script("/bin/a") + director("track_script {\n up\n}"), script("/bin/b") + director("track_script {\n up\n}"), []string{"#uname eq a check=/bin/a", "#uname eq b check=/bin/b"}},
+		"track":                          {script("/bin/a") + director("track_script {\n up\n}"), director(""), []string{"rule -inf: #uname eq a and up eq 0", "rule -inf: #uname eq a and not_defined up", "watch-up-everywhere rule -inf: #uname ne a$"}},
+		"notifications of a sync group":  {"vrrp_sync_group G {\n group {\n VI_1\n }\n notify /bin/a\n}\n" + director("priority 150"), "vrrp_sync_group G {\n group {\n VI_1\n }\n notify /bin/b\n}\n" + director(""), []string{`#uname eq a any="/bin/a GROUP G"`, `#uname eq b any="/bin/b GROUP G"`, "priority=0"}},
+		"notification of one":            {director(""), director("notify_master /bin/b"), []string{"#uname eq b master=/bin/b", "!params [^r].*master="}},
+		"routes":                         {director("virtual_routes {\n default via 10.0.0.1\n}"), director("virtual_routes {\n default via 10.0.0.2\n 10.3.0.0/16 dev eth0\n}"), []string{"#uname eq a gateway=10.0.0.1", "#uname eq b gateway=10.0.0.2", "#uname eq a skip=true", "!VI_1-route-3"}},
+		"nopreempt of one, with weights": {director("priority 150\n nopreempt\n track_interface {\n eth1 weight -90\n}"), director(""), []string{"resource-stickiness=0", "20000: #uname eq b and VI_1-here eq 1", "!eq a and VI_1-here"}},
+		"directors without VRRP":         {service("", ""), service("", ""), []string{"clone directors director", "directors rule -inf: #uname ne a and #uname ne b"}},
+		"server":                         {director("") + service("", ""), director("") + strings.Replace(service("", ""), "10.0.0.11", "10.0.0.12", 1), []string{"real 10.0.0.11:80", "b.conf:8 has no such server", "not supported +real_server 10.0.0.12"}},
+		"sync daemon":                    {"global_defs {\n lvs_sync_daemon eth1 VI_1\n}\n" + director("") + service("", ""), "global_defs {\n lvs_sync_daemon eth2 VI_1\n}\n" + director("") + service("", ""), []string{"#uname eq b sync_interface=eth2"}},
+		"recipient of mails":             {mailing(""), strings.ReplaceAll(mailing(""), "sysadmin", "ops"), []string{`to "sysadmin@firewall.loc"`, `to "ops@firewall.loc"$`, "0 not supported"}},
+		"mail server":                    {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc gets mails as a.conf:3 has it", "0 not supported"}},
+		"notification":                   {director("notify_master /bin/a"), director("notify_master /bin/b"), []string{"#uname eq b master=/bin/b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := importer.File{Name: "a.conf", Text: c.a}, importer.File{Name: "b.conf", Text: c.b}
@@ -179,6 +201,37 @@ func TestDirectorsDiffer(t *testing.T) {
 	}
 }
 
+// A script that hands over by ending keepalived is pointed out, and so is one that could not be read.
+func TestScriptsThatEndKeepalived(t *testing.T) {
+	for text, want := range map[string]string{
+		"ss -ltn | grep -q :80 || systemctl stop keepalived":      "seems to stop keepalived",
+		"/etc/init.d/keepalived stop":                             "seems to stop keepalived",
+		"service keepalived restart":                              "seems to stop keepalived",
+		"kill $(cat /run/keepalived.pid)":                         "seems to stop keepalived",
+		"killall -9 keepalived":                                   "seems to stop keepalived",
+		"# systemctl stop keepalived\nexit 1":                     "!stop(ping)? keepalived",
+		"systemctl restart nginx >>/var/log/keepalived/check.log": "!stop(ping)? keepalived",
+		"": "/etc/keepalived/check.sh was not found",
+	} {
+		open := func(_, name string) ([]importer.File, error) {
+			if text == "" || name != "/etc/keepalived/check.sh" {
+				return nil, os.ErrNotExist
+			}
+			return []importer.File{{Name: name, Text: text}}, nil
+		}
+		f := importer.File{Name: "conf", Text: "vrrp_script up {\n script \"/bin/bash /etc/keepalived/check.sh\"\n}\n" + director("track_script {\n up\n}")}
+		importertest.Say(t, keepalived.Import(keepalived.Source{File: f, Node: "a", Open: open}), want)
+	}
+}
+
+// Only what definitions and repetitions make is limited to 100,000 lines.
+func TestLongFile(t *testing.T) {
+	r := keepalived.Import(keepalived.Source{File: importer.File{Name: "conf", Text: service(strings.Repeat("ops\n", 100_001), "")}})
+	if lost := r.Report.Lost(); r.Err != nil || len(lost) > 0 {
+		t.Errorf("%v; %d lines are lost", r.Err, len(lost))
+	}
+}
+
 func FuzzImport(f *testing.F) {
 	for _, name := range []string{"director-a.conf", "everything.conf", "extra-1.conf"} {
 		f.Add(importertest.File(&testing.T{}, name).Text)
@@ -186,6 +239,7 @@ func FuzzImport(f *testing.F) {
 	f.Add("$A=$A$A\nx $A\n~LST(v, a, b) ~SEQ(w, 1, 9) real_server $v.$w\n@x @^y z {\n")
 	f.Add("virtual_server group g {\nreal_server ::1 {\n}\n}\nvirtual_server_group g {\n::-ffff::\n1.2.3.4-3\n0.0.0.0/0\n}\n")
 	f.Add("vrrp_instance a b {\nvirtual_ipaddress {\n1.1.1.1/33\n1.1.1.1 dev\n}\n}\nvrrp_sync_group g { group { a a b } }")
+	f.Add("track_file f {\nfile /f\n}\n" + director("preempt_delay 1\nnotify /n\ntrack_file {\nf\n}\ntrack_interface {\nx weight 2\n}\nvirtual_routes {\ndefault via ::1 mtu 1\n}"))
 	f.Add(mailing("smtp_alert off") + director("smtp_alert"))
 	f.Fuzz(func(t *testing.T, text string) {
 		file := importer.File{Name: "keepalived.conf", Text: text}

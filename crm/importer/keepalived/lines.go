@@ -13,6 +13,7 @@ import (
 // Bounds on what definitions may expand to, so that a few lines of source
 // cannot fill the memory.
 const (
+	maxRead     = 1_000_000 // lines of one machine's files, each as often as it is included
 	maxLines    = 100_000
 	maxLine     = 16 << 10
 	maxNesting  = 16 // include files, and definitions in definitions
@@ -46,7 +47,10 @@ type preprocessor struct {
 	params   map[string]definition
 	defined  []importer.Place // all lines of definitions: a secret may stand there
 	lines    []line
-	size     int
+	read     int      // lines of files
+	made     int      // lines that definitions and repetitions have made
+	size     int      // of those
+	err      error    // a limit has ended the reading
 	seen     []string // the files being read, outermost first
 	dir      string   // of the file, on its machine
 	selected bool     // a condition held
@@ -59,8 +63,12 @@ func (p *preprocessor) file(f importer.File, dir string) {
 	p.seen, p.dir = append(p.seen, f.Name), dir
 	defer func() { p.seen, p.dir = p.seen[:len(p.seen)-1], outer }()
 	src := f.Lines()
-	for i := 0; i < len(src); i++ {
+	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
+		if p.read++; p.read > maxRead {
+			p.err = fmt.Errorf("%s: the files of one machine may have %d lines together; import them in parts", at, maxRead)
+			return
+		}
 		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
 		if text == "" {
 			p.report.Comment(at)
@@ -105,9 +113,18 @@ func included(text string) (name string, ok bool) {
 // expand does with a line what its beginning says: @ID, $NAME=, ~SEQ or ~LST. Then
 // definitions are put in, and what comes out is a line again.
 func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
-	p.size += len(text) + 1
-	if depth > maxNesting || len(text) > maxLine || p.size > maxExpanded || len(p.lines) >= maxLines {
+	if depth > 0 {
+		p.made, p.size = p.made+1, p.size+len(text)+1
+	}
+	switch {
+	case depth > maxNesting:
 		p.report.Unsupported(at[0], "the definitions here expand without end")
+		return
+	case len(text) > maxLine:
+		p.report.Unsupported(at[0], "a line may have %d bytes, with its definitions put in", maxLine)
+		return
+	case depth > 0 && (p.made > maxLines || p.size > maxExpanded):
+		p.report.Unsupported(at[0], "definitions, conditions and repetitions may make %d lines or %d MiB together", maxLines, maxExpanded>>20)
 		return
 	}
 	text = strings.TrimSpace(text)

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"slices"
 	"strconv"
@@ -46,7 +47,7 @@ func mails() keywords {
 			if n == 0 {
 				t.lost(s, "%q is not a time: write seconds", s.arg(0))
 			}
-			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(n)}
+			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(int(math.Ceil(n.Seconds())))}
 		}),
 		"smtp_helo_name":     note("the mail server is told the name of the node that sends"),
 		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.truth(t) }),

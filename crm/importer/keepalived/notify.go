@@ -1,95 +1,81 @@
 package keepalived
 
 import (
-	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 
 	"systole/crm/importer"
 )
 
-// turn is what is run when a node begins to serve and when it ends.
-type turn struct{ start, stop string }
+// This file writes the notify scripts: a promotable clone of ocf:systole:notify for each instance or sync group that has some.
+// The clone follows the group. The group must never depend on it, or wait for it.
 
-// notified adds the notifications of a unit: programs that are members of its group, the last ones.
-func (p *plan) notified(c *importer.Config, u *unit) (members []string) {
+// notifications adds those of a unit. A node is master while it runs serving, which is the group or a member.
+func (p *plan) notifications(c *importer.Config, u *unit, group, serving string, h health) {
+	var clones []string
 	for _, m := range u.members {
-		members = append(members, p.turns(c, u, "INSTANCE", m.of)...)
+		clones = append(clones, p.notifier(c, u, "INSTANCE", m.of, h)...)
 	}
 	var shared []*instance
 	for _, g := range u.groups {
 		shared = append(shared, &g.shared)
 	}
-	return append(members, p.turns(c, u, "GROUP", shared)...)
+	for _, clone := range append(clones, p.notifier(c, u, "GROUP", shared, h)...) {
+		order := func(id, kind, first, then string) {
+			c.Define(importer.Object{Kind: "order", ID: clone + id, Words: []string{kind + ":", first, clone + ":" + then, "symmetrical=false"}})
+		}
+		c.Define(importer.Object{Kind: "location", ID: clone + "-promoted", Words: []string{clone, "rule", "$role=Promoted", "1:", "defined", "#uname"}})
+		c.Define(importer.Object{Kind: "colocation", ID: clone + "-with-" + group, Words: []string{"inf:", clone + ":Promoted", serving}})
+		order("-after-start", "Mandatory", serving+":start", "promote")
+		if serving != group {
+			order("-after-routes", "Optional", group+":start", "promote")
+		}
+		order("-after-stop", "Optional", group+":stop", "demote")
+		p.confine(c, clone, u.nodes())
+	}
 }
 
-// turns are the programs of an instance as the files of its nodes name them. notify is called after the others, with its four arguments.
-func (p *plan) turns(c *importer.Config, u *unit, kind string, of []*instance) (members []string) {
-	own, all := map[string]turn{}, map[string]turn{}
-	for _, i := range of {
-		own[i.node] = p.turn(i)
-		for _, call := range i.calls {
-			if call.event == "notify" {
-				p.report.Taken(call.at)
-				about := func(state string) string {
-					return fmt.Sprintf("%s %s %s %s %d", call.command, kind, i.name, state, i.score)
+// events are keepalived's keywords with the parameters of the agent.
+var events = [][2]string{{"notify_master", "master"}, {"notify_backup", "backup"}, {"notify_fault", "fault"}, {"notify_stop", "stop"}, {"notify", "any"}}
+
+// notifier defines the clone for an instance as the files of its nodes have it, if any of them names a script.
+func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance, h health) []string {
+	var params []string
+	priorities := map[string]string{}
+	for _, e := range events {
+		commands := map[string]string{}
+		for _, i := range of {
+			for _, call := range i.calls {
+				if call.event != e[0] {
+					continue
 				}
-				all[i.node] = turn{about("MASTER"), about("BACKUP")}
+				if e[1] == "any" {
+					call.command += " " + kind + " " + quoted(i.name)
+					priorities[i.node] = strconv.Itoa(i.score)
+					if kind == "INSTANCE" && slices.ContainsFunc(i.tracks, func(t track) bool { return t.weight != 0 }) {
+						p.report.Changed(call.at, "its last argument is always %d, whatever weights add to the priority", i.score)
+					}
+				}
+				if first, twice := commands[i.node]; twice && first != call.command {
+					p.report.Changed(call.at, "%s is run instead; if this is another machine's file, give the files as NODE=FILE", first)
+					continue
+				}
+				p.report.Taken(call.at)
+				commands[i.node] = call.command
 			}
 		}
+		params = append(params, p.param(e[1], commands, u.nodes())...)
 	}
-	for _, turns := range []map[string]turn{own, all} {
-		maps.DeleteFunc(turns, func(_ string, t turn) bool { return t == turn{} })
-		if len(turns) > 0 {
-			members = append(members, p.notifier(c, u, turns))
-		}
+	if params == nil {
+		return nil
 	}
-	return members
-}
-
-// turn are the scripts of the single events. All ways to stop serving are one here.
-func (p *plan) turn(i *instance) (t turn) {
-	for _, event := range []string{"notify_master", "notify_backup", "notify_stop", "notify_fault"} {
-		for _, call := range i.calls {
-			switch {
-			case call.event != event:
-			case event == "notify_master":
-				p.report.Taken(call.at)
-				t.start = call.command
-			case t.stop == "":
-				p.report.Changed(call.at, "it is run when the addresses leave the node, not at boot")
-				t.stop = call.command
-			case t.stop == call.command:
-				p.report.Taken(call.at)
-			default:
-				p.report.Changed(call.at, "when the addresses leave the node, whatever the reason, %s is run", t.stop)
-			}
-		}
-	}
-	return t
-}
-
-// notifier is the resource that runs programs at the turns of a group.
-func (p *plan) notifier(c *importer.Config, u *unit, turns map[string]turn) string {
-	starts, stops := map[string]string{}, map[string]string{}
-	for node, t := range turns {
-		starts[node], stops[node] = t.start, t.stop
-	}
-	words := []string{"ocf:systole:script"}
-	for _, v := range []struct {
-		name   string
-		values map[string]string
-	}{{"start", starts}, {"stop", stops}} {
-		maps.DeleteFunc(v.values, func(_, s string) bool { return s == "" })
-		texts := slices.Compact(slices.Sorted(maps.Values(v.values)))
-		switch {
-		case len(texts) == 1 && len(v.values) == len(turns):
-			words = append(words, importer.Break, "params", importer.Set(v.name, texts[0]))
-		case p.nodes != nil:
-			words = append(words, importer.PerNode(v.name, v.values)...)
-		case len(texts) > 0:
-			words = append(words, importer.Break, "params", importer.Set(v.name, texts[0]))
-		}
-	}
-	return c.Define(importer.Object{Kind: "primitive", ID: u.name + "-notify", Words: append(words, importer.Break, "op monitor", "interval=60s", "timeout=20s")})
+	params = tidy(slices.Concat([]string{"unpromoted=unknown"}, params, p.param("priority", priorities, u.nodes())))
+	// Only an operation's own parameters are always those of the moment: a demoted instance keeps the resource's.
+	state := append([]string{"op_params", "unpromoted=BACKUP"}, h.sets("op_params", "unpromoted", "unknown", "FAULT")...)
+	ops := slices.Concat(
+		[]string{importer.Break, "op monitor", "role=Promoted", "interval=60s", "timeout=20s"},
+		[]string{importer.Break, "op monitor", "role=Unpromoted", "interval=61s", "timeout=20s"}, state,
+		[]string{importer.Break, "op demote", "interval=0s", "timeout=20s"}, state)
+	id := c.Define(importer.Object{Kind: "primitive", ID: of[0].name + "-notify", Words: slices.Concat([]string{"ocf:systole:notify"}, params, ops)})
+	return []string{c.Define(importer.Object{Kind: "clone", ID: id + "-everywhere", Words: []string{id, "meta", "promotable=true", "notify=true", "critical=false", retry}})}
 }

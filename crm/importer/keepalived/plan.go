@@ -14,6 +14,7 @@ type site struct {
 	instances  []*instance
 	syncGroups []*syncGroup
 	scripts    map[string]*script
+	files      map[string]trackFile // track_file by name
 	services   []importer.Service
 	sync       []syncDaemon
 	timeouts   importer.Statement
@@ -47,7 +48,8 @@ type plan struct {
 	units    []*unit
 	services []importer.Service
 	held     map[netip.Addr]importer.Place // addresses that a group has
-	alike    [][2]importer.Place           // a line, and one of another file that says the same
+	watchers []*watcher
+	alike    [][2]importer.Place // a line, and one of another file that says the same
 }
 
 // member is an instance with its counterparts in the other files.
@@ -93,7 +95,7 @@ func (p *plan) join(s *site, i *instance) {
 		})
 	}
 	k := find(func(j *instance) bool {
-		return slices.ContainsFunc(j.addresses, func(a address) bool { return i.has(a.ip) })
+		return slices.ContainsFunc(j.addresses, func(a address) bool { return i.ips[a.ip] })
 	})
 	if k < 0 {
 		k = find(func(j *instance) bool { return j.name == i.name })
@@ -107,10 +109,6 @@ func (p *plan) join(s *site, i *instance) {
 		p.report.Changed(i.at, "it is %s of %s, which has the same addresses", first.name, first.at)
 	}
 	m.of = append(m.of, i)
-}
-
-func (i *instance) has(ip netip.Addr) bool {
-	return slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == ip })
 }
 
 // group sorts the members by what moves together, in the order of the files.
@@ -129,7 +127,6 @@ func (p *plan) group() {
 				}
 				p.report.Taken(name.at)
 				of = append(of, m)
-				g.shared.score = max(g.shared.score, m.in(s).score)
 				if in[m] != nil && len(u.members) == 0 { // its counterpart in another file
 					u = in[m]
 				}
@@ -170,7 +167,7 @@ func (p *plan) member(s *site, name string) *member {
 // in is what a file says of the member, nil if nothing.
 func (m *member) in(s *site) *instance {
 	for _, i := range m.of {
-		if slices.Contains(s.instances, i) {
+		if i.site == s {
 			return i
 		}
 	}
@@ -182,9 +179,19 @@ func (u *unit) grouped(node string) bool {
 	return slices.ContainsFunc(u.groups, func(g *syncGroup) bool { return g.shared.node == node && !g.weights })
 }
 
+// nodes are those that may have the unit.
+func (u *unit) nodes() []string { return u.members[0].nodes() }
+
+func (m *member) nodes() (nodes []string) {
+	for _, i := range m.of {
+		nodes = append(nodes, i.node)
+	}
+	return nodes
+}
+
 func (u *unit) holds(a netip.Addr) bool {
 	return slices.ContainsFunc(u.members, func(m *member) bool {
-		return slices.ContainsFunc(m.of, func(i *instance) bool { return i.has(a) })
+		return slices.ContainsFunc(m.of, func(i *instance) bool { return i.ips[a] })
 	})
 }
 
@@ -270,7 +277,6 @@ func (p *plan) distribute() (rest importer.Director) {
 			p.report.Changed(v.At, "it is served where %s is active; move it if its mark is for another group's addresses", p.units[0].name)
 			i = 0
 		case i < 0:
-			p.report.Changed(v.At, "no instance has its address: the director of it stands alone, and the address must be on its node by other means")
 			rest.Services = append(rest.Services, v)
 			continue
 		}

@@ -22,15 +22,6 @@ type script struct {
 	weightAt                      importer.Place
 }
 
-// track is a line of track_interface, track_script or track_process.
-type track struct {
-	at         importer.Place
-	kind, name string // interface or script
-	weight     int    // 0: a failure forbids the node
-	weightAt   importer.Place
-	reverse    bool
-}
-
 // call is a notify script: the keyword says when it is run.
 type call struct {
 	at      importer.Place
@@ -50,13 +41,16 @@ func (t *translator) script(s *statement) {
 		"rise":      value(&p.rise),
 		"fall":      value(&p.fall),
 		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
-		"init_fail": idle("nothing counts before the first result"),
+		"init_fail": idle("a node is never chosen before its scripts have a result"),
 	}))
 	if p.program == nil {
 		t.lost(s, "it names no script")
 		return
 	}
 	if words, ok := t.program(p.program, p.command, user); ok {
+		if _, unread := t.source(p.program, p.command); unread != "" {
+			t.report.Changed(p.program.at, "%s was not found beside the file, so it was not read: if it hands over by stopping keepalived, let it exit with 1 instead", unread)
+		}
 		p.command = t.commandLine(p.program, words)
 		t.site.scripts[s.arg(0)] = p
 	}
@@ -109,34 +103,6 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 	return n, reverse
 }
 
-// tracks reads lines NAME [weight W] [reverse].
-func (t *translator) tracks(s *statement, i *instance, kind string) {
-	t.report.Comment(s.at)
-	for _, line := range s.block {
-		t.heard(line)
-		tr := track{at: line.at, kind: kind, name: line.keyword()}
-		if kind == "script" {
-			p, ok := t.site.scripts[tr.name]
-			if !ok {
-				t.lost(line, "there is no vrrp_script or vrrp_track_process %s", tr.name)
-				continue
-			}
-			tr.weight, tr.weightAt, tr.reverse = p.weight, p.weightAt, p.reverse
-		}
-		if args := line.args(); len(args) > 0 {
-			if args[0] == "weight" {
-				args = args[1:]
-			}
-			n, reverse := t.weight(line, args)
-			if len(args) > 0 && isNumber(args[0]) {
-				tr.weight, tr.weightAt = n, line.at
-			}
-			tr.reverse = reverse
-		}
-		i.tracks = append(i.tracks, tr)
-	}
-}
-
 // call reads `notify_master "COMMAND ARG…" [USER [GROUP]]`.
 func (t *translator) call(s *statement, i *instance) {
 	words, ok := t.program(s, s.arg(0), s.args()[min(1, len(s.args())):])
@@ -155,6 +121,9 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	if err != nil || len(words) == 0 {
 		t.lost(s, "%q is not a command", command)
 		return nil, false
+	}
+	if text, _ := t.source(s, command); endsKeepalived.MatchString(command) || endsKeepalived.MatchString(text) {
+		t.report.Changed(s.at, "it seems to stop keepalived, which moves nothing any more: let a tracked script exit with 1 instead")
 	}
 	switch {
 	case slices.ContainsFunc(words, operator.MatchString):
@@ -178,21 +147,51 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	return append(append(as, "--"), words...), true
 }
 
-// commandLine is the reverse of [process.Words], which knows no way to write both kinds of quotation marks in a word.
-func (t *translator) commandLine(s *statement, words []string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		switch quoted[i] = w; {
-		case strings.Contains(w, "'") && strings.Contains(w, `"`):
-			t.report.Unsupported(s.at, "an argument with both kinds of quotation marks loses the double ones: write a script that has it")
-			quoted[i] = `"` + strings.ReplaceAll(w, `"`, "") + `"`
-		case strings.Contains(w, "'"):
-			quoted[i] = `"` + w + `"`
-		case w == "" || strings.ContainsAny(w, " \t\""):
-			quoted[i] = "'" + w + "'"
+// endsKeepalived is a line of a script that stops, restarts or kills keepalived.
+var endsKeepalived = regexp.MustCompile(`(?m)^[^#\n]*(\b(stop|restart|p?kill|killall|killproc)\b[^#\n]*\bkeepalived\b([^/]|$|/\w+\.pid)|\bkeepalived\b[^/#\n][^#\n]*\b(stop|restart|kill)\b|\bkeepalived\s+(stop|restart)\b)`)
+
+// interpreter is a program whose argument is the script.
+var interpreter = regexp.MustCompile(`(^|/)(env|sudo|(ba|da|k|z)?sh|perl|python[0-9.]*)$`)
+
+// installed is a program of the distribution, which knows nothing of keepalived.
+var installed = regexp.MustCompile(`^(/usr)?/s?bin/[^.]*$`)
+
+// source returns the text of the script that a command runs; or its path, if it cannot be found.
+func (t *translator) source(s *statement, command string) (text, unread string) {
+	words, _ := process.Words(plaintext.Typed(command))
+	i := slices.IndexFunc(words, func(w string) bool { return !interpreter.MatchString(w) && !strings.HasPrefix(w, "-") })
+	if i < 0 || !strings.HasPrefix(words[i], "/") || installed.MatchString(words[i]) || strings.ContainsAny(words[i], " *?[{") {
+		return "", ""
+	}
+	if t.open != nil {
+		if files, err := t.open(s.at.File, words[i]); err == nil && len(files) == 1 {
+			return files[0].Text, ""
 		}
 	}
-	return strings.Join(quoted, " ")
+	return "", words[i]
+}
+
+// commandLine is the reverse of [process.Words], which knows no way to write both kinds of quotation marks in a word.
+func (t *translator) commandLine(s *statement, words []string) string {
+	written := make([]string, len(words))
+	for i, w := range words {
+		if strings.Contains(w, "'") && strings.Contains(w, `"`) {
+			t.report.Unsupported(s.at, "an argument with both kinds of quotation marks loses the double ones: write a script that has it")
+		}
+		written[i] = quoted(w)
+	}
+	return strings.Join(written, " ")
+}
+
+// quoted is one word of a command line.
+func quoted(w string) string {
+	switch {
+	case strings.Contains(w, "'"):
+		return `"` + strings.ReplaceAll(w, `"`, "") + `"`
+	case w == "" || strings.ContainsAny(w, " \t\""):
+		return "'" + w + "'"
+	}
+	return w
 }
 
 // hook is a command for the director, which cuts it at blanks.

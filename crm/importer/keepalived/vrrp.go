@@ -12,15 +12,19 @@ import (
 type instance struct {
 	at        importer.Place
 	name      string
-	node      string // whose file it is in
+	site      *site  // the file that it is in
+	node      string // whose file that is
 	routerID  int
 	priority  said
 	score     int // the priority as a number
 	device    said
 	addresses []address
+	ips       map[netip.Addr]bool // of addresses
 	routes    []route
 	state     said
 	noPreempt said // not zero: it takes nothing back
+	delay     said // preempt_delay
+	untracked said // dont_track_primary
 	tracks    []track
 	calls     []call
 	syncOn    said // lvs_sync_daemon_interface
@@ -35,12 +39,7 @@ type address struct {
 	label     string
 	broadcast string
 	preferred string // preferred_lft; "": the agent's default
-}
-
-// route is a line of virtual_routes.
-type route struct {
-	at                                          importer.Place
-	destination, gateway, device, source, table string
+	untracked bool   // no_track
 }
 
 // The bounds and the default of VRRP priorities (RFC 5798).
@@ -52,7 +51,7 @@ const (
 
 func (t *translator) instance(s *statement) {
 	t.heard(s)
-	i := &instance{at: s.at, name: s.arg(0), node: t.site.node, score: defaultPriority}
+	i := &instance{at: s.at, name: s.arg(0), site: t.site, node: t.site.node, score: defaultPriority, ips: map[netip.Addr]bool{}}
 	if i.name == "" {
 		t.lost(s, "an instance without a name")
 		return
@@ -62,6 +61,11 @@ func (t *translator) instance(s *statement) {
 		t.report.Changed(i.noPreempt.at, "with state MASTER it says nothing to keepalived, so neither here: the node takes its addresses back; to stop that: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
 		i.noPreempt = said{}
 	}
+	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
+		t.report.Needless(i.delay.at, "with state MASTER it says nothing to keepalived, so neither here")
+		i.delay = said{}
+	}
+	i.trackOwnLinks(t.report)
 	if len(i.addresses) == 0 && len(i.routes) == 0 {
 		t.report.Unsupported(i.at, "an instance without addresses moves nothing")
 	}
@@ -70,10 +74,9 @@ func (t *translator) instance(s *statement) {
 
 // What there is in the place of VRRP's own words.
 const (
-	announced     = "the address agent announces when it starts and refreshes (arp_count, arp_interval, announce_refresh)"
-	reached       = "nodes reach each other at the addresses given when they joined"
-	neverText     = "there is no such event here"
-	untrackedText = "a file or BFD session is not watched for an address: let a vrrp_script look at it, or make what must work a resource of the group"
+	announced = "the address agent announces when it starts and refreshes (arp_count, arp_interval, announce_refresh)"
+	reached   = "nodes reach each other at the addresses given when they joined"
+	neverText = "there is no such event here"
 )
 
 func instanceKeywords(i *instance) keywords {
@@ -102,18 +105,26 @@ func instanceKeywords(i *instance) keywords {
 		"virtual_ipaddress_excluded": func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
 		"virtual_rules":              drop("policy routing rules: write an agent for them, or set them for good on all directors"),
-		"track_interface":            func(t *translator, s *statement) { t.tracks(s, i, "interface") },
-		"track_script":               func(t *translator, s *statement) { t.tracks(s, i, "script") },
-		"track_process":              func(t *translator, s *statement) { t.tracks(s, i, "script") },
 		"virtual_router_id": func(t *translator, s *statement) {
 			t.needless(s, "the cluster does not speak VRRP")
 			i.routerID, _ = strconv.Atoi(s.arg(0))
 		},
-		"preempt_delay": drop("a node that returns takes its services back at once; with nopreempt it takes nothing back"),
-		"use_vmac":      idle("the address moves with announcements (ARP and neighbour advertisements) instead of a MAC of its own"),
-		"use_ipvlan":    idle("the address moves with announcements (ARP and neighbour advertisements) instead of an interface of its own"),
-		"advert_int":    note("how fast a dead node is noticed is detect-within in systole.conf, 350ms by default"),
-		"unicast_peer":  idle("nodes know each other's addresses from joining the cluster"),
+		"preempt_delay": keep(func(t *translator, s *statement) {
+			switch d, err := strconv.ParseFloat(s.arg(0), 64); {
+			case err != nil || !(d >= 0 && d <= maxDelay):
+				t.lost(s, "a delay is a number of seconds from 0 to %d", maxDelay)
+			case d == 0:
+				t.report.Needless(s.at, "no delay is the default")
+				i.delay = said{}
+			default:
+				i.delay = s.said()
+			}
+		}),
+		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
+		"use_vmac":           idle("the address moves with announcements (ARP and neighbour advertisements) instead of a MAC of its own"),
+		"use_ipvlan":         idle("the address moves with announcements (ARP and neighbour advertisements) instead of an interface of its own"),
+		"advert_int":         note("how fast a dead node is noticed is detect-within in systole.conf, 350ms by default"),
+		"unicast_peer":       idle("nodes know each other's addresses from joining the cluster"),
 		"authentication": func(t *translator, s *statement) {
 			t.needless(s, "nodes authenticate with certificates over TLS")
 			for _, line := range s.block {
@@ -131,16 +142,12 @@ func instanceKeywords(i *instance) keywords {
 	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
 	k.alias(idle("the cluster does not speak VRRP"), "version", "native_ipv6", "old_unicast_checksum", "strict_mode", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
-	k.alias(idle("without meaning here"), "dont_track_primary", "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
+	k.alias(idle("without meaning here"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
 	k.alias(idle("an address accepts packets, as services on it need"), "accept", "no_accept")
 	k.alias(idle("an address of ours never depends on a primary one of its subnet: it is added as it stands"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
-	k.alias(drop(untrackedText), "track_file", "track_bfd")
-	return k
+	return k.with(tracking(i))
 }
-
-// sticky is above the greatest difference of two scores made of priorities.
-const sticky = 10_000
 
 func (t *translator) addressBlock(s *statement, i *instance) {
 	t.report.Comment(s.at)
@@ -151,7 +158,7 @@ func (t *translator) addressBlock(s *statement, i *instance) {
 			t.lost(line, "%s", err)
 			continue
 		}
-		i.addresses = append(i.addresses, a)
+		i.addresses, i.ips[a.ip] = append(i.addresses, a), true
 	}
 }
 
@@ -208,7 +215,10 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			return a, "an address with a peer is not supported: the agent has addresses of networks"
 		case "track_group":
 			t.report.Changed(s.at, "%s is left to the address agent", words[i])
-		case "home", "mngtmpaddr", "noprefixroute", "-nodad", "autojoin", "no_track", "use_vmac":
+		case "no_track":
+			a.untracked = true
+			continue
+		case "home", "mngtmpaddr", "noprefixroute", "-nodad", "autojoin", "use_vmac":
 			t.report.Changed(s.at, "%s is left to the address agent", words[i])
 			continue
 		default:
@@ -219,48 +229,3 @@ func (t *translator) address(s *statement) (a address, problem string) {
 	}
 	return a, ""
 }
-
-// routes reads lines such as `192.0.2.0/24 via 10.0.0.1 dev eth0 src 10.0.0.5 table 100`.
-func (t *translator) routes(s *statement, i *instance) {
-	t.report.Comment(s.at)
-	for _, line := range s.block {
-		t.heard(line)
-		r, odd := route{at: line.at}, ""
-		words := append([]string{line.keyword()}, line.args()...)
-		for len(words) > 0 {
-			name, value := words[0], ""
-			if len(words) > 1 {
-				value = words[1]
-			}
-			words = words[min(2, len(words)):]
-			switch name {
-			case "to":
-				r.destination = value
-			case "via", "gw":
-				r.gateway = value
-			case "dev":
-				r.device = value
-			case "src":
-				r.source = value
-			case "table":
-				r.table = value
-			default:
-				if _, err := netip.ParsePrefix(name); err == nil || isAddress(name) || name == "default" {
-					r.destination = name
-					if value != "" {
-						words = append([]string{value}, words...)
-					}
-					continue
-				}
-				odd = name
-			}
-		}
-		if odd != "" || r.destination == "" || r.gateway == "" && r.device == "" {
-			t.lost(line, "of routes only destination, via, dev, src and table are known to the agent Route")
-			continue
-		}
-		i.routes = append(i.routes, r)
-	}
-}
-
-func isAddress(s string) bool { _, err := netip.ParseAddr(s); return err == nil }
