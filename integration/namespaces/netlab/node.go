@@ -59,6 +59,9 @@ func (n *Node) consolePath() string { return filepath.Join(n.Dir, consoleName) }
 // Running says whether the node has power.
 func (n *Node) Running() bool { return n.init != nil }
 
+// PID returns the process id of the node's first process in the lab, which stands for its namespaces. The node must have power.
+func (n *Node) PID() int { return n.init.Process.Pid }
+
 // Boot switches the node on and waits until it can run commands.
 func (n *Node) Boot() error {
 	if n.Running() {
