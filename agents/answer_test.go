@@ -46,6 +46,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"php-fpm":    {"config": file("fpm.conf", "[global]\npid = "+dir+"/fpm.pid\n")},
 		"realserver": {"vip": "192.0.2.77"},
 		"track":      {"attribute": "x"},
+		"vrrp":       {"addresses": "192.0.2.77", "nic": "none0", "router_id": "1"},
 		"wordpress":  {"docroot": dir, "url": "http://blog.example.org", "db_host": "192.0.2.1", "db_name": "a", "db_user": "a", "db_password": "a"},
 	}
 	r := New(Config{OCF: ocf.Config{Root: dir, RscTmp: dir}, LSB: lsb.Config{Dir: dir}})

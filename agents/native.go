@@ -26,6 +26,7 @@ import (
 	"systole/agents/route"
 	"systole/agents/script"
 	"systole/agents/vip"
+	"systole/agents/vrrp"
 	"systole/agents/wordpress"
 	"systole/resources"
 )
@@ -40,7 +41,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"Delay":      dummy.New("Delay", dummies),
 		"Dummy":      dummy.New("Dummy", dummies),
 		"Filesystem": filesystem.New(filesystem.Config{Lease: cfg.Lease, Log: cfg.Log}),
-		"IPaddr2":    vip.New(vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF)}),
+		"IPaddr2":    vip.New(vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp)}),
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
@@ -57,6 +58,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"realserver": realserver.New(realserver.Config{Dir: tmp, Attribute: drains(cfg), Lease: cfg.Lease, Log: cfg.Log}),
 		"script":     script.New(scripts),
 		"track":      script.NewTracker(scripts),
+		"vrrp":       vrrp.New(vrrp.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}),
 		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
 	}
 	for name, a := range all {
@@ -118,6 +120,11 @@ func quiesce(c ocf.Config) func(context.Context, netip.Addr) {
 	return func(ctx context.Context, a netip.Addr) { control.Quiesced(ctx, c.RscTmp, a) }
 }
 
+// claim asks the VRRP speaker of an address, if this machine has one, before the address is added.
+func claim(dir string) vip.Claim {
+	return func(ctx context.Context, a netip.Addr) (func(), error) { return vrrp.Claim(ctx, dir, a) }
+}
+
 // childEnv names the child process this program is to be.
 const childEnv = "SYSTOLE_CHILD"
 
@@ -136,6 +143,8 @@ func RunChild() (ran bool, code int) {
 		return true, ipvs.Child()
 	case nfs.ChildName:
 		return true, nfs.Child()
+	case vrrp.ChildName:
+		return true, vrrp.Child()
 	}
 	return false, 0
 }

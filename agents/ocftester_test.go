@@ -44,6 +44,7 @@ func TestOCFTester(t *testing.T) {
 		{"Route", []string{"destination=198.51.100.0/24", "gateway=192.0.2.9"}},
 		{"IPsrcaddr", []string{"ipaddress=192.0.2.1", "destination=203.0.113.0/24"}},
 		{"exportfs", []string{"directory=/usr", "clientspec=192.0.2.0/24", "fsid=1"}},
+		{"vrrp", []string{"addresses=192.0.2.103", "nic=near0", "router_id=1"}},
 		{"httpd", []string{"ip=127.0.0.1", "port=" + freePort(t)}},
 		{"Filesystem", []string{"device=scratch", "directory=" + filepath.Join(dir, "mnt"), "fstype=tmpfs"}},
 		{"nginx", []string{"configfile=" + nginxConf(t, dir)}},

@@ -37,6 +37,7 @@ type Config struct {
 	// Alone makes a start send all its announcements before it ends, closer
 	// together: this process ends with it.
 	Alone bool
+	Claim Claim // nil means that no address is shared with other routers
 }
 
 // Agent is safe for concurrent use.
@@ -94,6 +95,13 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	p, there, err := c.home()
 	if err != nil {
 		return err
+	}
+	if !there {
+		release, err := a.claim(ctx, c, p)
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	if !there && c.duplicate != "off" && op.Meta[MetaOwnerGone] != "true" {
 		if err := a.askFor(ctx, c, p); err != nil {

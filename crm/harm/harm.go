@@ -50,6 +50,7 @@ var bearable = []string{
 	"realserver",       // keeps quiet about its address
 	"script", "notify", // their programs are told that they must bear it
 	"track", // only looks
+	"vrrp",  // advertises only while the addresses answer
 }
 
 // Of is the kind of an agent.

@@ -1,0 +1,42 @@
+package vip
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"systole/agents/internal/retry"
+)
+
+// This file takes an address over from a router outside the cluster. It never lets the start go on while that one answers.
+
+// Claim asks the routers that share an address to give it up, until release is called. release is nil if the address is not shared.
+type Claim func(context.Context, netip.Addr) (release func(), err error)
+
+// yieldWithin is how long a router may take to give an address up; keepalived needs some milliseconds.
+const yieldWithin = 3 * time.Second
+
+// claim returns when nobody else has the address. Without an error, release must be called after it was added.
+func (a *Agent) claim(ctx context.Context, c config, p place) (release func(), err error) {
+	if a.cfg.Claim != nil {
+		release, err = a.cfg.Claim(ctx, c.ip)
+	}
+	if release == nil {
+		return func() {}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, yieldWithin)
+	defer cancel()
+	err = retry.Until(ctx, 10*time.Millisecond, func(ctx context.Context) error {
+		who, err := c.holder(ctx, p, holders)
+		if who != "" {
+			err = fmt.Errorf("%s does not give up %v on %s: see that it receives this node's VRRP advertisements and has a lower priority", who, c.ip, p.device())
+		}
+		return cmp.Or(err, ctx.Err())
+	})
+	if err != nil {
+		release()
+	}
+	return release, err
+}

@@ -1,0 +1,155 @@
+package vrrp
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file has both ends of a speaker's Unix socket. The caller sends one request, and gets the status then and after each
+// change, as JSON. A speaker outlives an upgrade of the daemon, so fields may be added but never changed.
+
+type request struct{ Claim bool }
+
+const (
+	// claimMost ends the claim of a daemon that hangs. A start needs a few seconds at most.
+	claimMost = 10 * time.Second
+	// tellWithin keeps a caller that does not read from holding up advertisements.
+	tellWithin = 100 * time.Millisecond
+)
+
+// socketOf is where the speaker for an address listens. For all but its first address that is a link.
+func socketOf(dir string, ip netip.Addr) string {
+	return filepath.Join(dir, "vrrp-"+ip.String()+".sock")
+}
+
+// caller is a connection as the speaker sees it.
+type caller struct {
+	conn   net.Conn
+	claims bool
+	told   status
+}
+
+// accept reports each caller twice: when its request has come, and when it has gone.
+func accept(l net.Listener) <-chan *caller {
+	calls := make(chan *caller)
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return // the monitor gets no answer
+			}
+			go func() {
+				defer conn.Close()
+				var r request
+				if json.NewDecoder(conn).Decode(&r) != nil {
+					return
+				}
+				if r.Claim {
+					conn.SetReadDeadline(time.Now().Add(claimMost))
+				}
+				c := &caller{conn: conn, claims: r.Claim}
+				calls <- c
+				_, _ = io.Copy(io.Discard, conn)
+				calls <- c
+			}()
+		}
+	}()
+	return calls
+}
+
+func (c *caller) tell(s status) {
+	if s == c.told {
+		return
+	}
+	c.told = s
+	c.conn.SetWriteDeadline(time.Now().Add(tellWithin))
+	if json.NewEncoder(c.conn).Encode(s) != nil {
+		c.conn.Close()
+	}
+}
+
+// errNoSpeaker says that no process listens.
+var errNoSpeaker = errors.New("the VRRP process does not run")
+
+// line is a connection as the agent sees it.
+type line struct {
+	*net.UnixConn
+	answers *json.Decoder
+}
+
+// dial succeeds even if the speaker hangs.
+func dial(path string) (*line, error) {
+	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ECONNREFUSED) {
+		return nil, errNoSpeaker
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &line{conn, json.NewDecoder(conn)}, nil
+}
+
+// call sends a request and returns the first answer. Without an error the line must be closed.
+func call(ctx context.Context, path string, r request) (*line, status, error) {
+	l, err := dial(path)
+	if err != nil {
+		return nil, status{}, err
+	}
+	_ = json.NewEncoder(l).Encode(r) // if that fails, there is no answer
+	s, err := l.next(ctx)
+	if err != nil {
+		l.Close()
+	}
+	return l, s, err
+}
+
+func (l *line) next(ctx context.Context) (s status, err error) {
+	defer context.AfterFunc(ctx, func() { l.SetReadDeadline(time.Now()) })()
+	if l.answers.Decode(&s) != nil {
+		return s, errors.New("the VRRP process does not answer")
+	}
+	return s, nil
+}
+
+// pid is that of the speaker.
+func (l *line) pid() (int, error) {
+	raw, err := l.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var peer *unix.Ucred
+	closed := raw.Control(func(fd uintptr) { peer, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err = errors.Join(closed, err); err != nil {
+		return 0, err
+	}
+	return int(peer.Pid), nil
+}
+
+// Claim makes this node master for an address that is about to be added, until release is called. From then on it is master
+// as long as it has the address. release is nil if no VRRP runs here for the address. dir is [Config.Dir].
+func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err error) {
+	path := socketOf(dir, ip)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	l, s, err := call(ctx, path, request{Claim: true})
+	if err != nil {
+		return nil, fmt.Errorf("claim %v at %s: %w: restart its resource", ip, path, err)
+	}
+	if !s.State.holds() {
+		l.Close()
+		return nil, fmt.Errorf("VRRP does not allow %v here: %s", ip, s.Why)
+	}
+	return func() { l.Close() }, nil
+}

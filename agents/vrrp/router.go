@@ -1,0 +1,219 @@
+package vrrp
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// This file is the protocol, as DESIGN.md describes it. It never touches the network or reads a clock.
+
+// state of a speaker. A daemon of a later release reads these words from a speaker of this one.
+type state string
+
+const (
+	fault     state = "fault"
+	listening state = "listening"
+	backup    state = "backup"
+	mismatch  state = "mismatch"
+	ready     state = "ready"
+	master    state = "master"
+	silent    state = "silent"
+)
+
+func (s state) holds() bool { return s == master || s == silent }
+
+// attribute is what the scheduler is told.
+func (s state) attribute() string {
+	if s.holds() {
+		return string(ready)
+	}
+	return string(s)
+}
+
+// status is a state and its reason, for people.
+type status struct {
+	State state
+	Why   string
+}
+
+// facts are what is true on this machine now.
+type facts struct {
+	trouble  string     // why nothing can be sent; "" if it can
+	source   netip.Addr // of our advertisements
+	present  bool       // one of the addresses is on a device
+	silenced bool       // the guard has silenced all that are
+	claimed  bool       // one is being started
+}
+
+// heard is an advertisement as it arrived.
+type heard struct {
+	advert
+	from netip.Addr
+	ttl  int
+}
+
+// action is what the speaker does after a step.
+type action int
+
+const (
+	nothing   action = iota
+	advertise        // send an advertisement
+	insist           // that, and announce the addresses: another master has drawn the neighbours to itself
+	resign           // send priority 0
+	remove           // take the addresses from their devices
+)
+
+// router is the state machine of one speaker.
+type router struct {
+	c config
+	status
+	due time.Time // the end of waiting, or the next advertisement
+
+	rival    netip.Addr // the master to which it gives way
+	stubborn bool       // only because that one did not give way
+	// first and last are when the present run of another master's advertisements was heard, while this one is master too.
+	first, last time.Time
+}
+
+func newRouter(c config) *router { return &router{c: c, status: status{State: fault}} }
+
+// step takes the facts and, unless it is nil, an advertisement that concerns this router.
+func (r *router) step(now time.Time, f facts, h *heard) action {
+	switch {
+	case f.trouble != "":
+		r.status = status{fault, f.trouble}
+	case r.State == fault:
+		r.status, r.due = status{listening, "listening for a master"}, now.Add(r.down(r.c.interval))
+	}
+	answer := nothing
+	if h != nil && r.State != fault {
+		answer = r.hear(now, f, *h)
+	}
+	waits := r.State == listening || r.State == backup || r.State == mismatch
+	if waits && !now.Before(r.due) {
+		r.status, r.rival, r.stubborn = unopposed, netip.Addr{}, false
+	}
+	if r.State == ready && (f.present || f.claimed) || r.State == listening && f.present {
+		r.status, r.due = advertising, now
+	}
+	switch {
+	case r.State.holds():
+		return r.hold(now, f, answer)
+	case f.present:
+		return remove
+	}
+	return nothing
+}
+
+var (
+	unopposed   = status{ready, "no other master goes first"}
+	advertising = status{master, "this node is master"}
+)
+
+// hold is the step of a master.
+func (r *router) hold(now time.Time, f facts, answer action) action {
+	due := !now.Before(r.due)
+	switch {
+	case !f.present && !f.claimed:
+		r.status = unopposed
+		return resign
+	case !f.silenced || f.claimed:
+		if due || answer != nothing {
+			r.status, r.due = advertising, now.Add(r.c.interval)
+			return max(advertise, answer)
+		}
+	case due && r.State == silent:
+		r.due = now.Add(r.c.interval)
+		return remove
+	case due:
+		r.status, r.due = status{silent, "the addresses are silent, since this node has no lease"}, now.Add(r.c.interval)
+	}
+	return nothing
+}
+
+// hear changes the state by an advertisement, and returns what a master answers to it.
+func (r *router) hear(now time.Time, f facts, h heard) action {
+	giveWay := func(s state, format string, args ...any) action {
+		r.stubborn = r.stubborn && r.rival == h.from
+		r.status, r.rival = status{s, fmt.Sprintf("%v is master ", h.from) + fmt.Sprintf(format, args...)}, h.from
+		r.due = now.Add(r.down(h.interval))
+		return nothing
+	}
+	differs, own, holds := r.c.differs(h.advert), h.priority == r.c.priority, r.State.holds()
+	switch {
+	case h.priority == resigning && holds:
+		return advertise
+	case h.priority == resigning:
+		if h.from == r.rival || r.State == listening {
+			r.due = now.Add(r.skew(h.interval))
+		}
+		return nothing
+	case differs != "":
+		return giveWay(mismatch, "with %s, so it ignores this cluster: make the settings agree", differs)
+	case h.priority > r.c.priority, !r.c.preempt && !own && !holds:
+		return giveWay(backup, "with priority %d; the cluster has %d", h.priority, r.c.priority)
+	case r.stubborn && h.from == r.rival:
+		r.due = now.Add(r.down(h.interval))
+		return nothing
+	case r.State == listening:
+		r.due = now
+		return nothing
+	case !holds:
+		return nothing
+	}
+
+	// There are two masters, and the other one should give way, or has our priority.
+	if now.Sub(r.last) > r.down(h.interval) {
+		r.first = now
+	}
+	r.last = now
+	switch {
+	case own && f.source.Less(h.from):
+		r.rival, r.stubborn = h.from, true
+		return giveWay(backup, "with the cluster's own priority %d and a higher address; if it is no node, give it another priority", h.priority)
+	case now.Sub(r.first) >= r.down(h.interval):
+		r.rival, r.stubborn = h.from, true
+		return giveWay(backup, "with priority %d and does not hear this node: let IP protocol %d through its firewall", h.priority, protocol)
+	}
+	return insist
+}
+
+// down is the master-down interval for a master that advertises this often.
+func (r *router) down(interval time.Duration) time.Duration { return 3*interval + r.skew(interval) }
+
+// skew lets the backup with the highest priority go first.
+func (r *router) skew(interval time.Duration) time.Duration {
+	if r.c.version == 2 {
+		interval = time.Second
+	}
+	return interval * time.Duration(256-int(r.c.priority)) / 256
+}
+
+// concerns says whether an advertisement counts: it names one of the addresses, and is from the link or from a peer that knows the settings.
+func (c config) concerns(h heard) bool {
+	return slices.ContainsFunc(h.addresses, c.advertises) && (h.ttl == onLink || slices.Contains(c.peers, h.from) && c.differs(h.advert) == "")
+}
+
+func (a advert) advertises(ip netip.Addr) bool { return slices.Contains(a.addresses, ip) }
+
+// differs names a setting for which the sender of other drops this advertisement; "" if there is none.
+func (a advert) differs(other advert) string {
+	foreign := func(ip netip.Addr) bool { return !a.advertises(ip) }
+	switch {
+	case other.version != a.version:
+		return fmt.Sprintf("version %d", other.version)
+	case other.routerID != a.routerID:
+		return fmt.Sprintf("router id %d", other.routerID)
+	case other.auth != a.auth || other.password != a.password:
+		return "another password or kind of authentication"
+	case other.pseudo != a.pseudo:
+		return fmt.Sprintf("the checksum of pseudo_header=%t", other.pseudo)
+	case a.version == 2 && other.interval != a.interval:
+		return fmt.Sprintf("an interval of %v", other.interval)
+	case len(other.addresses) != len(a.addresses) || slices.ContainsFunc(other.addresses, foreign):
+		return fmt.Sprintf("the addresses %v", other.addresses)
+	}
+	return ""
+}

@@ -1,0 +1,157 @@
+package vrrp
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"systole/agents/guard"
+)
+
+// This file is the speaker, the process that drives the router. It never waits for the daemon.
+
+// ChildName is the value of SYSTOLE_CHILD that makes this program a speaker.
+const ChildName = "vrrp"
+
+// orders are what a speaker reads from the descriptor ordersFD. Arguments and environment are no place for a password.
+type orders struct {
+	Socket string
+	Params map[string]string
+}
+
+const ordersFD = 3
+
+// speaker is owned by the goroutine of run.
+type speaker struct {
+	router  *router
+	guards  guard.View
+	socket  *socket // nil while there is none
+	heard   chan heard
+	callers map[*caller]bool
+}
+
+// Child runs a speaker until it gets SIGTERM or its socket file is gone, and returns the exit status.
+func Child() int {
+	_ = os.WriteFile("/proc/self/comm", []byte(Metadata.Name), 0) // the name in ps, which would be "exe"
+	if err := speak(os.NewFile(ordersFD, "orders")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
+}
+
+func speak(from io.Reader) error {
+	var o orders
+	if err := json.NewDecoder(from).Decode(&o); err != nil {
+		return fmt.Errorf("read the parameters: %w", err)
+	}
+	c, err := read(o.Params)
+	if err != nil {
+		return err
+	}
+	changed, err := changes()
+	if err != nil {
+		return err
+	}
+	term := make(chan os.Signal, 1)
+	signal.Notify(term, syscall.SIGTERM)
+	syscall.Umask(0o077)
+	l, err := net.Listen("unix", o.Socket) // never closed: the file stays, so that claims fail until a stop has removed it
+	if err != nil {
+		return err
+	}
+	mine, err := os.Stat(o.Socket)
+	if err != nil {
+		return err
+	}
+	s := &speaker{router: newRouter(c), heard: make(chan heard), callers: map[*caller]bool{}}
+	s.run(term, changed, accept(l), func() bool { // without the file nobody could stop this process
+		now, err := os.Stat(o.Socket)
+		return err == nil && os.SameFile(now, mine)
+	})
+	return nil
+}
+
+func (s *speaker) run(term <-chan os.Signal, changed <-chan struct{}, calls <-chan *caller, reachable func() bool) {
+	for wait := s.step(nil); reachable(); {
+		var news *heard
+		select {
+		case <-term:
+			s.step(nil) // if the last address has just gone, the others are told
+			return
+		case h := <-s.heard:
+			news = &h
+		case c := <-calls:
+			if s.callers[c] {
+				delete(s.callers, c)
+			} else {
+				s.callers[c] = true
+			}
+		case <-changed:
+		case <-time.After(wait):
+		}
+		wait = s.step(news)
+	}
+}
+
+// lookAgain is the pause after the kernel has not answered.
+const lookAgain = 10 * time.Millisecond
+
+// step looks, lets the router decide, acts, and returns the time until the next step.
+func (s *speaker) step(h *heard) time.Duration {
+	c := s.router.c
+	seen, err := c.look(&s.guards)
+	if err != nil {
+		return lookAgain // if it lasts, the monitor gets no answer
+	}
+	if seen.trouble == "" {
+		if err := s.connect(seen.index); err != nil {
+			seen.trouble = fmt.Sprintf("no VRRP on %s: %v", c.nic, err)
+		}
+	}
+	for caller := range s.callers {
+		seen.claimed = seen.claimed || caller.claims
+	}
+	if h != nil && h.from == seen.source {
+		h = nil
+	}
+	switch s.router.step(time.Now(), seen.facts, h) {
+	case nothing:
+	case advertise:
+		s.socket.send(c.advert, seen.source, c.peers)
+	case insist:
+		s.socket.send(c.advert, seen.source, c.peers)
+		seen.announce()
+	case resign:
+		c.priority = resigning
+		s.socket.send(c.advert, seen.source, c.peers)
+	case remove:
+		seen.remove()
+	}
+	for caller := range s.callers {
+		caller.tell(s.router.status)
+	}
+	if r := s.router; r.State != ready && r.State != fault {
+		return time.Until(r.due)
+	}
+	return time.Second
+}
+
+// connect opens a socket if there is none, or if the device was made anew.
+func (s *speaker) connect(index int) (err error) {
+	if s.socket != nil {
+		if s.socket.index == index {
+			return nil
+		}
+		s.socket.Close()
+	}
+	if s.socket, err = s.router.c.open(index); err == nil {
+		go s.socket.receive(s.router.c, s.heard)
+	}
+	return err
+}

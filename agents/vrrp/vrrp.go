@@ -1,0 +1,215 @@
+// Package vrrp is the agent ocf:systole:vrrp: it makes the cluster one VRRP router, so that it can share addresses with
+// keepalived or a hardware router. DESIGN.md says how there is one owner at a time.
+//
+// The protocol runs in a process of its own (this program run again, see [Child]), because addresses outlive the daemon.
+// The agent starts and stops that process, and passes its state on to a node attribute. It never adds an address.
+package vrrp
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
+	"systole/agents/process"
+	"systole/resources"
+)
+
+// Config is what the agent needs of the node.
+type Config struct {
+	Dir string // for sockets
+	// Attribute sets a transient attribute of this node, or removes it when value is "".
+	Attribute func(ctx context.Context, op resources.Op, name, value string) error
+	Log       *slog.Logger // nil discards
+}
+
+// Agent is safe for concurrent use.
+type Agent struct {
+	cfg       Config
+	published sync.Map // by socket, the status that the attribute and the log have
+}
+
+// New makes the agent.
+func New(cfg Config) *Agent {
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	return &Agent{cfg: cfg}
+}
+
+// MetaData is the OCF document.
+func (a *Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
+
+// Execute runs one operation.
+func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	c, err := read(op.Params)
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	switch op.Action {
+	case resources.ActionStart:
+		err = a.start(ctx, op, c)
+	case resources.ActionStop:
+		err = a.stop(ctx, op, c)
+	case resources.ActionMonitor, "status":
+		if err = a.monitor(ctx, op, c); errors.Is(err, errNoSpeaker) {
+			return resources.Result{Code: resources.NotRunning}
+		}
+	case resources.ActionValidateAll:
+	default:
+		err = ocferr.Errorf(resources.ErrUnimplemented, "vrrp has no action %s", op.Action)
+	}
+	return ocferr.Result(ctx, err)
+}
+
+func (a *Agent) socket(c config) string { return socketOf(a.cfg.Dir, c.all[0]) }
+
+func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
+	if err := a.monitor(ctx, op, c); !errors.Is(err, errNoSpeaker) {
+		return err
+	}
+	if err := errors.Join(os.MkdirAll(a.cfg.Dir, 0o755), a.unlink(c)); err != nil {
+		return err
+	}
+	for _, ip := range c.all[1:] {
+		if err := os.Symlink(filepath.Base(a.socket(c)), socketOf(a.cfg.Dir, ip)); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+	}
+	said, err := process.NewTranscript()
+	if err != nil {
+		return err
+	}
+	defer said.Close()
+	theirs, ours, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer ours.Close()
+	pid, err := process.Spawn(ctx, process.Command{
+		Path: "/proc/self/exe", Env: []string{"SYSTOLE_CHILD=" + ChildName}, Files: []*os.File{theirs}, Said: said, Service: true, Urgent: true,
+	})
+	theirs.Close()
+	if err != nil {
+		return err
+	}
+	_ = json.NewEncoder(ours).Encode(orders{a.socket(c), op.Params}) // if that fails, the speaker has ended
+	err = retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
+		if _, alive := proc.Find(pid); !alive {
+			return retry.Final(fmt.Errorf("the VRRP process has ended: %s", cmp.Or(said.Text(), "it said nothing")))
+		}
+		return a.monitor(ctx, op, c)
+	})
+	if _, alive := proc.Find(pid); err != nil && alive { // it may have no socket yet, and the stop would miss it
+		_ = unix.Kill(pid, unix.SIGKILL)
+	}
+	return err
+}
+
+// termGrace is for the speaker's last step.
+const termGrace = time.Second
+
+func (a *Agent) stop(ctx context.Context, op resources.Op, c config) error {
+	if err := end(ctx, a.socket(c)); err != nil && !errors.Is(err, errNoSpeaker) && !errors.Is(err, unix.ESRCH) {
+		return err
+	}
+	a.published.Delete(a.socket(c))
+	a.set(ctx, op, c, "")
+	return errors.Join(process.ScopeOf(ctx).End(ctx), a.unlink(c))
+}
+
+// end ends the speaker at a socket.
+func end(ctx context.Context, socket string) error {
+	l, err := dial(socket)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	pid, err := l.pid()
+	if err != nil {
+		return err
+	}
+	h, err := proc.Open(pid)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL}) {
+		return fmt.Errorf("the VRRP process (%d) does not end", pid)
+	}
+	return nil
+}
+
+func (a *Agent) unlink(c config) error {
+	for _, ip := range c.all {
+		if err := os.Remove(socketOf(a.cfg.Dir, ip)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// monitor asks the speaker and passes on what it says.
+func (a *Agent) monitor(ctx context.Context, op resources.Op, c config) error {
+	l, s, err := call(ctx, a.socket(c), request{})
+	if err != nil {
+		return err
+	}
+	l.Close()
+	if !a.set(ctx, op, c, s.State.attribute()) {
+		return nil
+	}
+	if before, _ := a.published.Swap(a.socket(c), s); before != s {
+		level := slog.LevelInfo
+		if s.State == fault || s.State == mismatch {
+			level = slog.LevelWarn
+		}
+		a.cfg.Log.Log(ctx, level, "VRRP state", "rsc", op.Resource, "state", s.State, "reason", s.Why)
+	}
+	return nil
+}
+
+// setWithin bounds the change of the attribute, which needs a DC.
+const setWithin = time.Second
+
+// set says whether the attribute was written. If not, the speaker is no worse for it: claims go by its own state.
+func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string) bool {
+	ctx, cancel := context.WithTimeout(ctx, setWithin)
+	defer cancel()
+	err := a.cfg.Attribute(ctx, op, c.attribute, value)
+	if err != nil {
+		a.cfg.Log.Debug("VRRP state is not in the node attribute yet", "rsc", op.Resource, "err", err)
+	}
+	return err == nil
+}
+
+// Watch notices that the speaker has ended, or has a status that is not published yet.
+func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
+	c, err := read(op.Params)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	l, s, err := call(ctx, a.socket(c), request{})
+	if err == nil {
+		defer l.Close()
+	}
+	for ; err == nil; s, err = l.next(ctx) {
+		if published, _ := a.published.Load(a.socket(c)); published != s {
+			break
+		}
+	}
+	return ctx.Err() == nil
+}
