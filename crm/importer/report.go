@@ -179,6 +179,13 @@ func (r *Report) mark(at Place, f Fate, note string) {
 	}
 }
 
+// Forget takes back what was said of a line, unless it is lost. It must be marked again.
+func (r *Report) Forget(at Place) {
+	if i, ok := r.index[at]; ok && r.lines[i].Fate != Unsupported {
+		r.lines[i].Fate, r.lines[i].Notes = Unread, nil
+	}
+}
+
 // Like marks a line that says the same as another one: what became of that became of it.
 func (r *Report) Like(at, other Place) {
 	if i, ok := r.index[other]; ok && at != other {

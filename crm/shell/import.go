@@ -27,8 +27,9 @@ func importCommands() []*command {
 		"The report on standard error tells for every line of the source whether it was taken over, changed (and how), is not needed, or is not supported (and why). " +
 		"The exit status is 0 when nothing is lost, 113 when some line has no counterpart (0 with crm -F), 65 when the source breaks its own syntax."
 	return []*command{
-		{name: "keepalived", args: "[NODE=]FILE… [-o FILE|--load]", short: "Bring keepalived.conf", min: 1, max: -1, flags: importFlags, harmless: true, run: importWith(importKeepalived),
-			long:    report + "\nGive the files of all directors with their nodes: the priorities become location scores, and other nodes are kept out.",
+		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Bring keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
+			long: report + "\nGive the files of all directors with their nodes: the priorities become location scores, and other nodes are kept out.\n" +
+				"With --beside the cluster speaks VRRP with the machines that still run keepalived, or with a router. It uses a node only after crm node attribute NODE set keepalived off.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
 		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Bring ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
 		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Bring a table that ipvsadm -S saved", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
@@ -39,6 +40,11 @@ func importCommands() []*command {
 func importFlags(fs *pflag.FlagSet) {
 	fs.StringP("output", "o", "", "write the configuration to `FILE`")
 	fs.Bool("load", false, "commit the configuration to the cluster")
+}
+
+func keepalivedFlags(fs *pflag.FlagSet) {
+	importFlags(fs)
+	fs.Bool("beside", false, "speak VRRP, to change over one machine at a time")
 }
 
 // importWith reads a source of some kind, reports, and passes on what became of it.
@@ -134,6 +140,9 @@ func importKeepalived(c *call) (importer.Result, error) {
 			return importer.Result{}, err
 		}
 		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node)})
+	}
+	if beside, _ := c.flags.GetBool("beside"); beside {
+		return keepalived.Beside(sources...), nil
 	}
 	return keepalived.Import(sources...), nil
 }

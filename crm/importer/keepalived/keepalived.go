@@ -38,7 +38,9 @@ type Source struct {
 // Import translates the files of the directors. Each counts in full: what they
 // say alike is said once, what differs is kept for each node where the cluster can
 // do that, and reported where it cannot. At least one source is needed.
-func Import(sources ...Source) importer.Result {
+func Import(sources ...Source) importer.Result { return translate(sources, (*plan).assemble) }
+
+func translate(sources []Source, write func(*plan, *importer.Config)) importer.Result {
 	report := &importer.Report{}
 	var ids []string
 	for _, src := range sources {
@@ -52,7 +54,7 @@ func Import(sources ...Source) importer.Result {
 		errs = append(errs, err)
 	}
 	r := importer.Result{Report: report, Err: errors.Join(errs...)}
-	newPlan(report, sites).assemble(&r.Config)
+	write(newPlan(report, sites), &r.Config)
 	report.Settle()
 	return r
 }
@@ -76,6 +78,7 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 		err = fmt.Errorf("%s: there is no configuration in it", src.File.Name)
 	}
 	t := &translator{report: report, site: &site{node: src.Node, file: src.File.Name, scripts: map[string]*script{}, files: map[string]trackFile{}}, defined: p.defined, open: src.Open}
+	t.site.statements = statements
 	t.collect(statements)
 	t.each(statements, root)
 	t.site.tellOfServers()

@@ -11,6 +11,7 @@ import (
 // site is what one file says.
 type site struct {
 	node, file string
+	statements []*statement
 	instances  []*instance
 	syncGroups []*syncGroup
 	scripts    map[string]*script
