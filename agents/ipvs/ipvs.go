@@ -290,9 +290,10 @@ func (i instance) revive(ctx context.Context, r *record) error {
 }
 
 // leftBehind tells whether the kernel has anything the record names. A standby
-// without synchronisation has nothing there; its record alone says that it runs.
+// without synchronisation has nothing there; its record alone says that it runs. So it does
+// where firewall rules may be left, which only a stop removes.
 func leftBehind(r *record) (bool, error) {
-	if len(r.Owned) == 0 && len(r.Daemons) == 0 {
+	if len(r.Owned) == 0 && len(r.Daemons) == 0 || len(r.FullNAT) > 0 {
 		return true, nil
 	}
 	k, err := kernel.Open()

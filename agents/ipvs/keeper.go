@@ -42,6 +42,7 @@ type keeper struct {
 	recordPath  string
 	kernel      kernelTable
 	sysctls     sysctls
+	firewall    firewall
 	synced      func() (int, error) // connections that came from the active director
 	connections func() ([]table.Connection, error)
 	quietUntil  time.Time // no new connections before
@@ -63,15 +64,16 @@ type keeper struct {
 	feedArgv   []string
 	feedSays   string
 
-	wanted   *[]table.Virtual // what the last round brought about; nil if it failed or something else was asked for since
-	status   control.Status
-	warmth   warmth
-	hooks    *hooks
-	crier    *crier
-	events   events
-	waiting  []waiter
-	stopped  bool
-	farewell bool // programs are to hear of the stop
+	wanted     *[]table.Virtual // what the last round brought about; nil if it failed or something else was asked for since
+	translated map[table.Family]translation
+	status     control.Status
+	warmth     warmth
+	hooks      *hooks
+	crier      *crier
+	events     events
+	waiting    []waiter
+	stopped    bool
+	farewell   bool // programs are to hear of the stop
 
 	requests chan request
 	changed  chan struct{}                   // a check's verdict
@@ -96,6 +98,7 @@ func newKeeper(resource, recordPath string, k kernelTable, log *slog.Logger) *ke
 		resource: resource, recordPath: recordPath, kernel: k, sysctls: sysctls{"/proc/sys"}, log: log,
 		runner: runner.New(runner.Options{}), checks: map[string]*runner.Subscription{},
 		own:      map[director.ServerID]director.Weight{},
+		firewall: machine{}, translated: map[table.Family]translation{},
 		requests: make(chan request), changed: make(chan struct{}, 1),
 		tables: make(chan map[string]director.Weight), says: make(chan string),
 	}

@@ -20,6 +20,7 @@ import (
 	"systole/agents/check/runner"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/director"
+	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/kernel"
 	"systole/agents/ipvs/table"
 )
@@ -143,10 +144,11 @@ func (f *fakeKernel) did() string {
 type desk struct {
 	*testing.T
 	*keeper
-	kernel *fakeKernel
-	dir    string
-	end    func()        // the process's death
-	ended  chan struct{} // closed at its end
+	kernel   *fakeKernel
+	firewall *fakeFirewall
+	dir      string
+	end      func()        // the process's death
+	ended    chan struct{} // closed at its end
 
 	mu     sync.Mutex
 	dead   map[string]bool // addresses whose checks fail
@@ -159,6 +161,7 @@ func keep(t *testing.T, test func(d *desk)) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		d := &desk{T: t, kernel: &fakeKernel{}, dir: dir, dead: map[string]bool{}, silent: map[string]bool{}}
+		d.firewall = &fakeFirewall{kernel: d.kernel, rules: map[fullnat.Firewall][]fullnat.Rule{}}
 		for _, p := range []string{"net/ipv4/ip_forward", "net/ipv4/vs/backup_only", "net/ipv4/vs/sync_threshold", "net/ipv4/vs/expire_quiescent_template", "net/ipv4/vs/expire_nodest_conn", "net/ipv4/vs/conn_reuse_mode", "net/ipv4/conf/eth0/send_redirects", "net/ipv4/conf/all/send_redirects", redirects4} {
 			d.put(p, "0")
 		}
@@ -180,6 +183,7 @@ func (d *desk) put(path, value string) {
 func (d *desk) begin() {
 	d.keeper = newKeeper("r", filepath.Join(d.dir, "record"), d.kernel, slog.New(slog.DiscardHandler))
 	d.sysctls = sysctls{filepath.Join(d.dir, "sys")}
+	d.keeper.firewall = d.firewall
 	d.keeper.synced = func() (int, error) { return d.synced, nil }
 	d.runner = runner.New(runner.Options{New: func(c check.Check) (probe.Prober, error) {
 		return func(ctx context.Context) check.Result {

@@ -12,6 +12,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/agents/ipvs/control"
+	"systole/agents/ipvs/fullnat"
 	"systole/agents/ipvs/table"
 )
 
@@ -28,6 +29,8 @@ type record struct {
 	Former map[string]string `json:"former"`
 	// Timeouts are the kernel's before we changed them; nil: we did not.
 	Timeouts *table.Timeouts `json:"timeouts,omitempty"`
+	// FullNAT says for each family where we may have firewall rules.
+	FullNAT map[table.Family]fullnat.Backend `json:"fullnat,omitempty"`
 	// Respawned is when a monitor last had to start the process again.
 	Respawned time.Time `json:"respawned,omitzero"`
 }
@@ -57,16 +60,16 @@ func (r *record) write(path string) error {
 }
 
 // with is the map with one more value, without one with one less; the old one stays as it is.
-func with(m map[string]string, key, value string) map[string]string {
+func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	next := maps.Clone(m)
 	if next == nil {
-		next = map[string]string{}
+		next = map[K]V{}
 	}
 	next[key] = value
 	return next
 }
 
-func without(m map[string]string, key string) map[string]string {
+func without[K comparable, V any](m map[K]V, key K) map[K]V {
 	next := maps.Clone(m)
 	delete(next, key)
 	return next

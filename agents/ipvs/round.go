@@ -64,11 +64,13 @@ func (k *keeper) keepServices(now time.Time, serve bool) error {
 		k.hooks.add(h)
 	}
 	k.crier.add(k.setup.Tell, k.setup.FeedEnv, dec.Changes)
+	translation := k.keepTranslation(entries, now)
+	k.reportTranslation(dec.Report)
 	k.status.Services, k.status.Ready = dec.Report, dec.Ready
 	if !serve {
 		dec.Wanted = nil
 	}
-	return k.program(dec.Wanted, entries)
+	return errors.Join(translation, k.program(dec.Wanted, entries))
 }
 
 // program turns what the kernel has into what is wanted. A difference although
@@ -319,7 +321,7 @@ func (k *keeper) stop() error {
 	if err := k.keepDaemons(0); err != nil {
 		return err
 	}
-	errs := []error{k.restoreTimeouts()}
+	errs := []error{k.endTranslation(), k.restoreTimeouts()}
 	for _, path := range undoing(k.record.Former) {
 		errs = append(errs, k.restore(path))
 	}

@@ -22,13 +22,13 @@ type setting struct{ path, value string }
 // packets may be forwarded over, before4 and before6 what has to be set before this machine
 // forwards (sysctls.beforeForwarding), known says which settings the kernel has.
 func wantedSettings(c config.Config, sync bool, interfaces []string, before4, before6 []setting, known func(path string) bool) []setting {
-	var masq4, masq6, persistent bool
+	var masq4, masq6, full, persistent bool
 	for _, v := range c.Virtuals {
 		persistent = persistent || v.Persistent > 0
-		for _, r := range v.Reals {
-			masq4 = masq4 || r.Forward == table.Masquerade && v.Family == table.IPv4
-			masq6 = masq6 || r.Forward == table.Masquerade && v.Family == table.IPv6
-		}
+		masq := v.Translates() || slices.ContainsFunc(v.Reals, func(r config.Real) bool { return r.Forward == table.Masquerade })
+		masq4 = masq4 || masq && v.Family == table.IPv4
+		masq6 = masq6 || masq && v.Family == table.IPv6
+		full = full || v.Translates()
 	}
 	// A client, or the one address of many behind a gateway, uses a port again while the kernel
 	// still has the connection before. Without these the new one goes to that one's
@@ -49,6 +49,14 @@ func wantedSettings(c config.Config, sync bool, interfaces []string, before4, be
 	}
 	if masq6 {
 		all = append(append(all, before6...), setting{forwarding6, "1"})
+	}
+	if full {
+		all = append(all, setting{"net/ipv4/vs/conntrack", "1"}) // or the firewall does not see what IPVS forwards
+	}
+	// A segment that connection tracking finds outside of its window is not translated back. It
+	// would reach this machine's own TCP, which resets the connection.
+	if liberal := "net/netfilter/nf_conntrack_tcp_be_liberal"; full && known(liberal) {
+		all = append(all, setting{liberal, "1"})
 	}
 	if persistent {
 		all = append(all, setting{"net/ipv4/vs/expire_quiescent_template", "1"}) // or a drained server keeps its clients

@@ -1,6 +1,7 @@
 package lvs
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -47,6 +48,9 @@ func StatusText(st control.Status, now time.Time) string {
 			more += ", too many down: checks are not believed"
 		}
 		say("  %s %s: %s (weights %d, needed %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
+		if n := v.FullNAT; n != nil {
+			say("    fullnat by %s, from %s", n.Backend, cmp.Or(strings.Trim(fmt.Sprint(n.Local), "[]"), "the address of the outgoing device"))
+		}
 		for _, s := range v.Servers {
 			say("    %s", serverText(s, now))
 		}

@@ -18,6 +18,7 @@ package config
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"systole/agents/check"
@@ -41,6 +42,8 @@ type Virtual struct {
 	Reals []Real
 	// Sorry answers when the quorum is lost; nil: nobody does.
 	Sorry *table.Server
+	// Local is the pool of source addresses for its servers with forward=fullnat.
+	Local []netip.Addr
 
 	// The service is up when the weights of its live servers come to Quorum+Hysteresis
 	// or more, and down when they are below Quorum-Hysteresis or 0. Default 1 and 0.
@@ -58,6 +61,22 @@ type Virtual struct {
 	Quiet bool
 	// DrainTimeout bounds how long a server taken from the configuration keeps its connections. Default 60s.
 	DrainTimeout time.Duration
+}
+
+// Servers are the real servers, and the sorry server.
+func (v Virtual) Servers() (all []table.Server) {
+	for _, r := range v.Reals {
+		all = append(all, r.Server)
+	}
+	if v.Sorry != nil {
+		all = append(all, *v.Sorry)
+	}
+	return all
+}
+
+// Translates says whether a server has forward=fullnat.
+func (v Virtual) Translates() bool {
+	return slices.ContainsFunc(v.Servers(), func(s table.Server) bool { return s.Forward == table.FullNAT })
 }
 
 // PanicLast is the value of Panic that never takes the last server away.

@@ -113,12 +113,17 @@ func TestDefaults(t *testing.T) {
 
 func TestProblems(t *testing.T) {
 	for text, want := range map[string]string{
-		"virtul tcp 1.2.3.4:80":                                    "line 1: \"virtul\" is not known",
-		"\nreal 10.0.0.1":                                          "line 2: a real server before any virtual",
-		"check tcp":                                                "before any virtual",
-		"virtual tcp":                                              "which service?",
-		"virtual icmp 1.2.3.4:80":                                  "or fwmark",
-		"virtual tcp 1.2.3.4":                                      "write 192.0.2.10:80",
+		"virtul tcp 1.2.3.4:80":   "line 1: \"virtul\" is not known",
+		"\nreal 10.0.0.1":         "line 2: a real server before any virtual",
+		"check tcp":               "before any virtual",
+		"virtual tcp":             "which service?",
+		"virtual icmp 1.2.3.4:80": "or fwmark",
+		"virtual tcp 1.2.3.4":     "write 192.0.2.10:80",
+		"virtual tcp 1.2.3.4:80 local=10.1.0.1; real 10.0.0.1": "only for fullnat",
+		"virtual tcp 1.2.3.4:80 local=10.1.0.2-10.1.0.1":       "FIRST-LAST",
+		"virtual tcp 1.2.3.4:80 local=fd00::1":                 "family (ipv4)",
+		"virtual tcp 1.2.3.4:80 local=10.1.0.1,10.1.0.1":       "given twice",
+		"virtual tcp 1.2.3.4:80 local=10.1.0.1-10.2.0.1":       "more than 64",
 		"virtual fwmark 0":                                         "from 1 to",
 		"virtual tcp 1.2.3.4:80 speed=1":                           "has no option \"speed\"",
 		"virtual tcp 1.2.3.4:80 weight=1 weight=2":                 "given twice",
@@ -169,6 +174,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("virtual tcp 1.2.3.4:80 forward=tun tunnel=gue tunnel-port=9 tunnel-checksum=csum; real 10.0.0.1; real 10.0.0.2 forward=dr")
 	f.Add("virtual tcp 1.2.3.4:80; check http path='/a;b#c' host=\"x y\"; real 10.0.0.1 node='a b'; sorry 1.1.1.1 forward=tun tunnel=gre")
 	f.Add("virtual udp 1.2.3.4:5060 persistent=9 engine=sip drain-timeout=5 panic=off on-failure=inhibit\ncheck udp send=hex:00\nreal 10.0.0.1:5060 weight=0")
+	f.Add("virtual tcp 1.2.3.4:80 forward=fullnat local=10.0.1.255-10.0.2.1,10.0.0.9; real 10.0.0.1:8080; real 10.0.0.2 forward=masq; sorry 10.0.0.3")
 	f.Add("virtual fwmark 0x7; check none; real ::1")
 	f.Add("sysctl net.a.b='x;y'; timeouts udp=1\n\"")
 	f.Fuzz(func(t *testing.T, text string) {

@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -117,8 +119,12 @@ var virtualOptions = []option{
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
-	{"forward", false, "how its servers are reached: dr, tun or masq (default)", on(func(v *virtual, s string) (err error) {
+	{"forward", false, "how its servers are reached: dr, tun, masq (default), or fullnat, which is masq with an address of the director as the source", on(func(v *virtual, s string) (err error) {
 		v.server.Forward, err = table.ParseForward(s)
+		return err
+	})},
+	{"local", false, "source addresses for fullnat, with commas and ranges: 10.0.0.5,10.0.0.8-10.0.0.11; a director uses those that it has (default: the address of the outgoing device)", on(func(v *virtual, s string) (err error) {
+		v.Local, err = pool(s, v.Family)
 		return err
 	})},
 	{"tunnel", false, "kind of tunnel for tun: ipip (default), gue, gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
@@ -222,6 +228,35 @@ func setOnFailure(inhibit *bool, v string) error {
 		return fmt.Errorf("%q is not known: use remove or inhibit", v)
 	}
 	return nil
+}
+
+// maxLocal bounds a pool: each of its addresses is a firewall rule for each server, and has some 64 000 ports for it.
+const maxLocal = 64
+
+// pool reads addresses and ranges of them, separated by commas.
+func pool(s string, family table.Family) (all []netip.Addr, err error) {
+	for part := range strings.SplitSeq(s, ",") {
+		from, to, isRange := strings.Cut(part, "-")
+		if !isRange {
+			to = from
+		}
+		first, _ := netip.ParseAddr(from)
+		last, _ := netip.ParseAddr(to)
+		for _, a := range []netip.Addr{first, last} {
+			if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() || table.FamilyOf(a) != family || last.Less(first) {
+				return nil, fmt.Errorf("%q is neither a unicast address of the service's family (%s) nor a range of them: write ADDRESS or FIRST-LAST", part, family)
+			}
+		}
+		for a := first; !last.Less(a); a = a.Next() {
+			if slices.Contains(all, a) {
+				return nil, fmt.Errorf("%s is given twice: leave one", a)
+			}
+			if all = append(all, a); len(all) > maxLocal {
+				return nil, fmt.Errorf("there are more than %d addresses: give fewer", maxLocal)
+			}
+		}
+	}
+	return all, nil
 }
 
 // argv splits a command line at blanks; it is run without a shell.

@@ -322,6 +322,9 @@ func (p *parser) validate(v *virtual) {
 			p.problem(v.Line, "the sorry server %s of %s is also the real server of line %d: leave one", v.Sorry.Addr, v.Key, first)
 		}
 	}
+	if len(v.Local) > 0 && len(v.Servers()) > 0 && !v.Translates() {
+		p.problem(v.Line, "virtual %s: local is only for fullnat: add forward=fullnat, or leave it out", v.Key)
+	}
 	if v.Quorum < 1 || v.Hysteresis < 0 || v.Hysteresis >= v.Quorum {
 		p.problem(v.Line, "virtual %s: quorum %d, hysteresis %d: the quorum is at least 1 and the hysteresis smaller than it", v.Key, v.Quorum, v.Hysteresis)
 	}

@@ -68,6 +68,11 @@ func (v Virtual) write(b *strings.Builder) {
 		w.option("panic", fmt.Sprintf("%d%%", v.Panic), true)
 	}
 	w.option("drain-timeout", seconds(v.DrainTimeout), v.DrainTimeout != DefaultDrainTimeout)
+	var local []string
+	for _, a := range v.Local {
+		local = append(local, a.String())
+	}
+	w.option("local", strings.Join(local, ","), len(local) > 0)
 	b.WriteString("\n")
 	for _, r := range v.Reals {
 		r.write(b, v.Quiet)

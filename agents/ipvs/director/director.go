@@ -169,6 +169,9 @@ func (s *service) decide() {
 		s.report.Sorry = s.cfg.Sorry.Addr.String()
 	}
 	wanted.Servers = append(wanted.Servers, s.leave(wanted.Servers)...)
+	for i, v := range wanted.Servers {
+		wanted.Servers[i].Forward = v.Forward.InKernel()
+	}
 	s.dec.Wanted = append(s.dec.Wanted, wanted)
 	s.dec.Report = append(s.dec.Report, s.report)
 	serves := slices.ContainsFunc(wanted.Servers, func(v table.Server) bool { return v.Weight > 0 })

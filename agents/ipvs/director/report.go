@@ -1,6 +1,9 @@
 package director
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Virtual is a service's state, for people and tools (stable JSON).
 type Virtual struct {
@@ -12,6 +15,13 @@ type Virtual struct {
 	Panic     bool     `json:"panic,omitempty"` // checks are not believed
 	Sorry     string   `json:"sorry,omitempty"` // the sorry server that answers
 	Servers   []Server `json:"servers"`
+	FullNAT   *FullNAT `json:"fullnat,omitempty"` // if a server has forward=fullnat
+}
+
+// FullNAT is how the source of a service's connections is translated.
+type FullNAT struct {
+	Backend string       `json:"backend"`         // nftables or iptables
+	Local   []netip.Addr `json:"local,omitempty"` // the addresses in use; without any, that of the outgoing device
 }
 
 // Server is a real server's state.

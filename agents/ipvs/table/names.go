@@ -164,9 +164,20 @@ const (
 	Tunneling                    // wrapped in another packet
 	DirectRouting                // sent to the server's link address, unchanged
 	Bypass                       // transparent caches; only the kernel says so
+
+	// FullNAT is Masquerade with the source translated too. It is beyond the kernel's mask: see [Forward.InKernel].
+	FullNAT Forward = 8
 )
 
-// String is the short form of configurations: "masq", "tun", "dr".
+// InKernel is the method that IPVS is given for this one.
+func (f Forward) InKernel() Forward {
+	if f == FullNAT {
+		return Masquerade
+	}
+	return f
+}
+
+// String is the short form of configurations: "masq", "tun", "dr", "fullnat".
 func (f Forward) String() string { return nameOf(forwards, f) }
 
 // ParseForward reads a method by the names ipvsadm (gatewaying, ipip,
@@ -174,7 +185,7 @@ func (f Forward) String() string { return nameOf(forwards, f) }
 func ParseForward(s string) (Forward, error) { return parse(forwards, "forwarding method", s) }
 
 var forwards = []name[Forward]{
-	{DirectRouting, "dr"}, {Tunneling, "tun"}, {Masquerade, "masq"},
+	{DirectRouting, "dr"}, {Tunneling, "tun"}, {Masquerade, "masq"}, {FullNAT, "fullnat"},
 	{DirectRouting, "gate"}, {DirectRouting, "gatewaying"}, {Tunneling, "ipip"}, {Masquerade, "nat"}, {Masquerade, "masquerading"},
 }
 

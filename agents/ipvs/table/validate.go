@@ -72,6 +72,7 @@ func (s Service) ValidateServer(r Server) error {
 	problem := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("virtual %s: server %s: "+format, append([]any{s.Key, r.Addr}, args...)...))
 	}
+	r.Forward = r.Forward.InKernel()
 	if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" {
 		problem("it is not an address: write 10.0.0.11:80 or [fd00::11]:80")
 		return errors.Join(errs...)

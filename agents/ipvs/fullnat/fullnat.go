@@ -1,0 +1,123 @@
+// Package fullnat is the second half of forward=fullnat. IPVS gives a packet the
+// address of a real server as its destination; the firewall rules of this
+// package give it an address of the director as its source, so that the reply
+// comes back whatever gateway the server has. See ../DESIGN.md.
+//
+// Each resource has rules of its own, in an nftables table or in iptables chains
+// that are named after it. Other rules are never changed.
+package fullnat
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"systole/agents/ipvs/table"
+)
+
+// Rule translates the source of what one service sends to one server.
+type Rule struct {
+	Service table.Key
+	Server  netip.AddrPort
+	// Local are the source addresses, which new connections get in turn. Without
+	// any, it is the address of the device that the packet leaves by.
+	Local []netip.Addr
+}
+
+// Name is the comment of the rule for a service and a server, by which [Firewall.Read] knows it.
+func Name(service string, server netip.AddrPort) string { return service + " to " + server.String() }
+
+// Backend is the kernel interface that holds the rules.
+type Backend string
+
+// The backends.
+const (
+	Nftables Backend = "nftables"
+	Iptables Backend = "iptables"
+)
+
+// Firewall is the place of one resource's rules for one address family.
+type Firewall struct {
+	Resource string
+	Family   table.Family
+	Backend  Backend
+}
+
+// Choose finds the backend that can translate sources on this machine. It leaves no rule behind.
+func Choose(resource string, family table.Family) (Backend, error) {
+	nft := tryNftables(Firewall{resource, family, Nftables})
+	if nft == nil {
+		return Nftables, nil
+	}
+	_, ipt := readIptables(Firewall{resource, family, Iptables})
+	if ipt == nil {
+		return Iptables, nil
+	}
+	return "", fmt.Errorf("forward=fullnat needs NAT for %s in nftables (%w) or in iptables (%w): install the package iptables, or boot a kernel with nftables", family, nft, ipt)
+}
+
+// Write replaces the rules in one step: a packet meets the old ones or the new
+// ones, and established connections keep their source. Without rules, the table or chains are removed.
+func (f Firewall) Write(rules []Rule) (err error) {
+	switch f.Backend {
+	case Nftables:
+		err = writeNftables(f, lay(rules))
+	case Iptables:
+		err = writeIptables(f, lay(rules))
+	default:
+		err = errors.ErrUnsupported
+	}
+	if err != nil {
+		return fmt.Errorf("write the rules of fullnat to %s: %w", f.Backend, err)
+	}
+	return nil
+}
+
+// Read returns the comments of the rules that are in force, sorted.
+func (f Firewall) Read() (names []string, err error) {
+	switch f.Backend {
+	case Nftables:
+		names, err = readNftables(f)
+	case Iptables:
+		names, err = readIptables(f)
+	default:
+		err = errors.ErrUnsupported
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the rules of fullnat from %s: %w", f.Backend, err)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// Names is what [Firewall.Read] returns after these rules were written.
+func Names(rules []Rule) (names []string) {
+	for _, s := range lay(rules) {
+		names = append(names, Name(s.service.String(), s.server))
+	}
+	slices.Sort(names)
+	return names
+}
+
+// step is one rule of the kernel. Of the connections that reach it, it takes one in every.
+type step struct {
+	service table.Key
+	server  netip.AddrPort
+	source  netip.Addr // invalid: that of the device
+	every   int
+}
+
+// lay makes a step for each local address of a rule; the last takes what the others have left. Each server has its
+// own turns: if they were shared, two servers under round robin would each see only one of two addresses.
+func lay(rules []Rule) (steps []step) {
+	for _, r := range rules {
+		if len(r.Local) == 0 {
+			steps = append(steps, step{r.Service, r.Server, netip.Addr{}, 1})
+		}
+		for i, a := range r.Local {
+			steps = append(steps, step{r.Service, r.Server, a, len(r.Local) - i})
+		}
+	}
+	return steps
+}

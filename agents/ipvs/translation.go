@@ -1,0 +1,182 @@
+package ipvs
+
+import (
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"reflect"
+	"slices"
+	"time"
+
+	"systole/agents/ipvs/config"
+	"systole/agents/ipvs/director"
+	"systole/agents/ipvs/fullnat"
+	"systole/agents/ipvs/table"
+)
+
+// This file keeps the source translation of forward=fullnat, as part of the keeper's round. It must never touch the
+// firewall of a machine whose configuration has no such server.
+
+// firewall is the package fullnat and the machine's addresses, as the keeper sees them.
+type firewall interface {
+	Choose(resource string, family table.Family) (fullnat.Backend, error)
+	Read(fullnat.Firewall) ([]string, error)
+	Write(fullnat.Firewall, []fullnat.Rule) error
+	Addresses() ([]netip.Addr, error)
+}
+
+// translation is what this process has written for one family.
+type translation struct {
+	rules  []fullnat.Rule
+	looked time.Time // whether they are still there
+}
+
+// keepTranslation has the rules in the kernel before the servers that need them are in the table. The standby has
+// them too: a promotion does not wait for them, and a machine that cannot translate fails before it is needed.
+func (k *keeper) keepTranslation(entries []table.Entry, now time.Time) error {
+	var own []netip.Addr
+	if slices.ContainsFunc(k.cfg.Virtuals, func(v config.Virtual) bool { return len(v.Local) > 0 }) {
+		var err error
+		if own, err = k.firewall.Addresses(); err != nil {
+			return err
+		}
+	}
+	var errs []error
+	for _, f := range []table.Family{table.IPv4, table.IPv6} {
+		rules := append(wantedRules(k.cfg, f, own), leavingRules(k.translated[f].rules, k.cfg, entries)...)
+		errs = append(errs, k.keepRules(f, rules, now))
+	}
+	return errors.Join(errs...)
+}
+
+// wantedRules are those of the configured servers of one family.
+func wantedRules(c config.Config, f table.Family, own []netip.Addr) (rules []fullnat.Rule) {
+	for _, v := range c.Virtuals {
+		for _, s := range v.Servers() {
+			if s.Forward == table.FullNAT && v.Family == f {
+				rules = append(rules, fullnat.Rule{Service: v.Key, Server: s.Addr, Local: usable(v.Local, own)})
+			}
+		}
+	}
+	return rules
+}
+
+// usable are the addresses of a pool that this machine has: the others belong to another director. If it has
+// none, they are addresses that move, and come after the promotion.
+func usable(pool, own []netip.Addr) []netip.Addr {
+	if here := slices.DeleteFunc(slices.Clone(pool), func(a netip.Addr) bool { return !slices.Contains(own, a) }); len(here) > 0 {
+		return here
+	}
+	return pool
+}
+
+// leavingRules are those of servers that are no longer configured and still in the table. Such a server gets
+// connections until this round has set its weight, and the last rule would take the established ones with it.
+func leavingRules(written []fullnat.Rule, c config.Config, entries []table.Entry) []fullnat.Rule {
+	if len(written) == 0 {
+		return nil
+	}
+	leaving := map[director.ServerID]bool{}
+	for _, e := range entries {
+		for _, s := range e.Servers {
+			leaving[director.ServerID{Virtual: e.Key, Addr: s.Addr}] = true
+		}
+	}
+	for _, v := range c.Virtuals {
+		for _, s := range v.Servers() {
+			delete(leaving, director.ServerID{Virtual: v.Key, Addr: s.Addr})
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(written), func(r fullnat.Rule) bool { return !leaving[director.ServerID{Virtual: r.Service, Addr: r.Server}] })
+}
+
+// keepRules writes the rules of one family if they are new, or if somebody has changed them.
+func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) error {
+	if len(rules) == 0 {
+		return k.removeRules(f)
+	}
+	if k.record.FullNAT[f] == "" {
+		backend, err := k.firewall.Choose(k.resource, f)
+		if err != nil {
+			return err
+		}
+		if err := k.remember(func(r *record) { r.FullNAT = with(r.FullNAT, f, backend) }); err != nil {
+			return err
+		}
+	}
+	if last := k.translated[f]; reflect.DeepEqual(last.rules, rules) {
+		if now.Sub(last.looked) < lookMax { // reading iptables takes a process
+			return nil
+		}
+		names, err := k.firewall.Read(k.place(f))
+		if err != nil {
+			return err
+		}
+		if slices.Equal(names, fullnat.Names(rules)) {
+			k.translated[f] = translation{rules, now}
+			return nil
+		}
+		k.status.Repairs++
+		k.events.add("somebody changed the firewall rules of fullnat; they are set right again")
+	}
+	if err := k.firewall.Write(k.place(f), rules); err != nil {
+		return err
+	}
+	k.translated[f] = translation{rules, now}
+	return nil
+}
+
+// removeRules removes what the record says may be there.
+func (k *keeper) removeRules(f table.Family) error {
+	if k.record.FullNAT[f] == "" {
+		return nil
+	}
+	if err := k.firewall.Write(k.place(f), nil); err != nil {
+		return err
+	}
+	delete(k.translated, f)
+	return k.remember(func(r *record) { r.FullNAT = without(r.FullNAT, f) })
+}
+
+// endTranslation removes the rules of all families.
+func (k *keeper) endTranslation() error {
+	var errs []error
+	for _, f := range slices.Sorted(maps.Keys(k.record.FullNAT)) {
+		errs = append(errs, k.removeRules(f))
+	}
+	return errors.Join(errs...)
+}
+
+func (k *keeper) place(f table.Family) fullnat.Firewall {
+	return fullnat.Firewall{Resource: k.resource, Family: f, Backend: k.record.FullNAT[f]}
+}
+
+// reportTranslation adds to the report, which has the order of the configuration, how each service is translated.
+func (k *keeper) reportTranslation(report []director.Virtual) {
+	for i, v := range k.cfg.Virtuals {
+		rules := k.translated[v.Family].rules
+		if j := slices.IndexFunc(rules, func(r fullnat.Rule) bool { return r.Service == v.Key }); j >= 0 {
+			report[i].FullNAT = &director.FullNAT{Backend: string(k.record.FullNAT[v.Family]), Local: rules[j].Local}
+		}
+	}
+}
+
+// machine is the real firewall.
+type machine struct{}
+
+func (machine) Choose(resource string, f table.Family) (fullnat.Backend, error) {
+	return fullnat.Choose(resource, f)
+}
+func (machine) Read(f fullnat.Firewall) ([]string, error)            { return f.Read() }
+func (machine) Write(f fullnat.Firewall, rules []fullnat.Rule) error { return f.Write(rules) }
+
+func (machine) Addresses() (own []netip.Addr, err error) {
+	all, err := net.InterfaceAddrs()
+	for _, a := range all {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			own = append(own, p.Addr())
+		}
+	}
+	return own, err
+}
