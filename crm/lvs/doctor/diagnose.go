@@ -22,6 +22,9 @@ const (
 	ReversePath   Fault = "rp-filter"      // what comes out of the tunnel is dropped
 	NATGateway    Fault = "nat-gateway"    // replies do not pass the director
 	IPForward     Fault = "ip-forward"     // the director does not route
+	FullNATRules  Fault = "fullnat-rules"  // the director does not translate the source
+	FullNATLocal  Fault = "fullnat-local"  // replies to the translated source do not reach the director
+	ConntrackFull Fault = "conntrack-full" // there is no room for new translations
 	TunnelMTU     Fault = "tunnel-mtu"     // full packets do not fit through the tunnel
 	ModuleMissing Fault = "module-missing" // the kernel cannot do it
 	PathDead      Fault = "path-dead"      // healthy by its checks, and no client gets through
@@ -105,9 +108,12 @@ func (d *diagnosis) service(director *Facts, s Service) {
 	before := len(d.findings)
 	vip := s.Addr.Addr()
 	d.claims(director, vip)
+	if s.FullNAT != nil {
+		d.fullNAT(director, s)
+	}
 	for _, r := range s.Servers {
 		n := d.owner(r.Addr.Addr())
-		if n == nil || n == director { // not ours to look at, or served here
+		if n == nil || n == director || s.translates(r) { // not ours to look at, served here, or it needs nothing
 			continue
 		}
 		switch r.Forward {
@@ -253,8 +259,8 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 	}
 }
 
-func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
-	v4 := r.Addr.Addr().Is4()
+// forwards looks whether a director routes the replies of a service.
+func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1; ocf:systole:ipvs sets it"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
@@ -263,6 +269,11 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 	if director.Settings[key] == "0" {
 		d.find(IPForward, director.Node, fmt.Sprintf("it masquerades %s and does not forward packets: %s is 0", s.Service, key), remedy)
 	}
+}
+
+func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
+	v4 := r.Addr.Addr().Is4()
+	d.forwards(director, s, v4)
 	for _, rule := range n.Replies {
 		if rule.Port == r.Addr.Port() && len(director.devices(rule.Gateway)) > 0 {
 			return
@@ -304,7 +315,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 // or because it is one of them and would be sent to itself.
 func (d *diagnosis) besides(n *Facts, s Service) bool {
 	return slices.ContainsFunc(s.Servers, func(r RealServer) bool {
-		if r.Forward != table.Masquerade {
+		if r.Forward != table.Masquerade || s.translates(r) {
 			return false
 		}
 		server := d.owner(r.Addr.Addr())

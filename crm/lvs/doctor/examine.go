@@ -42,6 +42,9 @@ func Ensue(nodes []Facts) Questions {
 					q.Connect = append(q.Connect, Trial{To: s.Addr, Times: 2 * len(s.Servers)})
 				}
 			}
+			if s.FullNAT != nil {
+				q.Toward = append(q.Toward, s.FullNAT.Local...)
+			}
 			for _, r := range s.Servers {
 				q.Toward = append(q.Toward, r.Addr.Addr())
 			}

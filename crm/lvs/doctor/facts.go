@@ -3,7 +3,7 @@
 // (diagnose, pure), and names each fault with its remedy.
 //
 // What the site is comes from the kernel's tables, so it need not be the
-// cluster that made them. Nothing is changed anywhere.
+// cluster that made them; only of fullnat the directors are asked. Nothing is changed anywhere.
 package doctor
 
 import (
@@ -46,6 +46,7 @@ type Service struct {
 	Addr    netip.AddrPort `json:"addr,omitzero"`
 	TCP     bool           `json:"tcp,omitempty"`
 	Servers []RealServer   `json:"servers"`
+	FullNAT *FullNAT       `json:"fullnat,omitempty"`
 }
 
 // RealServer is a real server of a service.
@@ -76,6 +77,9 @@ func Look(ctx context.Context, node string, q Questions) Facts {
 			f.Error = err.Error()
 		} else {
 			f.Services = services
+		}
+		if err := f.lookAtFullNAT(ctx); err != nil {
+			f.Error = err.Error()
 		}
 	}
 	for _, t := range q.Connect {
