@@ -56,6 +56,7 @@ type service struct {
 	addr    netip.AddrPort
 	options importer.Statement
 	servers []server
+	local   importer.Statement // addresses for fullnat
 }
 
 type server struct {
@@ -70,6 +71,12 @@ func (s *service) text() importer.Service {
 		key += " family=ipv6"
 	}
 	lines := []importer.Statement{slices.Concat(importer.Statement{{At: s.at, Text: "virtual"}, {At: s.at, Text: key}}, s.options, importer.Statement{{At: s.at, Text: "panic=off"}})}
+	if len(s.local) > 0 {
+		lines[0] = append(lines[0], importer.Word{At: s.local[0].At, Text: "local=" + strings.ReplaceAll(s.local.String(), " ", ",")})
+	}
+	for _, w := range s.local {
+		lines[0] = append(lines[0], importer.Word{At: w.At, Text: w.Text, Silent: true})
+	}
 	for _, r := range s.servers {
 		lines = append(lines, append(importer.Statement{{At: r.at, Text: "real"}, {At: r.at, Text: r.addr.String()}}, r.options...), importer.Statement{{At: r.at, Text: "check"}, {At: r.at, Text: "none"}})
 	}
@@ -102,6 +109,9 @@ func parse(words []string) (command, error) {
 	for len(words) > 0 {
 		word, value, attached := cutValue(words[0])
 		words = words[1:]
+		if word == "-b" && strings.HasSuffix(c.verb, "-server") { // a server has no flags of a scheduler
+			word = "--fullnat"
+		}
 		o, ok := find(word)
 		if !ok && !strings.HasPrefix(word, "-") {
 			return c, fmt.Errorf("%q is not an option of ipvsadm: where a script made the table, bring what ipvsadm -S -n prints", word)
@@ -188,6 +198,8 @@ func (t *translator) do(at importer.Place, c command) error {
 		t.services[i].options = serviceOptions(at, c)
 	case "delete-service":
 		t.services = slices.Delete(t.services, i, i+1)
+	case "add-laddr", "del-laddr":
+		return t.local(t.services[i], at, c)
 	default:
 		return t.change(t.services[i], at, c)
 	}
@@ -226,6 +238,20 @@ func serviceOptions(at importer.Place, c command) importer.Statement {
 	return out
 }
 
+// local adds or deletes a source address of fullnat.
+func (t *translator) local(s *service, at importer.Place, c command) error {
+	addr, _, err := t.report.AddrPort(at, c.opt["laddr"])
+	if err != nil {
+		return err
+	}
+	s.local = slices.DeleteFunc(s.local, func(w importer.Word) bool { return w.Text == addr.Addr().String() })
+	if c.verb == "add-laddr" {
+		s.local = append(s.local, importer.Word{At: at, Text: addr.Addr().String()})
+		t.report.Changed(at, "add the addresses of the other director to local=: each uses those that it has")
+	}
+	return nil
+}
+
 // change adds, edits or deletes a server.
 func (t *translator) change(s *service, at importer.Place, c command) error {
 	addr, has, err := t.report.AddrPort(at, c.opt["real-server"])
@@ -257,6 +283,9 @@ func serverOptions(at importer.Place, c command) importer.Statement {
 	forward := "dr"
 	if _, ok := c.opt["masquerading"]; ok {
 		forward = "masq"
+	}
+	if _, ok := c.opt["fullnat"]; ok {
+		forward = "fullnat"
 	}
 	if _, ok := c.opt["ipip"]; ok {
 		forward = "tun"

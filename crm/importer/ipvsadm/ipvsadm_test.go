@@ -53,6 +53,7 @@ func TestMeaning(t *testing.T) {
 		text string
 		want []string
 	}{
+		"FULLNAT":                      {"-A -t 192.0.2.1:80 -s sh -b sh-port\n-a -t 192.0.2.1:80 -r 10.0.0.1:81 -b -w 2\n-P -t 192.0.2.1:80 -z 10.1.0.1\n-P -t 192.0.2.1:80 -z 10.1.0.2\n-P -t 192.0.2.1:80 -z 10.1.0.3\n-Q -t 192.0.2.1:80 -z 10.1.0.2\n", []string{"flags=sh-port panic=off local=10.1.0.1,10.1.0.3;", "real 10.0.0.1:81 forward=fullnat weight=2", " 0 not supported"}},
 		"sync daemon without a device": {"--start-daemon master --syncid 7\n-A -t 192.0.2.1:80\n", []string{"sync_interface=eth0 sync_id=7"}},
 		"IPv6 mark":                    {"-A -f 3 -6\n-a -f 3 -6 -r [2001:db8::1] -g\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"IPv6 mark by servers":         {"-A -f 3\n-a -f 3 -r [2001:db8::1] -g\n", []string{"virtual fwmark 3 family=ipv6"}},

@@ -62,6 +62,12 @@ var options = []option{
 	{long: "mcast-ttl", values: 1},
 	{long: "numeric", short: "-n"},
 	{long: "connection", short: "-c"},
+
+	// Of the ipvsadm for kernels with the FULLNAT patch. There -b stands for --fullnat, see parse.
+	{long: "add-laddr", short: "-P", verb: true},
+	{long: "del-laddr", short: "-Q", verb: true},
+	{long: "laddr", short: "-z", values: 1},
+	{long: "fullnat"},
 }
 
 // checksums are the options that say what checksums a tunnel has.

@@ -21,6 +21,8 @@ func (t *translator) collect(statements []*statement) {
 			}
 		case "virtual_server_group":
 			t.addresses[s.arg(0)] = s.block
+		case "local_address_group":
+			t.addresses[localGroup(s.arg(0))] = s.block
 		case "vrrp_script":
 			t.script(s)
 		case "vrrp_track_process":
@@ -59,6 +61,7 @@ func init() { // the handlers refer to root through translator.each
 		"net_namespace": drop("the daemon runs in the machine's own network namespace"),
 		"config_id":     idle("the name given as NODE=FILE decides which @ lines count"),
 	}
+	root["local_address_group"] = root["virtual_server_group"]
 	root.alias(idle("without meaning here"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
 	root.alias(idle("links are watched by the kernel's own state"), "linkbeat_interfaces")
 	root["interface_up_down_delays"] = drop("a link counts as soon as it changes; to ride out short losses, set rise and fall of its ocf:systole:track, and link_check=false on the addresses")

@@ -53,6 +53,7 @@ func translate(sources []Source, write func(*plan, *importer.Config)) importer.R
 		sites = append(sites, s)
 		errs = append(errs, err)
 	}
+	sharePools(sites)
 	r := importer.Result{Report: report, Err: errors.Join(errs...)}
 	write(newPlan(report, sites), &r.Config)
 	report.Settle()

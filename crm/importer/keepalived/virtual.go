@@ -244,6 +244,8 @@ func virtualKeywords(v *virtual) keywords {
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
 	k["smtp_alert"] = told(&v.options)
 	k["snmp_name"] = idle("names for SNMP; the metrics name services by their address")
+	k["laddr_group_name"] = keep(func(t *translator, s *statement) { t.localAddresses(s, v) })
+	k["syn_proxy"] = drop("IPVS of mainline kernels has no SYN proxy: against floods, use the firewall")
 	k["real_server"] = func(t *translator, s *statement) { t.real(s, v) }
 	return k
 }
@@ -277,9 +279,9 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 		t.lost(s, "no forwarding method")
 		return nil
 	}
-	forward, ok := map[string]string{"NAT": "masq", "DR": "dr", "TUN": "tun"}[strings.ToUpper(words[0])]
+	forward, ok := map[string]string{"NAT": "masq", "DR": "dr", "TUN": "tun", "FNAT": "fullnat", "FULLNAT": "fullnat"}[strings.ToUpper(words[0])]
 	if !ok {
-		t.lost(s, "forwarding is NAT, DR or TUN, not %q", words[0])
+		t.lost(s, "forwarding is NAT, DR, TUN or FNAT, not %q", words[0])
 		return nil
 	}
 	add("forward", forward)
@@ -447,7 +449,7 @@ func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 	if v.sorryOpt != nil {
 		method = v.sorryOpt
 	}
-	if own := cmp.Or(k.port, "0"); method[0].Text != "forward=masq" && port != own {
+	if own := cmp.Or(k.port, "0"); !changesPort(method) && port != own {
 		t.report.Changed(v.sorry.at, "only NAT changes the port: %s is taken", own)
 		port = own
 	}
@@ -459,7 +461,7 @@ func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 	r.handDown(v.settings)
 	port := cmp.Or(r.port, k.port, "0")
 	checked := port
-	if r.method[0].Text != "forward=masq" && port != cmp.Or(k.port, "0") {
+	if !changesPort(r.method) && port != cmp.Or(k.port, "0") {
 		port = cmp.Or(k.port, "0")
 		if port != "0" {
 			t.report.Changed(r.at, "only NAT changes the port: connections go to %s, checks to %s", port, checked)
