@@ -171,7 +171,7 @@ var options = []option{
 	{name: "method", kinds: web, doc: "GET, HEAD, OPTIONS or POST", field: func(s *Spec) value { return &choiceValue{&s.Method, []string{"GET", "HEAD", "OPTIONS", "POST"}} }},
 	{name: "header", kinds: web, repeat: true, doc: "\"Name: value\"; may be repeated", field: func(s *Spec) value { return (*headersValue)(&s.Headers) }},
 	{name: "status", kinds: web, doc: "accepted statuses: 200-299,304", field: func(s *Spec) value { return (*statusValue)(&s.Status) }},
-	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS}, doc: "the body, or one of the records as zone-file text, matches this regular expression (RE2)", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
+	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS, Script}, doc: "the body, one of the records as zone-file text, or the standard output of the program matches this regular expression (RE2)", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
 	{name: "regex-not", kinds: web, doc: "the body does not match this one", field: func(s *Spec) value { return &regexValue{&s.NoRegex} }},
 	{name: "digest", kinds: web, doc: "digest of the body: md5:… or sha256:… in hexadecimal", field: func(s *Spec) value { return (*digestValue)(&s.Digest) }},
 	{name: "body-limit", kinds: web, doc: "bytes of the body that are read; regex sees these only, and a digest needs a body within it", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},

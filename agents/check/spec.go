@@ -71,7 +71,7 @@ type Spec struct {
 	Method    string
 	Headers   []Header
 	Status    StatusSet
-	Regex     *regexp.Regexp // http: the body; dns: a record
+	Regex     *regexp.Regexp // http: the body; dns: a record; script: its output
 	NoRegex   *regexp.Regexp
 	Digest    Digest
 	BodyLimit int // bytes

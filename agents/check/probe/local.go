@@ -35,6 +35,8 @@ func (q *question) script(ctx context.Context) (answer, error) {
 		text += ": " + clip(said[strings.LastIndexByte(said, '\n')+1:])
 	}
 	switch {
+	case q.Regex != nil && !q.Regex.Match(exit.Stdout):
+		return answer{}, fmt.Errorf("the output does not match regex; %s", text)
 	case exit.Code == 0:
 		return answer{text: text}, nil
 	case q.Dynamic && exit.Code >= 2:
