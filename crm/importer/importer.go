@@ -1,6 +1,6 @@
 // Package importer turns the configuration of other programs into the text of
-// crm configure: keepalived, ldirectord, ipvsadm and Heartbeat, each in a
-// package below.
+// crm configure: keepalived, ldirectord, ipvsadm, Piranha and Heartbeat, each
+// in a package below.
 //
 // An importer is a function of texts. It opens nothing and knows no machine: the
 // shell reads the files and tells what they may include. Its result is a

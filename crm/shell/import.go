@@ -19,6 +19,7 @@ import (
 	"systole/crm/importer/ipvsadm"
 	"systole/crm/importer/keepalived"
 	"systole/crm/importer/ldirectord"
+	"systole/crm/importer/piranha"
 )
 
 // importCommands are those of the level import: one for each program whose configuration can be read.
@@ -33,6 +34,9 @@ func importCommands() []*command {
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
 		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Bring ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
 		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Bring a table that ipvsadm -S saved", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
+		{name: "piranha", args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", short: "Bring Piranha's lvs.cf", min: 1, max: 1, flags: piranhaFlags, harmless: true, run: importWith(importPiranha),
+			long:    report + "\nThe file knows its two machines by address. Name their nodes, and other nodes are kept out.",
+			example: "crm import piranha /etc/sysconfig/ha/lvs.cf --primary director-a --backup director-b -o site.crm"},
 		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Bring Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
 	}
 }
@@ -45,6 +49,12 @@ func importFlags(fs *pflag.FlagSet) {
 func keepalivedFlags(fs *pflag.FlagSet) {
 	importFlags(fs)
 	fs.Bool("beside", false, "speak VRRP, to change over one machine at a time")
+}
+
+func piranhaFlags(fs *pflag.FlagSet) {
+	importFlags(fs)
+	fs.String("primary", "", "the `NODE` that was the primary")
+	fs.String("backup", "", "the `NODE` that was the backup")
 }
 
 // importWith reads a source of some kind, reports, and passes on what became of it.
@@ -171,7 +181,27 @@ func importHaresources(c *call) (importer.Result, error) {
 	return haresources.Import(src), err
 }
 
+func importPiranha(c *call) (r importer.Result, err error) {
+	src := piranha.Source{Names: address}
+	src.Primary, _ = c.flags.GetString("primary")
+	src.Backup, _ = c.flags.GetString("backup")
+	if src.Backup != "" && (src.Primary == "" || src.Primary == src.Backup) {
+		return r, exit.Errorf(exit.Usage, "--backup needs --primary with the name of the other node")
+	}
+	src.File, err = anyImportFile(c, c.args[0])
+	return piranha.Import(src), err
+}
+
+// importFile reads a source that is not Piranha's.
 func importFile(c *call, name string) (importer.File, error) {
+	f, err := anyImportFile(c, name)
+	if err == nil && piranha.Is(f.Text) {
+		err = exit.Errorf(exit.DataErr, "%s is an lvs.cf of Piranha: use crm import piranha", f.Name)
+	}
+	return f, err
+}
+
+func anyImportFile(c *call, name string) (importer.File, error) {
 	doc, err := readInput(c, name)
 	if name == "-" {
 		name = "standard input"

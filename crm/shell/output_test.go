@@ -23,7 +23,7 @@ var mute = map[string]string{
 	"cluster":   "init token join leave remove rotate-keys backup restore recover address start stop restart enable disable run wait_for_startup",
 	"configure": "save refresh schema",
 	"console":   "passwd",
-	"import":    "keepalived ldirectord ipvsadm haresources",
+	"import":    "keepalived ldirectord ipvsadm piranha haresources",
 	"lvs":       "save restore zero feed tell",
 	"node":      "fence clearstate",
 	"options":   "set sort-elements wait force",

@@ -46,7 +46,7 @@ func tree() *command {
 			{name: "console", short: "Say who may sign in to the web console", sub: consoleCommands()},
 			{name: "cluster", short: "Form and keep a cluster", sub: clusterCommands()},
 			{name: "cib", short: "Work on copies of the CIB", sub: cibCommands()},
-			{name: "import", short: "Bring the configuration of keepalived, ldirectord, ipvsadm or Heartbeat", sub: importCommands()},
+			{name: "import", short: "Bring the configuration of keepalived, ldirectord, ipvsadm, Piranha or Heartbeat", sub: importCommands()},
 			{name: "template", short: "Set up a site of two machines, or write one from an example", sub: templateCommands()},
 			{name: "site", short: "Manage tickets of sites", sub: []*command{
 				{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},

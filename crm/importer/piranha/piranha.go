@@ -1,0 +1,192 @@
+// Package piranha imports lvs.cf, the file of Red Hat's Piranha (pulse, lvsd, nanny
+// and fos). Its virtual servers become one IPVS director, or its failover services
+// resources; either way all is one group with the addresses, since pulse moved it together.
+//
+// What the keys mean is taken from Red Hat's manuals. Like all importers it opens nothing.
+package piranha
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"systole/crm/importer"
+)
+
+// Source is what there is to import.
+type Source struct {
+	File importer.File
+	// Primary and Backup are the cluster's names of the two machines, which the file knows by address; "" is unknown.
+	Primary, Backup string
+	// Names finds the addresses of names in the file.
+	Names importer.Names
+}
+
+var (
+	ownKey   = regexp.MustCompile(`(?m)^\s*(serial_no|primary|service|network)\s*=`)
+	ownBlock = regexp.MustCompile(`(?m)^\s*(virtual|failover)\s+[^\s={][^={\n]*\s*\{`)
+)
+
+// Is tells an lvs.cf from the files of the other programs.
+func Is(text string) bool { return ownKey.MatchString(text) && ownBlock.MatchString(text) }
+
+// Import translates an lvs.cf. It is a function of its source.
+func Import(src Source) importer.Result {
+	t := &translator{src: src, report: &importer.Report{Names: src.Names}, held: map[netip.Addr]importer.Place{}}
+	var err error
+	t.top, err = parse(t.report.Add(src.File, "#"), t.report)
+	mode := t.top.values["service"]
+	switch t.report.Taken(mode.at); mode.text {
+	case "", "lvs":
+		t.balance()
+	case "fos":
+		t.failOver()
+	default:
+		t.report.Unsupported(mode.at, "%q is not a kind of service: write lvs or fos", mode.text)
+	}
+	t.pulse()
+	if t.config.Empty() && err == nil {
+		err = fmt.Errorf("%s: there is no active virtual server or failover service in it", src.File.Name)
+	}
+	t.report.Settle()
+	return importer.Result{Config: t.config, Report: t.report, Err: err}
+}
+
+type translator struct {
+	src    Source
+	top    *block
+	report *importer.Report
+	config importer.Config
+
+	members []string                      // of the group, in the order of their start
+	held    map[netip.Addr]importer.Place // the addresses among them
+}
+
+// Scores. pulse left everything where it was when the primary came back.
+const (
+	preference = 100
+	stickiness = 1000
+)
+
+// group ends the configuration: the members move together, between the two machines. It returns the group's id.
+func (t *translator) group(takeover string, meta ...string) string {
+	t.commands()
+	id := t.config.Define(importer.Object{Kind: "group", ID: "site", Words: append(append(t.members, "meta", fmt.Sprintf("resource-stickiness=%d", stickiness)), meta...)})
+	if t.src.Primary != "" {
+		t.config.Define(importer.Object{Kind: "location", ID: id + "-on-" + t.src.Primary, Words: []string{id, fmt.Sprintf("%d:", preference), importer.Quote(t.src.Primary)}})
+	}
+	t.confine(id)
+	t.config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false", "two-node-takeover=" + takeover}})
+	return id
+}
+
+// machines are the nodes that may become active; nil unless all of the file's are known.
+func (t *translator) machines() []string {
+	backup := t.top.values["backup"]
+	switch {
+	case t.src.Primary == "":
+		return nil
+	case t.src.Backup != "":
+		return []string{t.src.Primary, t.src.Backup}
+	case backup.set() && t.top.values["backup_active"].text != "0":
+		return nil
+	}
+	return []string{t.src.Primary}
+}
+
+func (t *translator) confine(rsc string) {
+	var others []string
+	for _, node := range t.machines() {
+		others = append(others, "#uname ne "+importer.Quote(node))
+	}
+	if others != nil {
+		t.config.Define(importer.Object{Kind: "location", ID: rsc + "-place", Words: []string{rsc, "rule", "-inf:", strings.Join(others, " and ")}})
+	}
+}
+
+// pulse reports the keys that were about the two machines and their heartbeat.
+func (t *translator) pulse() {
+	at := func(key string) importer.Place { return t.top.values[key].at }
+	if t.src.Primary != "" {
+		t.report.Changed(at("primary"), "it is the node %s, which is preferred at the first start; a node that returns takes nothing back, as before", t.src.Primary)
+	}
+	if t.src.Backup != "" {
+		t.report.Changed(at("backup"), "it is the node %s", t.src.Backup)
+	}
+	if t.machines() == nil {
+		t.report.Changed(cmp.Or(at("primary"), at("backup")), "every node of the cluster may become active; name the two with --primary and --backup to keep others out")
+	}
+	for _, key := range []string{"primary_private", "backup_private", "heartbeat_port"} {
+		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses given when they joined")
+	}
+	for _, key := range []string{"keepalive", "deadtime"} {
+		t.report.Changed(at(key), "how fast a dead node is noticed is detect-within in systole.conf, 350ms by default")
+	}
+	t.report.Needless(at("heartbeat"), "the nodes of a cluster always watch each other")
+	t.report.Needless(at("serial_no"), "the cluster keeps the history of its configuration")
+	t.report.Needless(at("rsh_command"), "the cluster copies its configuration to all nodes by itself")
+	t.report.Needless(at("debug_level"), "the log goes to the journal")
+	t.report.Needless(at("reservation_conflict_action"), "no disk is reserved; a site with a shared disk needs a fence device")
+	t.report.Needless(at("hard_shutdown"), "a director that stops always removes its services from the kernel")
+	t.report.Changed(at("monitor_links"), "an address always moves when its device loses the link")
+}
+
+// hold adds an address of the form "192.0.2.1 eth0:1" to the group, once.
+func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
+	if first, twice := t.held[ip]; twice {
+		t.report.Taken(address.at)
+		t.report.Needless(mask.at, "the address has its device and netmask from %s", first)
+		return
+	}
+	t.held[ip] = address.at
+	t.report.Taken(address.at)
+	words := []string{"ocf:systole:IPaddr2", importer.Break, "params", importer.Set("ip", ip.String())}
+	if mask.set() {
+		if bits, err := importer.PrefixLength(mask.text, ip); err != nil {
+			t.report.Unsupported(mask.at, "%v", err)
+		} else {
+			t.report.Taken(mask.at)
+			words = append(words, fmt.Sprintf("cidr_netmask=%d", bits))
+		}
+	}
+	if fields := strings.Fields(address.text); len(fields) > 1 {
+		device, label, _ := strings.Cut(fields[1], ":")
+		words = append(words, importer.Set("nic", device))
+		if label != "" && ip.Is4() {
+			words = append(words, importer.Set("iflabel", label))
+		}
+	}
+	t.member(id, append(words, importer.Break, "op monitor", "interval=5s", "timeout=20s")...)
+}
+
+func (t *translator) member(id string, words ...string) {
+	t.members = append(t.members, t.config.Define(importer.Object{Kind: "primitive", ID: id, Words: words}))
+}
+
+// address reads the first word of a value; the device may follow it.
+func (t *translator) address(v value) (netip.Addr, error) {
+	if !v.set() {
+		return netip.Addr{}, fmt.Errorf("there is no address: add a line such as address = 192.0.2.10")
+	}
+	a, hasPort, err := t.report.AddrPort(v.at, strings.Fields(v.text)[0])
+	if err == nil && hasPort {
+		err = fmt.Errorf("%q is not an address: the port has a line of its own", v.text)
+	}
+	return a.Addr(), err
+}
+
+// commands are the programs that pulse ran when a machine became active and inactive.
+func (t *translator) commands() {
+	var params []string
+	for _, c := range []struct{ key, param string }{{"active_cmd", "start"}, {"inactive_cmd", "stop"}} {
+		if v := t.top.values[c.key]; v.set() && t.program(v) != nil {
+			t.report.Changed(v.at, "it is run at the %s of the group on a node", c.param)
+			params = append(params, importer.Set(c.param, v.text))
+		}
+	}
+	if params != nil {
+		t.member("commands", append([]string{"ocf:systole:script", importer.Break, "params"}, params...)...)
+	}
+}
