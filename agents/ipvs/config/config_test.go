@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
@@ -164,7 +165,7 @@ func TestProblems(t *testing.T) {
 
 // same compares configurations but for where they stand.
 var same = cmp.Options{
-	cmpopts.IgnoreFields(Virtual{}, "Line"), cmpopts.IgnoreFields(Real{}, "Line"), cmpopts.EquateEmpty(), cmpopts.EquateComparable(table.Key{}, table.Server{}),
+	cmpopts.IgnoreFields(Virtual{}, "Line"), cmpopts.IgnoreFields(Real{}, "Line"), cmpopts.EquateEmpty(), cmpopts.EquateComparable(table.Key{}, table.Server{}, netip.Addr{}),
 	cmp.Comparer(func(a, b check.Spec) bool { return a.String() == b.String() }),
 	cmp.Comparer(func(a, b *regexp.Regexp) bool { return a.String() == b.String() }),
 }
