@@ -30,6 +30,7 @@ var legacies = []legacy{
 	{name: "keepalived", words: "director-a=keepalived-a.conf director-b=keepalived-b.conf", files: []string{"keepalived-a.conf", "keepalived-b.conf"}},
 	{name: "ldirectord", words: "ldirectord.cf", files: []string{"ldirectord.cf"}, more: address},
 	{name: "ipvsadm", words: "ipvsadm.rules", files: []string{"ipvsadm.rules"}, more: address, unwatched: true},
+	{name: "piranha", words: "lvs.cf" + piranhaNodes, files: []string{"lvs.cf"}},
 	{name: "haresources", words: "haresources ha.cf", files: []string{"haresources", "ha.cf", "ldirectord.cf"},
 		more: "location directors-place ldirectord_1s rule -inf: #uname ne director-a and #uname ne director-b\n"},
 }
@@ -37,7 +38,7 @@ var legacies = []legacy{
 func imported(s site, l legacy) {
 	on := s.directors[0]
 	began := time.Now()
-	s.loadImported(on, l)
+	s.loadImported(on, l, "vip=10.77.0.100 mode=dr")
 	s.answers("web-")
 	s.Logf("served after %v", time.Since(began).Round(100*time.Millisecond))
 	s.serving("web-1", "web-2")
@@ -77,8 +78,9 @@ func imported(s site, l legacy) {
 	s.clear()
 }
 
-// loadImported imports the files, adds the text in more, and loads the result.
-func (s site) loadImported(on *lab.Node, l legacy) {
+// loadImported imports the files, adds the text in more, and loads the result. With parameters
+// for ocf:systole:realserver it adds the web servers too.
+func (s site) loadImported(on *lab.Node, l legacy, real string) {
 	s.Helper()
 	for _, name := range l.files {
 		text, err := os.ReadFile(filepath.Join("testdata", name))
@@ -88,10 +90,13 @@ func (s site) loadImported(on *lab.Node, l legacy) {
 	}
 	webs, err := os.ReadFile("testdata/webs.crm")
 	s.must(err)
+	if real != "" {
+		l.more += strings.Replace(string(webs), "PARAMETERS", real, 1)
+	}
 	dir := filepath.Join("/lab", on.Name, "old")
 	s.sh(on, "cd "+dir+" && crm import "+l.name+" "+l.words+" -o "+dir+"/site.crm")
 	script := strings.TrimSuffix(on.Log("old/site.crm"), "commit\n")
-	file, err := on.Write("old/whole.crm", s.Lab.Patient(script+l.more+string(webs))+"commit\n", 0o600)
+	file, err := on.Write("old/whole.crm", s.Lab.Patient(script+l.more)+"commit\n", 0o600)
 	s.must(err)
 	s.sh(on, "crm -f "+file)
 }

@@ -82,14 +82,22 @@ func TestImported(t *testing.T) {
 		return
 	}
 	s.form()
+	type story struct {
+		name string
+		tell func(site)
+	}
+	var stories []story
 	for _, l := range legacies {
+		stories = append(stories, story{l.name, func(s site) { imported(s, l) }})
+	}
+	for _, l := range append(stories, story{"piranha-nat", piranhaNAT}, story{"piranha-fos", piranhaFailover}) {
 		if only := os.Getenv(onlyEnv); !regexp.MustCompile(only).MatchString(l.name) {
 			continue
 		}
 		if !s.Lab.TimeFor(t, l.name, actTime) {
 			continue
 		}
-		if !t.Run(l.name, func(t *testing.T) { imported(s.with(t), l) }) {
+		if !t.Run(l.name, func(t *testing.T) { l.tell(s.with(t)) }) {
 			s.tell()
 			break
 		}

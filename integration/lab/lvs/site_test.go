@@ -33,6 +33,7 @@ type site struct {
 	*testing.T
 	*stage.Cluster
 	directors, webs []*lab.Node
+	behind          *lab.Segment
 	wire            *netlab.Wire
 	table           *table
 }
@@ -42,7 +43,7 @@ type site struct {
 func newSite(t *testing.T, detectWithin time.Duration) site {
 	l := lab.New(t)
 	behind := l.Segment("behind")
-	s := site{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(detectWithin), Prepare: prepare}, table: &table{}}
+	s := site{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(detectWithin), Prepare: prepare}, behind: behind, table: &table{}}
 	add := func(part *[]*lab.Node, names ...string) {
 		for _, name := range names {
 			n := l.Node(name)
@@ -76,6 +77,7 @@ server {
 		if (-f /run/broken) { return 500; }
 		if (-f /run/drips) { set $limit_rate 1; }
 	}
+	location = /client { return 200 $remote_addr; }
 	location = /slow { limit_rate 256k; }
 }
 END`
