@@ -52,7 +52,7 @@ func (s *Sight) needsAll(what string) error {
 }
 
 // commands are the node attributes that have a node fenced, unfenced or shut down.
-var commands = []string{"terminate", command.AttrTerminateBy, "shutdown", transition.AttrUnfenced, transition.AttrDigestsAll, transition.AttrDigestsSecure}
+var commands = []string{"terminate", command.AttrTerminateBy, command.AttrTerminateFor, "shutdown", transition.AttrUnfenced, transition.AttrDigestsAll, transition.AttrDigestsSecure}
 
 // modes are the node attributes whose transient form needs the right to the permanent one, because both do the same.
 var modes = []string{"standby", "maintenance"}

@@ -63,9 +63,11 @@ type Told struct {
 	Problem *problem.Problem `json:"problem,omitempty"`
 }
 
+const daemonUser, daemonClient = "hacluster", "systoled"
+
 // OwnEntry makes an entry in the name of a node's daemon.
 func OwnEntry(kind Kind, node string, now time.Time) Entry {
-	return Entry{Kind: kind, Time: now, User: "hacluster", Client: "systoled", Origin: node}
+	return Entry{Kind: kind, Time: now, User: daemonUser, Client: daemonClient, Origin: node}
 }
 
 // Change is a list of CIB operations, done all or none.

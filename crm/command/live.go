@@ -35,6 +35,9 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 	if err := keepsReports(c, next); err != nil {
 		return e, false, err
 	}
+	if Lockspaces(c) != Lockspaces(next) && (e.User != daemonUser || e.Client != daemonClient) {
+		return e, false, exit.Errorf(exit.Unsafe, "the members of lockspaces are written by the cluster alone")
+	}
 	if e.Kind == KindCleanup {
 		return e, false, nil
 	}
@@ -116,9 +119,9 @@ func sparingReports(p cib.Patch) cib.Patch {
 		case c.Kind == cib.ChangeCreate && c.Path == "/cib":
 			return created == "status"
 		case c.Kind == cib.ChangeCreate && c.Path == "/cib/status":
-			return created == "node_state"
+			return created == "node_state" || created == lockspacesTag
 		}
-		return in && (c.Path == "/cib/status" || strings.HasPrefix(c.Path, "/cib/status/node_state"))
+		return in && (c.Path == "/cib/status" || strings.HasPrefix(c.Path, "/cib/status/node_state") || strings.HasPrefix(c.Path, lockspacesPath))
 	}
 	attributes := func(c cib.Change) bool {
 		return !reports(c) || strings.Contains(c.Path, "/transient_attributes") ||

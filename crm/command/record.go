@@ -32,6 +32,9 @@ const (
 // AttrTerminateBy is the transient attribute that has the name of the user who set the attribute terminate.
 const AttrTerminateBy = "#terminate-by"
 
+// AttrTerminateFor has the reason for which a node has set its own attribute terminate.
+const AttrTerminateFor = "#terminate-for"
+
 // NodeRecord is what the cluster has recorded about one node. A node without a record has the zero value, with its name.
 type NodeRecord struct {
 	Name, ID string

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 
 	"systole/crm/cib"
@@ -19,7 +20,7 @@ func (c *Controller) fenceCause(node string) string {
 	case !r.Exists():
 		return "it has not joined since the cluster was started"
 	case cib.True(r.Attribute("terminate")):
-		return "an administrator asked for it"
+		return cmp.Or(r.Attribute(command.AttrTerminateFor), "an administrator asked for it")
 	}
 	if resource, op := lastFailure(r); op.Exists() {
 		what := fmt.Sprintf("%s of %s failed there", op.Action(), resource)

@@ -97,6 +97,8 @@ func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
 	switch set := r.Attribute(name) != ""; {
 	case name == "shutdown" && set:
 		return departure(r.Name), true
+	case strings.Contains(name, "terminate") && r.Attribute(command.AttrTerminateFor) != "":
+		return origin{r.Attribute(command.AttrTerminateFor), r.Name}, true
 	case name == "terminate" && set:
 		return origin{"an administrator asked for the fencing of node " + r.Name, r.Name}, true
 	case strings.HasPrefix(name, "master-"):
