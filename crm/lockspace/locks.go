@@ -1,0 +1,71 @@
+package lockspace
+
+import "slices"
+
+// This file has the rules of fcntl(2) for the locks of one node.
+
+// Lock is a POSIX lock on the bytes from Start to End, inclusive. Owner means something only on the lock's node.
+type Lock struct {
+	Space     uint32 `json:"space"`
+	Inode     uint64 `json:"inode"`
+	Start     uint64 `json:"start"`
+	End       uint64 `json:"end"`
+	Exclusive bool   `json:"exclusive"`
+	Node      int32  `json:"node"`
+	Owner     uint64 `json:"owner"`
+	PID       uint32 `json:"pid"`
+}
+
+func (l Lock) overlaps(o Lock) bool {
+	return l.Space == o.Space && l.Inode == o.Inode && l.Start <= o.End && o.Start <= l.End
+}
+
+// Meets says whether two locks have the same owner, and a byte in common.
+func (l Lock) Meets(o Lock) bool { return l.overlaps(o) && l.Node == o.Node && l.Owner == o.Owner }
+
+// Excludes says whether two locks cannot both be held.
+func (l Lock) Excludes(o Lock) bool {
+	return l.overlaps(o) && !l.Meets(o) && (l.Exclusive || o.Exclusive)
+}
+
+// Locks are those that are held. Its methods return changed copies.
+type Locks []Lock
+
+// Conflict returns a lock that excludes l; nil if there is none.
+func (all Locks) Conflict(l Lock) *Lock {
+	if i := slices.IndexFunc(all, l.Excludes); i >= 0 {
+		return new(all[i])
+	}
+	return nil
+}
+
+// Without takes a range away from its owner.
+func (all Locks) Without(l Lock) (left Locks) {
+	for _, held := range all {
+		if !held.Meets(l) {
+			left = append(left, held)
+			continue
+		}
+		if before := held; held.Start < l.Start {
+			before.End = l.Start - 1
+			left = append(left, before)
+		}
+		if after := held; held.End > l.End {
+			after.Start = l.End + 1
+			left = append(left, after)
+		}
+	}
+	return left
+}
+
+// With gives a range to its owner, and joins it with the owner's neighbouring ranges of the same kind.
+func (all Locks) With(l Lock) Locks {
+	around := l
+	around.Start, around.End = l.Start-min(l.Start, 1), max(l.End, l.End+1)
+	for _, held := range all {
+		if held.Meets(around) && held.Exclusive == l.Exclusive {
+			l.Start, l.End = min(l.Start, held.Start), max(l.End, held.End)
+		}
+	}
+	return append(all.Without(l), l)
+}

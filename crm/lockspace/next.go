@@ -1,0 +1,338 @@
+package lockspace
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// This file decides the next step of one node. A step must never depend on an earlier one except through the record, the
+// kernel and [Memory], because the daemon may end between any two.
+
+// Facts is what a node knows beside the record.
+type Facts struct {
+	// Name, Boot and Addr are this machine's.
+	Name, Boot string
+	Addr       netip.Addr
+	// Machines has the nodes of the cluster, from the same CIB as the record.
+	Machines map[string]Machine
+	// Starting says that controld is being started.
+	Starting bool
+	// NoLog says that the last entry could not be proposed.
+	NoLog bool
+	// Objection says why nothing may be mounted; "" if it may.
+	Objection string
+
+	// Self is the number that the kernel has for this machine; 0 while controld is stopped. Comms are all numbers that it has an address for.
+	Self  int
+	Comms []int
+	Local []Local
+
+	without string // a rule that tests switch off
+}
+
+// Machine is what the cluster has recorded about one of its nodes.
+type Machine struct {
+	Online bool
+	// Off says that it runs nothing: it was fenced or has left, and has not come back.
+	Off bool
+	// Fenced is the time of its last fencing, in Unix seconds.
+	Fenced int64
+	// Doomed says that its fencing has been asked for.
+	Doomed bool
+}
+
+// Local is a lockspace in this machine's kernel.
+type Local struct {
+	Name string
+	// Prepared says that it has its id, Listed that it has been given members.
+	Prepared, Listed bool
+	// Mounting and Unmounting say what waits for an answer; Overdue, that a mount has waited for too long.
+	Mounting, Unmounting, Overdue bool
+	Recovered, Withdrawn          bool
+	Memory
+}
+
+// Memory is what this run of the daemon has done to a lockspace.
+type Memory struct {
+	// Halted says that it was stopped, and not started since.
+	Halted bool
+	// Round is the one for which it was stopped last.
+	Round int
+}
+
+// Verb is the kind of a step.
+type Verb string
+
+// The verbs. All but the first three act on the kernel.
+const (
+	Rest       Verb = ""            // nothing is to be done
+	Write      Verb = "write"       // propose Record; if Space is set, after L5's question
+	Fence      Verb = "fence"       // ask for the fencing of this machine
+	Configure  Verb = "configure"   // forget all comms, and become Node
+	AddComm    Verb = "add comm"    // of Node
+	RemoveComm Verb = "remove comm" // of Node
+	Prepare    Verb = "prepare"     // forget the members of an earlier Space of that name, and give it its id
+	Stop       Verb = "stop"        // Space, for Round
+	Start      Verb = "start"       // Space, with Members
+	Admit      Verb = "admit"       // the mount of Space
+	Refuse     Verb = "refuse"      // the mount of Space
+	Release    Verb = "release"     // forget the members and the id of Space, and let its unmount go on
+)
+
+// Step is one thing to do.
+type Step struct {
+	Verb    Verb
+	Record  Record
+	Node    Node
+	Space   string
+	Round   int
+	Members []int
+	// Why is set if people should be told of the step.
+	Why string
+}
+
+// After is the memory of a lockspace after the step has been taken for it.
+func (s Step) After(m Memory) Memory {
+	switch s.Verb {
+	case Stop:
+		return Memory{Halted: true, Round: s.Round}
+	case Start:
+		return Memory{Round: m.Round}
+	case Prepare:
+		return Memory{}
+	}
+	return m
+}
+
+// Next returns the next step. Those that other nodes wait for come first.
+func Next(r Record, f Facts) Step {
+	v := view{r, f, r.NodeOf(f.Name, f.Boot)}
+	for _, next := range []func() Step{v.bury, v.confess, v.comms, v.rounds, v.answer, v.enrol, v.join} {
+		if s := next(); s.Verb != Rest {
+			return s
+		}
+	}
+	return Step{}
+}
+
+// view is what one node knows; me is the zero value while the record lacks its boot.
+type view struct {
+	Record
+	Facts
+	me Node
+}
+
+// running says whether the kernel is set up for this node's number.
+func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
+
+func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
+
+// bury deletes a node whose boot has ended (L2).
+func (v view) bury() Step {
+	for _, n := range v.Nodes {
+		m, configured := v.Machines[n.Name]
+		var why string
+		switch {
+		case n == v.me && m.Online && m.Fenced != n.Fenced: // that fencing has ended an earlier boot
+			n.Fenced = m.Fenced
+			return Step{Verb: Write, Record: v.withNode(n)}
+		case n == v.me && n.Addr != v.Addr && len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) }):
+			why = "has another address"
+		case n == v.me:
+			continue
+		case n.Name == v.Name:
+			why = "has booted again"
+		case !configured:
+			why = "was removed from the cluster"
+		case m.Off && (m.Fenced != n.Fenced || v.without == "L2"):
+			why = "was fenced"
+		default:
+			continue
+		}
+		step := Step{Verb: Write, Record: v.withoutNode(n.ID)}
+		var had []string
+		for _, s := range v.Spaces {
+			if s.Stage(n.ID) != "" {
+				had = append(had, s.Name)
+			}
+		}
+		if had != nil {
+			step.Why = fmt.Sprintf("node %s %s, so its locks in %s are released", n.Name, why, strings.Join(had, ", "))
+		}
+		return step
+	}
+	return Step{}
+}
+
+// Fault says why this machine must be fenced; "" if it need not (L7).
+func Fault(r Record, f Facts) string { return view{r, f, r.NodeOf(f.Name, f.Boot)}.fault() }
+
+func (v view) fault() string {
+	for _, l := range v.Local {
+		switch {
+		case l.Withdrawn:
+			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
+		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
+			return fmt.Sprintf("the kernel of %s has the lockspace %s, and the cluster does not count it as a member", v.Name, l.Name)
+		}
+	}
+	return ""
+}
+
+func (v view) confess() Step {
+	if why := v.fault(); why != "" && !v.Machines[v.Name].Doomed {
+		return Step{Verb: Fence, Why: why}
+	}
+	return Step{}
+}
+
+// comms gives the kernel the addresses of the record's nodes, and no others (L3).
+func (v view) comms() Step {
+	if !v.running() {
+		return Step{}
+	}
+	for _, id := range v.Comms {
+		if v.Node(id).ID != 0 || v.without == "L3" {
+			continue
+		}
+		for _, l := range v.Local {
+			if !l.Halted {
+				return Step{Verb: Stop, Space: l.Name, Round: v.Space(l.Name).Round}
+			}
+		}
+		return Step{Verb: RemoveComm, Node: Node{ID: id}}
+	}
+	for _, n := range v.Nodes {
+		if !slices.Contains(v.Comms, n.ID) {
+			return Step{Verb: AddComm, Node: n}
+		}
+	}
+	return Step{}
+}
+
+// rounds does this node's part in each lockspace of which it is a member.
+func (v view) rounds() Step {
+	for _, s := range v.Spaces {
+		if v.member(s.Name) {
+			if step := v.round(s, find(v.Local, func(l Local) bool { return l.Name == s.Name })); step.Verb != Rest {
+				return step
+			}
+		}
+	}
+	return Step{}
+}
+
+func (v view) round(s Space, l Local) Step {
+	stage, stop := s.Stage(v.me.ID), Step{Verb: Stop, Space: s.Name, Round: s.Round}
+	leaving := l.Unmounting && (!l.Withdrawn || v.without == "L7")
+	switch {
+	case leaving && !l.Halted && v.without != "L6":
+		return stop
+	case leaving && len(s.Members) == 1 && v.NoLog:
+		return Step{Verb: Release, Space: s.Name}
+	case leaving, !l.Prepared: // the second has gone already, and another mount may have begun
+		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
+	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}):
+		return stop
+	case stage == Asked:
+		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
+	case stage == Recovered:
+		return Step{}
+	case l.Round != s.Round && v.without != "L8":
+		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}
+	case len(s.Nodes(Asked)) > 0 && v.without != "L1":
+		return Step{}
+	case l.Halted || l.Round != s.Round:
+		return Step{Verb: Start, Space: s.Name, Members: s.Nodes()}
+	case l.Mounting:
+		return Step{Verb: Admit, Space: s.Name}
+	case l.Recovered:
+		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Recovered)}
+	}
+	return Step{}
+}
+
+// answer lets unmounts go on (L6), and refuses mounts that cannot join.
+func (v view) answer() Step {
+	for _, l := range v.Local {
+		s := v.Space(l.Name)
+		switch {
+		case v.member(l.Name):
+		case l.Unmounting && len(s.Nodes(Asked)) == 0:
+			return Step{Verb: Release, Space: l.Name}
+		case l.Mounting && v.objection(l) != "":
+			return Step{Verb: Refuse, Space: l.Name, Why: fmt.Sprintf("%s cannot be mounted on %s: %s", l.Name, v.Name, v.objection(l))}
+		}
+	}
+	return Step{}
+}
+
+func (v view) objection(l Local) string {
+	twin := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
+	switch {
+	case !v.running():
+		return "controld does not run there"
+	case v.Objection != "":
+		return v.Objection
+	case twin.Name != "":
+		return "its name has the same checksum as " + twin.Name + ": rename it with tunegfs2"
+	case l.Overdue:
+		return "it has waited too long for the other nodes"
+	}
+	return ""
+}
+
+// enrol gives this boot its number (L4), and sets up the kernel for it.
+func (v view) enrol() Step {
+	switch {
+	case v.running(), !v.Starting && v.Self == 0, len(v.Local) > 0:
+		return Step{}
+	case v.me.ID != 0:
+		return Step{Verb: Configure, Node: v.me}
+	case v.without != "L4" && slices.ContainsFunc(v.Spaces, func(s Space) bool { return len(s.Nodes(Asked)) > 0 }):
+		return Step{}
+	}
+	return Step{Verb: Write, Record: v.withNode(Node{Name: v.Name, Boot: v.Boot, Addr: v.Addr, Fenced: v.Machines[v.Name].Fenced})}
+}
+
+// join makes this node a member of a lockspace that is being mounted (L4, L5).
+func (v view) join() Step {
+	for _, l := range v.Local {
+		s := v.Space(l.Name)
+		switch {
+		case !l.Mounting || v.member(l.Name):
+		case !l.Prepared:
+			return Step{Verb: Prepare, Space: l.Name}
+		case len(s.Members) == 0:
+			return Step{Verb: Write, Record: v.withRound(l.Name, []int{v.me.ID}), Space: l.Name}
+		case slices.ContainsFunc(s.Nodes(), func(id int) bool { return !v.Machines[v.Node(id).Name].Online }): // all would stop and wait for it
+		case s.Settled() || v.without == "L4":
+			return Step{Verb: Write, Record: v.withRound(l.Name, append(s.Nodes(), v.me.ID))}
+		}
+	}
+	return Step{}
+}
+
+// Waits says in a sentence for whom a lockspace waits; "" if for nobody. A round that is not over counts only if it is slow.
+func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
+	names := func(ids []int) (all []string) {
+		for _, id := range ids {
+			all = append(all, r.Node(id).Name)
+		}
+		return all
+	}
+	for _, name := range names(s.Nodes()) {
+		if !machines[name].Online {
+			return fmt.Sprintf("Access to the GFS2 file system %s may wait until node %s is back or fenced; if that machine is off, confirm it with \"stonith_admin --confirm %[2]s\".", s.Name, name)
+		}
+	}
+	switch {
+	case !slow || s.Settled():
+		return ""
+	case len(s.Nodes(Asked)) > 0:
+		return fmt.Sprintf("The GFS2 file system %s waits for the daemon on %s: see its log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
+	}
+	return fmt.Sprintf("The GFS2 file system %s waits for the kernels of %s: they must reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
+}
