@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"systole/agents/apache"
+	"systole/agents/controld"
 	"systole/agents/drbd"
 	"systole/agents/dummy"
 	"systole/agents/filesystem"
@@ -46,6 +47,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
 		"apache":     apache.Agent{Lease: cfg.Lease},
+		"controld":   controld.Agent{Service: cfg.Lockspaces},
 		"drbd":       drbd.New(drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Log: cfg.Log}),
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),

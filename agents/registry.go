@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"systole/agents/controld"
 	"systole/agents/fence"
 	"systole/agents/lsb"
 	"systole/agents/ocf"
@@ -42,6 +43,8 @@ type Config struct {
 	Attribute func(ctx context.Context, name, value string, delay time.Duration) error
 	// Tool runs one of the cluster's tools inside this process. Nil means that its program is started, for the same reason.
 	Tool func(ctx context.Context, name string, args, env []string) process.Exit
+	// Lockspaces does the work of controld; nil means that it cannot start.
+	Lockspaces controld.Service
 	// Log; nil discards.
 	Log *slog.Logger
 
@@ -156,14 +159,14 @@ func (r *Registry) lookupOCF(id resources.AgentID) (resources.Agent, error) {
 		}
 		return nil, fmt.Errorf("agent %s is not one of the native agents", id)
 	}
-	script, err := r.cfg.OCF.Find(id)
-	if err == nil {
-		return script, nil
-	}
-	if twin, ok := r.Twin(id); ok {
+	if twin := r.Runs(id); twin != id {
 		return &standIn{Agent: r.natives[twin.Type], id: twin, asked: id}, nil
 	}
-	return nil, err
+	script, err := r.cfg.OCF.Find(id)
+	if err != nil {
+		return nil, err
+	}
+	return script, nil
 }
 
 // Twin is the native agent that takes the same parameters as a foreign one.
@@ -175,13 +178,13 @@ func (r *Registry) Twin(id resources.AgentID) (resources.AgentID, bool) {
 }
 
 // Runs is the agent that answers for an id: the native twin where the script is not installed,
-// else the one asked for.
+// or cannot work because it needs Corosync, else the one asked for.
 func (r *Registry) Runs(id resources.AgentID) resources.AgentID {
 	twin, ok := r.Twin(id)
 	if !ok {
 		return id
 	}
-	if _, err := r.cfg.OCF.Find(id); err == nil {
+	if _, err := r.cfg.OCF.Find(id); err == nil && id.Type != controld.Metadata.Name {
 		return id
 	}
 	return twin
@@ -262,6 +265,9 @@ type standIn struct {
 }
 
 func (s *standIn) note() string {
+	if s.id.Type == controld.Metadata.Name {
+		return fmt.Sprintf("%s needs Corosync; %s stands in for it.", s.asked, s.id)
+	}
 	return fmt.Sprintf("%s is not installed on this node; %s stands in for it.", s.asked, s.id)
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"systole/agents"
+	"systole/agents/controld"
 	"systole/agents/fence"
 	"systole/agents/guard"
 	"systole/agents/ocf"
@@ -30,6 +32,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/cluster"
 	"systole/crm/controller"
+	"systole/crm/dlm"
 	"systole/crm/events"
 	"systole/crm/fencing"
 	"systole/crm/inspect"
@@ -67,6 +70,7 @@ type daemon struct {
 	watchdog watchdog.Device
 	agents   *agents.Registry
 	node     *node.Node
+	dlm      *dlm.Service
 	gossip   *membership.Membership
 	admin    *cluster.Server
 	secrets  *secret.Server
@@ -195,7 +199,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		d.log.Warn("secrets lost on this node", "err", spoilt)
 	}
 	d.vault = vault
-	d.openAgents(late, d.dir.Members)
+	own, _ := netip.ParseAddrPort(d.fabric.Addr()) // it is bound
+	d.dlm = dlm.New(dlm.Config{Name: d.id.Node, Cluster: d.id.Cluster, Addr: own.Addr(), Dir: d.conf.RunDir,
+		Peers: d.peerClient(), Patience: time.Second + d.timing.DetectWithin, Log: d.log.With("part", "dlm")})
+	d.openAgents(late, d.dir.Members, d.dlm)
 	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
 		d.log.Warn("the secrets stay sealed with a former key", "err", err)
 	}
@@ -273,6 +280,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
 			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
+			dlm.PeerPrefix: members(d.dlm.PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -280,10 +288,10 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 }
 
 // openAgents finds the agents, and gives them the secrets of the vault; members are asked for others.
-func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member) {
+func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
-		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Log: d.log.With("part", "agents"),
+		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
@@ -380,7 +388,7 @@ func (d *daemon) warnings(ctx context.Context) []string {
 	if d.admin == nil || d.node.Store().Snapshot().Index == 0 { // it would wait for the list of members
 		return out
 	}
-	return append(out, d.admin.Warnings(ctx)...)
+	return slices.Concat(out, d.admin.Warnings(ctx), d.dlm.Warnings())
 }
 
 // serve runs everything until a signal, the cluster or a failure ends it.
@@ -414,6 +422,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 		part(d.feedWatchdog)
 	}
 	wait.Go(func() { d.agents.Readmit(ctx) })
+	wait.Go(func() { d.dlm.Run(ctx, d.node) })
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Version())
 	if err := d.reachable(); err != nil {

@@ -228,7 +228,7 @@ func (d *daemon) standIn(guarded bool) error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", post.file.Name(), err)
 	}
-	d.openAgents(&lateNode{}, func() []cluster.Member { return nil })
+	d.openAgents(&lateNode{}, func() []cluster.Member { return nil }, nil)
 	return node.StandIn(context.Background(), node.Config{
 		Name: d.id.Node, Timing: d.timing, Clock: store.Boottime, Log: d.log, Right: d.right(), State: d.state(), Deputy: post,
 		Lookup: d.secrets.Agents(d.agents.Lookup), Outlived: process.Outlived, Kill: d.agents.Kill,

@@ -105,6 +105,14 @@ func (s Setup) StartedFirst(started func(device, node string) bool) {
 	}
 }
 
+// Storage returns a device that only cuts nodes off from shared disks; "" if there is none.
+func (s Setup) Storage() string {
+	if len(s.storage) == 0 {
+		return ""
+	}
+	return s.storage[0].ID
+}
+
 // ByPower keeps only the ways of fencing that end the target's boot. In a pair nothing else is proof.
 func (s Setup) ByPower() Setup {
 	byPower := func(id string) bool { return !s.ways(id)[0].storage }

@@ -33,6 +33,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/cluster"
+	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/fencing"
@@ -229,6 +230,15 @@ func (n *Node) Run(ctx context.Context) error {
 
 // Store returns the node's store, for crm/cluster and tests.
 func (n *Node) Store() *store.Store { return n.store }
+
+// ReadIndex returns the log index that has every change committed by now.
+func (n *Node) ReadIndex(ctx context.Context) (uint64, error) { return n.gateway.readIndex(ctx) }
+
+// Propose makes one attempt to commit an entry of the daemon's own. After an error it may be committed all the same.
+func (n *Node) Propose(ctx context.Context, e command.Entry) (command.Reply, error) {
+	p, err := n.gateway.propose(ctx, e)
+	return p.Reply, err
+}
 
 // Executor returns the node's executor, for tests and the simulation.
 func (n *Node) Executor() *executor.Executor { return n.exec }

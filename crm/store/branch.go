@@ -59,7 +59,7 @@ func (s *Store) Tail() (*cib.CIB, uint64, error) {
 // Branch makes this secluded node the DC of a copy of the CIB, which begins at an index of the log. Snapshots, reads and proposals use that
 // copy until [Store.EndBranch]. term is the newest one that the node has acknowledged. prepare is called before each entry, and may refuse it.
 func (s *Store) Branch(c *cib.CIB, index, term uint64, prepare func(command.Entry) error) {
-	b := &branch{of: s, prepare: prepare, snap: Snapshot{CIB: c, Index: index, Logged: index, Term: term},
+	b := &branch{of: s, prepare: prepare, snap: Snapshot{CIB: c, Index: index, Logged: index, Apart: true, Term: term},
 		dc: DC{Leader: s.cfg.Node, Addr: s.cfg.Fabric.Addr(), Term: term, Elected: s.cfg.Clock(), Active: true, Apart: true}}
 	b.show()
 	s.branch.Store(b)

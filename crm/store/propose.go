@@ -22,6 +22,8 @@ type Snapshot struct {
 	Term  uint64 // of that entry
 	// Logged is Index without the entries of a branch.
 	Logged uint64
+	// Apart says that the CIB is that of a branch.
+	Apart bool
 	// Next is closed when there is a newer snapshot. Any number of goroutines may wait for it. The
 	// newer snapshot may have several changes.
 	Next <-chan struct{}

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/effective"
+	"systole/crm/fencing"
 	"systole/crm/model"
 	"systole/crm/options"
 )
@@ -16,12 +17,12 @@ import (
 
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
-	noLocks  = "which needs Corosync and so does not run here: mount a local file system on one node at a time and export it with NFS"
+	noLocks  = "in a way that needs Corosync and so does not run here: use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
 	noSBD    = "sbd needs Corosync and Pacemaker, and does not run here: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
 )
 
-// lockServices are the agents and units that run the distributed lock manager, or cannot do without it.
-var lockServices = []string{"controld", "dlm", "dlm_controld", "o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
+// lockServices are the agents and units that cannot do without Corosync's lock manager.
+var lockServices = []string{"o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
 
 // notifying finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
 var notifying = regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
@@ -63,19 +64,22 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 		c.notHere(r.ID, "%s", noSBD)
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
 		c.notHere(r.ID, "the fence plugin %s is not supported: choose a fence_ agent (crm ra list stonith)", r.Type)
+	case name == "dlm" || name == "dlm_controld":
+		c.notHere(r.ID, "%s needs Corosync: for GFS2, replace it by ocf:systole:controld", agent)
 	case slices.Contains(lockServices, name):
-		c.notHere(r.ID, "%s is part of cluster-wide locking (DLM), %s", agent, noLocks)
+		c.notHere(r.ID, "%s uses cluster-wide locking (DLM) %s", agent, noLocks)
 	case r.Class == "upstart" || r.Class == "nagios":
 		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
 	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
 		c.notHere(r.ID, "%s is a part of Corosync or Pacemaker, which do not run beside Systole: delete the resource", agent)
 	}
 	params := c.view.PossibleParams(r)
-	for _, need := range []struct{ param, value string }{{"fstype", "gfs2"}, {"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
+	for _, need := range []struct{ param, value string }{{"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
 		if slices.ContainsFunc(params[need.param], func(value string) bool { return strings.EqualFold(value, need.value) }) {
-			c.notHere(r.ID, "%s=%s depends on cluster-wide locking (DLM), %s", need.param, need.value, noLocks)
+			c.notHere(r.ID, "%s=%s uses cluster-wide locking (DLM) %s", need.param, need.value, noLocks)
 		}
 	}
+	c.needsOfGFS2(r, params["fstype"])
 	switch name {
 	case "fence_scsi", "fence_mpath":
 		if c.view.Meta(r)["provides"] != "unfencing" {
@@ -84,6 +88,19 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	case "ClusterMon":
 		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
 			c.notHere(r.ID, "extra_options has %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
+		}
+	}
+}
+
+// needsOfGFS2 names what GFS2 can do without under Pacemaker, and not here.
+func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
+	controld := func(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
+	if slices.Contains(fstypes, "gfs2") && !slices.ContainsFunc(c.view.Resources(), controld) {
+		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else locks this GFS2: start it after a clone of ocf:systole:controld")
+	}
+	if controld(r) {
+		if device := fencing.Read(c.view, "", nil).Storage(); device != "" {
+			c.notHere(r.ID, "it does not start, because %s leaves a fenced node running with its locks: use a fence device that cuts the power", device)
 		}
 	}
 }

@@ -1,0 +1,158 @@
+// Package controld is the agent ocf:systole:controld: while it runs, the node can mount GFS2. It starts no program: the daemon
+// itself does the work (crm/dlm), and the resource runs while the kernel's lock manager knows which node it is. It must never stop
+// while a lockspace exists.
+package controld
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+
+	"systole/agents/controld/kernel"
+	"systole/agents/internal/ocferr"
+	"systole/agents/internal/proc"
+	"systole/resources"
+)
+
+// Service is the daemon's part.
+type Service interface {
+	// Obstacle says why this cluster cannot have lockspaces; nil if it can.
+	Obstacle() error
+	// Start returns when the kernel is set up.
+	Start(ctx context.Context) error
+	// Check says why this node cannot do its part; nil if it can.
+	Check() error
+}
+
+// Agent has no state. Without a Service it cannot start.
+type Agent struct{ Service Service }
+
+// Metadata describes the agent. The parameters are those of ocf:pacemaker:controld, so that its configurations run unchanged.
+var Metadata = resources.Metadata{
+	Name: "controld", Version: "1.0", API: "1.0",
+	Short: "Lets a node mount GFS2",
+	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced, and serves POSIX locks. " +
+		"Run it as a clone, and start each Filesystem of type gfs2 after it. It needs fencing that switches a node off or resets it. " +
+		"It needs neither Corosync nor dlm_controld, and so it always runs in the place of ocf:pacemaker:controld.",
+	Parameters: []resources.Parameter{
+		{Name: "args", Type: resources.ParamString, Short: "Options of dlm_controld",
+			Long: "For existing configurations. -s and -q, with 0 or 1, are accepted: the cluster's own startup fencing and quorum apply. Other options are refused."},
+		{Name: "daemon", Type: resources.ParamString, Default: foreignDaemon, Short: "Program that is replaced",
+			Long: "For existing configurations. It must be dlm_controld, which is not started."},
+		{Name: "allow_stonith_disabled", Type: resources.ParamBoolean, Default: "false", Short: "Start without fencing",
+			Long: "For existing configurations. It must be false."},
+	},
+	Actions: []resources.ActionSpec{
+		{Name: "start", Timeout: "90s"},
+		{Name: "stop", Timeout: "20s"},
+		{Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},
+		{Name: "meta-data", Timeout: "5s"},
+		{Name: "validate-all", Timeout: "5s"},
+	},
+}
+
+const foreignDaemon = "dlm_controld"
+
+var acceptedArgs = regexp.MustCompile(`^\s*(-[sq]\s*[01]\s*)*$`)
+
+// MetaData is the OCF document.
+func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), nil }
+
+// Execute runs one operation.
+func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	err := validate(op.Params)
+	if err != nil {
+		return ocferr.Configured(err)
+	}
+	switch op.Action {
+	case resources.ActionStart:
+		err = a.start(ctx)
+	case resources.ActionStop:
+		err = stop()
+	case resources.ActionMonitor, "status":
+		err = a.monitor()
+	case resources.ActionValidateAll:
+	default:
+		err = ocferr.Errorf(resources.ErrUnimplemented, "controld has no action %s", op.Action)
+	}
+	return ocferr.Result(ctx, err)
+}
+
+func validate(params map[string]string) error {
+	v, err := Metadata.Resolve(params)
+	if err != nil {
+		return err
+	}
+	if args := v.String("args"); !acceptedArgs.MatchString(args) {
+		err = Metadata.Wrong("args", "%q has options of dlm_controld, which is not used: delete them", args)
+	}
+	if daemon := v.String("daemon"); path.Base(daemon) != foreignDaemon {
+		err = errors.Join(err, Metadata.Wrong("daemon", "%q is not dlm_controld, and GFS2 needs no other daemon: delete the resource", daemon))
+	}
+	if v.Bool("allow_stonith_disabled") {
+		err = errors.Join(err, Metadata.Wrong("allow_stonith_disabled", "GFS2 cannot recover from the loss of a node without fencing: configure a fence device"))
+	}
+	return err
+}
+
+func (a Agent) start(ctx context.Context) error {
+	if a.Service == nil {
+		return ocferr.Errorf(resources.ErrInstalled, "controld works only as a resource of a Systole cluster")
+	}
+	if err := a.Service.Obstacle(); err != nil {
+		return ocferr.With(resources.ErrConfigured, err)
+	}
+	if err := errors.Join(alone(), kernel.Load(ctx)); err != nil {
+		return ocferr.With(resources.ErrInstalled, err)
+	}
+	return a.Service.Start(ctx)
+}
+
+// alone returns an error if Corosync's daemon has the lock manager.
+func alone() error {
+	for _, p := range proc.Select(func(int) bool { return true }) {
+		if p.Name == foreignDaemon {
+			return fmt.Errorf("dlm_controld runs (process %d): unmount all GFS2 file systems, then stop and disable dlm.service", p.PID)
+		}
+	}
+	return nil
+}
+
+// Running says whether the kernel is set up, and not by dlm_controld.
+func Running() (self int, err error) {
+	self, _, err = kernel.Comms()
+	if self != 0 && alone() != nil {
+		return 0, nil
+	}
+	return self, err
+}
+
+func (a Agent) monitor() error {
+	switch self, err := Running(); {
+	case err != nil:
+		return err
+	case self == 0:
+		return ocferr.Errorf(resources.NotRunning, "the kernel's lock manager is not set up for this cluster")
+	case a.Service == nil:
+		return nil
+	}
+	return a.Service.Check()
+}
+
+// stop makes the kernel forget which node it is. It then refuses every mount by itself.
+func stop() error {
+	self, err := Running()
+	if self == 0 {
+		return err
+	}
+	spaces, err := kernel.Spaces()
+	if len(spaces) > 0 {
+		err = fmt.Errorf("the lockspace %s is in use: unmount its file system first, and order each Filesystem of type gfs2 after controld", spaces[0])
+	}
+	if err != nil {
+		return err
+	}
+	return kernel.RemoveComm(self)
+}

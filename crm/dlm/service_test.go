@@ -1,0 +1,32 @@
+package dlm
+
+import (
+	"strings"
+	"testing"
+
+	"systole/crm/cib"
+)
+
+// Only fencing that ends a node's boot lets GFS2 be mounted, and proves that a node is off.
+func TestFencing(t *testing.T) {
+	for _, tt := range []struct{ enabled, device, obstacle string }{
+		{"true", "fence_ipmilan", ""}, {"false", "fence_ipmilan", "needs fencing"}, {"true", "fence_scsi", "leaves a node running"},
+	} {
+		c, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration>
+			<crm_config><cluster_property_set id="o"><nvpair id="s" name="stonith-enabled" value="` + tt.enabled + `"/></cluster_property_set></crm_config>
+			<nodes><node id="1" uname="fenced"/><node id="2" uname="lost"/></nodes>
+			<resources><primitive id="d" class="stonith" type="` + tt.device + `"/></resources><constraints/></configuration><status>
+			<node_state id="1" uname="fenced" in_ccm="false" crmd="offline" expected="down" fenced="7 it was lost"/>
+			<node_state id="2" uname="lost" in_ccm="false" crmd="offline" expected="member" fenced="5 it was lost"/></status></cib>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := readFencing(c)
+		if err := f.obstacle(); (err == nil) != (tt.obstacle == "") || err != nil && !strings.Contains(err.Error(), tt.obstacle) {
+			t.Errorf("%v: %v", tt, err)
+		}
+		if m := f.machines(c); m["fenced"].Off != (tt.device != "fence_scsi") || m["fenced"].Fenced != 7 || m["lost"].Off {
+			t.Errorf("%v: %+v", tt, m)
+		}
+	}
+}
