@@ -71,6 +71,8 @@ func work(verb string, args []string) error {
 		return unmount(args)
 	case "claim":
 		return claim(args[0])
+	case "locking":
+		return printLocking(args[0])
 	case "mkdir":
 		return os.MkdirAll(args[0], 0o755)
 	case "realpath":

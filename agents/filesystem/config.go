@@ -146,9 +146,14 @@ func (c config) statusFile(op resources.Op) string {
 	return filepath.Join(c.dir, c.prefix+strings.ReplaceAll(name, "/", "_"))
 }
 
+// sharedByClone says whether several nodes would write to the device.
+func (c config) sharedByClone(op resources.Op) bool {
+	return op.Meta["clone"] != "" && op.Meta["clone_max"] != "1" && c.writable() && !c.clones
+}
+
 // allowed refuses a clone of what must be mounted once only.
 func (c config) allowed(op resources.Op) error {
-	if op.Meta["clone"] == "" || op.Meta["clone_max"] == "1" || c.kind() != onBlock || !c.writable() || c.clones {
+	if c.kind() != onBlock || !c.sharedByClone(op) {
 		return nil
 	}
 	return fmt.Errorf("a clone would mount %s on several nodes at once, which destroys a file system of type %s: "+

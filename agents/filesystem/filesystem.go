@@ -103,6 +103,11 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 			}
 		}
 	}
+	if c.fstype == "gfs2" && c.kind() == onCluster {
+		if err := a.lockable(ctx, c, op, source); err != nil {
+			return err
+		}
+	}
 	if c.checked() {
 		if err := check(ctx, c.fstype, source); err != nil {
 			return err
@@ -207,6 +212,9 @@ func complaint(text string) string {
 func (c config) sound(m mounts.Mount) error {
 	if c.kind() != onTree && c.writable() && m.ReadOnly() {
 		return fmt.Errorf("%s on %s is read-only although its options do not say so: the device is write-protected, or the kernel found errors in it", c.device, c.dir)
+	}
+	if m.Type == "gfs2" && withdrawn(m) {
+		return fmt.Errorf("GFS2 has withdrawn from %s after an error: see the kernel's log", c.device)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ var Metadata = resources.Metadata{
 		{Name: "directory", Type: resources.ParamString, Required: true, Unique: true, Short: "Mount point",
 			Long: "Absolute path of the mount point. It is made if it does not exist."},
 		{Name: "fstype", Type: resources.ParamString, Required: true, Short: "Type of the file system",
-			Long: "As for mount -t: ext4, xfs, nfs, tmpfs…; none for a bind mount."},
+			Long: "As for mount -t: ext4, xfs, nfs, tmpfs…; none for a bind mount. gfs2 may be cloned, and needs a clone of controld that starts before it."},
 		{Name: "options", Type: resources.ParamString, Short: "Mount options",
 			Long: "As for mount -o, separated by commas. With bind or rbind the device is a directory."},
 		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Beginning of the status file's name",

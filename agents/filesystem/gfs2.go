@@ -1,0 +1,93 @@
+package filesystem
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"systole/agents/internal/mounts"
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file has what is special about GFS2. One that does not lock across nodes must never be mounted by a clone.
+
+// The superblock (linux/gfs2_ondisk.h, struct gfs2_sb). Its lock protocol is followed by its lock table, "CLUSTER:NAME".
+const (
+	gfs2At       = 64 << 10
+	gfs2Magic    = 0x01161970
+	gfs2ProtoAt  = 96
+	gfs2NameSize = 64
+)
+
+// printLocking prints the lock protocol and the lock table of a device, a line each. It runs in the child.
+func printLocking(device string) error {
+	f, err := os.Open(device)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	block := make([]byte, gfs2ProtoAt+2*gfs2NameSize)
+	if _, err := f.ReadAt(block, gfs2At); err != nil || binary.BigEndian.Uint32(block) != gfs2Magic {
+		return errors.Join(errors.New("it has no GFS2 file system"), err)
+	}
+	for at := gfs2ProtoAt; at < len(block); at += gfs2NameSize {
+		name, _, _ := bytes.Cut(block[at:at+gfs2NameSize], []byte{0})
+		fmt.Printf("%s\n", name)
+	}
+	return nil
+}
+
+// lockable says why a GFS2 must not or cannot be mounted. The kernel would give only an error number.
+func (a *Agent) lockable(ctx context.Context, c config, op resources.Op, device string) error {
+	found, err := a.try(ctx, "locking", device)
+	if err != nil {
+		return err
+	}
+	protocol, table, _ := strings.Cut(found, "\n")
+	return c.locksWith(op, protocol, table, sysText("/sys/kernel/config/dlm/cluster/cluster_name"))
+}
+
+// locksWith judges what the superblock says. cluster is the name that the lock manager has.
+func (c config) locksWith(op resources.Op, protocol, table, cluster string) error {
+	for _, option := range c.options {
+		switch name, value, _ := strings.Cut(option, "="); name {
+		case "lockproto":
+			protocol = value
+		case "locktable":
+			table = value
+		}
+	}
+	switch its, name, _ := strings.Cut(table, ":"); {
+	case protocol != "lock_dlm" && c.sharedByClone(op):
+		return ocferr.Errorf(resources.ErrConfigured, "%s has the lock protocol %s, so a clone would destroy it: use lock_dlm (tunegfs2 -o lockproto=lock_dlm)", c.device, protocol)
+	case protocol != "lock_dlm":
+	case cluster == "":
+		return errors.New("GFS2 needs a clone of ocf:systole:controld that starts before it")
+	case its != cluster:
+		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, and this is %q: while it is mounted nowhere, run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, its, cluster, name)
+	}
+	return nil
+}
+
+// withdrawn says whether a GFS2 has given up after an error. It stays in the table of mounts.
+func withdrawn(m mounts.Mount) bool {
+	dirs, _ := filepath.Glob("/sys/fs/gfs2/*") // the pattern is valid
+	for _, dir := range dirs {
+		if sysText(dir+"/id") == m.Dev && sysText(dir+"/withdraw") == "1" {
+			return true
+		}
+	}
+	return false
+}
+
+// sysText is the line in a file of the kernel; "" if there is none.
+func sysText(file string) string {
+	b, _ := os.ReadFile(file)
+	return strings.TrimSpace(string(b))
+}
