@@ -21,11 +21,23 @@ func TestExamplesOfLVS(t *testing.T) {
 		t.Fatalf("%d examples: %v", len(files), err)
 	}
 	for _, example := range files {
+		if strings.Contains(example, "lvs-gfs2") { // its files belong together
+			continue
+		}
 		t.Run(filepath.Base(filepath.Dir(example))+"/"+filepath.Base(example), func(t *testing.T) {
 			if errs := load(t, []string{"director-a", "director-b", "web-1", "web-2"}, example); errs != "" {
 				t.Error(errs)
 			}
 		})
+	}
+}
+
+func TestExampleOfGFS2(t *testing.T) {
+	dir := "../../conf/examples/lvs-gfs2/"
+	for line := range strings.Lines(load(t, []string{"director-a", "director-b", "web-1", "web-2"}, dir+"fencing.crm", dir+"gfs2.crm", dir+"site.crm")) {
+		if !missingPackage(line) {
+			t.Error(line)
+		}
 	}
 }
 
