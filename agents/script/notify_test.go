@@ -41,7 +41,7 @@ func TestStates(t *testing.T) {
 func await(t *testing.T, file, want string) {
 	t.Helper()
 	var got []byte
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end, tick := time.Now().Add(20*time.Second), time.Tick(5*time.Millisecond); time.Now().Before(end); <-tick {
 		if got, _ = os.ReadFile(file); string(got) == want {
 			return
 		}

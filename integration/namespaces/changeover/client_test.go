@@ -21,8 +21,8 @@ type client struct {
 	page     string
 }
 
-// patience is how long a request may take; the kernel repeats its first packet after a second.
-const patience = 3 * time.Second
+// dialer probes a silent connection every second, so that one whose server has lost the address ends soon.
+var dialer = net.Dialer{Timeout: soon, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}}
 
 func (c *client) run(ctx context.Context) {
 	var asking sync.WaitGroup
@@ -30,7 +30,7 @@ func (c *client) run(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		asking.Go(func() {
 			began := time.Now()
-			page := get()
+			page := get(ctx)
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if page == "" {
@@ -43,9 +43,8 @@ func (c *client) run(ctx context.Context) {
 }
 
 // get returns "" for a failure.
-func get() string {
-	end := time.Now().Add(patience)
-	conn, err := net.DialTimeout("tcp", vip+":80", patience)
+func get(ctx context.Context) string {
+	conn, err := dialer.DialContext(ctx, "tcp", vip+":80")
 	if err != nil {
 		return ""
 	}
@@ -57,7 +56,7 @@ func get() string {
 	if info == nil || info.Total_retrans > 0 {
 		return ""
 	}
-	conn.SetDeadline(end)
+	conn.SetDeadline(time.Now().Add(soon))
 	io.WriteString(conn, "GET / HTTP/1.0\r\n\r\n")
 	answer, _ := io.ReadAll(conn)
 	_, page, _ := strings.Cut(string(answer), "\r\n\r\n")
