@@ -284,22 +284,27 @@ func (g *gateway) readIndex(ctx context.Context) (index uint64, err error) {
 	return index, err
 }
 
-// write commits a user's entry. It waits until there is a DC. It never tries again if the first attempt may have
-// been committed.
+// write commits a user's entry. It waits until there is a DC. After an attempt that may have been committed it tries again
+// only for an attribute of this node: that does no harm twice, and an agent would not repeat it before its next monitor.
 func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) {
 	ctx, cancel := context.WithTimeout(ctx, dcWait)
 	defer cancel()
 	var p proposal
 	var err error
-	led := wake.Until(ctx, dcRetry, func() (answered bool) {
-		p, err = g.propose(ctx, e)
-		return errors.Is(err, store.ErrMaybe) || !errors.Is(err, errNoDC)
+	var doubt error // of an attempt that may have been committed
+	own := e.Attrs != nil && e.Attrs.Node == g.name
+	wake.Until(ctx, dcRetry, func() (answered bool) {
+		if p, err = g.propose(ctx, e); errors.Is(err, store.ErrMaybe) {
+			doubt = err
+			return !own
+		}
+		return !errors.Is(err, errNoDC)
 	})
 	switch {
-	case !led:
+	case err != nil && doubt != nil:
+		return p, &api.Error{Code: api.CodeTemporary, Message: "it is not known whether the change was made; check before you repeat it: " + doubt.Error()}
+	case errors.Is(err, errNoDC):
 		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + lostQuorum}
-	case errors.Is(err, store.ErrMaybe):
-		return p, &api.Error{Code: api.CodeTemporary, Message: "it is not known whether the change was made; check before you repeat it: " + err.Error()}
 	}
 	return p, failed(err)
 }

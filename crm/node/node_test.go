@@ -374,6 +374,25 @@ func TestAttributeSetThenDeleted(t *testing.T) {
 	})
 }
 
+// An agent does not repeat a write before its next monitor, so one that is on its way to a dying DC must reach the next DC.
+func TestAttributeSetWhileTheDCDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 0, noFencing...)
+		c.allIn()
+		b := c.nodes["b"]
+		if b == c.dc() {
+			b = c.nodes["c"]
+		}
+		c.dc().powerOff()
+		if err := b.SetAttribute(t.Context(), "foo", "1", 0); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := transient(c.dc().CIB(), b.name, "foo"); got != "1" {
+			t.Errorf("foo is %q, want 1", got)
+		}
+	})
+}
+
 // A machine that has just booted does not know the cluster's nodes yet. It can set its own attributes all the same.
 func TestAttributeSetAtBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
