@@ -65,6 +65,9 @@ func (s site) draw(seed uint64, count int) []step {
 	for len(steps) < count {
 		next := faults[random.IntN(len(faults))]
 		if i := random.IntN(3); i < len(broken) {
+			if broken[i].condition == shutDown && slices.ContainsFunc(broken[i+1:], func(b step) bool { return b.part == power }) {
+				continue // the machine that went on alone boots first; docs/migrating/keepalived.md says what differs otherwise
+			}
 			next = step{broken[i].machine, broken[i].part, ""}
 			broken = slices.Delete(broken, i, i+1)
 		} else if slices.ContainsFunc(broken, func(b step) bool { return b.machine == next.machine && b.part == next.part }) {
