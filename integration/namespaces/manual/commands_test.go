@@ -202,6 +202,9 @@ func TestCommandsRun(t *testing.T) {
 	nodes := read(t, filepath.Join(began.dir, "cib.xml"))
 	ran := 0
 	for _, page := range written(t) {
+		if page == configuring { // TestConfiguring runs it
+			continue
+		}
 		r := reader{t, t.TempDir(), "."}
 		if strings.HasPrefix(page, "conf/") && page != "conf/examples/README.md" { // an example needs the files in its directory
 			r.at = filepath.Dir(page)
