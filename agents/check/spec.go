@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Kind is how a server is asked; DESIGN.md says what each finds well.
+// Kind is how a server is asked; docs/reference/checks.md lists the options of each.
 type Kind string
 
 // The kinds.
