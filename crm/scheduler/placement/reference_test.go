@@ -45,7 +45,7 @@ func TestReferenceScores(t *testing.T) {
 	}
 }
 
-// known is how many of the reference's cases are decided otherwise; see DESIGN.md.
+// known is how many of the reference's cases are decided otherwise.
 const known = 0
 
 // TestExamples runs the examples of the rules, whose scores stand in the order in which they are found.
