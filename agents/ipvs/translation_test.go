@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/agents/ipvs/control"
@@ -60,7 +61,8 @@ func (d *desk) meddle(change func(*fakeFirewall)) {
 	d.firewall.Lock()
 	change(d.firewall)
 	d.firewall.Unlock()
-	time.Sleep(2*lookMax + time.Millisecond)
+	time.Sleep(2 * lookMax)
+	synctest.Wait()
 }
 
 func (d *desk) areRules(want string) {
