@@ -17,7 +17,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file serves the history of the cluster ("crm events"), also as a stream of new events.
+// This file serves the history of the cluster ("crm history events"), also as a stream of new events.
 
 // EventKind is what a [HistoryEvent] is about.
 type EventKind string

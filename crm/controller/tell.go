@@ -10,7 +10,7 @@ import (
 	"systole/crm/transition"
 )
 
-// This file reports the DC's decisions to people, as sentences for "crm events".
+// This file reports the DC's decisions to people, as sentences for "crm history events".
 
 const (
 	// mostIntents is how many decisions one sentence lists.
