@@ -21,7 +21,7 @@ func TestPromisesAreTested(t *testing.T) {
 	promises, inTable := 0, false
 	for line := range strings.Lines(string(page)) {
 		switch {
-		case strings.HasSuffix(line, "| red without it |\n"):
+		case strings.HasSuffix(line, "| tested by |\n"):
 			inTable = true
 			continue
 		case !strings.HasPrefix(line, "|"):
