@@ -121,7 +121,7 @@ func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
 		{Name: "fencing configured", Do: func(ctx context.Context) error { return s.Configure(ctx, s.Nodes[0], s.fencing()) }},
 		{Name: "data made", Do: func(ctx context.Context) error {
 			return errors.Join(
-				s.steps(ctx, "4. The disk and the passwords, once in the life of the site", s.stores[0]),
+				s.steps(ctx, "4. The disk and the passwords (first installation only)", s.stores[0]),
 				s.steps(ctx, "5. The databases (both machines of the storage pair)", s.stores...))
 		}},
 		{Name: "site in service", Do: func(ctx context.Context) error { return s.step(ctx, "crm -w -f site.crm", s.Nodes[0]) }},

@@ -23,7 +23,7 @@ const (
 // Headings of the README with the steps that all variants need.
 const (
 	machines         = "1. The machines (all three)"
-	diskAndPasswords = "3. The disk and the passwords, once in the life of the site"
+	diskAndPasswords = "3. The disk and the passwords (first installation only)"
 )
 
 // site is the cluster of three machines for one variant.

@@ -95,7 +95,7 @@ func replication() variant {
 	return variant{
 		name: "replication", title: "databases replicated by GTID", config: "replication.crm", detect: detectWithin, web: "nginx",
 		further:  []string{"With replicated databases (all three, in place of step 4)"},
-		making:   []string{"With replicated databases (one machine, thereafter)"},
+		making:   []string{"With replicated databases (one machine, afterwards)"},
 		inner:    []netip.Addr{storeAddress, picturesAddress},
 		services: []story.Service{story.Mounted("/srv/site"), story.NFSServer(), story.Address(storeAddress), story.Address(picturesAddress)},
 		single:   []string{"db-ip", "store-ip", "vip"},
