@@ -74,7 +74,7 @@ func (j *Journal) OpenProblems() (open []problem.Problem) {
 	return open
 }
 
-// Departed returns the nodes whose last event is that they have left in good order.
+// Departed returns the nodes whose last event is that they have left in good order. One that asked to be fenced is not among them.
 func (r *Recorder) Departed() (nodes []string) {
 	r.CatchUp()
 	j := r.Journal
@@ -83,7 +83,7 @@ func (r *Recorder) Departed() (nodes []string) {
 	seen := map[string]bool{}
 	for i := len(j.events) - 1; i >= 0; i-- {
 		e := &j.events[i]
-		if e.Kind != api.EventNode || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
+		if e.Kind != api.EventNode && e.Kind != api.EventFencing || len(e.Nodes) != 1 || seen[e.Nodes[0]] {
 			continue
 		}
 		if seen[e.Nodes[0]] = true; e.Left {

@@ -36,13 +36,16 @@ func TestNotedAndHandedIn(t *testing.T) {
 }
 
 func TestDeparted(t *testing.T) {
-	for expected, want := range map[string]int{"down": 1, "member": 0} {
+	for _, tt := range []struct {
+		expected, fenced string
+		want             int
+	}{{"down", "", 1}, {"member", "", 0}, {"down", "1700000000 it asked for that", 0}} {
 		before, r := start(t), NewRecorder(nil, slog.New(slog.DiscardHandler))
-		e := command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "expected": expected}}}
+		e := command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "expected": tt.expected, "fenced": tt.fenced}}}
 		after, _ := command.Apply(before, e)
 		r.See(Applied{Index: 7, Before: before, After: after, Entry: e})
-		if got := r.Departed(); len(got) != want {
-			t.Errorf("a node that is expected to be %s goes away: %v have left in good order", expected, got)
+		if got := r.Departed(); len(got) != tt.want {
+			t.Errorf("%+v: %v have left in good order", tt, got)
 		}
 	}
 }

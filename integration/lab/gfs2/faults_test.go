@@ -148,8 +148,8 @@ func withdraw(s site) {
 	_, err := n.Spawn(s.Context(), "", "sh", "-c", "echo 1 > /sys/fs/gfs2/lab:shared/withdraw")
 	s.must(err)
 	s.recovered(n, since)
-	if status := s.run(s.Nodes[0], "crm status"); !strings.Contains(status, "GFS2 has withdrawn") {
-		s.Errorf("the status does not say why %s was fenced:\n%s", n.Name, status)
+	if events := s.run(s.Nodes[0], "crm history events --node "+n.Name); !strings.Contains(events, "UTC: GFS2 has withdrawn") {
+		s.Errorf("no problem has said why %s was fenced:\n%s", n.Name, events)
 	}
 }
 
