@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"strings"
 
 	"systole/agents/controld/kernel"
 	"systole/agents/internal/ocferr"
@@ -88,7 +89,7 @@ func validate(params map[string]string) error {
 	if args := v.String("args"); !acceptedArgs.MatchString(args) {
 		err = Metadata.Wrong("args", "%q has options of dlm_controld, which is not used: delete them", args)
 	}
-	if daemon := v.String("daemon"); path.Base(daemon) != foreignDaemon {
+	if daemon := v.String("daemon"); !strings.HasPrefix(path.Base(daemon), foreignDaemon) {
 		err = errors.Join(err, Metadata.Wrong("daemon", "%q is not dlm_controld, and GFS2 needs no other daemon: delete the resource", daemon))
 	}
 	if v.Bool("allow_stonith_disabled") {

@@ -17,7 +17,7 @@ func TestParameters(t *testing.T) {
 		ok          bool
 	}{
 		{"args", "-s 0", true}, {"args", "-q0 -s1", true}, {"args", "-f 0", false},
-		{"daemon", "/usr/sbin/dlm_controld", true}, {"daemon", "gfs_controld", false},
+		{"daemon", "/usr/sbin/dlm_controld", true}, {"daemon", "dlm_controld.pcmk", true}, {"daemon", "gfs_controld", false},
 		{"allow_stonith_disabled", "no", true}, {"allow_stonith_disabled", "true", false},
 	} {
 		got := Agent{}.Execute(t.Context(), resources.Op{Action: resources.ActionValidateAll, Params: map[string]string{tt.name: tt.value}})

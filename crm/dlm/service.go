@@ -186,15 +186,7 @@ func readFencing(c *cib.CIB) fencingSetup {
 	return fencingSetup{c.Configuration(), options.Read(c.Configuration(), now).Fencing(), fencing.Read(effective.Read(c.Root(), now), "", nil).Storage()}
 }
 
-func (f fencingSetup) obstacle() error {
-	switch {
-	case !f.enabled:
-		return errors.New("GFS2 needs fencing: configure a fence device and stonith-enabled=true")
-	case f.storage != "":
-		return fmt.Errorf("the fence device %s leaves a node running with its locks, which GFS2 cannot bear: replace it by one that cuts the power or resets the node", f.storage)
-	}
-	return nil
-}
+func (f fencingSetup) obstacle() error { return lockspace.Obstacle(f.enabled, f.storage) }
 
 // machines reads what the cluster has recorded about its nodes.
 func (f fencingSetup) machines(c *cib.CIB) map[string]lockspace.Machine {

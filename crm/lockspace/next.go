@@ -1,6 +1,7 @@
 package lockspace
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -41,6 +42,17 @@ type Machine struct {
 	Fenced int64
 	// Doomed says that its fencing has been asked for.
 	Doomed bool
+}
+
+// Obstacle says why a cluster cannot have lockspaces; nil if it can. storage is a fence device that only cuts off disks, or "".
+func Obstacle(fencing bool, storage string) error {
+	switch {
+	case !fencing:
+		return errors.New("GFS2 needs fencing: configure a fence device and stonith-enabled=true")
+	case storage != "":
+		return fmt.Errorf("the fence device %s leaves a node running with its locks: for GFS2, replace it by one that cuts the power or resets the node", storage)
+	}
+	return nil
 }
 
 // Local is a lockspace in this machine's kernel.

@@ -26,7 +26,9 @@ type orders map[step][]edge
 func (o orders) add(from, to step, why string) { o[from] = append(o[from], edge{to, why}) }
 
 // cycles finds mandatory order constraints that chase each other.
-func (c *checker) cycles() {
+func (c *checker) cycles() { c.orders().report(c) }
+
+func (c *checker) orders() orders {
 	g := orders{}
 	for _, e := range c.order {
 		c.contain(g, e)
@@ -37,7 +39,17 @@ func (c *checker) cycles() {
 		}
 		c.ordered(g, e)
 	}
-	g.report(c)
+	return g
+}
+
+// reach notes a step, and all that come after it.
+func (g orders) reach(s step, after map[step]bool) {
+	if !after[s] {
+		after[s] = true
+		for _, e := range g[s] {
+			g.reach(e.to, after)
+		}
+	}
 }
 
 // contain adds what containers imply: members run inside, a group's one after another.

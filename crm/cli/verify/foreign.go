@@ -8,7 +8,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/effective"
-	"systole/crm/fencing"
 	"systole/crm/model"
 	"systole/crm/options"
 )
@@ -88,19 +87,6 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	case "ClusterMon":
 		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
 			c.notHere(r.ID, "extra_options has %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
-		}
-	}
-}
-
-// needsOfGFS2 names what GFS2 can do without under Pacemaker, and not here.
-func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
-	controld := func(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
-	if slices.Contains(fstypes, "gfs2") && !slices.ContainsFunc(c.view.Resources(), controld) {
-		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else locks this GFS2: start it after a clone of ocf:systole:controld")
-	}
-	if controld(r) {
-		if device := fencing.Read(c.view, "", nil).Storage(); device != "" {
-			c.notHere(r.ID, "it does not start, because %s leaves a fenced node running with its locks: use a fence device that cuts the power", device)
 		}
 	}
 }

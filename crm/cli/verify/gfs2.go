@@ -1,0 +1,42 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/effective"
+	"systole/crm/fencing"
+	"systole/crm/lockspace"
+	"systole/crm/options"
+)
+
+// This file names what GFS2 needs of the rest of the configuration. docs/operating/gfs2.md has the reasons.
+
+func isControld(r effective.Resource) bool { return r.Class == "ocf" && r.Type == "controld" }
+
+func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
+	if isControld(r) {
+		o := options.Read(c.conf, time.Now())
+		if err := lockspace.Obstacle(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
+			c.notHere(r.ID, "it does not start, because %v", err)
+		} else if o.NoQuorumPolicy() == "stop" {
+			c.add(cib.Warning, r.ID, "GFS2 cannot be unmounted without quorum, so healthy nodes may be fenced: set no-quorum-policy=freeze")
+		}
+	}
+	if !slices.Contains(fstypes, "gfs2") {
+		return
+	}
+	after, g := map[step]bool{}, c.orders()
+	for _, other := range c.view.Resources() {
+		if isControld(other) {
+			g.reach(step{other.ID, "start", true}, after)
+		}
+	}
+	switch {
+	case len(after) == 0:
+		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else locks this GFS2: start it after a clone of ocf:systole:controld")
+	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
+		c.add(cib.Warning, r.ID, "nothing starts this GFS2 after controld: add a mandatory order and a colocation, or put both into one group")
+	}
+}
