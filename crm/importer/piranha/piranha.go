@@ -114,6 +114,9 @@ func (t *translator) pulse() {
 	}
 	if t.src.Backup != "" {
 		t.report.Changed(at("backup"), "it is the node %s", t.src.Backup)
+		if t.top.values["backup_active"].text == "0" {
+			t.report.Changed(at("backup_active"), "%s may become active, because --backup names it", t.src.Backup)
+		}
 	}
 	if t.machines() == nil {
 		t.report.Changed(cmp.Or(at("primary"), at("backup")), "every node of the cluster may become active; name the two with --primary and --backup to keep others out")
