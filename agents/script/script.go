@@ -40,7 +40,7 @@ var Metadata = resources.Metadata{
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
 		{Name: "stop", Timeout: "20s"},
-		{Name: "monitor", Timeout: "2s", Interval: "10s", Depth: "0"},
+		{Name: "monitor", Timeout: "1500ms", Interval: "10s", Depth: "0"},
 		{Name: "reload-agent", Timeout: "20s"},
 		{Name: "validate-all", Timeout: "5s"},
 		{Name: "meta-data", Timeout: "5s"},

@@ -81,8 +81,10 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	}
 	tracks := p.tracksOf(u)
 	rights := p.preemption(u, tracks)
-	all := slices.Concat(rights.mark(c, u), members, routes)
-	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(all, "meta", fmt.Sprintf("resource-stickiness=%d", rights.stickiness()), retry)})
+	if rights.marked() || members == nil { // it comes first, so that it stays while others restart
+		members = slices.Insert(members, 0, c.Define(here(u).primitive(u.name+"-here")))
+	}
+	group := c.Define(importer.Object{Kind: "group", ID: u.name, Words: append(members, "meta", fmt.Sprintf("resource-stickiness=%d", rights.stickiness()), retry)})
 	if clone != "" {
 		c.Follow(group, clone)
 	}
@@ -93,11 +95,8 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	}
 	p.preempt(c, u, group, rights, h)
 	p.confine(c, cmp.Or(clone, group), u.nodes())
-	serving := group
-	if len(routes) > 0 && len(members) > 0 { // a node is master even if a route fails
-		serving = members[len(members)-1]
-	}
-	p.notifications(c, u, group, serving, h)
+	attach(c, group, routes)
+	p.notifications(c, u, group, routes, h)
 }
 
 // addresses defines the addresses of an instance, as all files have them.
@@ -245,7 +244,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 				p.report.Changed(i.at, "no node is preferred, since it is not known whose file this is; give the files as NODE=FILE")
 				continue
 			}
-			p.report.Changed(i.at, "%s prefers node %s by a location constraint", group, i.node)
+			p.report.Changed(i.at, "a location constraint gives %s its score on node %s", group, i.node)
 			if len(p.sites) == 1 {
 				p.report.Changed(i.at, "every node of the cluster may become active; with the files of all directors only those may")
 			}

@@ -192,6 +192,11 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 			excluded = append(excluded, a.ip.String())
 		}
 	}
+	for _, line := range own.blocks("virtual_ipaddress") {
+		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
+			p.report.Unsupported(line.at, "if keepalived advertises it, the lists differ and the cluster stays back: remove it on all routers first")
+		}
+	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"
 	if !v6 {
 		version, group = cmp.Or(take(cmp.Or(own.last("version"), global.last("vrrp_version"))), said{text: "2"}), "vrrp_mcast_group4"

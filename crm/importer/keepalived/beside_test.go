@@ -19,7 +19,7 @@ func TestBeside(t *testing.T) {
 			`params addresses=192.0.2.10 nic=eth0 router_id=51 priority=254 version=2 interval=1s password=lrm:// attribute=vrrp-VI `,
 			`^location VI-by-vrrp VI rule -inf: not_defined vrrp-VI or vrrp-VI ne ready`, `^order VI-after-vrrp Mandatory: VI-vrrp-everywhere VI$`,
 			`^location not-beside-keepalived { .*VI .*VI-vrrp-everywhere } resource-discovery=never`, `!{.*VI-vip.*}`, `^group VI .* failure-timeout=`,
-			`crm resource secret set VI-vrrp password`, `!hunter2`, `!does not speak VRRP`, `!certificates`,
+			`crm resource secret set VI-vrrp password`, `!hunter2`, `!do not use VRRP`, `!certificates`,
 		}},
 		{name: "a router is the peer", a: "priority 90\nnopreempt", b: "-", want: []string{`priority=90 preempt=false`}},
 		{name: "unicast", a: "unicast_src_ip 192.0.2.1\nunicast_peer {\n192.0.2.2 min_ttl 1\n}", b: "interface ens3\nunicast_peer {\n192.0.2.1\n192.0.2.3\n}", want: []string{
@@ -33,6 +33,7 @@ func TestBeside(t *testing.T) {
 			`addresses=192.0.2.10 excluded="192.0.2.11 2001:db8::1"`,
 		}},
 		{name: "the files disagree", b: "virtual_router_id 52", want: []string{`a:\d+ has another router_id`}},
+		{name: "an address that is lost", a: "virtual_ipaddress {\n192.0.2.12 peer 192.0.2.13\n}", b: "-", want: []string{`the lists differ`}},
 		{name: "AH", a: "authentication {\nauth_type AH\nauth_pass x\n}", b: "-", want: []string{`only auth_type PASS`}},
 		{name: "the cluster's priority", a: "priority 254", want: []string{`needs it for itself`}},
 		{name: "no valid id", a: "virtual_router_id 0", b: "-", want: []string{`cannot speak VRRP for it.*router_id`, `!ocf:systole:vrrp`}},

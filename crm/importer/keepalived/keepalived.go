@@ -82,6 +82,14 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 	t.site.statements = statements
 	t.collect(statements)
 	t.each(statements, root)
+	bases := t.site.bases()
+	for _, g := range t.site.syncGroups {
+		g.shared.rebase(bases, report)
+	}
+	for _, i := range t.site.instances {
+		i.rebase(bases, report)
+		i.trackOwnLinks(report)
+	}
 	t.site.tellOfServers()
 	return t.site, err
 }

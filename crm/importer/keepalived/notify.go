@@ -10,8 +10,8 @@ import (
 // This file writes the notify scripts: a promotable clone of ocf:systole:notify for each instance or sync group that has some.
 // The clone follows the group. The group must never depend on it, or wait for it.
 
-// notifications adds those of a unit. A node is master while it runs serving, which is the group or a member.
-func (p *plan) notifications(c *importer.Config, u *unit, group, serving string, h health) {
+// notifications adds those of a unit. A node is master while it runs the group, even if a route fails.
+func (p *plan) notifications(c *importer.Config, u *unit, group string, routes []string, h health) {
 	var clones []string
 	for _, m := range u.members {
 		clones = append(clones, p.notifier(c, u, "INSTANCE", m.of, h)...)
@@ -25,10 +25,10 @@ func (p *plan) notifications(c *importer.Config, u *unit, group, serving string,
 			c.Define(importer.Object{Kind: "order", ID: clone + id, Words: []string{kind + ":", first, clone + ":" + then, "symmetrical=false"}})
 		}
 		c.Define(importer.Object{Kind: "location", ID: clone + "-promoted", Words: []string{clone, "rule", "$role=Promoted", "1:", "defined", "#uname"}})
-		c.Define(importer.Object{Kind: "colocation", ID: clone + "-with-" + group, Words: []string{"inf:", clone + ":Promoted", serving}})
-		order("-after-start", "Mandatory", serving+":start", "promote")
-		if serving != group {
-			order("-after-routes", "Optional", group+":start", "promote")
+		c.Define(importer.Object{Kind: "colocation", ID: clone + "-with-" + group, Words: []string{"inf:", clone + ":Promoted", group}})
+		order("-after-start", "Mandatory", group+":start", "promote")
+		if routes != nil {
+			order("-after-routes", "Optional", routes[len(routes)-1]+":start", "promote")
 		}
 		order("-after-stop", "Optional", group+":stop", "demote")
 		p.confine(c, clone, u.nodes())

@@ -70,6 +70,8 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 				p.report.Changed(i.noPreempt.at, "stickiness %d: more than any priority, so a node that returns takes nothing back", sticky)
 			case rival:
 				p.report.Taken(i.noPreempt.at)
+			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "whether it takes the addresses from a lower priority goes by %s, which has the highest", rivals[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)
@@ -83,13 +85,8 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 
 func here(u *unit) watcher { return watcher{name: u.name + "-here", agent: "track"} }
 
-// mark defines the member that tells which node has the group, if that is needed. It comes first, so that it stays while others restart.
-func (r preemption) mark(c *importer.Config, u *unit) []string {
-	if r.safe == nil && !r.delayed() {
-		return nil
-	}
-	return []string{c.Define(here(u).primitive(u.name + "-here"))}
-}
+// marked says that the group needs the member that tells which node has it.
+func (r preemption) marked() bool { return r.safe != nil || r.delayed() }
 
 // preempt writes the scores.
 func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, h health) {

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -59,12 +60,26 @@ func (t *translator) script(s *statement) {
 // process makes a script of a vrrp_track_process, which asks for processes by their whole name.
 func (t *translator) process(s *statement) {
 	t.heard(s)
-	p := &script{at: s.at, weight: 1}
+	const byName = "one process of the name is enough: let a vrrp_script count them or look for parameters"
+	p := &script{at: s.at} // keepalived.conf(5) says that the default weight is 1, but keepalived 2.2.7 takes 0
+	// The check runs every second, so a delay is a number of checks after the first.
+	delay := func(counts ...*said) handler {
+		return keep(func(_ *translator, s *statement) {
+			for _, count := range counts {
+				*count = said{s.at, strconv.Itoa(1 + int(math.Ceil(seconds(s.arg(0), 0).Seconds())))}
+			}
+		})
+	}
 	k := p.weighted(keywords{
-		"process": keep(func(_ *translator, s *statement) { p.program, p.command = s, "/usr/bin/pgrep -x "+shortName(s.arg(0)) }),
+		"process": keep(func(t *translator, s *statement) {
+			p.program, p.command = s, "/usr/bin/pgrep -x "+quoted(regexp.QuoteMeta(shortName(s.arg(0))))
+			if len(s.args()) > 1 {
+				t.report.Unsupported(s.at, byName)
+			}
+		}),
+		"delay": delay(&p.rise, &p.fall), "fork_delay": delay(&p.rise), "terminate_delay": delay(&p.fall),
 	})
-	k.alias(drop("one process of the name is enough: let a vrrp_script count them or look for parameters"), "quorum", "quorum_max", "param_match", "full_command")
-	k.alias(idle("the next look decides"), "delay", "fork_delay", "terminate_delay")
+	k.alias(drop(byName), "quorum", "quorum_max", "param_match", "full_command")
 	t.each(s.block, k)
 	if p.program == nil {
 		t.lost(s, "it names no process")

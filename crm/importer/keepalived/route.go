@@ -134,6 +134,18 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 	return ids
 }
 
+// attach lets routes follow a group. They are no members of it, because one that fails must not keep the others away. They
+// start in the order of the file, since a gateway may be reached by an earlier one.
+func attach(c *importer.Config, group string, routes []string) {
+	for n, id := range routes {
+		c.Define(importer.Object{Kind: "colocation", ID: id + "-with-" + group, Words: []string{"inf:", id, group}})
+		c.Define(importer.Object{Kind: "order", ID: id + "-after-" + group, Words: []string{"Mandatory:", group, id}})
+		if n > 0 {
+			c.Define(importer.Object{Kind: "order", ID: id + "-in-turn", Words: []string{"Optional:", routes[n-1], id}})
+		}
+	}
+}
+
 // routeObject is a route as each node has it. It is not critical: if it fails, the addresses stay.
 func (p *plan) routeObject(u *unit, destination string, on map[string]route) importer.Object {
 	has := slices.DeleteFunc(u.nodes(), func(node string) bool { _, ok := on[node]; return !ok })
@@ -162,5 +174,5 @@ func (p *plan) routeObject(u *unit, destination string, on map[string]route) imp
 	}
 	words = tidy(append(words, importer.PerNode("skip", skips)...))
 	return importer.Object{Kind: "primitive", ID: u.name + "-route", Words: slices.Concat([]string{"ocf:systole:Route"}, words,
-		[]string{importer.Break, "meta", "critical=false", importer.Break, "op monitor", "interval=10s", "timeout=20s"})}
+		[]string{importer.Break, "meta", "critical=false", retry, importer.Break, "op monitor", "interval=10s", "timeout=20s"})}
 }

@@ -27,6 +27,7 @@ type instance struct {
 	untracked said // dont_track_primary
 	tracks    []track
 	calls     []call
+	vmac      said // use_vmac or use_ipvlan, with its first word
 	syncOn    said // lvs_sync_daemon_interface
 }
 
@@ -65,7 +66,6 @@ func (t *translator) instance(s *statement) {
 		t.report.Needless(i.delay.at, "with state MASTER it says nothing to keepalived, so neither here")
 		i.delay = said{}
 	}
-	i.trackOwnLinks(t.report)
 	if len(i.addresses) == 0 && len(i.routes) == 0 {
 		t.report.Unsupported(i.at, "an instance without addresses moves nothing")
 	}
@@ -76,6 +76,7 @@ func (t *translator) instance(s *statement) {
 const (
 	announced = "the address agent announces when it starts and refreshes (arp_count, arp_interval, announce_refresh)"
 	reached   = "nodes reach each other at the addresses given when they joined"
+	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
 	neverText = "there is no such event here"
 )
 
@@ -106,7 +107,7 @@ func instanceKeywords(i *instance) keywords {
 		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
 		"virtual_rules":              drop("policy routing rules: write an agent for them, or set them for good on all directors"),
 		"virtual_router_id": func(t *translator, s *statement) {
-			t.needless(s, "the cluster does not speak VRRP")
+			t.needless(s, noVRRP)
 			i.routerID, _ = strconv.Atoi(s.arg(0))
 		},
 		"preempt_delay": keep(func(t *translator, s *statement) {
@@ -121,8 +122,6 @@ func instanceKeywords(i *instance) keywords {
 			}
 		}),
 		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
-		"use_vmac":           idle("the address moves with announcements (ARP and neighbour advertisements) instead of a MAC of its own"),
-		"use_ipvlan":         idle("the address moves with announcements (ARP and neighbour advertisements) instead of an interface of its own"),
 		"advert_int":         note("how fast a dead node is noticed is detect-within in systole.conf, 350ms by default"),
 		"unicast_peer":       idle("nodes know each other's addresses from joining the cluster"),
 		"authentication": func(t *translator, s *statement) {
@@ -136,12 +135,16 @@ func instanceKeywords(i *instance) keywords {
 			}
 		},
 	}
+	k.alias(func(t *translator, s *statement) {
+		t.needless(s, "the address is on the interface itself, and moves by ARP and neighbour advertisements")
+		i.vmac = said{s.at, s.arg(0)}
+	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 	k.alias(idle(neverText), "notify_deleted", "notify_master_rx_lower_pri", "notify_priority_changes")
 	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
-	k.alias(idle("the cluster does not speak VRRP"), "version", "native_ipv6", "old_unicast_checksum", "strict_mode", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
+	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "strict_mode", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
 	k.alias(idle("without meaning here"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
 	k.alias(idle("an address accepts packets, as services on it need"), "accept", "no_accept")
 	k.alias(idle("an address of ours never depends on a primary one of its subnet: it is added as it stands"), "promote_secondaries")
