@@ -37,6 +37,13 @@ func (s step) String() string {
 
 var names = [2]string{"a", "b"}
 
+// meets says whether the machine that broken[i] has shut down would boot within reach of a peer that went on alone. Otherwise
+// it stops everything when they meet, unlike keepalived (rule P8 of crm/pair, and docs/migrating/keepalived.md).
+func (s site) meets(broken []step, i int) bool {
+	return !slices.ContainsFunc(broken[i+1:], func(b step) bool { return b.part == power }) &&
+		!slices.ContainsFunc(broken, func(b step) bool { return s.oneCable && b.part == "eth1" })
+}
+
 // draw returns the steps for a site whose machines are off. The more is broken, the likelier a repair is.
 func (s site) draw(seed uint64, count int) []step {
 	random := rand.New(rand.NewPCG(seed, uint64(slices.IndexFunc(sites, func(o site) bool { return o.name == s.name }))))
@@ -65,8 +72,8 @@ func (s site) draw(seed uint64, count int) []step {
 	for len(steps) < count {
 		next := faults[random.IntN(len(faults))]
 		if i := random.IntN(3); i < len(broken) {
-			if broken[i].condition == shutDown && slices.ContainsFunc(broken[i+1:], func(b step) bool { return b.part == power }) {
-				continue // the machine that went on alone boots first; docs/migrating/keepalived.md says what differs otherwise
+			if broken[i].condition == shutDown && !s.meets(broken, i) {
+				continue
 			}
 			next = step{broken[i].machine, broken[i].part, ""}
 			broken = slices.Delete(broken, i, i+1)
