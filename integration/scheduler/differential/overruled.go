@@ -22,6 +22,7 @@ var disputes = []dispute{
 	{"a failure on an unclean node", withoutHiddenFailures},
 	{"a stop without its program", withoutMissingPrograms},
 	{"the origin of a failed migration", withSourceFirst},
+	{"the target of a failed migration", withoutFailedDepartures},
 }
 
 // overruled names the dispute that explains a difference, "" if none does.
@@ -73,6 +74,15 @@ func withoutMissingPrograms(root *cib.Element, r *scheduler.Result) *cib.Element
 			}
 			return e
 		})
+	}
+	return root
+}
+
+func withoutFailedDepartures(root *cib.Element, _ *scheduler.Result) *cib.Element {
+	for _, op := range elements(root.Child("status"), "lrm_rsc_op") {
+		if op.Get("operation") == "migrate_to" && op.Get("rc-code") == "1" {
+			root = replaced(root, op, nil)
+		}
 	}
 	return root
 }
