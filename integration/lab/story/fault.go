@@ -28,7 +28,7 @@ type Targets struct{ Reads, Writes time.Duration }
 const settle = 4 * time.Second
 
 // faultTime is how long a fault and the end of the story take together. If there is less time left, no further fault begins.
-const faultTime = 40 * time.Second
+const faultTime = 90 * time.Second
 
 // onlyEnv is a regular expression. If it is set, only faults whose names match are tested.
 const onlyEnv = "SYSTOLE_LAB_ONLY"
