@@ -149,9 +149,6 @@ lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nod
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
 	$(MAKE) --no-print-directory lab RUN=systemd
 
-debian-root:
-	@$(DEBIAN_ROOT)
-
 lab-full: ## every suite of the lab with every variant of the site, and all tables at the end (RUN=three for one suite; 45 minutes; root)
 	@mkdir -p build; status=0; \
 	SYSTOLE_LAB_FULL=1 $(MAKE) --no-print-directory lab LABTIME=60m 2>&1 | tee build/lab-full.log || status=$$?; \
@@ -220,4 +217,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: debian-root long foreign upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: long foreign upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
