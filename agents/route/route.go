@@ -72,11 +72,19 @@ func skipped(op resources.Op) resources.Result {
 	return resources.Result{}
 }
 
-// Ready returns nil if the route's device, if it names one, is there and switched on.
+// Ready returns nil if the route's device is there and switched on, and its gateway is on one of the node's networks.
 func (Route) Ready(params map[string]string) error {
 	r, err := readRoute(params)
-	if err != nil || r.device == "" || r.skip {
+	if err != nil || r.skip {
 		return err
+	}
+	if r.gateway.IsGlobalUnicast() && !r.onlink {
+		if ways, _ := netlink.RouteGet(r.gateway.AsSlice()); len(ways) == 0 || ways[0].Gw != nil {
+			return links.Unusable("no device has a direct route to %v", r.gateway)
+		}
+	}
+	if r.device == "" {
+		return nil
 	}
 	link, err := links.Find(r.device)
 	if err != nil {
@@ -97,10 +105,10 @@ func (Route) Watch(ctx context.Context, op resources.Op) bool {
 		switch m.Header.Type {
 		case unix.RTM_DELROUTE: // a router's tables change all the time
 			return len(m.Data) > 1 && int(m.Data[1]) == r.to.Bits() && (r.to.Bits() == 0 || bytes.Contains(m.Data, r.to.Addr().AsSlice()))
-		case unix.RTM_NEWLINK, unix.RTM_DELLINK, unix.RTM_DELADDR:
+		case unix.RTM_DELADDR:
 			return true
 		}
-		return false
+		return links.Fails(m)
 	}
 	return links.Await(ctx, gone, concerns, links.Devices, links.Addresses4, links.Addresses6, links.Routes4, links.Routes6)
 }
@@ -248,6 +256,12 @@ func routes(table, family int) (rs []netlink.Route, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("routes of table %d: %w", table, err)
 	}
+	for i := range rs { // the kernel does not take a route back with the flags that it has set itself, such as linkdown
+		rs[i].Flags &= unix.RTNH_F_ONLINK
+		for _, hop := range rs[i].MultiPath {
+			hop.Flags &= unix.RTNH_F_ONLINK
+		}
+	}
 	return rs, nil
 }
 
@@ -277,7 +291,6 @@ func (r route) stop() error {
 	if err != nil || mine == nil {
 		return err
 	}
-	mine.Flags &= unix.RTNH_F_ONLINK // the kernel refuses those that it has set itself, such as linkdown
 	if err := netlink.RouteDel(mine); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("%v: %w", r, err)
 	}

@@ -90,6 +90,13 @@ func Await(ctx context.Context, changed func() bool, concerns func(syscall.Netli
 	return false
 }
 
+// Fails says whether an announcement is that of a device that is deleted, is down or has no carrier.
+func Fails(m syscall.NetlinkMessage) bool {
+	const works = unix.IFF_UP | unix.IFF_LOWER_UP
+	return m.Header.Type == unix.RTM_DELLINK ||
+		m.Header.Type == unix.RTM_NEWLINK && len(m.Data) >= unix.SizeofIfInfomsg && nl.DeserializeIfInfomsg(m.Data).Flags&works != works
+}
+
 // Of returns the index of the device that an announcement of [Devices] or of addresses is about.
 func Of(m syscall.NetlinkMessage) int {
 	if len(m.Data) < 8 {
