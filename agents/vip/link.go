@@ -3,8 +3,10 @@ package vip
 import (
 	"bytes"
 	"context"
+	"slices"
 	"syscall"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/links"
@@ -19,7 +21,20 @@ func (c config) linked(p place) error {
 	if !c.checkLink || p.device() == loopback {
 		return nil
 	}
+	if links.Carrier(p.link) != nil && served(p.link) {
+		return links.Up(p.link)
+	}
 	return links.Carrier(p.link)
+}
+
+// served says that a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
+// have to start after the address: it is a tun or tap device, or a bridge that has no other ports.
+func served(link netlink.Link) bool {
+	if link.Type() != "bridge" {
+		return link.Type() == "tuntap"
+	}
+	all, err := netlink.LinkList()
+	return err == nil && !slices.ContainsFunc(all, func(port netlink.Link) bool { return port.Attrs().MasterIndex == link.Attrs().Index && !served(port) })
 }
 
 // Ready returns nil if this node has a device on which the address can be started.
@@ -59,13 +74,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}
 	// A machine may have thousands of addresses, so each looks only at what may be about itself.
 	concerns := func(m syscall.NetlinkMessage) bool {
-		switch m.Header.Type {
-		case unix.RTM_NEWLINK, unix.RTM_DELLINK:
-			return index == 0 || links.Of(m) == index
-		case unix.RTM_DELADDR:
-			return bytes.Contains(m.Data, c.ip.AsSlice())
-		}
-		return false
+		return m.Header.Type == unix.RTM_DELADDR && bytes.Contains(m.Data, c.ip.AsSlice()) || links.Fails(m) && (index == 0 || links.Of(m) == index)
 	}
 	return links.Await(ctx, lost, concerns, links.Devices, links.Addresses4, links.Addresses6)
 }

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -68,4 +69,24 @@ func TestDeviceFails(t *testing.T) {
 			t.Errorf("%s: not ready after the repair", c.reason)
 		}
 	}
+}
+
+// A bridge of virtual machines has a carrier only once one of them runs, which may be after its address.
+func TestBridgeWithoutANIC(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}
+	port := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "port0"}, PeerName: "port1"}
+	if err := errors.Join(netlink.LinkAdd(bridge), netlink.LinkSetUp(bridge), netlink.LinkAdd(port), netlink.LinkSetMaster(port, bridge)); err != nil {
+		t.Fatal(err)
+	}
+	params := []string{"ip=198.51.100.1", "cidr_netmask=24", "nic=br0"}
+	r.run(resources.ActionStart, resources.ErrInstalled, params...)
+	if err := netlink.LinkDel(port); err != nil {
+		t.Fatal(err)
+	}
+	r.run(resources.ActionStart, resources.OK, params...)
+	r.run(resources.ActionMonitor, resources.OK, params...)
 }

@@ -36,7 +36,7 @@ var Metadata = resources.Metadata{
 			Long: "Before the address is added the link is asked for it, for at most 20 ms. If another station has it: refuse fails the start, warn only says so, off does not ask."},
 		{Name: "link_check", Type: resources.ParamBoolean, Default: "true", Short: "Leave a device without a link",
 			Long: "The address fails at once when its device is down or has no carrier, and does not start there, so it moves to another node. " +
-				"When the link is back, the node clears these failures by itself. If false, the device only has to exist."},
+				"When the link is back, the node clears these failures by itself. A tun or tap device, and a bridge with no other ports, need no carrier. If false, the device only has to exist."},
 		{Name: "nodad", Type: resources.ParamBoolean, Default: "true", Short: "IPv6: no duplicate detection by the kernel",
 			Long: "The kernel's own detection takes a second and more, during which the address cannot be used. The agent's check does the same faster."},
 		{Name: "noprefixroute", Type: resources.ParamBoolean, Default: "false", Short: "No route for the subnet",
