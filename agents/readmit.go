@@ -47,12 +47,25 @@ func (a *absences) execute(ctx context.Context, agent resources.Agent, op resour
 	start := op.Action == resources.ActionStart
 	lacked := start && lacks()
 	res := agent.Execute(ctx, op)
-	if (start || op.Action == resources.ActionMonitor) && res.Failed(op) && (lacked || lacks()) {
-		if err := a.note(op); err != nil {
-			a.cfg.Log.Warn("the return of the device will not be noticed; run crm resource cleanup then", "rsc", op.Resource, "err", err)
+	var err error
+	switch failed := res.Failed(op); {
+	case failed && (op.Action == resources.ActionStop || cmp.Or(op.Meta["on_fail"], "restart") != "restart"): // that is for a person to clear
+		os.Remove(a.file(op))
+	case failed && (start || op.Action == resources.ActionMonitor) && (lacked || lacks()):
+		err = a.note(op)
+	case !failed && start: // it may have been given another device
+		if _, missing := os.Stat(a.file(op)); missing == nil {
+			err = a.note(op)
 		}
 	}
+	if err != nil {
+		a.cfg.Log.Warn("the return of the device will not be noticed; run crm resource cleanup then", "rsc", op.Resource, "err", err)
+	}
 	return res
+}
+
+func (a *absences) file(op resources.Op) string {
+	return filepath.Join(a.dir, url.PathEscape(cmp.Or(op.Instance, op.Resource))+".json")
 }
 
 // absence is the content of a file.
@@ -64,13 +77,12 @@ type absence struct {
 }
 
 func (a *absences) note(op resources.Op) error {
-	id := cmp.Or(op.Instance, op.Resource)
-	doc, err := json.Marshal(absence{id, op.Node, op.Agent.Type, op.Params})
+	doc, err := json.Marshal(absence{cmp.Or(op.Instance, op.Resource), op.Node, op.Agent.Type, op.Params})
 	if err == nil {
 		err = os.MkdirAll(a.dir, 0o700)
 	}
 	if err == nil {
-		err = renameio.WriteFile(filepath.Join(a.dir, url.PathEscape(id)+".json"), doc, 0o600, renameio.WithTempDir(a.dir))
+		err = renameio.WriteFile(a.file(op), doc, 0o600, renameio.WithTempDir(a.dir))
 	}
 	select {
 	case a.noted <- struct{}{}:
@@ -96,7 +108,7 @@ func (r *Registry) Readmit(ctx context.Context) {
 		for _, file := range files {
 			info, err := os.Stat(file)
 			if one, ready := r.ready(file); ready && err == nil {
-				if works[file] = info; unchanged(file, worked[file]) && r.forgive(ctx, one) && unchanged(file, info) {
+				if works[file] = info; unchanged(file, worked[file]) && r.clear(ctx, one) && unchanged(file, info) {
 					os.Remove(file)
 				}
 			}
@@ -134,15 +146,15 @@ func (r *Registry) ready(file string) (one absence, ready bool) {
 	return one, ok && d.Ready(one.Params) == nil
 }
 
-// forgive asks the cluster to forget the failures of one resource on this node, and says whether it has.
-func (r *Registry) forgive(ctx context.Context, one absence) bool {
+// clear asks the cluster to forget the failures of one resource on this node, and says whether they are gone.
+func (r *Registry) clear(ctx context.Context, one absence) bool {
 	ctx, cancel := context.WithTimeout(ctx, cleanupWithin)
 	defer cancel()
 	// With --force, the other members of its group keep their failures.
 	_, err := record{r.cfg}.tool(ctx, resources.Op{Node: one.Node}, "crm_resource", "--cleanup", "--force", "--resource", one.Resource, "--node", one.Node)
 	if err != nil {
-		r.cfg.Log.Debug("failures are not cleared yet", "rsc", one.Resource, "err", err)
-		return false
+		r.cfg.Log.Debug("failures are not cleared", "rsc", one.Resource, "err", err)
+		return errors.Is(err, errNoSuch) // the resource was deleted
 	}
 	r.cfg.Log.Info("the device works again: the resource may return to this node", "rsc", one.Resource)
 	return true

@@ -2,12 +2,14 @@ package agents
 
 import (
 	"context"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/vishvananda/netlink"
 
+	"systole/agents/internal/links"
 	"systole/agents/internal/nstest"
 	"systole/agents/ocf"
 	"systole/agents/process"
@@ -54,6 +56,37 @@ func TestReadmit(t *testing.T) {
 			}
 		case <-time.After(20 * time.Second):
 			t.Fatal("the failure is not cleared")
+		}
+	}
+}
+
+// failing is an agent whose operations all fail, for want of a device.
+type failing struct{ resources.Agent }
+
+func (failing) Ready(map[string]string) error { return links.ErrUnusable }
+func (failing) Execute(context.Context, resources.Op) resources.Result {
+	return resources.Result{Code: resources.ErrGeneric}
+}
+
+// What waits for an administrator is not cleared with the return of a device.
+func TestReadmitLeavesWhatNeedsAPerson(t *testing.T) {
+	monitor := func(onFail string) resources.Op {
+		return resources.Op{Resource: "r", Action: resources.ActionMonitor, Interval: time.Second, Meta: map[string]string{"on_fail": onFail}}
+	}
+	for name, c := range map[string]struct {
+		ops   []resources.Op
+		notes int
+	}{
+		"a failed monitor": {[]resources.Op{monitor("restart")}, 1},
+		"on-fail=block":    {[]resources.Op{monitor("block")}, 0},
+		"a failed stop":    {[]resources.Op{monitor(""), {Resource: "r", Action: resources.ActionStop}}, 0},
+	} {
+		a := newAbsences(Config{OCF: ocf.Config{RscTmp: t.TempDir()}})
+		for _, op := range c.ops {
+			a.execute(t.Context(), failing{}, op)
+		}
+		if notes, _ := os.ReadDir(a.dir); len(notes) != c.notes {
+			t.Errorf("%s: %d resources wait for their device, want %d", name, len(notes), c.notes)
 		}
 	}
 }

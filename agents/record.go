@@ -102,10 +102,17 @@ func (r record) tool(ctx context.Context, op resources.Op, name string, args ...
 		exit, err = process.Run(ctx, process.Command{Path: path, Args: args, Env: env})
 	}
 	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("%s: exit %d: %s", path, exit.Code, exit.Text())
+		err = fmt.Errorf("%s: %w: %s", path, exitStatus(exit.Code), exit.Text())
 	}
 	return exit.Stdout, err
 }
+
+// exitStatus is that of a tool which has failed.
+type exitStatus int
+
+const errNoSuch exitStatus = 105
+
+func (e exitStatus) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 
 // attributeSet is an instance_attributes element.
 type attributeSet struct {
