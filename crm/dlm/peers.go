@@ -52,7 +52,7 @@ func has(space kernel.Space) (bool, error) {
 func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
 	defer cancel()
-	others := slices.DeleteFunc(command.NodeNames(c), func(name string) bool { return name == s.cfg.Name || command.RecordOf(c, name).Gone() })
+	others := slices.DeleteFunc(command.NodeNames(c), func(name string) bool { return name == s.cfg.Name || command.RecordOf(c, name).Silent() })
 	return errors.Join(api.FromAll(others, func(node string) error {
 		var has bool
 		if err := api.AskNode(ctx, s.cfg.Peers, node, pathHas, maxMessage, space, &has); err != nil {

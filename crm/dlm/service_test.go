@@ -1,8 +1,12 @@
 package dlm
 
 import (
+	"context"
+	"net"
+	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/crm/cib"
 )
@@ -27,6 +31,23 @@ func TestFencing(t *testing.T) {
 		}
 		if m := f.machines(c); m["fenced"].Off != (tt.device != "fence_scsi") || m["fenced"].Fenced != 7 || m["lost"].Off {
 			t.Errorf("%v: %+v", tt, m)
+		}
+	}
+}
+
+// A node whose daemon has left unmanaged resources running may have the file system mounted (rule L5).
+func TestWhoIsAskedBeforeTheFirstMount(t *testing.T) {
+	for behind, waits := range map[string]bool{"true": true, "false": false} {
+		c, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config/>
+			<nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes><resources/><constraints/></configuration><status>
+			<node_state id="2" uname="b" in_ccm="false" crmd="offline" expected="down" left-behind="` + behind + `"/></status></cib>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		unreachable := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
+		s := New(Config{Name: "a", Peers: &http.Client{Transport: unreachable}, Patience: time.Minute})
+		if err := s.nobodyHas(t.Context(), c, "web"); (err != nil) != waits {
+			t.Errorf("left-behind=%s: %v", behind, err)
 		}
 	}
 }
