@@ -123,24 +123,17 @@ func Spawn(ctx context.Context, c Command) (pid int, err error) {
 }
 
 // Launch is [Spawn] for a program that ends by itself, however long it takes. If this program still lives
-// then, the channel gets its exit, with the beginning of all its output as Stderr. Nobody has to read it.
+// then, the channel gets its exit, without output. Nobody has to read it.
 func Launch(ctx context.Context, c Command) (<-chan Exit, error) {
-	said, err := NewTranscript()
-	if err != nil {
-		return nil, err
-	}
 	began := time.Now()
-	c.Said = said
 	cmd, err := c.spawn(ctx)
 	if err != nil {
-		said.Close()
 		return nil, err
 	}
 	ended := make(chan Exit, 1)
 	go func() {
-		defer said.Close()
 		cmd.Wait() // the state is in cmd
-		exit := Exit{Code: -1, Stderr: said.bytes(), Took: time.Since(began)}
+		exit := Exit{Code: -1, Took: time.Since(began)}
 		exit.read(cmd.ProcessState)
 		ended <- exit
 	}()

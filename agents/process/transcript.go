@@ -35,10 +35,6 @@ func (t *Transcript) Close() { t.file.Close() }
 
 // Text is the end of what was written, in one line.
 func (t *Transcript) Text() string {
-	return strings.ReplaceAll(Exit{Stderr: t.bytes()}.Text(), "\n", "; ")
-}
-
-func (t *Transcript) bytes() []byte {
 	said, _ := io.ReadAll(io.NewSectionReader(t.file, 0, MaxStderr))
-	return bytes.TrimRight(said, "\x00")
+	return strings.ReplaceAll(Exit{Stderr: bytes.TrimRight(said, "\x00")}.Text(), "\n", "; ")
 }

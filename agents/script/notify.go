@@ -20,7 +20,7 @@ var NotifyMetadata = resources.Metadata{
 	Short: "Tells programs whether this node is master, backup or faulty",
 	Long: "Runs a program whenever the state of a node changes, as keepalived runs its notify scripts. Use it as a promotable clone with notify=true, promoted where the addresses are. " +
 		"A promoted instance is MASTER, another one is BACKUP or FAULT as the parameter unpromoted says, and one that stops is STOP. A node is always BACKUP before it is MASTER. " +
-		"The cluster does not wait for the programs and never kills them; a failure is logged. The programs of one change begin when those of the change before have ended, or have had 3 seconds. " +
+		"The cluster does not wait for the programs and never kills them; a failure is logged, and their output is discarded. The programs of one change begin when those of the change before have ended, or have had 3 seconds. " +
 		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. A node that loses its power runs nothing.",
 	Parameters: []resources.Parameter{
 		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes MASTER", Long: "The instance has been promoted."},

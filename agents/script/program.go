@@ -12,7 +12,7 @@ import (
 	"systole/resources"
 )
 
-// This file runs the administrator's programs. Only a check is ever killed: any other may be in the middle of its work.
+// This file runs the administrator's programs. That of a notification is never killed: it may be in the middle of its work.
 
 // command cuts a command line; "" means no command.
 func command(s string) ([]string, error) {
@@ -51,7 +51,7 @@ func early(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// run runs a check; "" means that there is none.
+// run runs a command within its operation; "" means that there is none.
 func run(ctx context.Context, op resources.Op, line string) error {
 	words, err := command(line)
 	if err != nil || len(words) == 0 {
@@ -59,7 +59,9 @@ func run(ctx context.Context, op resources.Op, line string) error {
 	}
 	ctx, cancel := early(ctx)
 	defer cancel()
-	exit, err := process.Run(ctx, program(op, words))
+	cmd := program(op, words)
+	cmd.Service = op.Action == resources.ActionStart
+	exit, err := process.Run(ctx, cmd)
 	if err != nil {
 		return fmt.Errorf("%s: %w", words[0], err)
 	}
@@ -77,31 +79,21 @@ func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-c
 		if err == nil {
 			err = verdict(words[0], <-ended)
 		}
-		if err != nil && c.Log != nil {
-			c.Log.Warn("a program has failed", "rsc", instance(op), "err", err)
-		}
-		result <- err
+		result <- c.logged(op, err)
 	}()
 	return result
 }
 
-// outlast runs a command and waits for it as long as the operation can; "" means that there is none.
-func (c Config) outlast(ctx context.Context, op resources.Op, line string) error {
-	words, err := command(line)
-	if err != nil || len(words) == 0 {
-		return err
+// hook runs the command of a start or stop. Its failure is logged.
+func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
+	return c.logged(op, run(ctx, op, line))
+}
+
+func (c Config) logged(op resources.Op, err error) error {
+	if err != nil && c.Log != nil {
+		c.Log.Warn("a program has failed", "rsc", instance(op), "err", err)
 	}
-	ctx, cancel := early(ctx)
-	defer cancel()
-	select {
-	case err := <-c.launch(ctx, op, words):
-		return err
-	case <-ctx.Done():
-		if c.Log != nil {
-			c.Log.Warn("a program takes longer than its operation and goes on in the background", "rsc", instance(op), "op", op.Action, "program", words[0])
-		}
-		return fmt.Errorf("%s has not ended yet, and goes on in the background", words[0])
-	}
+	return err
 }
 
 // verdict is nil for a program that has exited with status 0.

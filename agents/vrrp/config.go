@@ -22,7 +22,7 @@ var Metadata = resources.Metadata{
 		"The node that has them advertises, also while its daemon restarts. " +
 		"A node attribute says whether the cluster may have them: location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready. " +
 		"Its other values are listening (for three intervals after the start), backup (another master goes first), mismatch (another master has other settings) and fault (no link); the log has the details. " +
-		"When a master of higher priority appears, the addresses are removed at once, and their monitors report that. The virtual MAC address is not used.",
+		"When a master of higher priority appears, the addresses are removed at once, and their monitors report that. Give the addresses a failure-timeout, because a start that VRRP refuses counts as a failure. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
 		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses in the advertisements",
 			Long: "IPv4 or IPv6 addresses without prefix length, separated by blanks: the same as the other routers advertise."},
