@@ -18,6 +18,10 @@ import (
 type File struct {
 	Name string
 	Text string
+	// Guessed is a file that an [Opener] found only by the end of its path.
+	Guessed bool
+	// NotExecutable is a file of which an [Opener] knows that nobody may run it.
+	NotExecutable bool
 }
 
 // Opener gives the files that a line of the file from names; the name may be a pattern.

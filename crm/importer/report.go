@@ -73,7 +73,7 @@ func (r *Report) Add(f File, marks string) File {
 	if r.index == nil {
 		r.index = map[Place]int{}
 	}
-	lines := File{f.Name, string(plaintext.Read([]byte(f.Text)))}.Lines()
+	lines := File{Text: string(plaintext.Read([]byte(f.Text)))}.Lines()
 	_, again := r.index[Place{f.Name, 1}]
 	for i, text := range lines {
 		code := Uncommented(text, marks)
@@ -96,7 +96,7 @@ func (r *Report) Add(f File, marks string) File {
 			r.lines = append(r.lines, l)
 		}
 	}
-	return File{f.Name, strings.Join(lines, "\n")}
+	return File{Name: f.Name, Text: strings.Join(lines, "\n")}
 }
 
 // secrets are what stands after the words for them in the files of all programs.
@@ -157,6 +157,13 @@ func (r *Report) Taken(at Place) { r.mark(at, Taken, "") }
 // Changed marks a line whose purpose is kept by other means; the note says how.
 func (r *Report) Changed(at Place, format string, args ...any) {
 	r.mark(at, Changed, fmt.Sprintf(format, args...))
+}
+
+// Opened tells at the line that names a file if it is only a guess that this is the file.
+func (r *Report) Opened(at Place, f File) {
+	if f.Guessed {
+		r.Changed(at, "%s was read for it, since its path ends alike: check that it is the right copy", f.Name)
+	}
 }
 
 // Unsupported marks a line whose meaning is lost; the note says why, and what to do.

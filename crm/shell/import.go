@@ -149,7 +149,7 @@ func importKeepalived(c *call) (importer.Result, error) {
 		if err != nil {
 			return importer.Result{}, err
 		}
-		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node)})
+		sources = append(sources, keepalived.Source{File: f, Node: node, Open: included(node, f.Name)})
 	}
 	if beside, _ := c.flags.GetBool("beside"); beside {
 		return keepalived.Beside(sources...), nil
@@ -159,7 +159,7 @@ func importKeepalived(c *call) (importer.Result, error) {
 
 func importLdirectord(c *call) (importer.Result, error) {
 	f, err := importFile(c, c.args[0])
-	return ldirectord.Import(ldirectord.Source{File: f, Open: included(""), Names: address}), err
+	return ldirectord.Import(ldirectord.Source{File: f, Open: included("", f.Name), Names: address}), err
 }
 
 func importIpvsadm(c *call) (importer.Result, error) {
@@ -172,7 +172,7 @@ func importHaresources(c *call) (importer.Result, error) {
 	if err != nil {
 		return importer.Result{}, err
 	}
-	src := haresources.Source{Resources: f, Open: included(""), Names: address}
+	src := haresources.Source{Resources: f, Open: included("", f.Name), Names: address}
 	if len(c.args) > 1 {
 		if src.Cluster, err = importFile(c, c.args[1]); err == nil && strings.TrimSpace(src.Cluster.Text) == "" {
 			err = exit.Errorf(exit.DataErr, "%s is empty; leave it out if there is none", c.args[1])

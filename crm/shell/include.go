@@ -4,38 +4,37 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"systole/crm/cli/source"
 	"systole/crm/importer"
 )
 
-// included gives the files that a configuration names. One that came from another
+// included gives the files that the configuration in the file top names. One that came from another
 // machine with its included files names them by their place there: they are looked for beside it,
 // and a file of this machine is not taken for one of that machine.
-func included(node string) importer.Opener {
+func included(node, top string) importer.Opener {
 	return func(from, name string) ([]importer.File, error) {
-		pattern, err := located(from, name, foreign(node))
+		pattern, guessed, err := located(top, from, name, foreign(node))
 		if err != nil {
 			return nil, err
 		}
-		var files []importer.File
-		for _, p := range braces(pattern) {
-			names, err := filepath.Glob(p)
-			if err != nil {
-				return nil, fmt.Errorf("%q is not a pattern of file names", name)
-			}
-			for _, n := range names {
-				doc, err := source.ReadFile(n)
-				if err != nil {
-					return nil, err
-				}
-				files = append(files, importer.File{Name: n, Text: string(doc)})
-			}
+		names, err := glob(pattern)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a pattern of file names", name)
 		}
-		dir, _ := os.Stat(filepath.Dir(pattern))
-		if files == nil && (dir == nil || !strings.ContainsAny(pattern, "*?[{")) { // a directory may be empty
-			return nil, fmt.Errorf("there is no %s here: copy it from its machine to the place beside %s", pattern, from)
+		var files []importer.File
+		for _, n := range names {
+			doc, err := source.ReadFile(n)
+			if err != nil {
+				return nil, err
+			}
+			info, err := os.Stat(n)
+			files = append(files, importer.File{Name: n, Text: string(doc), Guessed: guessed, NotExecutable: err == nil && info.Mode()&0o111 == 0})
+		}
+		if files == nil && !mayBeEmpty(pattern) {
+			return nil, fmt.Errorf("there is no %s here: copy it from its machine to the place beside %s", pattern, top)
 		}
 		return files, nil
 	}
@@ -49,32 +48,65 @@ func foreign(node string) bool {
 	return err == nil && node != "" && !strings.EqualFold(node, here)
 }
 
-// located is where a named file is on this machine.
-func located(from, name string, copied bool) (string, error) {
-	dir := filepath.Dir(from)
+// homes are the folders of the old programs, for which the folder of a copied configuration stands.
+var homes = []string{"/etc/keepalived/", "/usr/local/etc/keepalived/", "/etc/ha.d/"}
+
+// located is where a file that from names is on this machine.
+func located(top, from, name string, copied bool) (pattern string, guessed bool, err error) {
 	if !filepath.IsAbs(name) {
-		return filepath.Join(dir, name), nil
+		return filepath.Join(filepath.Dir(from), name), false, nil
 	}
-	home, err := filepath.Abs(dir)
-	if err != nil || strings.HasPrefix(name, home+"/") || strings.HasPrefix(home, "/etc/") { // no copy
-		return name, nil
+	dir := filepath.Dir(top)
+	here, err := filepath.Abs(dir)
+	if err != nil || strings.HasPrefix(name, here+"/") || strings.HasPrefix(here, "/etc/") { // no copy
+		return name, false, nil
 	}
-	for tail := name; tail != ""; _, tail, _ = strings.Cut(strings.TrimPrefix(tail, "/"), "/") {
-		// What lies right beside the file is that of the program's own directory, such as /etc/keepalived, and of no other.
-		stray := !strings.Contains(tail, "/") && strings.ContainsAny(tail, "*?[{") && filepath.Base(filepath.Dir(filepath.Dir(name))) != "etc"
-		if beside := filepath.Join(dir, tail); !stray && beside != filepath.Clean(from) && exists(beside) {
-			return beside, nil
+	for _, home := range homes {
+		rest, below := strings.CutPrefix(name, home)
+		if beside := filepath.Join(dir, rest); below && (len(matches(beside)) > 0 || mayBeEmpty(beside)) {
+			return beside, false, nil
 		}
 	}
-	if copied && exists(name) {
-		return "", fmt.Errorf("%s of this machine is not that of %s: copy the other machine's to the place beside it", name, from)
+	for tail := name; tail != ""; _, tail, _ = strings.Cut(strings.TrimPrefix(tail, "/"), "/") {
+		// What matches the including file is about another folder, whose files only have similar names.
+		beside := filepath.Join(filepath.Dir(from), tail)
+		if found := matches(beside); len(found) > 0 && !slices.Contains(found, filepath.Clean(from)) {
+			return beside, true, nil
+		}
 	}
-	return name, nil
+	if copied && len(matches(name)) > 0 {
+		return "", false, fmt.Errorf("%s of this machine is not that of %s: copy the other machine's to the place beside it", name, top)
+	}
+	return name, false, nil
 }
 
-func exists(pattern string) bool {
+// mayBeEmpty tells whether a pattern may match nothing: it has wildcards, and its folder is there.
+func mayBeEmpty(pattern string) bool {
+	_, err := os.Stat(filepath.Dir(pattern))
+	return err == nil && strings.ContainsAny(pattern, "*?[{")
+}
+
+func matches(pattern string) []string {
+	names, _ := glob(pattern)
+	return names
+}
+
+// glob expands a pattern as a shell does: with braces, and no wildcard matches the dot that begins a name.
+func glob(pattern string) (all []string, err error) {
 	for _, p := range braces(pattern) {
-		if names, _ := filepath.Glob(p); len(names) > 0 {
+		names, err := filepath.Glob(p)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, slices.DeleteFunc(names, func(name string) bool { return dotted(filepath.Clean(p), filepath.Clean(name)) })...)
+	}
+	return all, nil
+}
+
+// dotted tells whether a part of a name begins with a dot that its pattern does not have.
+func dotted(pattern, name string) bool {
+	for ; name != filepath.Dir(name); pattern, name = filepath.Dir(pattern), filepath.Dir(name) {
+		if filepath.Base(name)[0] == '.' && filepath.Base(pattern)[0] != '.' {
 			return true
 		}
 	}

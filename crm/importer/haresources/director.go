@@ -27,6 +27,7 @@ func (p *pack) ldirectord(args []string) {
 		return
 	}
 	for _, f := range files {
+		p.report.Opened(p.line.at[0], f)
 		d := p.directors.Director(f)
 		p.director.Services = append(p.director.Services, d.Services...)
 	}

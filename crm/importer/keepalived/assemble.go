@@ -69,14 +69,15 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 			members = append(members, id)
 		}
 	}
+	var followers []string
 	for _, m := range u.members {
-		members = append(members, p.addresses(c, u, m)...)
+		shared, own := p.addresses(c, u, m)
+		members, followers = append(members, shared...), append(followers, own...)
 	}
-	var routes []string
 	for _, m := range u.members {
-		routes = append(routes, p.routes(c, u, m)...)
+		followers = append(followers, p.routes(c, u, m)...)
 	}
-	if len(members)+len(routes) == 0 {
+	if len(members)+len(followers) == 0 {
 		return
 	}
 	tracks := p.tracksOf(u)
@@ -95,34 +96,32 @@ func (p *plan) unit(c *importer.Config, u *unit, factor int) {
 	}
 	p.preempt(c, u, group, rights, h)
 	p.confine(c, cmp.Or(clone, group), u.nodes())
-	attach(c, group, routes)
-	p.notifications(c, u, group, routes, h)
+	attach(c, group, followers)
+	p.notifications(c, u, group, followers, h)
 }
 
-// addresses defines the addresses of an instance, as all files have them.
-func (p *plan) addresses(c *importer.Config, u *unit, m *member) (ids []string) {
+// addresses defines the addresses of an instance: those that all files of the unit have, and those that only some have.
+func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []string) {
 	type held struct {
 		address
 		on map[string]string // the device by node
+		by *member           // the instances that have it
 	}
 	var all []held
 	index := map[netip.Addr]int{} // in all
-	for n, i := range m.of {
+	for _, i := range m.of {
 		for _, a := range i.addresses {
 			k, known := index[a.ip]
 			if !known {
-				if n > 0 {
-					p.report.Changed(a.at, "%s does not have it: it moves with the others to every director now", m.of[0].at)
-				}
 				k, index[a.ip] = len(all), len(all)
-				all = append(all, held{a, map[string]string{}})
+				all = append(all, held{a, map[string]string{}, &member{}})
 			}
 			b := all[k]
 			if _, twice := b.on[i.node]; twice && b.at != a.at && p.nodes != nil {
 				p.report.Changed(a.at, "%s is there already (%s): the first one counts", a.ip, b.at)
 				continue
 			}
-			b.on[i.node] = cmp.Or(a.device, i.device.text)
+			b.on[i.node], b.by.of = cmp.Or(a.device, i.device.text), append(b.by.of, i)
 			p.report.Taken(a.at)
 			if a.device == "" {
 				p.report.Taken(i.device.at)
@@ -138,20 +137,39 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (ids []string) 
 			continue
 		}
 		p.held[a.ip] = a.at
-		for _, i := range m.of {
-			if _, has := a.on[i.node]; !has {
-				a.on[i.node] = cmp.Or(a.device, i.device.text)
-			}
-		}
 		untracked := map[string]string{}
-		for _, i := range m.of {
+		for _, i := range a.by.of {
 			if !i.needs(a.on[i.node]) {
 				untracked[i.node] = "false"
 			}
 		}
-		ids = append(ids, c.Define(a.object(u.name+"-vip", slices.Concat(p.device(m, a.on), p.param("link_check", untracked, m.nodes())))))
+		id := c.Define(a.object(u.name+"-vip", slices.Concat(p.device(a.by, a.on), p.param("link_check", untracked, a.by.nodes()))))
+		if p.covers(a.by, u) {
+			shared = append(shared, id)
+			continue
+		}
+		own = append(own, id)
+		p.setApart(c, id, a.at, a.by.nodes())
 	}
-	return ids
+	return shared, own
+}
+
+// covers tells whether every machine of a unit has one of the instances.
+func (p *plan) covers(m *member, u *unit) bool {
+	return !slices.ContainsFunc(u.members[0].of, func(i *instance) bool {
+		return m.in(i.site) == nil && (p.nodes == nil || !slices.Contains(m.nodes(), i.node))
+	})
+}
+
+// setApart keeps an address that only some files have on their nodes. The others may lack its device, so it is not even probed there.
+func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
+	c.Extend(id, importer.Break, "meta", "critical=false", retry)
+	if p.nodes == nil {
+		p.report.Changed(at, "not every file has it, but it follows the other addresses to every node; give the files as NODE=FILE to keep it on its own")
+		return
+	}
+	p.only(c, id, nodes, "resource-discovery=never")
+	p.report.Changed(at, "not every file has it: %s follows the group, but only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device
@@ -276,8 +294,8 @@ func (p *plan) confine(c *importer.Config, rsc string, nodes []string) {
 	}
 }
 
-// only keeps a resource on some nodes.
-func (p *plan) only(c *importer.Config, rsc string, nodes []string) {
+// only keeps a resource on some nodes, by a constraint with the options.
+func (p *plan) only(c *importer.Config, rsc string, nodes []string, options ...string) {
 	var outside []string
 	for _, node := range p.nodes {
 		if !slices.Contains(nodes, node) {
@@ -288,7 +306,7 @@ func (p *plan) only(c *importer.Config, rsc string, nodes []string) {
 		}
 		outside = append(outside, "#uname", "ne", importer.Quote(node))
 	}
-	c.Define(importer.Object{Kind: "location", ID: rsc + "-place", Words: append([]string{rsc, "rule", "-inf:"}, outside...)})
+	c.Define(importer.Object{Kind: "location", ID: rsc + "-place", Words: slices.Concat([]string{rsc}, options, []string{"rule", "-inf:"}, outside)})
 }
 
 func (a address) object(id string, device []string) importer.Object {

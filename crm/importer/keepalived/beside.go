@@ -141,7 +141,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 	}
 }
 
-// holder is the group that has the first of the addresses; "" if there is none.
+// holder is the group that has the first of the addresses, or that it follows; "" if there is none.
 func holder(c *importer.Config, addresses string) string {
 	first, _, _ := strings.Cut(addresses, " ")
 	primitive := ""
@@ -151,6 +151,8 @@ func holder(c *importer.Config, addresses string) string {
 			primitive = o.ID
 		case o.Kind == "group" && slices.Contains(o.Words, primitive):
 			return o.ID
+		case o.Kind == "colocation" && o.Words[1] == primitive:
+			return o.Words[2]
 		}
 	}
 	return ""

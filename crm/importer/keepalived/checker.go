@@ -82,6 +82,7 @@ func routing(to *importer.Statement) keywords {
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
 		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.said().option(option)) })
 	}
+	k["bindto"], k["fwmark"] = unlessZero(k["bindto"]), unlessZero(k["fwmark"])
 	return k
 }
 

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,7 +65,19 @@ func init() { // the handlers refer to root through translator.each
 	root["local_address_group"] = root["virtual_server_group"]
 	root.alias(idle("without meaning here"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
 	root.alias(idle("links are watched by the kernel's own state"), "linkbeat_interfaces")
-	root["interface_up_down_delays"] = drop("a link counts as soon as it changes; to ride out short losses, set rise and fall of its ocf:systole:track, and link_check=false on the addresses")
+	root["interface_up_down_delays"] = (*translator).linkDelays
+}
+
+// linkDelays reads lines DEVICE DOWN [UP].
+func (t *translator) linkDelays(s *statement) {
+	t.heard(s)
+	for _, line := range s.block {
+		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
+			t.lost(line, "a link counts as soon as it changes; to ride out short losses, set rise and fall of its ocf:systole:track, and link_check=false on the addresses")
+		} else {
+			t.needless(line, noEffect)
+		}
+	}
 }
 
 func global() keywords {
@@ -84,8 +97,11 @@ func global() keywords {
 	k.alias(drop("no program gets events through a pipe: notify, notify_up, quorum_up and their like are called"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
 	k.alias(idle("programs run by their whole path and without a shell"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
-	k.alias(idle("the cluster does not speak VRRP"), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_strict", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_startup_delay", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
-		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "vrrp_notify_priority_changes", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
+	k.alias(idle("the cluster does not speak VRRP"), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
+		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
+	k["vrrp_strict"] = strictMode
+	k["vrrp_notify_priority_changes"] = priorityChanges
+	k["vrrp_startup_delay"] = unlessZero(note("a node may take addresses as soon as it has joined and its tracked links are up; to wait longer, delay the start of systoled in its unit"))
 	k["dynamic_interfaces"] = idle("devices may always come and go: a node without one is not chosen, and is chosen again when it has it")
 	k.alias(idle("the daemon's own priority is set by its unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")
@@ -181,7 +197,8 @@ func (t *translator) syncGroup(s *statement) {
 	k.with(tracking(&g.shared))
 	k.alias(keep(func(*translator, *statement) { g.weights = true }), "sync_group_tracking_weight", "global_tracking")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, &g.shared) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
-	k.alias(idle(neverText), "notify_deleted", "notify_priority_changes")
+	k["notify_deleted"] = idle(neverText)
+	k["notify_priority_changes"] = priorityChanges
 	k["smtp_alert"] = mailSwitch
 	for _, line := range s.block { // long ago the names stood without a group around them
 		if k[line.keyword()] == nil && line.block == nil && len(line.words) == 1 {

@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/crm/clitext"
@@ -101,6 +102,7 @@ type translator struct {
 	defined   []importer.Place        // lines of definitions
 	addresses map[string][]*statement // virtual_server_group by name
 	open      importer.Opener         // for the scripts that the file names; may be nil
+	entries   int                     // services and their real servers so far
 	user      *statement              // script_user
 }
 
@@ -197,9 +199,46 @@ func idle(text string) handler {
 	return func(t *translator, s *statement) { t.needless(s, "%s", text) }
 }
 
-// drop says why a keyword has no counterpart.
+// drop says why a keyword has no counterpart. With an empty block or an empty value it loses nothing.
 func drop(text string) handler {
-	return func(t *translator, s *statement) { t.lost(s, "%s", text) }
+	return func(t *translator, s *statement) {
+		if (s.open || len(s.words) > 1) && len(s.block) == 0 && s.rest() == "" {
+			t.needless(s, "it is empty")
+			return
+		}
+		t.lost(s, "%s", text)
+	}
+}
+
+// noEffect is said of a value that is as good as no line.
+const noEffect = "with this value it has no effect"
+
+// unlessZero hands a statement on if its value is not zero.
+func unlessZero(do handler) handler {
+	return func(t *translator, s *statement) {
+		if isZero(s.arg(0)) {
+			t.needless(s, noEffect)
+			return
+		}
+		do(t, s)
+	}
+}
+
+// isZero tells the number 0 and the unspecified addresses.
+func isZero(value string) bool {
+	n, err := strconv.ParseFloat(value, 64)
+	return err == nil && n == 0 || value == "0.0.0.0" || value == "::"
+}
+
+// unlessOff hands a statement on if it switches something on.
+func unlessOff(do handler) handler {
+	return func(t *translator, s *statement) {
+		if !t.on(s) {
+			t.needless(s, noEffect)
+			return
+		}
+		do(t, s)
+	}
 }
 
 // alias adds handlers under more names.

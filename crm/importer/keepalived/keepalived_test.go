@@ -178,10 +178,10 @@ func TestDirectorsDiffer(t *testing.T) {
 	}{
 		"device":                         {director(""), strings.Replace(director(""), "eth0", "ens192", 1), []string{"params rule #uname eq a nic=eth0", "params rule #uname eq b nic=ens192", "changed +interface ens192"}},
 		"name":                           {director("priority 150"), strings.Replace(director(""), "VI_1", "STANDBY", 1), []string{"VI_1 150: a", "VI_1 100: b", "!STANDBY-", "it is VI_1 of a.conf:1"}},
-		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "a.conf:1 does not have it"}},
+		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "not every file has it"}},
 		"instance":                       {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
 		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
-		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "configures tcp 192.0.2.10:80 otherwise"}},
+		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "configures it otherwise"}},
 		"nopreempt":                      {director("priority 150"), director("nopreempt"), []string{"resource-stickiness=0"}},
 		"nopreempt that counts":          {director("priority 150\n nopreempt"), director(""), []string{"resource-stickiness=10000"}},
 		"script":                         {script("/bin/a") + director("track_script {\n up\n}"), script("/bin/b") + director("track_script {\n up\n}"), []string{"#uname eq a check=/bin/a", "#uname eq b check=/bin/b"}},
@@ -206,16 +206,23 @@ func TestDirectorsDiffer(t *testing.T) {
 	}
 }
 
-// A script that hands over by ending keepalived is pointed out, and so is one that could not be read.
-func TestScriptsThatEndKeepalived(t *testing.T) {
+// A script that depends on keepalived is pointed out, and so is one that could not be read.
+func TestScriptsThatNeedKeepalived(t *testing.T) {
 	for text, want := range map[string]string{
-		"ss -ltn | grep -q :80 || systemctl stop keepalived":      "seems to stop keepalived",
-		"/etc/init.d/keepalived stop":                             "seems to stop keepalived",
-		"service keepalived restart":                              "seems to stop keepalived",
-		"kill $(cat /run/keepalived.pid)":                         "seems to stop keepalived",
-		"killall -9 keepalived":                                   "seems to stop keepalived",
-		"# systemctl stop keepalived\nexit 1":                     "!stop(ping)? keepalived",
-		"systemctl restart nginx >>/var/log/keepalived/check.log": "!stop(ping)? keepalived",
+		"ss -ltn | grep -q :80 || systemctl stop keepalived": "seems to depend on keepalived",
+		"/etc/init.d/keepalived stop":                        "seems to depend on keepalived",
+		"service keepalived restart":                         "seems to depend on keepalived",
+		"kill $(cat /run/keepalived.pid)":                    "seems to depend on keepalived",
+		"S=keepalived\nsystemctl stop $S":                    "seems to depend on keepalived",
+		"kill -0 $(cat /run/vrrp.pid)":                       "seems to depend on keepalived",
+		"grep -q MASTER /tmp/keepalived.data":                "seems to depend on keepalived",
+		"[ $# = 0 ] && ps ax | grep [k]eepalived":            "seems to depend on keepalived",
+		"cd /etc/keepalived; ./keepalived-up.sh":             "!depend on keepalived",
+		"logger -t keepalived stop >keepalived.log":          "!depend on keepalived",
+		"kill $PPID":                          "seems to depend on keepalived",
+		"killall -9 keepalived":               "seems to depend on keepalived",
+		"# systemctl stop keepalived\nexit 1": "!depend on keepalived",
+		"systemctl restart nginx >>/var/log/keepalived/check.log": "!depend on keepalived",
 		"": "/etc/keepalived/check.sh was not found",
 	} {
 		open := func(_, name string) ([]importer.File, error) {

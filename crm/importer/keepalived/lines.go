@@ -14,6 +14,7 @@ import (
 // cannot fill the memory.
 const (
 	maxRead     = 1_000_000 // lines of one machine's files, each as often as it is included
+	maxFiles    = 100_000   // that include lines match, each as often as it is matched
 	maxLines    = 100_000
 	maxLine     = 16 << 10
 	maxNesting  = 16 // include files, and definitions in definitions
@@ -48,6 +49,7 @@ type preprocessor struct {
 	defined  []importer.Place // all lines of definitions: a secret may stand there
 	lines    []line
 	read     int      // lines of files
+	matched  int      // files of include lines
 	made     int      // lines that definitions and repetitions have made
 	size     int      // of those
 	err      error    // a limit has ended the reading
@@ -398,6 +400,10 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		p.report.Unsupported(at, "%v", err)
 		return
 	}
+	if p.matched += len(files); p.matched > maxFiles {
+		p.err = fmt.Errorf("%s: the include lines of one machine may match %d files together; see whether files include each other", at, maxFiles)
+		return
+	}
 	if len(files) == 0 {
 		p.report.Needless(at, "no file is there for it")
 	}
@@ -411,6 +417,7 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 			continue
 		}
 		p.report.Taken(at)
+		p.report.Opened(at, f)
 		p.file(f, dir)
 	}
 }

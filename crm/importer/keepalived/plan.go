@@ -1,9 +1,9 @@
 package keepalived
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"systole/crm/importer"
 )
@@ -88,7 +88,7 @@ func newPlan(report *importer.Report, sites []*site) *plan {
 	return p
 }
 
-// join finds the counterpart of an instance: what has an address of it, else what has its name.
+// join finds the counterpart of an instance: what has an address of it, else what has its name and its router id.
 func (p *plan) join(s *site, i *instance) {
 	find := func(same func(*instance) bool) int {
 		return slices.IndexFunc(p.members, func(m *member) bool {
@@ -99,10 +99,15 @@ func (p *plan) join(s *site, i *instance) {
 		return slices.ContainsFunc(j.addresses, func(a address) bool { return i.ips[a.ip] })
 	})
 	if k < 0 {
-		k = find(func(j *instance) bool { return j.name == i.name })
+		k = find(func(j *instance) bool { return j.name == i.name && j.routerID == i.routerID })
 	}
 	if k < 0 {
-		p.members = append(p.members, &member{i.name, []*instance{i}})
+		name := i.name
+		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
+			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
+			p.report.Changed(i.at, "%s has this name for another virtual router, with another id and other addresses: this one is called %s", p.members[k].of[0].at, name)
+		}
+		p.members = append(p.members, &member{name, []*instance{i}})
 		return
 	}
 	m := p.members[k]
@@ -153,6 +158,21 @@ func (p *plan) group() {
 			p.units = append(p.units, in[m])
 		}
 	}
+	for _, u := range p.units {
+		p.lead(u)
+	}
+}
+
+// lead puts the member first that the most files have, since the unit runs on the nodes of its first member.
+func (p *plan) lead(u *unit) {
+	slices.SortStableFunc(u.members, func(a, b *member) int { return len(b.of) - len(a.of) })
+	for _, m := range u.members[1:] {
+		for _, i := range m.of {
+			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
+				p.report.Unsupported(i.at, "it moves with %s, which %s does not have, so it never runs there: give all files the same sync group", u.members[0].name, i.node)
+			}
+		}
+	}
 }
 
 // member is the one that an instance of a file belongs to, nil if there is none.
@@ -196,75 +216,6 @@ func (u *unit) holds(a netip.Addr) bool {
 	})
 }
 
-// serve collects the services of all files. Where they differ, what the first file has counts, and the others' lines say so.
-func (p *plan) serve() {
-	type known struct {
-		service importer.Service
-		site    *site
-	}
-	first := map[string]known{}
-	for n, s := range p.sites {
-		own := map[string]bool{}
-		for _, v := range s.services {
-			own[v.Name()] = true
-			switch w, ok := first[v.Name()]; {
-			case !ok && n > 0:
-				p.report.Changed(v.At, "%s is in this file only: every director serves it now", v.Name())
-				fallthrough
-			case !ok:
-				first[v.Name()] = known{v, s}
-				fallthrough
-			case w.site == s: // twice in one file
-				p.services = append(p.services, v)
-			default:
-				p.compare(w.service, v)
-			}
-		}
-		for _, v := range p.services {
-			if !own[v.Name()] {
-				p.report.Changed(v.At, "%s has no such service: every director serves it now", s.file)
-			}
-		}
-	}
-}
-
-// compare reports what another file says otherwise of a service.
-func (p *plan) compare(first, other importer.Service) {
-	for _, l := range first.Lines {
-		if l[0].Text == "real" && !slices.ContainsFunc(other.Lines, func(o importer.Statement) bool { return o[0].Text == "real" && o[1].Text == l[1].Text }) {
-			p.report.Changed(l[0].At, "%s has no such server: every director has it now", other.At)
-		}
-	}
-	alone := false // the last server is in this file only, and its checks with it
-	for _, l := range other.Lines {
-		if alone = alone && l[0].Text == "check"; alone {
-			continue
-		}
-		i := slices.IndexFunc(first.Lines, func(f importer.Statement) bool { return f.String() == l.String() })
-		if i < 0 {
-			i = slices.IndexFunc(first.Lines, func(f importer.Statement) bool {
-				return f[0].Text == l[0].Text && strings.Fields(f[1].Text)[0] == strings.Fields(l[1].Text)[0]
-			})
-		}
-		if i < 0 {
-			p.report.Unsupported(l[0].At, "%s has no such line for %s: what it has is taken", first.At, first.Name())
-			alone = l[0].Text == "real"
-			continue
-		}
-		for n, w := range l {
-			same := slices.IndexFunc(first.Lines[i], func(f importer.Word) bool { return f.Text == w.Text })
-			switch {
-			case n < 2:
-				p.alike = append(p.alike, [2]importer.Place{w.At, first.Lines[i][n].At})
-			case same >= 0:
-				p.alike = append(p.alike, [2]importer.Place{w.At, first.Lines[i][same].At})
-			default:
-				p.report.Unsupported(w.At, "%s configures %s otherwise: that is taken", first.Lines[i][0].At, first.Name())
-			}
-		}
-	}
-}
-
 // distribute gives each unit the services of its addresses, and returns those of none.
 func (p *plan) distribute() (rest importer.Director) {
 	all := importer.Director{Services: p.services}
@@ -301,6 +252,11 @@ func (p *plan) timeouts() (found importer.Statement) {
 			p.report.Unsupported(s.timeouts[0].At, "%s says otherwise: that is taken", found[0].At)
 		case s.timeouts != nil:
 			p.report.Taken(s.timeouts[0].At)
+		}
+	}
+	for _, s := range p.sites {
+		if found != nil && s.timeouts == nil {
+			p.report.Changed(found[0].At, everywhere, s.file)
 		}
 	}
 	return found

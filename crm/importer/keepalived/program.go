@@ -49,9 +49,7 @@ func (t *translator) script(s *statement) {
 		return
 	}
 	if words, ok := t.program(p.program, p.command, user); ok {
-		if _, unread := t.source(p.program, p.command); unread != "" {
-			t.report.Changed(p.program.at, "%s was not found beside the file, so it was not read: if it hands over by stopping keepalived, let it exit with 1 instead", unread)
-		}
+		t.runnable(p.program, p.command)
 		p.command = t.commandLine(p.program, words)
 		t.site.scripts[s.arg(0)] = p
 	}
@@ -73,6 +71,7 @@ func (t *translator) process(s *statement) {
 	k := p.weighted(keywords{
 		"process": keep(func(t *translator, s *statement) {
 			p.program, p.command = s, "/usr/bin/pgrep -x "+quoted(regexp.QuoteMeta(shortName(s.arg(0))))
+			t.independent(s, p.command)
 			if len(s.args()) > 1 {
 				t.report.Unsupported(s.at, byName)
 			}
@@ -118,10 +117,18 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 	return n, reverse
 }
 
-// call reads `notify_master "COMMAND ARG…" [USER [GROUP]]`.
+// notice reads `notify_master "COMMAND ARG…" [USER [GROUP]]`, and the like.
+func (t *translator) notice(s *statement) (words []string, ok bool) {
+	if strings.TrimSpace(s.arg(0)) == "" {
+		t.needless(s, "it names no command")
+		return nil, false
+	}
+	return t.program(s, s.arg(0), s.args()[1:])
+}
+
+// call adds a notify script to an instance.
 func (t *translator) call(s *statement, i *instance) {
-	words, ok := t.program(s, s.arg(0), s.args()[min(1, len(s.args())):])
-	if ok {
+	if words, ok := t.notice(s); ok {
 		i.calls = append(i.calls, call{s.at, s.keyword(), t.commandLine(s, words)})
 	}
 }
@@ -137,9 +144,7 @@ func (t *translator) program(s *statement, command string, user []string) (words
 		t.lost(s, "%q is not a command", command)
 		return nil, false
 	}
-	if text, _ := t.source(s, command); endsKeepalived.MatchString(command) || endsKeepalived.MatchString(text) {
-		t.report.Changed(s.at, "it seems to stop keepalived, which moves nothing any more: let a tracked script exit with 1 instead")
-	}
+	t.independent(s, command)
 	switch {
 	case slices.ContainsFunc(words, operator.MatchString):
 		t.report.Changed(s.at, "bash runs it, since it has words that only a shell understands")
@@ -160,30 +165,6 @@ func (t *translator) program(s *statement, command string, user []string) (words
 		as = append(as, "-g", user[1])
 	}
 	return append(append(as, "--"), words...), true
-}
-
-// endsKeepalived is a line of a script that stops, restarts or kills keepalived.
-var endsKeepalived = regexp.MustCompile(`(?m)^[^#\n]*(\b(stop|restart|p?kill|killall|killproc)\b[^#\n]*\bkeepalived\b([^/]|$|/\w+\.pid)|\bkeepalived\b[^/#\n][^#\n]*\b(stop|restart|kill)\b|\bkeepalived\s+(stop|restart)\b)`)
-
-// interpreter is a program whose argument is the script.
-var interpreter = regexp.MustCompile(`(^|/)(env|sudo|(ba|da|k|z)?sh|perl|python[0-9.]*)$`)
-
-// installed is a program of the distribution, which knows nothing of keepalived.
-var installed = regexp.MustCompile(`^(/usr)?/s?bin/[^.]*$`)
-
-// source returns the text of the script that a command runs; or its path, if it cannot be found.
-func (t *translator) source(s *statement, command string) (text, unread string) {
-	words, _ := process.Words(plaintext.Typed(command))
-	i := slices.IndexFunc(words, func(w string) bool { return !interpreter.MatchString(w) && !strings.HasPrefix(w, "-") })
-	if i < 0 || !strings.HasPrefix(words[i], "/") || installed.MatchString(words[i]) || strings.ContainsAny(words[i], " *?[{") {
-		return "", ""
-	}
-	if t.open != nil {
-		if files, err := t.open(s.at.File, words[i]); err == nil && len(files) == 1 {
-			return files[0].Text, ""
-		}
-	}
-	return "", words[i]
 }
 
 // commandLine is the reverse of [process.Words], which knows no way to write both kinds of quotation marks in a word.
@@ -211,7 +192,7 @@ func quoted(w string) string {
 
 // hook is a command for the director, which cuts it at blanks.
 func (t *translator) hook(s *statement, option string) (importer.Word, bool) {
-	words, ok := t.program(s, s.arg(0), s.args()[min(1, len(s.args())):])
+	words, ok := t.notice(s)
 	for _, w := range words {
 		if w == "" || strings.ContainsAny(w, " \t") {
 			t.lost(s, "the director hands over no argument with a blank in it (%q): write a script that has it", w)

@@ -134,7 +134,7 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 	return ids
 }
 
-// attach lets routes follow a group. They are no members of it, because one that fails must not keep the others away. They
+// attach lets routes, and addresses that only some nodes have, follow a group. They are no members of it, because one that fails must not keep the others away. They
 // start in the order of the file, since a gateway may be reached by an earlier one.
 func attach(c *importer.Config, group string, routes []string) {
 	for n, id := range routes {

@@ -56,13 +56,21 @@ type real struct {
 	checks  []*checker
 }
 
+// maxEntries is about as many services and real servers as fit into the largest configuration, 10 MiB.
+const maxEntries = 200_000
+
 func (t *translator) virtual(s *statement) {
 	t.heard(s)
 	v := &virtual{at: s.at, scheduler: said{text: defaultScheduler},
 		settings: settings{delayLoop: said{text: defaultDelayLoop}, connectTimeout: said{text: defaultConnectTimeout}, weight: said{text: "1"}}}
 	t.each(s.block, virtualKeywords(v))
 	t.guessProtocol(v)
-	for _, key := range t.keys(s, v) {
+	keys := t.keys(s, v)
+	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
+		t.lost(s, "one machine may have %d services and real servers together, each counted once for every address: use a firewall mark for many addresses", maxEntries)
+		return
+	}
+	for _, key := range keys {
 		t.site.services = append(t.site.services, importer.Service{At: s.at, Addr: key.addr, Lines: t.service(v, key)})
 	}
 }
@@ -108,7 +116,9 @@ func (t *translator) keys(s *statement, v *virtual) []key {
 		}
 		var keys []key
 		for _, l := range lines {
-			keys = append(keys, t.groupLine(l, v)...)
+			if keys = append(keys, t.groupLine(l, v)...); t.entries+len(keys) > maxEntries {
+				break
+			}
 		}
 		return keys
 	case len(args) >= 2 && args[0] == "fwmark":

@@ -78,6 +78,13 @@ const (
 	reached   = "nodes reach each other at the addresses given when they joined"
 	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
 	neverText = "there is no such event here"
+	accepting = "the node accepts packets for its virtual addresses: if it must not, drop them in the firewall"
+)
+
+// Switches that global_defs and instances have alike.
+var (
+	strictMode      = unlessOff(note("strict mode implies no_accept, but here " + accepting))
+	priorityChanges = unlessOff(note("no program is told when a priority changes: crm_mon -A shows the tracked results that change it"))
 )
 
 func instanceKeywords(i *instance) keywords {
@@ -141,12 +148,15 @@ func instanceKeywords(i *instance) keywords {
 	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
 	k.alias(keep(func(t *translator, s *statement) { t.call(s, i) }), "notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
-	k.alias(idle(neverText), "notify_deleted", "notify_master_rx_lower_pri", "notify_priority_changes")
+	k.alias(idle(neverText), "notify_deleted", "notify_master_rx_lower_pri")
+	k["notify_priority_changes"] = priorityChanges
 	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
-	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "strict_mode", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
+	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
 	k.alias(idle("without meaning here"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
-	k.alias(idle("an address accepts packets, as services on it need"), "accept", "no_accept")
+	k["accept"] = idle("an address accepts packets, as services on it need")
+	k["no_accept"] = drop(accepting)
+	k["strict_mode"] = strictMode
 	k.alias(idle("an address of ours never depends on a primary one of its subnet: it is added as it stands"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
 	return k.with(tracking(i))

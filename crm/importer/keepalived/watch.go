@@ -42,7 +42,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 		for _, i := range m.of {
 			for _, t := range i.tracks {
 				switch own := t.at == (importer.Place{}); {
-				case own && p.nodes == nil && slices.ContainsFunc(m.of, func(j *instance) bool { return !j.needs(t.name) }):
+				case own && p.nodes == nil && (!p.covers(m, u) || slices.ContainsFunc(m.of, func(j *instance) bool { return !j.needs(t.name) })):
 					continue // whose device it is, is not known; the address still notices its own
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:

@@ -86,6 +86,7 @@ func (t *translator) execute(s setting) {
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
 			t.report.Changed(s.at, "the same director has its services")
+			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}
 	}
