@@ -118,8 +118,11 @@ test: build ## unit, golden, property, fuzz-seed, script and namespace tests (PK
 race: ## the same under the race detector (PKG=./crm/node for one package; needs a C compiler)
 	CGO_ENABLED=1 go test -race -timeout 30m $(TESTFLAGS) $(or $(PKG),./crm/... ./resources/... ./agents/...)
 
-long: ## the agents' tests with real servers that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
-	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $$(git grep -l SYSTOLE_LONG -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
+# The suites in integration measure outages, so each has the machine to itself.
+LONG = $(addprefix ./,$(sort $(dir $(shell git grep -l SYSTOLE_LONG -- '*_test.go'))))
+long: ## the tests that take minutes (SYSTOLE_MYSQL=directory of bin/mysqld)
+	SYSTOLE_LONG=1 go test -count=1 -timeout 30m $(TESTFLAGS) $(filter-out ./integration/%,$(LONG))
+	SYSTOLE_LONG=1 go test -count=1 -timeout 30m -p 1 $(TESTFLAGS) $(filter ./integration/%,$(LONG))
 
 foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and Ansible (RUN=Galera for one; root)
 	SYSTOLE_FOREIGN=1 go test -count=1 -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign

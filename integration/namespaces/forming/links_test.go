@@ -191,7 +191,7 @@ func TestEitherLinkIsCutTwentyTimes(t *testing.T) {
 	asked, _ := w.c.Client.Counts()
 	starts, _, _ := w.c.StartsSince(began)
 	if failed = w.c.Client.Failed() - failed; failed > 0 || starts > 0 || w.c.Owner() != owner {
-		t.Errorf("%d of %d requests failed, %d resources were started, the address went from %s to %v", failed, asked, starts, owner.Name, w.c.Owner())
+		t.Errorf("%d of %d requests failed, %d resources were started, the address has moved: %t", failed, asked, starts, w.c.Owner() != owner)
 	}
 }
 

@@ -63,6 +63,7 @@ func TestPair(t *testing.T) {
 	l.crm(y, "node", "attribute", y.Name, "set", "alone", "1")
 	l.must(l.c.Boot(x))
 	l.pair(x, "together")
+	l.pair(y, "together")
 	l.crm(x, "node", "attribute", y.Name, "show", "alone")
 	l.servedBy(y)
 
