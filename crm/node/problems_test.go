@@ -62,7 +62,7 @@ func TestCutOffNodeReportsByItself(t *testing.T) {
 func TestProblemOutlivesItsDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 5, 1, noFencing...)
-		c.allIn()
+		c.until("e has joined", func() bool { return c.settled() && command.RecordOf(c.dc().CIB(), "e").Online })
 		c.alert(pager)
 		off := c.nodes["e"]
 		off.powerOff()
