@@ -1,7 +1,9 @@
 package forming
 
 import (
+	"bytes"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,8 +17,14 @@ import (
 func (l *life) pair(n *netlab.Node, state string) {
 	l.Helper()
 	l.await(n, n.Name+" is "+state, func(s status) bool {
-		return s.Pair.State == state && (state != "together" || s.online() == "a b" && s.Nodes[0].Voter && s.Nodes[1].Voter)
+		return s.Pair.State == state && (state != "together" || s.online() == "a b" && s.Nodes[0].Voter && s.Nodes[1].Voter && armed(n))
 	})
+}
+
+// armed says that a machine is past the moment in which its status says "together" while it is still a newcomer.
+func armed(n *netlab.Node) bool {
+	log, _ := os.ReadFile(filepath.Join(n.Dir, "systoled.log"))
+	return bytes.LastIndex(log, []byte(`"to":"together"`)) > bytes.LastIndex(log, []byte(`"to":"newcomer"`))
 }
 
 func (l *life) servedBy(n *netlab.Node) {
