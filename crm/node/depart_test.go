@@ -54,7 +54,7 @@ func TestUnmanagedStaysBehind(t *testing.T) {
 					t.Fatal(r)
 				}
 				c.until("settled", c.settled)
-				c.until("the node knows", func() bool { return strings.Contains(n.CIB().Root().String(), "r1-managed") })
+				c.until("the node has promised to keep it", func() bool { return n.right.Policy().Keeps() })
 				if _, err := n.Host().Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "r1 runs on "+n.name) {
 					t.Errorf("leaving for good: %v", err)
 				}
