@@ -85,6 +85,18 @@ func TestProgramsRunInTurn(t *testing.T) {
 	await(t, log+".any", "INSTANCE WEB BACKUP 110\nINSTANCE WEB MASTER 110\nINSTANCE WEB STOP 110\n")
 }
 
+// The program of a start or stop that takes too long is not killed.
+func TestSlowProgramEnds(t *testing.T) {
+	done := filepath.Join(t.TempDir(), "done")
+	ctx, cancel := context.WithTimeout(t.Context(), margin+10*time.Millisecond)
+	defer cancel()
+	res := newNode(t).Execute(ctx, resources.Op{Resource: "r", Action: "start", Params: map[string]string{"start": "/bin/sh -c 'sleep 0.2; echo yes >" + done + "'"}})
+	if res.Code != resources.OK || res.Status != resources.StatusDone {
+		t.Errorf("%+v", res)
+	}
+	await(t, done, "yes\n")
+}
+
 // A script may write wherever it likes, and what it leaves in the background goes on after it.
 func TestProgramsMayWrite(t *testing.T) {
 	done := filepath.Join(t.TempDir(), "done")

@@ -12,7 +12,7 @@ import (
 	"systole/resources"
 )
 
-// This file runs the administrator's programs. That of a notification is never killed: it may be in the middle of its work.
+// This file runs the administrator's programs. Only a check is ever killed: any other may be in the middle of its work.
 
 // command cuts a command line; "" means no command.
 func command(s string) ([]string, error) {
@@ -51,7 +51,7 @@ func early(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// run runs a command within its operation; "" means that there is none.
+// run runs a command until shortly before the deadline; "" means that there is none.
 func run(ctx context.Context, op resources.Op, line string) error {
 	words, err := command(line)
 	if err != nil || len(words) == 0 {
@@ -84,9 +84,18 @@ func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-c
 	return result
 }
 
-// hook runs the command of a start or stop. Its failure is logged.
+// hook runs the command of a start or stop, and waits for it as long as the operation can. Its failure is logged.
 func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
-	return c.logged(op, run(ctx, op, line))
+	ended := make(chan error, 1)
+	go func() { ended <- c.logged(op, run(context.WithoutCancel(ctx), op, line)) }()
+	waiting, cancel := early(ctx)
+	defer cancel()
+	select {
+	case err := <-ended:
+		return err
+	case <-waiting.Done():
+		return c.logged(op, fmt.Errorf("the program of the %s has not ended yet, and goes on in the background", op.Action))
+	}
 }
 
 func (c Config) logged(op resources.Op, err error) error {

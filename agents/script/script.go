@@ -30,8 +30,8 @@ var Metadata = resources.Metadata{
 		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. " +
 		"When a node is lost, another one starts before anybody could run stop on the first: the programs must bear that. What must never run twice needs an agent of its own.",
 	Parameters: []resources.Parameter{
-		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "It is killed shortly before the timeout of the start. What it returns is logged and does not count."},
-		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run at the stop", Long: "It is killed shortly before the timeout of the stop. What it returns is logged and does not count."},
+		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "The start waits for it until shortly before its timeout; then it goes on in the background, even beside a later stop. What it returns is logged and does not count."},
+		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run at the stop", Long: "The stop waits for it until shortly before its timeout; then it goes on in the background. What it returns is logged and does not count."},
 		{Name: "check", Type: resources.ParamString, Reloadable: true, Short: "Command run by every monitor", Long: "Exit status 0 is well; another one, or no end within the monitor's timeout, is a failure."},
 		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute for the check's result", Long: "It is 1 while the check is well and 0 when it is not, and the resource itself does not fail. Before the first result it is not defined. Left out, a failed check is a failure of the resource."},
 		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Successes in a row that count", Long: "How many it takes after a failure."},
