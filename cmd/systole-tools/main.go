@@ -69,7 +69,7 @@ func run(ctx context.Context, argv []string) int {
 	})
 	t, known := tools.Programs[name]
 	if !known {
-		fmt.Fprintf(stdio.Err, "%s: this program is called by the name of a tool, such as crm_mon; `crm tool` lists them\n", name)
+		fmt.Fprintf(stdio.Err, "%s: this program must be invoked under the name of a tool, such as crm_mon; `crm tool` lists them\n", name)
 		return int(exit.Usage)
 	}
 	return t(ctx, stdio, argv[1:])
@@ -82,5 +82,5 @@ func becomeCrm(argv []string) error {
 		return err
 	}
 	path := filepath.Join(filepath.Dir(self), "crm")
-	return fmt.Errorf("%s knows the resource agents: %w", path, syscall.Exec(path, argv, os.Environ()))
+	return fmt.Errorf("%s is needed to look up resource agents: %w", path, syscall.Exec(path, argv, os.Environ()))
 }

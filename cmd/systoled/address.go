@@ -24,7 +24,7 @@ func (d *daemon) reachable() error {
 		return nil // a name, which the others resolve
 	}
 	if !onInterface(addr.Addr()) {
-		return fmt.Errorf("its address %s is on no interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
+		return fmt.Errorf("its address %s is not on any interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
 	}
 	if !transport.Covers(d.conf.Bind, addr) {
 		return fmt.Errorf("its address is %s, but it listens on %s; make bind and advertise in systole.conf agree", addr, d.conf.Bind)

@@ -31,7 +31,7 @@ func consoleProgram() (string, error) {
 	}
 	path := filepath.Join(filepath.Dir(self), "crm")
 	if _, err := exec.LookPath(path); err != nil {
-		return "", fmt.Errorf("console: the program that serves it cannot be run: %w", err)
+		return "", fmt.Errorf("console: cannot run the console server: %w", err)
 	}
 	return path, nil
 }

@@ -75,7 +75,7 @@ type daemon struct {
 	admin    *cluster.Server
 	secrets  *secret.Server
 	vault    *secret.Vault
-	again    atomic.Bool // the program is to begin anew; see reload.go
+	again    atomic.Bool // the program is to be re-executed; see reload.go
 }
 
 func (d *daemon) run(ctx context.Context) error {
@@ -163,7 +163,7 @@ func (d *daemon) listen() (net.Listener, error) {
 	path := d.socket()
 	if c, err := net.Dial("unix", path); err == nil {
 		c.Close()
-		return nil, fmt.Errorf("%s: another daemon answers there; stop it first", path)
+		return nil, fmt.Errorf("%s: another daemon is listening on this socket; stop it first", path)
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -204,7 +204,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Peers: d.peerClient(), Patience: time.Second + d.timing.DetectWithin, Log: d.log.With("part", "dlm")})
 	d.openAgents(late, d.dir.Members, d.dlm)
 	if err := d.dir.Reseal(d.vault.Rekey); err != nil {
-		d.log.Warn("the secrets stay sealed with a former key", "err", err)
+		d.log.Warn("the secrets are still encrypted with an old key", "err", err)
 	}
 	if err := d.restoreEvents(); err != nil {
 		return err
@@ -407,10 +407,10 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	part(d.keepLinks)
 	part(d.tellLinks)
 	if d.conf.Metrics.IsValid() {
-		part(d.keepServing("the metrics are not served", d.serveMetrics))
+		part(d.keepServing("cannot serve metrics", d.serveMetrics))
 	}
 	if d.conf.Console.IsValid() {
-		part(d.keepServing("the web console is not served", d.serveConsole))
+		part(d.keepServing("cannot serve the web console", d.serveConsole))
 	}
 	if d.guard != nil {
 		part(d.guard.Run)
@@ -440,7 +440,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	d.endGossip(heard)
 	cause := context.Cause(ctx)
 	if _, wanted := errors.AsType[ended](cause); wanted {
-		d.log.Info("node ended", "cause", cause.Error())
+		d.log.Info("node stopped", "cause", cause.Error())
 		return nil
 	}
 	return cause

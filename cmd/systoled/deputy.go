@@ -96,7 +96,7 @@ const (
 	deputyLock = 1
 )
 
-const noDeputy = "no deputy: if this daemon dies for good, what runs here is not stopped"
+const noDeputy = "no deputy process: if this daemon dies and is not restarted, the resources on this node will not be stopped"
 
 // killWithin bounds the end of an earlier deputy.
 const killWithin = 5 * time.Second
@@ -125,7 +125,7 @@ func (d *deputy) claim() error {
 			continue
 		}
 		if lock.Len != deputyLock {
-			return fmt.Errorf("another daemon runs here, process %d: stop it first", lock.Pid)
+			return fmt.Errorf("another daemon is already running (process %d); stop it first", lock.Pid)
 		}
 		if lock.Pid > 0 { // 0 is a process that cannot be seen from here
 			_ = syscall.Kill(int(lock.Pid), syscall.SIGKILL) // an error says that it has just ended
@@ -192,7 +192,7 @@ func standIn() int {
 		err = d.standIn(b.Guarded)
 	}
 	if err != nil {
-		d.log.Error("what runs here was not stopped: another node may start it too", "err", err)
+		d.log.Error("the resources on this node were not stopped; another node may start them too", "err", err)
 		return 1
 	}
 	return 0

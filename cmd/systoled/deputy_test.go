@@ -37,7 +37,7 @@ func TestOneDaemon(t *testing.T) {
 		holder string
 		length int
 		want   string
-	}{{"a daemon", daemonLock, "another daemon runs here"}, {"a deputy", deputyLock, ""}} {
+	}{{"a daemon", daemonLock, "another daemon is already running"}, {"a deputy", deputyLock, ""}} {
 		t.Run(c.holder, func(t *testing.T) {
 			file, err := os.Create(filepath.Join(t.TempDir(), deputyName))
 			if err != nil {

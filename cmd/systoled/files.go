@@ -42,7 +42,7 @@ func (l *lateNode) SetAttribute(ctx context.Context, name, value string, delay t
 	if n := l.node.Load(); n != nil {
 		return n.SetAttribute(ctx, name, value, delay)
 	}
-	return errors.New("the node is not there yet")
+	return errors.New("the node has not started yet")
 }
 
 // Remember is [node.Node.Remember].
@@ -81,7 +81,7 @@ func (f *rightFile) Load() (right.Kept, bool) {
 func (f *rightFile) Save(k right.Kept) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
-			return fmt.Errorf("keep the lease in %s: %w", f.path, err)
+			return fmt.Errorf("store the lease in %s: %w", f.path, err)
 		}
 	}
 	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
@@ -176,7 +176,7 @@ func (d *inputDir) Load(name string) ([]byte, error) {
 	}
 	f, err := os.Open(filepath.Join(d.path, name+inputSuffix))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("input %s is not kept on this node; ask the node that was DC then", name)}
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("input %s is not stored on this node; ask the node that was the DC at the time", name)}
 	}
 	if err != nil {
 		return nil, err

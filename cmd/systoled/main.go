@@ -41,11 +41,11 @@ func main() {
 func run(args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("systoled", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	path := flags.String("config", envOr("SYSTOLE_CONF", conf.Path), "configuration `file`; none is like an empty one")
-	witness := flags.Bool("witness", false, "vote and run nothing (also: witness = yes in the configuration)")
-	format := flags.String("log-format", "", "text or json, whatever the configuration says; without both, text on a terminal and in the journal, and json elsewhere")
-	again := flags.Int("reload", 0, "have the daemon with this process `number` restart with the program that is installed now, and wait until its node is back")
-	trial := flags.Bool(rehearseFlag, false, "say whether this program could start in place of the daemon, which asks so before a reload")
+	path := flags.String("config", envOr("SYSTOLE_CONF", conf.Path), "configuration `file`; a missing file is treated as empty")
+	witness := flags.Bool("witness", false, "vote, but run no resources (same as witness = yes in the configuration)")
+	format := flags.String("log-format", "", "text or json, overriding the configuration; if neither sets a format, text on a terminal and in the journal, and json elsewhere")
+	again := flags.Int("reload", 0, "restart the daemon with this process `number` using the currently installed binary, and wait until its node is back")
+	trial := flags.Bool(rehearseFlag, false, "check whether this binary could replace the running daemon (used by the daemon before a reload)")
 	version := flags.Bool("version", false, "print the version and exit")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
@@ -89,7 +89,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		complain(stderr, err.Error())
 		return int(exit.Config)
 	default:
-		log.Error("the daemon ends", "err", err)
+		log.Error("the daemon ends with an error", "err", err)
 		return int(exit.Of(err))
 	}
 }

@@ -88,7 +88,7 @@ func rehearse(cfg conf.Config, stdin io.Reader, stdout, stderr io.Writer) int {
 	var before predecessor
 	err := json.NewDecoder(stdin).Decode(&before)
 	if err != nil {
-		err = fmt.Errorf("--%s is for the daemon, which describes itself on standard input: %w", rehearseFlag, err)
+		err = fmt.Errorf("--%s is for internal use and expects the daemon's settings on standard input: %w", rehearseFlag, err)
 	} else {
 		err = before.succeedBy(cfg)
 	}

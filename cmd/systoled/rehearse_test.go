@@ -45,12 +45,12 @@ func TestRehearsal(t *testing.T) {
 		{"metrics on an absent address", func(_ *testing.T, c *conf.Config) { c.Metrics = absent }, "metrics = " + absent.String()},
 		{"metrics on the port of bind", func(_ *testing.T, c *conf.Config) { c.Metrics = c.Bind }, "the same port"},
 		{"console on a port in use", func(_ *testing.T, c *conf.Config) { c.Console = busy }, "console = " + busy.String()},
-		{"console without its program", func(_ *testing.T, c *conf.Config) { c.Console = free }, "the program that serves it"},
+		{"console without its program", func(_ *testing.T, c *conf.Config) { c.Console = free }, "cannot run the console server"},
 		{"console with a bad certificate", func(t *testing.T, c *conf.Config) { c.Console = free; spoil(t, "console/key.pem") }, "certificate of the console"},
 		{"bind to a port in use", func(_ *testing.T, c *conf.Config) { c.Bind = busy }, "address already in use"},
 		{"bind to an absent address", func(_ *testing.T, c *conf.Config) { c.Bind = absent }, "does not have this address"},
 		{"bind where nobody dials", func(_ *testing.T, c *conf.Config) { c.Bind = free }, "make bind and advertise"},
-		{"advertise an absent address", func(_ *testing.T, c *conf.Config) { c.Advertise = absent }, "on no interface"},
+		{"advertise an absent address", func(_ *testing.T, c *conf.Config) { c.Advertise = absent }, "not on any interface"},
 		{"no watchdog device", func(_ *testing.T, c *conf.Config) { c.Watchdog = c.RunDir + "/none" }, "modprobe softdog"},
 		{"a device that is no watchdog", func(_ *testing.T, c *conf.Config) { c.Witness, c.Watchdog = false, os.DevNull }, "its timeout cannot be read"},
 		{"another cluster-dir", func(t *testing.T, c *conf.Config) { c.ClusterDir = t.TempDir() }, "cluster-dir cannot change"},
@@ -70,7 +70,7 @@ func TestRehearsal(t *testing.T) {
 func TestAddressOnNoInterfaceIsSaid(t *testing.T) {
 	d := &daemon{conf: conf.Default()}
 	d.id.Addr = "192.0.2.77:7737"
-	if got := strings.Join(d.warnings(t.Context()), " "); !strings.Contains(got, "192.0.2.77 is on no interface") || !strings.Contains(got, "set advertise") {
+	if got := strings.Join(d.warnings(t.Context()), " "); !strings.Contains(got, "192.0.2.77 is not on any interface") || !strings.Contains(got, "set advertise") {
 		t.Errorf("warnings: %q", got)
 	}
 }

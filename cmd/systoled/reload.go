@@ -48,7 +48,7 @@ func (d *daemon) obey(ctx context.Context, stop context.CancelCauseFunc) {
 	}
 }
 
-// restart has the program begin anew when that is safe. It returns a signal that came
+// restart re-executes the program when that is safe. It returns a signal that came
 // meanwhile and wants more than that. After a refusal everything goes on as it was.
 func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.Signal {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -63,7 +63,7 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 		select {
 		case err := <-prepared:
 			if err != nil {
-				d.log.Error("reload refused: the daemon goes on as it was", "err", err)
+				d.log.Error("reload refused: the daemon keeps running unchanged", "err", err)
 				d.tellReload(refusalName, "Reload refused: ", err.Error())
 				return nil
 			}
@@ -73,14 +73,14 @@ func (d *daemon) restart(ctx context.Context, stop context.CancelCauseFunc) os.S
 		case <-look.C:
 			if why := d.node.RestartObstacle(); why != said {
 				said = why
-				d.log.Warn("the reload waits", "reason", why)
-				d.tellReload(obstacleName, "The reload waits: ", why)
+				d.log.Warn("the reload is waiting", "reason", why)
+				d.tellReload(obstacleName, "The reload is waiting: ", why)
 			}
 		case sig := <-d.signals:
 			if sig == syscall.SIGHUP {
 				continue // it is being done
 			}
-			cancel(errors.New("the node is to leave"))
+			cancel(errors.New("the node is shutting down"))
 			<-prepared
 			d.node.Stay()
 			return sig
@@ -118,13 +118,13 @@ func (d *daemon) leave(ctx context.Context, sig os.Signal, stop context.CancelCa
 		select {
 		case err := <-left:
 			if err != nil {
-				d.log.Error("no good end", "signal", sig.String(), "err", err)
+				d.log.Error("shutdown was not clean", "signal", sig.String(), "err", err)
 			}
 			stop(ended("signal " + sig.String()))
 			return
 		case again := <-d.signals:
 			if again != syscall.SIGHUP {
-				stop(ended("signal " + again.String() + " while ending"))
+				stop(ended("signal " + again.String() + " during shutdown"))
 				return
 			}
 		case <-ctx.Done():
@@ -168,8 +168,8 @@ func beginAnew(log *slog.Logger) error {
 	if err == nil {
 		err = syscall.Exec(installed, os.Args, os.Environ())
 	}
-	log.Error("the installed program cannot run: this one goes on", "err", err)
-	return fmt.Errorf("begin anew: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
+	log.Error("the installed binary cannot run; continuing with the current one", "err", err)
+	return fmt.Errorf("re-execute: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
 }
 
 // reapInherited sees to the ends of the processes that the program before this one had

@@ -31,7 +31,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		}
 		return int(code)
 	}
-	const refused = "reload refused, and the daemon goes on as it was: %s"
+	const refused = "reload refused; the daemon keeps running unchanged: %s"
 	d := &daemon{conf: cfg}
 	saved := d.right()
 	before, known := saved.Load()
@@ -59,7 +59,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		}
 		if why := readLine(filepath.Join(cfg.RunDir, obstacleName)); why != "" && why != obstacle {
 			obstacle = why
-			say(exit.OK, "the reload waits: %s", why)
+			say(exit.OK, "the reload is waiting: %s", why)
 		}
 		if now, ok := saved.Load(); ok && back.sees(before, now) {
 			return int(exit.OK)
@@ -68,12 +68,12 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 			if early {
 				return int(exit.OK) // systemd starts the new one when this has returned
 			}
-			return say(exit.Error, "the daemon has ended; its log says why")
+			return say(exit.Error, "the daemon has exited; see its log for the reason")
 		}
 		switch now, err := os.Stat(d.socket()); {
 		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
 		case !leased && answers(d.socket()):
-			return say(exit.OK, `reloaded; no DC had answered this node before: see "crm cluster status"`)
+			return say(exit.OK, `reloaded; this node had no contact with a DC before the reload either; see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
 			return say(exit.TempFail, `reloaded, but no DC answers this node: see "crm cluster status"`)
 		}

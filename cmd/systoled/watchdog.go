@@ -28,7 +28,7 @@ func (d *daemon) openWatchdog() (err error) {
 			return nil // none was left
 		}
 		if d.watchdog, err = watchdog.Open(strings.TrimSpace(string(note)), watchdogTimeout); err != nil {
-			d.log.Warn("the watchdog of the last run is not fed: this machine may be reset", "err", err)
+			d.log.Warn("the watchdog armed by the previous run is not being fed; this machine may be reset", "err", err)
 		}
 		return nil
 	}
@@ -48,7 +48,7 @@ func (d *daemon) tryWatchdog() error {
 		return watchdog.Try(d.conf.Watchdog, watchdogTimeout)
 	}
 	if armed := strings.TrimSpace(string(note)); !watchdog.Same(armed, d.conf.Watchdog) {
-		return fmt.Errorf("watchdog cannot change from %s to %s in one step, since nobody would feed the first: leave watchdog empty and reload, then name the new device and reload again", armed, d.conf.Watchdog)
+		return fmt.Errorf("watchdog cannot change from %s to %s in one step, because the old device would no longer be fed; leave watchdog empty and reload, then name the new device and reload again", armed, d.conf.Watchdog)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type IO struct {
 	Env func(string) string
 	// Terminal says that a person watches Out: colour and redrawing are welcome.
 	Terminal bool
-	// Name is the name the tool was called by, as it stands in its messages.
+	// Name is the name the tool was called by, as it appears in its messages.
 	Name string
 	// Agents opens what is known of resource agents (package ra has it). It is a question to the main function because agents are
 	// most of a program that links them, and few calls of a tool ask for them.

@@ -34,7 +34,7 @@ func started(id string) aim {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range partsOf(s, id) {
 			if !p.works() {
-				missed = append(missed, explained(p.id, "does not run"))
+				missed = append(missed, explained(p.id, "is not running"))
 			}
 		}
 		return missed
@@ -45,7 +45,7 @@ func started(id string) aim {
 func stopped(id string) aim {
 	return func(s *status.Status) []string {
 		if nodes := partsOf(s, id).nodes(); len(nodes) > 0 {
-			return []string{explained(id, "still runs on "+strings.Join(nodes, ", "))}
+			return []string{explained(id, "is still running on "+strings.Join(nodes, ", "))}
 		}
 		return nil
 	}
@@ -76,7 +76,7 @@ func movedTo(id, node string) aim {
 	return func(s *status.Status) []string {
 		for _, p := range partsOf(s, id) {
 			if !p.disabled() && (!p.works() || node != "" && !slices.Contains(parts{p}.nodes(), node)) {
-				return []string{explained(id, strings.TrimSuffix("does not run on "+node, " on "))}
+				return []string{explained(id, strings.TrimSuffix("is not running on "+node, " on "))}
 			}
 		}
 		return nil
@@ -87,14 +87,14 @@ func movedTo(id, node string) aim {
 func keptOff(id, node string) aim {
 	return func(s *status.Status) []string {
 		if slices.Contains(partsOf(s, id).nodes(), node) {
-			return []string{explained(id, "still runs on "+node)}
+			return []string{explained(id, "is still running on "+node)}
 		}
 		return nil
 	}
 }
 
-// mended wants no part of a resource to be down because of a failure; "" stands for all resources.
-func mended(id string) aim {
+// recovered wants no part of a resource to be down because of a failure; "" stands for all resources.
+func recovered(id string) aim {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range partsOf(s, id) {
 			if p.down() && p.failures() > 0 {
@@ -110,7 +110,7 @@ func vacated(node string) aim {
 	return func(s *status.Status) (missed []string) {
 		for _, p := range partsOf(s, "") {
 			if n := change.Node(s.Source, node); n != nil && slices.Contains(parts{p}.nodes(), n.Get("uname")) {
-				missed = append(missed, explained(p.id, "still runs on "+node))
+				missed = append(missed, explained(p.id, "is still running on "+node))
 			}
 		}
 		return missed
@@ -137,7 +137,7 @@ func setbacks(was, is *status.Status) (missed []string) {
 		case p.down() && !old.down() && p.failures() > old.failures():
 			missed = append(missed, explained(p.id, "has failed"))
 		case p.unwanted() && known && !old.unwanted():
-			missed = append(missed, p.id+" still runs on "+strings.Join(parts{p}.nodes(), ", ")+"; crm status says why")
+			missed = append(missed, p.id+" is still running on "+strings.Join(parts{p}.nodes(), ", ")+"; crm status says why")
 		}
 	}
 	return missed

@@ -12,8 +12,8 @@ import (
 // alertCommands are those of the level alert.
 func alertCommands() []*command {
 	return []*command{
-		{name: "test", args: "[ID]", short: "Send a test event and say what came of it", max: 1, shows: shows(alertTest, tellOutcomes), complete: theObjects,
-			long: "The node where it is called sends it, to one alert or to all. The exit status is 1 when one was not delivered.", example: "crm alert test people"},
+		{name: "test", args: "[ID]", short: "Send a test event and report whether it was delivered", max: 1, shows: shows(alertTest, tellOutcomes), complete: theObjects,
+			long: "The event is sent from this node, to the named alert or to all alerts. The exit status is 1 if any delivery fails.", example: "crm alert test people"},
 	}
 }
 
@@ -35,7 +35,7 @@ func alertTest(ctx context.Context, c *call) ([]alerts.Outcome, error) {
 		return nil, source.Coded(err)
 	}
 	if len(outcomes) == 0 {
-		return nil, exit.Errorf(exit.NoSuch, "there is no alert; crm help configure alert says how to make one")
+		return nil, exit.Errorf(exit.NoSuch, "no alerts are configured; see crm help configure alert")
 	}
 	if slices.ContainsFunc(outcomes, func(o alerts.Outcome) bool { return o.Error != "" }) {
 		return outcomes, exit.With(exit.Error, errJudged)

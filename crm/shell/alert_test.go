@@ -118,7 +118,7 @@ func TestAlertTest(t *testing.T) {
 		status  int
 		output  string
 	}{
-		{"alert test", 105, "there is no alert"},
+		{"alert test", 105, "no alerts are configured"},
 		{"configure alert people mail to root@example.org", 0, ""},
 		{"alert test", 0, "people to people-recipient-1: delivered by a\n"},
 		{"alert test nobody", 105, "there is no alert nobody"},

@@ -30,7 +30,7 @@ func (c *call) board(ctx context.Context) (display.Board, error) {
 
 func statusBoard(ctx context.Context, c *call) (display.Board, error) {
 	if len(c.args) > 0 {
-		return display.Board{}, exit.Errorf(exit.Usage, "JSON has everything: leave out %q", c.args[0])
+		return display.Board{}, exit.Errorf(exit.Usage, "JSON output always includes everything; omit %q", c.args[0])
 	}
 	return c.board(ctx)
 }
@@ -124,7 +124,7 @@ func findings(found []verify.Finding) ([]finding, error) {
 
 func verifyFindings(ctx context.Context, c *call) ([]finding, error) {
 	if len(c.args) > 0 {
-		return nil, exit.Errorf(exit.Usage, "JSON has only the findings: leave out %q; crm resource scores -o json has the scores", c.args[0])
+		return nil, exit.Errorf(exit.Usage, "JSON output contains only the findings; omit %q, or use crm resource scores -o json for the scores", c.args[0])
 	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
@@ -160,7 +160,7 @@ func plan(root *cib.Element, now time.Time) []planned {
 
 func simulateAnswer(ctx context.Context, c *call) ([]planned, error) {
 	if len(c.args) > 0 {
-		return nil, exit.Errorf(exit.Usage, "JSON tells what the cluster would do now; for what-if questions, leave -o json out and add --output-as=xml")
+		return nil, exit.Errorf(exit.Usage, "JSON output shows only what the cluster would do now; for what-if simulations, use --output-as=xml instead of -o json")
 	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
@@ -171,7 +171,7 @@ func simulateAnswer(ctx context.Context, c *call) ([]planned, error) {
 
 func editedPlan(ctx context.Context, c *call) ([]planned, error) {
 	if more := missing(c.args, []string{"actions", "nograph"}); len(more) > 0 {
-		return nil, exit.Errorf(exit.Usage, "JSON has only the actions: leave out %q", more[0])
+		return nil, exit.Errorf(exit.Usage, "JSON output contains only the actions; omit %q", more[0])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
@@ -210,7 +210,7 @@ func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
 func attributes(text func(context.Context, *call) error) *showing {
 	return showsBeside(text, func(ctx context.Context, c *call) (pair, error) {
 		if c.args[1] != "show" {
-			return pair{}, exit.Errorf(exit.Usage, "only show has an answer in JSON; leave -o json out")
+			return pair{}, exit.Errorf(exit.Usage, "only show supports JSON output; omit -o json")
 		}
 		value, err := c.captured(ctx, text)
 		if _, after, ok := strings.Cut(value, " value="); ok && strings.HasPrefix(value, "scope=") { // crm_attribute's line
@@ -297,7 +297,7 @@ type nodeAddress struct {
 // ticketAnswer is site ticket show and time.
 func ticketAnswer(ctx context.Context, c *call) (display.TicketState, error) {
 	if c.args[0] != "show" && c.args[0] != "time" {
-		return display.TicketState{}, exit.Errorf(exit.Usage, "only show and time have an answer in JSON; leave -o json out")
+		return display.TicketState{}, exit.Errorf(exit.Usage, "only show and time support JSON output; omit -o json")
 	}
 	b, err := c.board(ctx)
 	if err != nil {

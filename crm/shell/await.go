@@ -72,7 +72,7 @@ func (sh *Shell) unawaited(step func() error) error {
 // noDryRun refuses --dry-run for something that cannot be tried on paper.
 func (sh *Shell) noDryRun() error {
 	if sh.set.dryRun {
-		return exit.Errorf(exit.Usage, "what this would do cannot be shown beforehand; nothing was done")
+		return exit.Errorf(exit.Usage, "the effect of this command cannot be previewed; nothing was done")
 	}
 	return nil
 }

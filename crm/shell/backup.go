@@ -37,10 +37,10 @@ func clusterBackup(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	if left > 0 {
-		c.warn("%d secrets of resources and accounts of the console are not in %s: to have them in it, sealed, name a file with a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
+		c.warn("%d resource secrets and console accounts are not in %s; to include them, encrypted, give a file with a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
 	if key != nil {
-		c.info("%s holds the configuration, the events, and all secrets and console accounts, sealed with the passphrase; keep it and the passphrase apart, where only root can read them", c.args[0])
+		c.info("%s holds the configuration, the events, and all secrets and console accounts, encrypted with the passphrase; store the backup and the passphrase separately, where only root can read them", c.args[0])
 		return nil
 	}
 	c.info("%s holds the configuration and the events; keep it where only root can read it", c.args[0])
@@ -48,7 +48,7 @@ func clusterBackup(ctx context.Context, c *call) error {
 }
 
 func keyFileFlag(fs *pflag.FlagSet) {
-	fs.String("key-file", "", "a `file` with the passphrase or key for the secrets; - is standard input")
+	fs.String("key-file", "", "read the passphrase or key for the secrets from this `file`; - for standard input")
 }
 
 // maxKeyFile bounds a key file, in bytes.
@@ -80,7 +80,7 @@ func (c *call) passphrase(ctx context.Context) (cluster.Secret, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, err)
 	case len(b) == 0 || len(b) > maxKeyFile:
-		return nil, exit.Errorf(exit.Usage, "%s: a passphrase or key has 1 to %d bytes, this has %d", file, maxKeyFile, len(b))
+		return nil, exit.Errorf(exit.Usage, "%s: a passphrase or key must be 1 to %d bytes long, not %d", file, maxKeyFile, len(b))
 	}
 	return b, nil
 }
@@ -121,8 +121,8 @@ func clusterRestore(ctx context.Context, c *call) error {
 }
 
 func recoverFlags(fs *pflag.FlagSet) {
-	fs.StringArray("lost", nil, "a voter that is gone for ever; name each one")
-	fs.Bool("yes", false, "I know that the lost nodes are off")
+	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat for each one")
+	fs.Bool("yes", false, "confirm that the lost nodes are powered off")
 }
 
 // clusterRecover makes one survivor a cluster of its own, after a majority is gone for ever.
@@ -133,13 +133,13 @@ func clusterRecover(ctx context.Context, c *call) error {
 	}
 	lost, _ := c.flags.GetStringArray("lost")
 	if len(lost) == 0 {
-		return exit.Errorf(exit.Usage, "name every lost voter with --lost NODE; those not named must come back instead")
+		return exit.Errorf(exit.Usage, "name every lost voter with --lost NODE; any voter that you do not name must come back online")
 	}
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {
-		question := fmt.Sprintf("Are %s powered off, and gone for ever? What they alone knew is lost. (yes/no) ", strings.Join(lost, ", "))
+		question := fmt.Sprintf("Are %s powered off and permanently lost? Changes stored only there will be lost. (yes/no) ", strings.Join(lost, ", "))
 		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
-			return exit.Errorf(exit.Unsafe, "not recovered: a lost node that still runs would run everything twice; when all are off for good, repeat with --yes")
+			return exit.Errorf(exit.Unsafe, "not recovered: if a lost node is still running, resources would run twice; once all lost nodes are permanently off, repeat with --yes")
 		}
 	}
 	dir, err := cluster.OpenDir(cfg.ClusterDir)

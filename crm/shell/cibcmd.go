@@ -50,12 +50,12 @@ func cibNew(ctx context.Context, c *call) error {
 		case "empty":
 			empty = true
 		default:
-			return exit.Errorf(exit.Usage, "%q is not known to new; use force or empty", a)
+			return exit.Errorf(exit.Usage, "%q is not an option of new; use force or empty", a)
 		}
 	}
 	p := c.shadow(c.args[0])
 	if _, err := os.Stat(p.Path); err == nil && !force {
-		return exit.Errorf(exit.Exists, "the shadow CIB %s exists already; use it, or add force to replace it", c.args[0])
+		return exit.Errorf(exit.Exists, "the shadow CIB %s already exists; use it, or add force to replace it", c.args[0])
 	}
 	doc := cib.Empty()
 	if !empty {
@@ -82,7 +82,7 @@ func cibNew(ctx context.Context, c *call) error {
 // nothingEdited refuses to leave a CIB with changes that are not committed.
 func (c *call) nothingEdited() error {
 	if c.edit != nil && c.edit.changed() {
-		return exit.Errorf(exit.Unsafe, "there are changes that are not committed; commit them, or drop them with refresh, before you change to another CIB")
+		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; commit them, or discard them with refresh, before switching to another CIB")
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func cibDelete(ctx context.Context, c *call) error {
 		return err
 	}
 	if p == c.src.Place() && len(c.args) > 0 {
-		return exit.Errorf(exit.Unsafe, "%s is in use; change to another with cib use first", p.Name)
+		return exit.Errorf(exit.Unsafe, "%s is in use; switch to another CIB with cib use first", p.Name)
 	}
 	if err := os.Remove(p.Path); err != nil {
 		return source.Coded(err)

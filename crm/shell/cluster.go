@@ -77,13 +77,13 @@ func (c *call) address(ctx context.Context, cfg conf.Config, bind string) (strin
 	}
 	ip, _, _ := net.SplitHostPort(bind)
 	if notHere(ip) {
-		c.warn("this machine does not have the address %s. Unless it is translated (NAT), no other node will reach this one: write the right address into systole.conf (advertise = IP) before systoled starts", ip)
+		c.warn("this machine does not have the address %s. Unless it is translated (NAT), no other node will reach this one: set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
 	}
 	return bind, nil
 }
 
 func bindFlag(fs *pflag.FlagSet) {
-	fs.StringArray("bind", nil, "address others reach this node at, `IP[:PORT]`; repeat it for up to 4 links")
+	fs.StringArray("bind", nil, "address at which other nodes reach this node, `IP[:PORT]`; repeat for up to 4 links")
 }
 
 // addresses are those of all --bind flags; more is nil without any.
@@ -111,8 +111,8 @@ func notHere(ip string) bool {
 }
 
 func initFlags(fs *pflag.FlagSet) {
-	fs.BoolP("yes", "y", false, "as in crmsh: the same as --start")
-	fs.StringP("name", "n", "", "name of the cluster, for people")
+	fs.BoolP("yes", "y", false, "same as --start (for crmsh compatibility)")
+	fs.StringP("name", "n", "", "display name of the cluster")
 	fs.Bool("start", false, "also enable and start systoled, and print a token for the next machine")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
@@ -199,15 +199,15 @@ func (c *call) online(ctx context.Context, within time.Duration) (string, error)
 		}
 		select {
 		case <-ctx.Done():
-			return "", exit.Errorf(exit.Timeout, "the node is not online; does systoled run on enough nodes, and is port %d open for TCP and UDP? journalctl -u systoled says more", cluster.DefaultPort)
+			return "", exit.Errorf(exit.Timeout, "the node is not online; check that systoled is running on enough nodes and that port %d is open for TCP and UDP; see journalctl -u systoled for details", cluster.DefaultPort)
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
 func tokenFlags(fs *pflag.FlagSet) {
-	fs.BoolP("quiet", "q", false, "print the token alone")
-	fs.Duration("valid", cluster.DefaultTokenLife, "how long the token can be used")
+	fs.BoolP("quiet", "q", false, "print only the token")
+	fs.Duration("valid", cluster.DefaultTokenLife, "how long the token is valid")
 }
 
 // admin is the daemon's administration.
@@ -234,7 +234,7 @@ func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) 
 	c.io.Println(t.Token)
 	if !quiet {
 		name, _ := os.Hostname()
-		c.info("the token works once, until %s; on the other machine: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
+		c.info("the token can be used once, until %s; on the other machine: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
 	}
 	return nil
 }
@@ -243,10 +243,10 @@ func joinFlags(fs *pflag.FlagSet) {
 	fs.String("token-file", "", "read the token from `FILE`, - for standard input")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
-	fs.Bool("witness", false, "vote, and run nothing")
+	fs.Bool("witness", false, "vote, but run no resources")
 	fs.Bool("start", false, "also enable and start systoled")
-	fs.BoolP("yes", "y", false, "as in crmsh: the same as --start")
-	fs.StringP("cluster-node", "c", "", "as in crmsh: the `HOST`")
+	fs.BoolP("yes", "y", false, "same as --start (for crmsh compatibility)")
+	fs.StringP("cluster-node", "c", "", "the `HOST` to join (for crmsh compatibility)")
 }
 
 func clusterJoin(ctx context.Context, c *call) error {
@@ -309,17 +309,17 @@ func clusterLeave(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if !c.set.force && c.typed && c.ask("This node stops everything it runs and leaves the cluster. Go on (y/n)? ") != "y" {
-		return exit.Errorf(exit.Usage, "not left")
+	if !c.set.force && c.typed && c.ask("This node will stop all its resources and leave the cluster. Continue (y/n)? ") != "y" {
+		return exit.Errorf(exit.Usage, "canceled; this node has not left the cluster")
 	}
 	return c.said(a.Leave(ctx))
 }
 
 func removeFlags(fs *pflag.FlagSet) {
-	fs.StringP("cluster-node", "c", "", "as in crmsh: the `NODE`")
-	fs.BoolP("yes", "y", false, "accepted for crmsh's sake: nothing is asked")
-	fs.BoolP("force", "F", false, "also a node that is online, or a name that is not listed")
-	fs.Bool("distrust", false, "replace CA and key too: the node may have kept copies")
+	fs.StringP("cluster-node", "c", "", "the `NODE` to remove (for crmsh compatibility)")
+	fs.BoolP("yes", "y", false, "ignored (for crmsh compatibility); this command never prompts")
+	fs.BoolP("force", "F", false, "remove the node even if it is online or not listed")
+	fs.Bool("distrust", false, "also replace the CA and the cluster key, in case the node has kept copies")
 }
 
 func clusterRemove(ctx context.Context, c *call) error {
@@ -337,8 +337,8 @@ func clusterRemove(ctx context.Context, c *call) error {
 }
 
 func rotateFlags(fs *pflag.FlagSet) {
-	fs.Bool("ca", false, "replace the CA and every certificate too")
-	fs.Bool("force", false, "although some nodes do not answer")
+	fs.Bool("ca", false, "also replace the CA and all certificates")
+	fs.Bool("force", false, "proceed even if some nodes do not respond")
 }
 
 func clusterRotate(ctx context.Context, c *call) error {

@@ -89,7 +89,7 @@ func (c *call) printClusterStatus(st api.Status) {
 		state := "OFFLINE"
 		switch {
 		case n.Online && n.Stalled > 0:
-			state = "online, but does not work"
+			state = "online, but stalled"
 		case n.Online:
 			state = "online"
 		}
@@ -160,7 +160,7 @@ func tellTiming(c *call, t api.Timing) error {
 		c.io.Printf("Smallest detect-within these measurements allow: %s\n", ms(t.Smallest))
 	}
 	if len(broken) > 0 {
-		return exit.Errorf(exit.Config, "these measurements break rules:\n  %s", strings.Join(broken, "\n  "))
+		return exit.Errorf(exit.Config, "these measurements violate the timing rules:\n  %s", strings.Join(broken, "\n  "))
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (c *command) child(word string) (*command, error) {
 		case len(candidates) == 1:
 			return candidates[0], nil
 		case len(candidates) > 1:
-			return nil, exit.Errorf(exit.Usage, "%q could be %s; write more of it", word, names(candidates))
+			return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
 		}
 	}
 	hint := "help lists the commands"
@@ -148,7 +148,7 @@ func (c *command) parse(sh *Shell, s clitext.Statement, args []string) (*call, e
 	fs.Usage = func() {}
 	dry := false
 	if c.changes {
-		fs.BoolVar(&dry, "dry-run", false, "commit nothing, show what the cluster would do")
+		fs.BoolVar(&dry, "dry-run", false, "show what the cluster would do, without committing anything")
 	}
 	if c.flags != nil {
 		c.flags(fs)

@@ -42,7 +42,7 @@ func define(ctx context.Context, c *call) error {
 	}
 	for _, a := range s.Args() {
 		if name, empty := strings.CutSuffix(a, "="); empty && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
-			return exit.Errorf(exit.Usage, "%s has no value; write %s=VALUE, or take it out with crm configure edit", name, name)
+			return exit.Errorf(exit.Usage, "%s has no value; write %s=VALUE, or remove it with crm configure edit", name, name)
 		}
 	}
 	if err := e.draft.Define(s, clitext.Create); err != nil {
@@ -110,7 +110,7 @@ func configureLoad(ctx context.Context, c *call) error {
 		return err
 	}
 	if len(bytes.TrimSpace(doc)) == 0 {
-		return exit.With(exit.DataErr, named(args[1], errors.New("there is no text in it, so nothing is loaded; crm configure erase deletes a configuration")))
+		return exit.With(exit.DataErr, named(args[1], errors.New("the input is empty, so nothing was loaded; to delete the configuration, use crm configure erase")))
 	}
 	e, err := c.editing(ctx)
 	if err != nil {
@@ -151,7 +151,7 @@ func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
 	}
 	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.now()) {
 		e.predecessor = doc
-		sh.info("the old cluster is in maintenance, so its transient node attributes are taken over")
+		sh.info("the old cluster is in maintenance, so its transient node attributes are imported")
 	}
 }
 
@@ -190,11 +190,11 @@ func configureDelete(ctx context.Context, c *call) error {
 		fit, _ := e.draft.Select([]string{word}, nil) // Delete tells if there is none
 		switch {
 		case len(fit) == 0 && !e.draft.Has(word) && (force || c.set.force):
-			c.info("there is no object %q, so it need not be deleted", word)
+			c.info("there is no object %q, so there is nothing to delete", word)
 		case !clitext.IsPattern(word) || len(fit) == 0:
 			ids = append(ids, word)
 		case len(fit) > 1:
-			return exit.Errorf(exit.Multiple, "%s fits %s; name what is to be deleted", word, strings.Join(fit, ", "))
+			return exit.Errorf(exit.Multiple, "%s matches %s; name the objects to delete", word, strings.Join(fit, ", "))
 		default:
 			ids = append(ids, fit[0])
 		}
@@ -213,7 +213,9 @@ func configureDelete(ctx context.Context, c *call) error {
 	return nil
 }
 
-func forceFlag(fs *pflag.FlagSet) { fs.Bool("force", false, "do it all the same") }
+func forceFlag(fs *pflag.FlagSet) {
+	fs.Bool("force", false, "delete even if the command would otherwise refuse")
+}
 
 func configureRename(ctx context.Context, c *call) error {
 	e, err := c.editing(ctx)
@@ -221,7 +223,7 @@ func configureRename(ctx context.Context, c *call) error {
 		return err
 	}
 	if old, now := c.args[0], c.args[1]; c.set.force && !e.draft.Has(old) && e.draft.Has(now) {
-		c.info("there is no object %q and there is %q, so nothing is renamed", old, now)
+		c.info("there is no object %q, and %q already exists, so nothing was renamed", old, now)
 		return nil
 	}
 	if err := e.draft.Rename(c.args[0], c.args[1]); err != nil {
@@ -248,7 +250,7 @@ func configureCommit(ctx context.Context, c *call) error {
 			force = true
 		case "replace": // a patch under a version check does what replace was for
 		default:
-			return exit.Errorf(exit.Usage, "%q is not known to commit; usage: %s", a, "commit [force] [replace]")
+			return exit.Errorf(exit.Usage, "%q is not an option of commit; usage: %s", a, "commit [force] [replace]")
 		}
 	}
 	return c.commit(ctx, force)
@@ -362,7 +364,7 @@ func configureSchema(ctx context.Context, c *call) error {
 		return nil
 	}
 	if !strings.HasPrefix(c.args[0], "pacemaker-") && c.args[0] != "none" {
-		return exit.Errorf(exit.Usage, "%q is not a known schema; the present one is %s", c.args[0], cib.CurrentSchema)
+		return exit.Errorf(exit.Usage, "%q is not a known schema; the current one is %s", c.args[0], cib.CurrentSchema)
 	}
 	return c.update(ctx, "configure schema", func(root *cib.Element) (*cib.Element, error) {
 		return root.With("validate-with", c.args[0]), nil

@@ -25,12 +25,12 @@ import (
 // consoleCommands are those of the level console: accounts of the web console.
 func consoleCommands() []*command {
 	return []*command{
-		{name: "accounts", short: "List who may sign in to the web console", shows: shows(consoleAccounts, tellAccounts),
-			long: "Each account is listed with the time at which its password was set, and with the roles of its acl_target."},
-		{name: "passwd", args: "NAME [--delete]", short: "Let somebody sign in to the web console, or set a new password", min: 1, max: 1, run: consolePasswd,
-			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "nobody signs in by this name any more") },
-			long: "The password is asked for, or read from standard input. It holds on all nodes. What the person may do is what the roles of acl_target NAME allow; without enable-acl they look on. " +
-				"The console itself is switched on in systole.conf: console = [::]:7738",
+		{name: "accounts", short: "List the accounts of the web console", shows: shows(consoleAccounts, tellAccounts),
+			long: "Each account is listed with the time its password was set and the roles of its acl_target."},
+		{name: "passwd", args: "NAME [--delete]", short: "Create a web console account, or change its password", min: 1, max: 1, run: consolePasswd,
+			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
+			long: "The password is prompted for or read from standard input, and is valid on all nodes. The roles of acl_target NAME determine what the user may do; without enable-acl, all accounts are read-only. " +
+				"The console itself is enabled in systole.conf: console = [::]:7738",
 			example: "crm console passwd alice\ncrm console passwd alice --delete"},
 	}
 }
@@ -115,7 +115,7 @@ func (c *call) sayRights(ctx context.Context, name string) {
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return
 	}
-	c.info("%s has no role of its own: crm configure acl_target %s ROLE gives one. Without enable-acl all accounts look on and change nothing", name, name)
+	c.info("%s has no role; assign one with crm configure acl_target %s ROLE. Without enable-acl, all accounts are read-only", name, name)
 }
 
 // newPassword is typed twice unseen, or the first line of standard input.
@@ -128,7 +128,7 @@ func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
 		return bytes.TrimSuffix(line, []byte("\r")), err
 	}
 	var typed [2][]byte
-	for i, question := range []string{"New password of %s: ", "The same again: "} {
+	for i, question := range []string{"New password for %s: ", "Retype the password: "} {
 		if i == 0 {
 			question = fmt.Sprintf(question, name)
 		}
@@ -141,7 +141,7 @@ func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
 		}
 	}
 	if !bytes.Equal(typed[0], typed[1]) {
-		return nil, exit.With(exit.Usage, errors.New("the two are not the same: nothing was changed"))
+		return nil, exit.With(exit.Usage, errors.New("the passwords do not match; nothing was changed"))
 	}
 	return typed[0], nil
 }

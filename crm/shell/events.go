@@ -25,16 +25,16 @@ const (
 
 // What the help says of the options that name the ends of a stretch of time.
 const (
-	fromUsage = "from this `time` on: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
-	toUsage   = "up to this `time`"
+	fromUsage = "show events since this `time`: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
+	toUsage   = "show events until this `time`"
 )
 
 func eventFlags(fs *pflag.FlagSet) {
 	fs.String("since", "", fromUsage)
 	fs.String("until", "", toUsage)
-	fs.String("around", "", "five minutes before and after this `time`")
-	fs.String("node", "", "only what is about this `node`")
-	fs.String("resource", "", "only what is about this `resource`, what is in it, and the nodes that it ran on")
+	fs.String("around", "", "show events within five minutes of this `time`")
+	fs.String("node", "", "show only events for this `node`")
+	fs.String("resource", "", "show only events for this `resource`, its members, and the nodes it ran on")
 }
 
 // historyEvents are what happened in the cluster, in one time line.
@@ -107,7 +107,7 @@ func (c *call) eventQuery() (q api.EventQuery, err error) {
 	around, _ := c.flags.GetString("around")
 	switch {
 	case around != "" && !(q.Since.IsZero() && q.Until.IsZero()):
-		return q, exit.Errorf(exit.Usage, "--around names both ends; leave out --since and --until")
+		return q, exit.Errorf(exit.Usage, "--around cannot be combined with --since or --until")
 	case around != "":
 		at, err := isotime.ParsePast(around, c.now())
 		if err != nil {

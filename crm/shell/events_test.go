@@ -71,7 +71,7 @@ func TestHistoryEvents(t *testing.T) {
 		{"history events --resource idel -o json", 105, `there is no resource "idel"; did you mean idle?`},
 		{"history events --resource deleted --since -1h", 0, "nothing happened"},
 		{"history events -o json", 0, `"id": "4.0"`},
-		{"history events --around 3:00 --since 2:00", 64, "leave out --since"},
+		{"history events --around 3:00 --since 2:00", 64, "cannot be combined with --since"},
 		{"history events --since 2026-03-02 --until 2026-03-01", 64, "--until is before --since"},
 		{"history events --since three", 64, `--since: "three" is not a valid time: write it like 3:00`},
 		{"history event", 64, "unexpected argument"},

@@ -72,7 +72,7 @@ func TestExamplesOfThree(t *testing.T) {
 
 var notInstalled = regexp.MustCompile(`^WARNING: \S+: agent (ocf:(\w+)|stonith):\S+ is not installed`)
 
-// missingPackage tells of a warning that is this machine's fault and not the example's: it names an agent
+// missingPackage reports a warning that is this machine's fault and not the example's: it names an agent
 // of a package of which nothing is installed here.
 func missingPackage(line string) bool {
 	m := notInstalled.FindStringSubmatch(line)

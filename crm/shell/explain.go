@@ -19,16 +19,16 @@ import (
 
 // explainFlags are the options of crm explain.
 func explainFlags(fs *pflag.FlagSet) {
-	fs.String("on", "", "only about one `node`")
-	fs.String("file", "", "about the CIB in `FILE`")
+	fs.String("on", "", "consider only this `node`")
+	fs.String("file", "", "use the CIB in `FILE`")
 	inputFlags(fs)
-	fs.Int("tries", explain.DefaultTries, "try at most so many changes; -1 looks for none")
+	fs.Int("tries", explain.DefaultTries, "maximum number of changes to try; -1 disables suggestions")
 }
 
 // inputFlags choose a past decision instead of the present state.
 func inputFlags(fs *pflag.FlagSet) {
-	fs.String("input", "", "about the saved scheduler input in `FILE`")
-	fs.Int("transition", 0, "about the saved input of transition `N`")
+	fs.String("input", "", "use the saved scheduler input in `FILE`")
+	fs.Int("transition", 0, "use the saved input of transition `N`")
 }
 
 // explainResource says why a resource is where it is, why not elsewhere, and what would change that.
@@ -42,7 +42,7 @@ func explainResource(ctx context.Context, c *call) (explain.Answer, error) {
 	q.Tries, _ = c.flags.GetInt("tries")
 	if len(c.args) > 1 {
 		if q.Node != "" && q.Node != c.args[1] {
-			return explain.Answer{}, exit.Errorf(exit.Usage, "two nodes are named, %s and %s; name one", q.Node, c.args[1])
+			return explain.Answer{}, exit.Errorf(exit.Usage, "two nodes were given, %s and %s; specify only one", q.Node, c.args[1])
 		}
 		q.Node = c.args[1]
 	}
@@ -93,14 +93,14 @@ func (c *call) decision(ctx context.Context) (*cib.Element, time.Time, error) {
 	file, _ := c.flags.GetString("file")
 	if input, _ := c.flags.GetString("input"); input != "" {
 		if file != "" {
-			return nil, time.Time{}, exit.Errorf(exit.Usage, "two files are named, %s and %s; name one", file, input)
+			return nil, time.Time{}, exit.Errorf(exit.Usage, "two files were given, %s and %s; specify only one", file, input)
 		}
 		file = input
 	}
 	number, _ := c.flags.GetInt("transition")
 	switch {
 	case file != "" && number > 0:
-		return nil, time.Time{}, exit.Errorf(exit.Usage, "a file and a transition are named; name one")
+		return nil, time.Time{}, exit.Errorf(exit.Usage, "both a file and a transition were given; specify only one")
 	case file != "":
 		doc, err := source.ReadFile(file)
 		if err != nil {
@@ -154,5 +154,5 @@ func (c *call) savedInput(ctx context.Context, number int) (*cib.Element, time.T
 			return decided(doc, f.Time)
 		}
 	}
-	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node keeps no input of transition %d; ask the node that was DC then", number)
+	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; ask the node that was the DC at the time", number)
 }

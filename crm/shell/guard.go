@@ -51,7 +51,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	if len(running) > 1 {
 		them = "them"
 	}
-	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or take %[2]s out of the configuration anyway with crm -F or commit force",
+	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or remove %[2]s from the configuration anyway with crm -F or commit force",
 		strings.Join(places, "; "), them, strings.Join(running, " ")), errNotCommitted)
 }
 
@@ -67,7 +67,7 @@ func keepsMembers(ctx context.Context, live *source.Source, nodes []string) erro
 	}
 	for _, n := range st.Nodes {
 		if slices.Contains(nodes, n.Name) {
-			return errors.Join(exit.Errorf(exit.Unsafe, "node %s is a member of the cluster; take it out with crm cluster remove %[1]s", n.Name), errNotCommitted)
+			return errors.Join(exit.Errorf(exit.Unsafe, "node %s is a member of the cluster; remove it with crm cluster remove %[1]s", n.Name), errNotCommitted)
 		}
 	}
 	return nil

@@ -111,22 +111,22 @@ func TestWaitingTellsTheOutcome(t *testing.T) {
 		good, bad string // events after which it has come about, and has not
 		says      string
 	}{
-		{"resource start down", "down:n2:start:0", "", "down does not run; crm explain down"},
-		{"resource start down", "down:n2:start:0", "down:n2:start:1", "down does not run"},
-		{"resource start g", "one:n1:start:0 two:n1:start:0", "one:n1:start:0", "two does not run"},
-		{"resource start k", "db:n1:start:0", "", "db does not run"},
-		{"resource stop up", "up:n1:stop:0", "up:n1:stop:1", "up still runs on n1"},
-		{"resource meta down set target-role Started", "down:n2:start:0", "", "down does not run"},
+		{"resource start down", "down:n2:start:0", "", "down is not running; crm explain down"},
+		{"resource start down", "down:n2:start:0", "down:n2:start:1", "down is not running"},
+		{"resource start g", "one:n1:start:0 two:n1:start:0", "one:n1:start:0", "two is not running"},
+		{"resource start k", "db:n1:start:0", "", "db is not running"},
+		{"resource stop up", "up:n1:stop:0", "up:n1:stop:1", "up is still running on n1"},
+		{"resource meta down set target-role Started", "down:n2:start:0", "", "down is not running"},
 		{"resource promote k", "db:n1:promote:0", "db:n1:start:0", "k is not promoted"},
 		{"resource demote db", "db:n1:start:0", "db:n1:promote:0", "db is still promoted"},
-		{"resource move up n2", "up:n2:start:0", "up:n1:start:0", "up does not run on n2"},
-		{"resource move up", "up:n2:start:0", "", "up does not run;"},
-		{"resource ban up n1", "", "up:n1:start:0", "up still runs on n1"},
-		{"node standby n1", "up:n2:start:0", "up:n1:start:0", "up still runs on n1"},
+		{"resource move up n2", "up:n2:start:0", "up:n1:start:0", "up is not running on n2"},
+		{"resource move up", "up:n2:start:0", "", "up is not running;"},
+		{"resource ban up n1", "", "up:n1:start:0", "up is still running on n1"},
+		{"node standby n1", "up:n2:start:0", "up:n1:start:0", "up is still running on n1"},
 		{"node standby n1", "up:n2:start:0 down:n2:stop:count", "up:n2:stop:count", "up has failed"},
 		{"resource param up set fake 1", "up:n1:start:0", "up:n1:stop:count", "up has failed"},
 		{"configure primitive new ocf:systole:Dummy", "+", "+ new:n1:stop:count", "new has failed"},
-		{"configure delete --force up", "-", "- up:n1:stop:1", "up still runs on n1"},
+		{"configure delete --force up", "-", "- up:n1:stop:1", "up is still running on n1"},
 	} {
 		for events, want := range map[string]int{c.good: 0, c.bad: 113} {
 			list := strings.Fields(strings.TrimLeft(events, "+-"))

@@ -21,7 +21,7 @@ func (sh *Shell) help(c *command) error {
 		out.Printf("%s\n\nUsage: %s\n", text, c.usage())
 	}
 	if len(c.aliases) > 0 {
-		out.Printf("Also called: %s\n", strings.Join(c.aliases, ", "))
+		out.Printf("Aliases: %s\n", strings.Join(c.aliases, ", "))
 	}
 	if c.isLevel() {
 		out.Printf("\nCommands:\n")
@@ -38,7 +38,7 @@ func (sh *Shell) help(c *command) error {
 		out.Printf("\nExample:\n%s\n", indent(c.example))
 	}
 	if c.parent == nil {
-		out.Printf("\ncrm help LEVEL and crm help LEVEL COMMAND say more. Words may be shortened (crm conf sh), and crm alone starts a session.\n")
+		out.Printf("\nFor details, use crm help LEVEL or crm help LEVEL COMMAND. Commands can be abbreviated (crm conf sh). Without arguments, crm starts an interactive session.\n")
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func (c *command) optionUsages() string {
 		return globalFlags(&settings{}).FlagUsages()
 	}
 	if c.changes {
-		fs.Bool("dry-run", false, "commit nothing, show what the cluster would do")
+		fs.Bool("dry-run", false, "show what the cluster would do, without committing anything")
 	}
 	if c.flags != nil {
 		c.flags(fs)

@@ -70,13 +70,13 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 		return nv.With("value", value)
 	})
 	if lost != "" {
-		return edited, exit.Errorf(exit.DataErr, "%s: show hides this value, so the text does not have it; write it, or take a file of crm configure save", lost)
+		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by show, so the text does not contain it; enter the real value, or use a file written by crm configure save", lost)
 	}
 	return edited, nil
 }
 
 // pairs replaces every nvpair and recipient by what f makes of it. The place of a pair is the object it belongs to,
-// the operation if it is one's, and its name: ids of sets may be made anew. The ids of recipients are numbered from the first,
+// the operation if it is one's, and its name: ids of sets may be regenerated. The ids of recipients are numbered from the first,
 // so their place includes how many there are.
 func pairs(e *cib.Element, place string, f func(place string, nv *cib.Element) *cib.Element) *cib.Element {
 	switch e.Name() {

@@ -64,7 +64,7 @@ func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
 	for _, id := range ids {
 		for _, p := range partsOf(s, id) {
 			for _, why := range missing(holdsOn(s, p.instances[0]), said) {
-				sh.warn("the cluster keeps its hands off %s", why)
+				sh.warn("the cluster is not managing %s", why)
 				said = append(said, why)
 			}
 		}
@@ -74,7 +74,7 @@ func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
 // holdsOn says who is held by what, and how that ends, for a primitive and the resources around it.
 func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
-		return []string{"everything: it is in maintenance; crm maintenance off ends that"}
+		return []string{"any resources: it is in maintenance mode; to end that, run crm maintenance off"}
 	}
 	for _, h := range []hold{unmanaged, inMaintenance} {
 		if r.Managed || !h.is(r.Meta[h.name]) {
@@ -84,7 +84,7 @@ func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 		for origin.Parent != status.NoRes && h.is(s.Resources[origin.Parent].Meta[h.name]) {
 			origin = &s.Resources[origin.Parent]
 		}
-		why = append(why, fmt.Sprintf("%s: it has %s=%t; %s ends that", origin.BaseID, h.name, h.holding, fmt.Sprintf(h.ends, origin.BaseID)))
+		why = append(why, fmt.Sprintf("%s: it has %s=%t; to undo that, run %s", origin.BaseID, h.name, h.holding, fmt.Sprintf(h.ends, origin.BaseID)))
 	}
 	return why
 }

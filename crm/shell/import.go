@@ -25,19 +25,19 @@ import (
 // importCommands are those of the level import: one for each program whose configuration can be read.
 func importCommands() []*command {
 	const report = "The configuration goes to standard output or a file, as a script for crm -f; with --load it is committed to the cluster. " +
-		"The report on standard error tells for every line of the source whether it was taken over, changed (and how), is not needed, or is not supported (and why). " +
-		"The exit status is 0 when nothing is lost, 113 when some line has no counterpart (0 with crm -F), 65 when the source breaks its own syntax."
+		"The report on standard error gives the result for every line of the source: taken over, changed (and how), not needed, or not supported (and why). " +
+		"The exit status is 0 if nothing is lost, 113 if a line has no equivalent (0 with crm -F), and 65 if the source has a syntax error."
 	return []*command{
-		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Bring keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
-			long: report + "\nGive the files of all directors with their nodes: the priorities become location scores, and other nodes are kept out.\n" +
-				"With --beside the cluster speaks VRRP with the machines that still run keepalived, or with a router. It uses a node only after crm node attribute NODE set keepalived off.",
+		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Import keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
+			long: report + "\nGive each director's file together with its node name: priorities become location scores, and all other nodes are excluded.\n" +
+				"With --beside the cluster speaks VRRP with the machines that still run keepalived, or with a router. The cluster uses a node only after you run crm node attribute NODE set keepalived off.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
-		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Bring ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
-		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Bring a table that ipvsadm -S saved", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
-		{name: "piranha", args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", short: "Bring Piranha's lvs.cf", min: 1, max: 1, flags: piranhaFlags, harmless: true, run: importWith(importPiranha),
-			long:    report + "\nThe file knows its two machines by address. Name their nodes, and other nodes are kept out.",
+		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Import ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
+		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Import a table saved by ipvsadm -S", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
+		{name: "piranha", args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", short: "Import Piranha's lvs.cf", min: 1, max: 1, flags: piranhaFlags, harmless: true, run: importWith(importPiranha),
+			long:    report + "\nThe file identifies its two machines by address. If you give their node names, all other nodes are excluded.",
 			example: "crm import piranha /etc/sysconfig/ha/lvs.cf --primary director-a --backup director-b -o site.crm"},
-		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Bring Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
+		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Import Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
 	}
 }
 
@@ -48,7 +48,7 @@ func importFlags(fs *pflag.FlagSet) {
 
 func keepalivedFlags(fs *pflag.FlagSet) {
 	importFlags(fs)
-	fs.Bool("beside", false, "speak VRRP, to change over one machine at a time")
+	fs.Bool("beside", false, "speak VRRP, to migrate one machine at a time")
 }
 
 func piranhaFlags(fs *pflag.FlagSet) {
@@ -63,7 +63,7 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		load, _ := c.flags.GetBool("load")
 		output, _ := c.flags.GetString("output")
 		if load && output != "" {
-			return exit.Errorf(exit.Usage, "--load and -o exclude each other: write the file, look at it, then load it with crm -f")
+			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; write the file, review it, then load it with crm -f")
 		}
 		if err := c.noDryRun(); err != nil && output != "" {
 			return err
@@ -74,10 +74,10 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		}
 		fmt.Fprint(c.io.Err, r.Report)
 		if r.Config.Empty() {
-			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resource could be made of %s", strings.Join(c.args, ", ")))))
+			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.args, ", ")))))
 		}
 		if r.Err != nil && !c.set.force {
-			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; correct this, or go on with crm -F", r.Err))
+			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; correct this, or continue anyway with crm -F", r.Err))
 		}
 		script := r.Config.Script("# Made by crm import from " + strings.Join(c.args, ", ") + ".\n" + importHeading)
 		switch {
@@ -90,9 +90,9 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		}
 		if lost := r.Report.Lost(); err == nil && len(lost) > 0 && !c.set.force {
 			if len(lost) == 1 {
-				return exit.Errorf(exit.Unsatisfied, "1 line is not supported, %s; the report above says why, the rest is done", lost[0].Place)
+				return exit.Errorf(exit.Unsatisfied, "1 line is not supported, %s; the report above says why; everything else was imported", lost[0].Place)
 			}
-			return exit.Errorf(exit.Unsatisfied, "%d lines are not supported, the first is %s; the report above says why, the rest is done", len(lost), lost[0].Place)
+			return exit.Errorf(exit.Unsatisfied, "%d lines are not supported (the first is %s); the report above says why; everything else was imported", len(lost), lost[0].Place)
 		}
 		return err
 	}
@@ -175,7 +175,7 @@ func importHaresources(c *call) (importer.Result, error) {
 	src := haresources.Source{Resources: f, Open: included("", f.Name), Names: address}
 	if len(c.args) > 1 {
 		if src.Cluster, err = importFile(c, c.args[1]); err == nil && strings.TrimSpace(src.Cluster.Text) == "" {
-			err = exit.Errorf(exit.DataErr, "%s is empty; leave it out if there is none", c.args[1])
+			err = exit.Errorf(exit.DataErr, "%s is empty; omit the argument if you have no such file", c.args[1])
 		}
 	}
 	return haresources.Import(src), err
@@ -196,7 +196,7 @@ func importPiranha(c *call) (r importer.Result, err error) {
 func importFile(c *call, name string) (importer.File, error) {
 	f, err := anyImportFile(c, name)
 	if err == nil && piranha.Is(f.Text) {
-		err = exit.Errorf(exit.DataErr, "%s is an lvs.cf of Piranha: use crm import piranha", f.Name)
+		err = exit.Errorf(exit.DataErr, "%s is a Piranha lvs.cf; use crm import piranha", f.Name)
 	}
 	return f, err
 }

@@ -22,7 +22,7 @@ func included(node, top string) importer.Opener {
 		}
 		names, err := glob(pattern)
 		if err != nil {
-			return nil, fmt.Errorf("%q is not a pattern of file names", name)
+			return nil, fmt.Errorf("%q is not a valid file name pattern", name)
 		}
 		var files []importer.File
 		for _, n := range names {
@@ -34,7 +34,7 @@ func included(node, top string) importer.Opener {
 			files = append(files, importer.File{Name: n, Text: string(doc), Guessed: guessed, NotExecutable: err == nil && info.Mode()&0o111 == 0})
 		}
 		if files == nil && !mayBeEmpty(pattern) {
-			return nil, fmt.Errorf("there is no %s here: copy it from its machine to the place beside %s", pattern, top)
+			return nil, fmt.Errorf("%s was not found; copy it from the original machine into the same directory as %s", pattern, top)
 		}
 		return files, nil
 	}
@@ -75,7 +75,7 @@ func located(top, from, name string, copied bool) (pattern string, guessed bool,
 		}
 	}
 	if copied && len(matches(name)) > 0 {
-		return "", false, fmt.Errorf("%s of this machine is not that of %s: copy the other machine's to the place beside it", name, top)
+		return "", false, fmt.Errorf("%s on this machine is not the file that %s includes; copy that file from the other machine into the same directory", name, top)
 	}
 	return name, false, nil
 }

@@ -38,13 +38,13 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 	if files, err := open(from, "/etc/keepalived/conf.d/*.conf"); err != nil || len(files) != 1 || files[0].Text != "its own" {
 		t.Errorf("%v, %v", files, err)
 	}
-	if files, err := open(from, filepath.Join(dir, "here/shared.conf")); err == nil || !strings.Contains(err.Error(), "of this machine is not that of") {
+	if files, err := open(from, filepath.Join(dir, "here/shared.conf")); err == nil || !strings.Contains(err.Error(), "on this machine is not the file that") {
 		t.Errorf("%v, %v", files, err)
 	}
 	if files, err := open(from, "conf.d/none-*.conf"); err != nil || files != nil {
 		t.Errorf("a pattern without files: %v, %v", files, err)
 	}
-	if files, err := open(from, "/etc/keepalived/not-copied/*.conf"); err == nil || !strings.Contains(err.Error(), "copy it from its machine") {
+	if files, err := open(from, "/etc/keepalived/not-copied/*.conf"); err == nil || !strings.Contains(err.Error(), "copy it from the original machine") {
 		t.Errorf("a directory that was not copied: %v, %v", files, err)
 	}
 	if files, err := open(from, "/etc/keepalived/*.conf"); err != nil || len(files) != 2 || files[1].Text != "beside" {
@@ -61,7 +61,7 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 	if files, err := open(filepath.Join(dir, "copy/conf.d/own.conf"), "/etc/keepalived/old.conf"); err != nil || len(files) != 1 || files[0].Guessed {
 		t.Errorf("from an included file: %v, %v", files, err)
 	}
-	if _, err := open(from, "none.conf"); err == nil || !strings.Contains(err.Error(), "copy it from its machine") {
+	if _, err := open(from, "none.conf"); err == nil || !strings.Contains(err.Error(), "copy it from the original machine") {
 		t.Errorf("a missing file: %v", err)
 	}
 }

@@ -27,8 +27,8 @@ var substitutes = []substitute{
 	{"", "script", "`crm template` sets up whole sites"},
 	{"", "cibstatus", tryFailures},
 	{"", "assist", "write the rsc_template or the colocation with `crm configure edit`"},
-	{"", "-n --no", "crm asks only on a terminal, and refuses otherwise: take standard input from /dev/null"},
-	{"", "-H --history", "`crm history events` asks the cluster; unpack a report and read its files"},
+	{"", "-n --no", "crm prompts only on a terminal and refuses otherwise: redirect standard input from /dev/null"},
+	{"", "-H --history", "`crm history events` queries the running cluster; for a report, unpack it and read its files"},
 	{"", "-o --opt", "use `crm options set` in a session"},
 	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: leave it out"},
 	{"cluster", "copy", "use scp or rsync"},
@@ -45,7 +45,7 @@ var substitutes = []substitute{
 	{"cluster init", "-A --admin-ip", "add the address afterwards: `crm template vip`"},
 	{"cluster init", "--qnetd-hostname --qdevice-port --qdevice-algo --qdevice-tie-breaker --qdevice-tls --qdevice-heuristics --qdevice-heuristics-mode", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
 	{"cluster init", "-o --ocfs2-device -C --cluster-lvm2 -m --mount-point", "there is no cluster-wide locking: mount a local file system on one node at a time and export it with NFS"},
-	{"cluster init", "--no-overwrite-sshkey", "no ssh key is made: leave it out"},
+	{"cluster init", "--no-overwrite-sshkey", "no ssh key is generated: leave it out"},
 	{"cluster init", "-q --quiet", beQuiet},
 	{"cluster join", "-q --quiet", beQuiet},
 	{"cluster remove", "-q --quiet", beQuiet},
@@ -63,13 +63,13 @@ var substitutes = []substitute{
 	{"history", "transition transitions peinputs graph", "`crm history events` has the transitions, and `crm explain RESOURCE --transition N` their reasons"},
 	{"history", "show diff wdiff", "use `crm configure show @VERSION` and `crm configure diff VERSION`"},
 	{"maintenance", "action", "run the agent by hand: `crm_resource --force-start`, `--force-check` and `--force-stop`"},
-	{"options", "editor", "set the variable EDITOR"},
-	{"options", "pager output colorscheme", "crm prints plain text: send it through a pager yourself"},
-	{"options", "user skill-level", "roles say who may do what: `crm configure role` and `crm configure acl_target`"},
-	{"options", "check-frequency check-mode", "every commit is checked; `crm -F` commits in spite of errors"},
-	{"options", "add-quotes manage-children save reset", "there are only force, sort-elements and wait, and they last for one session"},
+	{"options", "editor", "set the EDITOR environment variable"},
+	{"options", "pager output colorscheme", "crm prints plain text: pipe it to a pager yourself"},
+	{"options", "user skill-level", "access is controlled by roles: `crm configure role` and `crm configure acl_target`"},
+	{"options", "check-frequency check-mode", "every commit is checked; `crm -F` commits despite errors"},
+	{"options", "add-quotes manage-children save reset", "the only preferences are force, sort-elements and wait, and they last for one session"},
 	{"report", "-u -X", "the daemons collect the report, without ssh: leave it out"},
-	{"report", "-l -E -M -L", "the report has the journal of systoled: add other logs by hand"},
+	{"report", "-l -E -M -L", "the report includes the systoled journal: add other logs by hand"},
 	{"report", "-p -s", "secret values are always replaced: leave it out"},
 	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},
 }
@@ -79,7 +79,7 @@ func (c *command) instead(word string) error {
 	path := strings.Join(c.path(), " ")
 	for _, s := range substitutes {
 		if s.after == path && slices.Contains(strings.Fields(s.words), word) {
-			return exit.Errorf(exit.Usage, "%s is crmsh's; %s", strings.TrimSpace(path+" "+word), plain(s.advice))
+			return exit.Errorf(exit.Usage, "%s exists only in crmsh; %s", strings.TrimSpace(path+" "+word), plain(s.advice))
 		}
 	}
 	return nil
@@ -107,8 +107,8 @@ func dashed(name string) string {
 // CrmshPage is the page of the reference that lists the substitutes.
 func CrmshPage() string {
 	var b strings.Builder
-	b.WriteString("# Words of crmsh that crm does not have\n\n`crm` answers each of these with status 64 and the advice beside it. " +
-		"[Where the words that it has differ](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| after | words | instead |\n|---|---|---|\n")
+	b.WriteString("# Words of crmsh that crm does not have\n\nFor each of these, `crm` prints the advice shown and exits with status 64. " +
+		"[Differences in the supported commands](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| after | words | instead |\n|---|---|---|\n")
 	for _, s := range substitutes {
 		b.WriteString("| `" + strings.TrimSpace("crm "+s.after) + "` | `" + strings.ReplaceAll(s.words, " ", "`, `") + "` | " + cell(s.advice) + " |\n")
 	}

@@ -177,7 +177,7 @@ func complete(ctx context.Context, c *call) error {
 func completion(ctx context.Context, c *call) error {
 	script, ok := completionScripts[c.args[0]]
 	if !ok {
-		return exit.Errorf(exit.Usage, "there is completion for bash, zsh and fish, not for %q", c.args[0])
+		return exit.Errorf(exit.Usage, "completion is available for bash, zsh and fish, not for %q", c.args[0])
 	}
 	c.io.Printf("%s", script)
 	return nil

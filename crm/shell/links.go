@@ -45,7 +45,7 @@ type linkAnswer struct {
 func clusterLink(ctx context.Context, c *call) (none linkAnswer, _ error) {
 	verb, args := c.args[0], c.args[1:]
 	if !(verb == "list" && len(args) == 0 || (verb == "add" || verb == "remove") && len(args) > 0) {
-		return none, exit.Errorf(exit.Usage, "write: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
+		return none, exit.Errorf(exit.Usage, "usage: crm cluster link list, or crm cluster link add|remove [NODE=]ADDRESS…")
 	}
 	addrs, err := nodeAddresses(args, "")
 	if err != nil {

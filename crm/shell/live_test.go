@@ -80,9 +80,9 @@ func TestCommitToARunningCluster(t *testing.T) {
 		says    string
 	}{
 		{"configure primitive p ocf:systole:Delay params startdelay=1", "", false, 1, ""},
-		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run so: parameter ip of IPaddr2: "192.0.2.300" is not an IP address`},
+		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter ip of IPaddr2: "192.0.2.300" is not an IP address`},
 		{"-F configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 1, "commit forced"},
-		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: no agent was asked about the parameters: the running daemon is of an older release"},
+		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: the parameters were not validated by any agent: the running daemon is of an older release"},
 		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: it writes shared data, and no node is fenced"},
 		{"configure delete up", "", false, 0, "up is running on n1; stop it first"},
 		{"-F configure primitive db ocf:systole:mysql", "", false, 1, "commit forced"},
@@ -166,7 +166,7 @@ func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 		{"node fence c", "abc", "ab", ""},
 		{"node fence b", "abc", "ab", "bring back c first"},
 		{"-F node fence b", "abc", "ab", ""},
-		{"node fence b", "ab", "ab", "give a third node a vote first"},
+		{"node fence b", "ab", "ab", "add a third voting node first"},
 		{"node fence c", "ab", "abc", ""},
 	} {
 		r := &running{doc: fenced}

@@ -21,38 +21,38 @@ import (
 // lvsCommands are those of the level lvs.
 func lvsCommands() []*command {
 	return []*command{
-		{name: "list", args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", short: "List this node's IPVS table, connections or time-outs", flags: lvsListFlags, shows: showsBeside(lvsList, lvsTable),
-			long: "The text is ipvsadm's. Names are looked up unless -n is given.", example: "crm lvs list -n\ncrm lvs list -n -c\ncrm lvs list -o json"},
+		{name: "list", args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", short: "List this node's IPVS table, connections or timeouts", flags: lvsListFlags, shows: showsBeside(lvsList, lvsTable),
+			long: "The output has the same format as ipvsadm's. Names are resolved unless -n is given.", example: "crm lvs list -n\ncrm lvs list -n -c\ncrm lvs list -o json"},
 		{name: "save", args: "[-n]", short: "Print this node's IPVS table as commands for restore", flags: numericFlag, harmless: true, run: lvsSave, example: "crm lvs save -n > table"},
-		{name: "restore", args: "[FILE]", short: "Read IPVS commands from a file or standard input", max: 1, run: lvsRestore, long: "What a director of the cluster looks after comes back as it was configured."},
-		{name: "zero", args: "[tcp|udp|sctp|fwmark SERVICE]", short: "Set counters of this node's IPVS table to 0", max: 2, run: lvsZero, complete: words("tcp", "udp", "sctp", "fwmark"), example: "crm lvs zero\ncrm lvs zero tcp 192.0.2.10:80"},
-		{name: "status", args: "[RESOURCE] [-o json]", short: "Say what the cluster's directors think of their real servers, and why", max: 1, shows: shows(lvsStatus, tellDirectors), complete: theResources,
-			long: "Those on this node come first. With RESOURCE only that director on this node is asked, by root and without the daemon.", example: "crm lvs status\ncrm lvs status -o json"},
-		{name: "nodes", args: "[-o json]", short: "Say what each node is to take, and why", shows: shows(lvsNodes, tellWeights)},
-		{name: "drain", args: "NODE… [reboot|forever]", short: "Let directors send nothing new to nodes", min: 1, max: -1, changes: true, run: nodeSwitch("lvs drain", lvs.AttrDrain, "true"), complete: theNodes,
-			long: "Connections that are there go on. It lasts until crm lvs undrain, over reboots of the node too; with reboot, until the node's next.", example: "crm lvs drain web-1"},
-		{name: "undrain", args: "NODE…", short: "Let directors use nodes again", min: 1, max: -1, changes: true, run: lvsUndrain, complete: theNodes},
-		{name: "weight", args: "NODE NUMBER|-", short: "Set a node's weight, instead of the configured one; - is the configured one again", min: 2, max: 2, raw: true, changes: true, run: lvsWeight, complete: theNodes, example: "crm lvs weight web-1 50\ncrm lvs weight web-1 -"},
-		{name: "doctor", args: "[--local [--questions FILE]] [-o json]", short: "Find what breaks load balancing, on all nodes", flags: lvsDoctorFlags, shows: doctorShows(),
-			long: "Every node is asked for its addresses, settings, routes and modules, and who on its links has the virtual addresses; services are tried from nodes that could be clients. " +
-				"What the site should be is read from the tables of the active directors. Nothing is changed. The exit status is 0 when nothing is wrong and 113 when something is.",
+		{name: "restore", args: "[FILE]", short: "Read IPVS commands from a file or standard input", max: 1, run: lvsRestore, long: "Services that a cluster director manages revert to their configured state."},
+		{name: "zero", args: "[tcp|udp|sctp|fwmark SERVICE]", short: "Reset the counters of this node's IPVS table", max: 2, run: lvsZero, complete: words("tcp", "udp", "sctp", "fwmark"), example: "crm lvs zero\ncrm lvs zero tcp 192.0.2.10:80"},
+		{name: "status", args: "[RESOURCE] [-o json]", short: "Show the state of each director's real servers, and the reason for it", max: 1, shows: shows(lvsStatus, tellDirectors), complete: theResources,
+			long: "Directors on this node are listed first. With RESOURCE, only that director on this node is queried; this requires root and works without the daemon.", example: "crm lvs status\ncrm lvs status -o json"},
+		{name: "nodes", args: "[-o json]", short: "Show the weight or drain state of each node, and the reason for it", shows: shows(lvsNodes, tellWeights)},
+		{name: "drain", args: "NODE… [reboot|forever]", short: "Drain nodes: directors send them no new connections", min: 1, max: -1, changes: true, run: nodeSwitch("lvs drain", lvs.AttrDrain, "true"), complete: theNodes,
+			long: "Existing connections continue. The node stays drained until crm lvs undrain, even across reboots; with the keyword reboot, only until it next reboots.", example: "crm lvs drain web-1"},
+		{name: "undrain", args: "NODE…", short: "Let directors send new connections to drained nodes again", min: 1, max: -1, changes: true, run: lvsUndrain, complete: theNodes},
+		{name: "weight", args: "NODE NUMBER|-", short: "Override a node's weight; - restores the configured weight", min: 2, max: 2, raw: true, changes: true, run: lvsWeight, complete: theNodes, example: "crm lvs weight web-1 50\ncrm lvs weight web-1 -"},
+		{name: "doctor", args: "[--local [--questions FILE]] [-o json]", short: "Diagnose load balancing problems on all nodes", flags: lvsDoctorFlags, shows: doctorShows(),
+			long: "Checks the addresses, settings, routes and kernel modules of every node, and which hosts on its networks answer for the virtual IPs. Services are tested from nodes that could be clients. " +
+				"The expected setup is read from the tables of the active directors. Nothing is changed. The exit status is 0 if no problem is found, and 113 otherwise.",
 			example: "crm lvs doctor\ncrm lvs doctor -o json"},
-		{name: "feed", short: "Print what each node is to take, now and after every change (for directors)", harmless: true, run: lvsFeed,
-			long: "A table is lines NODE WEIGHT, where WEIGHT is drain, a number, or - for the configured one; an empty line ends it."},
-		{name: "tell", args: "RESOURCE", min: 1, max: 1, short: "Hand changes of real servers to the cluster's alerts (for directors)", run: lvsTell,
-			long:    "Standard input has one JSON object a line: time, service, server (none for the quorum), up, reason.",
+		{name: "feed", short: "Print the node weights, now and after every change (used by directors)", harmless: true, run: lvsFeed,
+			long: "Each table consists of lines of the form NODE WEIGHT and ends with an empty line. WEIGHT is drain, a number, or - for the configured weight."},
+		{name: "tell", args: "RESOURCE", min: 1, max: 1, short: "Forward real server state changes to the cluster's alerts (used by directors)", run: lvsTell,
+			long:    "Reads one JSON object per line from standard input, with the keys time, service, server (omitted for a quorum change), up and reason.",
 			example: `echo '{"time": "2026-01-31T12:00:00Z", "service": "tcp 192.0.2.10:80", "server": "10.0.0.11:80", "up": false}' | crm lvs tell director`},
 	}
 }
 
 func numericFlag(fs *pflag.FlagSet) {
-	fs.BoolP("numeric", "n", false, "print numbers, not names")
+	fs.BoolP("numeric", "n", false, "print numeric addresses and ports instead of names")
 }
 
 // lvsViews are the views of list, by ipvsadm's long options.
 var lvsViews = []struct{ name, short, help string }{
-	{"stats", "", "counters"}, {"rate", "", "rates per second"}, {"connection", "c", "connections"}, {"timeout", "", "time-outs of connections"},
-	{"daemon", "", "sync daemons"}, {"thresholds", "", "thresholds"}, {"persistent-conn", "", "numbers of persistent connections"}, {"exact", "", "large numbers in full"},
+	{"stats", "", "counters"}, {"rate", "", "rates per second"}, {"connection", "c", "connections"}, {"timeout", "", "connection timeouts"},
+	{"daemon", "", "sync daemons"}, {"thresholds", "", "thresholds"}, {"persistent-conn", "", "persistent connection counts"}, {"exact", "", "exact values instead of rounded ones"},
 }
 
 func lvsListFlags(fs *pflag.FlagSet) {

@@ -14,7 +14,7 @@ import (
 
 // lvsDoctorFlags are the options of crm lvs doctor.
 func lvsDoctorFlags(fs *pflag.FlagSet) {
-	fs.Bool("local", false, "print what this node is, as JSON, and diagnose nothing")
+	fs.Bool("local", false, "print this node's network setup as JSON, without diagnosing it")
 	fs.String("questions", "", "with --local, answer the questions in `FILE`, - for standard input")
 }
 

@@ -55,7 +55,7 @@ func (c *call) directorsEverywhere(ctx context.Context) ([]directorStatus, error
 	for i, n := range nodes {
 		where := display.OneLine(cmp.Or(n.Node, "this node"))
 		if n.Error != "" {
-			c.warn("the directors on %s are not known: %s", where, display.OneLine(n.Error))
+			c.warn("cannot list the directors on %s: %s", where, display.OneLine(n.Error))
 		}
 		for _, s := range n.Silent {
 			c.warn("director %s on %s does not answer: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
@@ -81,9 +81,9 @@ func (c *call) askNodes(ctx context.Context) (nodes []api.NodeDirectors, alone s
 		refused, _ := errors.AsType[*api.Error](err)
 		switch {
 		case refused != nil && refused.Code == api.CodeNotConnected:
-			alone = "only the directors on this node are asked: " + source.Message(err)
+			alone = "only the directors on this node were queried: " + source.Message(err)
 		case refused != nil && refused.Code == api.CodeSoftware: // its answer is 404
-			alone = "only the directors on this node are asked: the running daemon is of an older release"
+			alone = "only the directors on this node were queried: the running daemon is from an older release"
 		default:
 			return nodes, "", source.Coded(err)
 		}

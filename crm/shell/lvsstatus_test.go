@@ -67,10 +67,10 @@ func TestLVSStatus(t *testing.T) {
 		out, errs          []string
 		others             bool
 	}{
-		{"all", new, "", []string{own, "10.0.0.11:80 dr: down, weight 0 of 0, 0 connections, not in the table: says ?[2J?lvs: active\n", "\non b:\nlvs: standby, "}, []string{"the directors on gone are not known: it does not answer"}, true},
+		{"all", new, "", []string{own, "10.0.0.11:80 dr: down, weight 0 of 0, 0 connections, not in the table: says ?[2J?lvs: active\n", "\non b:\nlvs: standby, "}, []string{"cannot list the directors on gone: it does not answer"}, true},
 		{"one", new, "lvs", []string{own}, nil, false},
-		{"an older daemon", old, "", []string{own}, []string{"only the directors on this node are asked: the running daemon is of an older release"}, false},
-		{"no daemon", filepath.Join(dir, "none"), "", []string{own}, []string{"only the directors on this node are asked: cannot reach systoled"}, false},
+		{"an older daemon", old, "", []string{own}, []string{"only the directors on this node were queried: the running daemon is from an older release"}, false},
+		{"no daemon", filepath.Join(dir, "none"), "", []string{own}, []string{"only the directors on this node were queried: cannot reach systoled"}, false},
 	} {
 		env := map[string]string{"SYSTOLE_SOCKET": tt.socket, "HA_RSCTMP": dir}
 		args := append([]string{"lvs", "status"}, strings.Fields(tt.args)...)

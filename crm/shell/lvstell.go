@@ -12,7 +12,7 @@ import (
 	"systole/crm/exit"
 )
 
-// lvsTell hands on what a director on this node has to tell of its servers.
+// lvsTell hands on what a director on this node reports about its servers.
 func lvsTell(ctx context.Context, c *call) error {
 	client, err := c.src.Client()
 	if err != nil {
@@ -30,7 +30,7 @@ func lvsTell(ctx context.Context, c *call) error {
 			err = errors.New("time or service is missing")
 		}
 		if err != nil {
-			return exit.Errorf(exit.DataErr, "change %d on standard input is not as crm help lvs tell has it: %v", len(r.Changes)+1, err)
+			return exit.Errorf(exit.DataErr, "change %d on standard input is not in the format described in crm help lvs tell: %v", len(r.Changes)+1, err)
 		}
 		r.Changes = append(r.Changes, change)
 	}

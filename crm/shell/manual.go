@@ -23,15 +23,15 @@ func generate(ctx context.Context, c *call) error {
 	case "bash", "zsh", "fish":
 		return completion(ctx, c)
 	}
-	return exit.Errorf(exit.Usage, "nothing called %q is generated; write manual, markdown, bash, zsh or fish", c.args[0])
+	return exit.Errorf(exit.Usage, "cannot generate %q; use manual, markdown, bash, zsh or fish", c.args[0])
 }
 
 // manual is crm(8), as troff.
 func manual(root *command) string {
 	var b strings.Builder
-	b.WriteString(".TH CRM 8 \"\" systole \"Cluster administration\"\n.SH NAME\ncrm \\- show and change a cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
-	b.WriteString(troff(root.long) + " Without a command it starts a session; with the name of a level only, a session in that level. Words may be shortened as long as they are unambiguous.\n")
-	b.WriteString("A CIB other than the running cluster's is named by CIB_file, CIB_shadow, or an option.\n.SH OPTIONS\n")
+	b.WriteString(".TH CRM 8 \"\" systole \"Cluster administration\"\n.SH NAME\ncrm \\- view and manage a high-availability cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
+	b.WriteString(troff(root.long) + " Without a command, crm starts an interactive session; given only the name of a level, it starts the session at that level. Commands can be abbreviated as long as they are unambiguous.\n")
+	b.WriteString("To work on a CIB other than the running cluster's, set CIB_file or CIB_shadow, or use the corresponding option.\n.SH OPTIONS\n")
 	literal(&b, root.optionUsages())
 	b.WriteString(".SH COMMANDS\n")
 	section(&b, root)
@@ -57,7 +57,7 @@ func section(b *strings.Builder, level *command) {
 			b.WriteString(troff(c.long) + "\n")
 		}
 		if len(c.aliases) > 0 {
-			fmt.Fprintf(b, "Also called %s.\n", troff(strings.Join(c.aliases, ", ")))
+			fmt.Fprintf(b, "Aliases: %s.\n", troff(strings.Join(c.aliases, ", ")))
 		}
 		literal(b, c.optionUsages())
 		if c.example != "" {

@@ -23,7 +23,7 @@ import (
 // runMonitor is the live screen.
 func runMonitor(ctx context.Context, c *call) error {
 	if !isTerminal(c.io.In) || !c.io.Terminal {
-		return exit.Errorf(exit.Usage, "crm monitor needs a terminal; crm status shows the state once, crm status -o json does so for programs")
+		return exit.Errorf(exit.Usage, "crm monitor needs a terminal; use crm status to print the state once, or crm status -o json in scripts")
 	}
 	client, err := c.src.Client()
 	if err != nil {
@@ -74,7 +74,7 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 func (c *call) balancers(ctx context.Context) (nodes []api.NodeDirectors, missing string) {
 	nodes, alone, err := c.askNodes(ctx)
 	if err != nil {
-		return nil, "the directors were not asked: " + source.Message(err)
+		return nil, "the directors were not queried: " + source.Message(err)
 	}
 	return nodes, alone
 }
@@ -114,7 +114,7 @@ func (c *call) lately(ctx context.Context) (string, error) {
 		}
 		fmt.Fprintf(&b, "%s %s %s\n", e.Time.Local().Format(time.DateTime), mark, e.Text)
 	}
-	return cmp.Or(b.String(), "Nothing has happened that this node knows of."), nil
+	return cmp.Or(b.String(), "This node has no recorded events."), nil
 }
 
 // logLines is how much of the log is read.
@@ -127,7 +127,7 @@ func daemonLog(ctx context.Context) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("the journal of this machine cannot be read: %w\n%s", err, out)
 	case len(out) == 0:
-		return "", errors.New("the journal of this machine has nothing of systoled")
+		return "", errors.New("the journal of this machine has no entries from systoled")
 	}
 	return string(out), nil
 }

@@ -22,7 +22,7 @@ func mustExist(root *cib.Element, id string) (*cib.Element, error) {
 // noResource is the error for a word that is not the id of a resource.
 func noResource(root *cib.Element, word string) error {
 	if ids := standsFor(root, word); len(ids) > 0 {
-		return exit.Errorf(exit.Usage, "%s stands for %s, but this command takes one resource; name it", word, strings.Join(ids, ", "))
+		return exit.Errorf(exit.Usage, "%s matches %s, but this command takes a single resource; name one", word, strings.Join(ids, ", "))
 	}
 	return exit.Errorf(exit.NoSuch, "there is no resource %q%s", word, didYouMean(word, resourceIDs(root)))
 }

@@ -179,11 +179,11 @@ func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string)
 		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
-		c.info("%s: %s until the next restart is taken away", node, name)
+		c.info("%s: removed the %s setting that would have lasted until the next restart", node, name)
 	}
 	for _, n := range status.Unpack(base.Root(), c.now()).Nodes {
 		if n.Name == node && n.StandbyOnFail && name == "standby" {
-			c.warn("%s stays in standby: a resource with on-fail=standby has failed there; crm resource cleanup ends that", node)
+			c.warn("%s stays in standby: a resource with on-fail=standby has failed there; clear the failure with crm resource cleanup", node)
 		}
 	}
 	return nil
@@ -308,14 +308,14 @@ func nodeFence(ctx context.Context, c *call) error {
 			return err
 		}
 	}
-	if !c.set.force && c.typed && c.ask("Fencing ends everything on "+c.args[0]+". Go on (y/n)? ") != "y" {
+	if !c.set.force && c.typed && c.ask("Fencing will kill everything running on "+c.args[0]+". Continue (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
 	err = c.awaiting(ctx, func() error {
 		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.args[0], "-n", "terminate", "-v", "true")
 	}, fenced(c.args[0]))
 	if err == nil && c.src.Live() && !c.set.wait {
-		c.info("the cluster fences %s now; how it ends: stonith_admin --history %[1]s", c.args[0])
+		c.info("the cluster is fencing %s; to see the result: stonith_admin --history %[1]s", c.args[0])
 	}
 	return err
 }
@@ -337,7 +337,7 @@ func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
 	if st.Pair != nil || !voters.Met(online) || voters.MetWithout(node, online) {
 		return nil
 	}
-	remedy := "give a third node a vote first"
+	remedy := "add a third voting node first"
 	if absent := voters.Absent(online); len(absent) > 0 {
 		remedy = "bring back " + strings.Join(absent, ", ") + " first"
 	}
@@ -364,7 +364,7 @@ func nodeClearstate(ctx context.Context, c *call) error {
 				return source.Coded(err)
 			})
 		}
-		if !c.set.force && c.ask("Is "+n.Name+" really down? If it still runs anything, data will be damaged. (y/n) ") != "y" {
+		if !c.set.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
 		}
 		return c.awaiting(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })

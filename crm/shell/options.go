@@ -30,7 +30,7 @@ func setOption(ctx context.Context, c *call) error {
 	setting := c.set.switches()[name]
 	switch {
 	case setting == nil && (slices.Contains(crmshOptions, name) || strings.HasPrefix(name, "color.") || strings.HasPrefix(name, "path.")):
-		c.warn("%s is a preference of crmsh, and has no effect here", c.args[0])
+		c.warn("%s is a crmsh preference and has no effect here", c.args[0])
 		return nil
 	case setting == nil:
 		return noOption(c.args[0])
@@ -47,7 +47,7 @@ func setOption(ctx context.Context, c *call) error {
 }
 
 func noOption(word string) error {
-	return exit.Errorf(exit.Usage, "%q is not a preference; there are force, sort-elements and wait", word)
+	return exit.Errorf(exit.Usage, "%q is not a preference; use force, sort-elements or wait", word)
 }
 
 // preferences are what options changes for a session.

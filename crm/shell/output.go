@@ -87,7 +87,7 @@ func (s *showing) run(ctx context.Context, c *call) error {
 		return s.text(ctx, c)
 	case "json":
 	default:
-		return exit.Errorf(exit.Usage, "--output is text or json, not %q", o)
+		return exit.Errorf(exit.Usage, "--output must be text or json, not %q", o)
 	}
 	answer, err := s.ask(ctx, c)
 	if err != nil && !errors.Is(err, errJudged) {
@@ -97,7 +97,7 @@ func (s *showing) run(ctx context.Context, c *call) error {
 }
 
 func outputFlag(fs *pflag.FlagSet) {
-	fs.StringP("output", "o", "text", "answer in this `FORMAT`, text or json")
+	fs.StringP("output", "o", "text", "output `FORMAT`, text or json")
 }
 
 // takeOutput finds the format at the end of raw arguments, where -o alone may mean something else.

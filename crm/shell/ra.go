@@ -63,7 +63,7 @@ func raProviders(ctx context.Context, c *call) ([]string, error) {
 	}
 	list := c.agents.Providers(ctx, c.args[0])
 	if len(list) == 0 {
-		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent %q; crm ra list ocf shows what there is", c.args[0])
+		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent %q; crm ra list ocf shows the available agents", c.args[0])
 	}
 	return list, nil
 }
@@ -171,7 +171,7 @@ func tellAgent(c *call, a agentInfo) error {
 		}
 	}
 	if len(m.Actions) > 0 {
-		c.io.Printf("\nOperations and the times advised:\n\n")
+		c.io.Printf("\nOperations and recommended timeouts:\n\n")
 	}
 	for _, a := range m.Actions {
 		words := []string{"    " + a.Name}
@@ -215,7 +215,7 @@ func raValidate(ctx context.Context, c *call) error {
 		return exit.With(exit.NotConfigured, err)
 	}
 	if !c.src.Live() || !m.Offers("validate-all") {
-		c.info("the parameters fit the metadata of %s; the agent itself was not asked", id)
+		c.info("the parameters match the metadata of %s; the agent itself was not run", id)
 		return nil
 	}
 	client, err := c.src.Client()
@@ -228,7 +228,7 @@ func raValidate(ctx context.Context, c *call) error {
 	}
 	c.io.Printf("%s", reply.Output)
 	if reply.Code != 0 {
-		return exit.With(exit.Code(reply.Code), fmt.Errorf("%s refuses these parameters: %s", id, reply.Reason))
+		return exit.With(exit.Code(reply.Code), fmt.Errorf("%s rejects these parameters: %s", id, reply.Reason))
 	}
 	return nil
 }

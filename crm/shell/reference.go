@@ -10,8 +10,8 @@ import (
 // reference is the manual of all commands in Markdown.
 func reference(root *command) string {
 	var b strings.Builder
-	b.WriteString("# The crm shell\n\n" + root.long + " `crm` alone starts a session, and `crm help LEVEL COMMAND` says what stands here.\n" +
-		"Words may be shortened as long as they are unambiguous. Options of `crm` stand before the command:\n\n")
+	b.WriteString("# The crm shell\n\n" + root.long + " Without arguments, `crm` starts an interactive session. `crm help LEVEL COMMAND` prints the same help as this page.\n" +
+		"Commands can be abbreviated as long as they are unambiguous. Options of `crm` go before the command:\n\n")
 	preformatted(&b, root.optionUsages())
 	levelReference(&b, root)
 	return b.String()
@@ -34,7 +34,7 @@ func levelReference(b *strings.Builder, level *command) {
 	if level.parent != nil && level.long != "" {
 		more = " " + level.long
 	}
-	fmt.Fprintf(b, "## %s\n\n%s.%s\n\n| command | does |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.short, "Commands of the first level"), more)
+	fmt.Fprintf(b, "## %s\n\n%s.%s\n\n| command | description |\n|---|---|\n", strings.TrimSpace("crm "+strings.Join(level.path(), " ")), cmp.Or(level.short, "Top-level commands"), more)
 	for _, c := range commands {
 		fmt.Fprintf(b, "| %s | %s |\n", cell("`"+strings.TrimPrefix(c.usage(), "crm ")+"`"), cell(c.described()))
 	}
@@ -53,7 +53,7 @@ func (c *command) described() string {
 		text += " " + c.long
 	}
 	if len(c.aliases) > 0 {
-		text += " Also called " + strings.Join(c.aliases, ", ") + "."
+		text += " Aliases: " + strings.Join(c.aliases, ", ") + "."
 	}
 	for line := range strings.Lines(c.optionUsages()) {
 		usage, meaning, _ := strings.Cut(strings.TrimSpace(line), "   ")

@@ -65,7 +65,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		c.info("%s must not run on %s, %s", r.Resource, done.Banned, until)
 	}
 	if r.Node != "" && done.Banned != r.Node {
-		c.info("%s is to run on %s, %s", r.Resource, r.Node, until)
+		c.info("%s will run on %s, %s", r.Resource, r.Node, until)
 	}
 	for _, o := range done.Obstacles {
 		c.warn("%s", o)
@@ -76,7 +76,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 // emptyNode refuses an empty word after the resource: without a node the command would mean other nodes.
 func (c *call) emptyNode() error {
 	if len(c.args) > 1 && c.args[1] == "" {
-		return exit.Errorf(exit.Usage, "the name of the node is empty; usage: %s", c.usage)
+		return exit.Errorf(exit.Usage, "the node name is empty; usage: %s", c.usage)
 	}
 	return nil
 }

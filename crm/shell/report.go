@@ -30,10 +30,10 @@ const reportSpan = 24 * time.Hour
 func reportFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", fromUsage)
 	fs.StringP("to", "t", "", toUsage)
-	fs.String("file", "", "write to `FILE` instead of systole-report-DATE.tar.gz here")
-	fs.StringP("from-or-file", "f", "", "--from if `WORD` is a time, else --file")
-	fs.StringArrayP("nodes", "n", nil, "ask only these `nodes`, separated by blanks")
-	fs.BoolP("single-node", "S", false, "ask only this node")
+	fs.String("file", "", "write to `FILE` instead of systole-report-DATE.tar.gz in the current directory")
+	fs.StringP("from-or-file", "f", "", "same as --from if `WORD` is a time, otherwise same as --file")
+	fs.StringArrayP("nodes", "n", nil, "collect only from these `nodes`, separated by spaces")
+	fs.BoolP("single-node", "S", false, "collect only from this node")
 }
 
 // endsInClock matches what is meant as a time, even if it cannot be read as one.
@@ -43,7 +43,7 @@ var endsInClock = regexp.MustCompile(`(^|\s)\d+:\d+(:\d+)?$`)
 func (c *call) reportWords() error {
 	set := func(name, value string) error {
 		if c.flags.Changed(name) {
-			return exit.Errorf(exit.Usage, "both --%s and %q say the same; leave one out", name, value)
+			return exit.Errorf(exit.Usage, "--%s and %q specify the same thing; omit one", name, value)
 		}
 		return c.flags.Set(name, value)
 	}
@@ -112,7 +112,7 @@ func makeReport(ctx context.Context, c *call) error {
 	}
 	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return exit.Errorf(exit.Exists, "%s is there already: name another file", file)
+		return exit.Errorf(exit.Exists, "%s already exists; choose another file name", file)
 	}
 	if err != nil {
 		return exit.With(exit.CantCreate, err)
@@ -136,7 +136,7 @@ func makeReport(ctx context.Context, c *call) error {
 			c.warn("%s: missing %s", p.Node, m)
 		}
 	}
-	c.io.Printf("%s has what %d of %d nodes know; contents.txt in it is the list\n", file, answering(parts), len(parts))
+	c.io.Printf("%s contains data from %d of %d nodes; see contents.txt in the archive for a list\n", file, answering(parts), len(parts))
 	return nil
 }
 
@@ -153,15 +153,15 @@ func answering(parts []report.Part) (n int) {
 func CrmReport(ctx context.Context, stdio *cli.IO, args []string) int {
 	fs := pflag.NewFlagSet("crm_report", pflag.ContinueOnError)
 	fs.Usage = func() {}
-	from := fs.StringP("from", "f", "", "from this `time` on")
-	to := fs.StringP("to", "t", "", "up to this `time`")
+	from := fs.StringP("from", "f", "", "start of the period to report on (a `time`)")
+	to := fs.StringP("to", "t", "", "end of the period to report on (a `time`)")
 	err := fs.Parse(args)
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
-		stdio.Printf("crm_report - one archive of what all nodes know\n\nUsage: crm_report [options] [DEST]\n%s", fs.FlagUsages())
+		stdio.Printf("crm_report - collect diagnostic data from all nodes into one archive\n\nUsage: crm_report [options] [DEST]\n%s", fs.FlagUsages())
 		return 0
 	case err != nil || fs.NArg() > 1:
-		fmt.Fprintln(stdio.Err, "crm_report: wrong options; crm report --help explains more")
+		fmt.Fprintln(stdio.Err, "crm_report: invalid options; see crm report --help")
 		return int(exit.Usage)
 	}
 	do := []string{"report"}

@@ -45,7 +45,7 @@ func resourceForget(option string) func(context.Context, *call) error {
 		if err != nil {
 			return err
 		}
-		return c.awaiting(ctx, do, each(&ids, mended))
+		return c.awaiting(ctx, do, each(&ids, recovered))
 	}
 }
 

@@ -50,7 +50,7 @@ func configureEdit(ctx context.Context, c *call) error {
 		}
 		c.complain(err)
 		if answer := c.ask("Edit again (y/n)? "); answer != "y" && answer != "yes" {
-			return exit.Errorf(exit.Usage, "the edit was dropped")
+			return exit.Errorf(exit.Usage, "the edit was discarded")
 		}
 		text = edited
 	}
@@ -77,7 +77,7 @@ func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 	cmd := exec.CommandContext(ctx, words[0], append(words[1:], f.Name())...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = sh.io.In, sh.io.Out, sh.io.Err
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("editor %s: %w; set EDITOR to another", words[0], err)
+		return "", fmt.Errorf("editor %s: %w; set EDITOR to a different editor", words[0], err)
 	}
 	edited, err := os.ReadFile(f.Name())
 	return string(edited), err
@@ -98,7 +98,7 @@ func configureFilter(ctx context.Context, c *call) error {
 		return fmt.Errorf("filter %s: %w", c.args[0], err)
 	}
 	if len(c.args) == 1 && strings.TrimSpace(out.String()) == "" {
-		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing is changed; crm configure erase deletes a configuration", c.args[0])
+		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing was changed; to delete the configuration, use crm configure erase", c.args[0])
 	}
 	notes, err := e.draft.Edit(ids, out.String())
 	if err != nil {
@@ -125,7 +125,7 @@ func configureSimulate(ctx context.Context, c *call) error {
 			args = append(args, "-U")
 		case a == "actions", a == "nograph", strings.Trim(a, "v") == "":
 		default:
-			return exit.Errorf(exit.Usage, "%q is not known to simulate; use scores, utilization or actions", a)
+			return exit.Errorf(exit.Usage, "%q is not an option of simulate; use scores, utilization or actions", a)
 		}
 	}
 	return c.simulate(ctx, e.root().String(), args)
@@ -135,7 +135,7 @@ func configureSimulate(ctx context.Context, c *call) error {
 func (sh *Shell) simulate(ctx context.Context, doc string, args []string) error {
 	stdio := &cli.IO{In: strings.NewReader(doc), Out: sh.io.Out, Err: sh.io.Err, Env: sh.io.Env, Name: "crm_simulate"}
 	if code := simulate.Run(ctx, stdio, args); code != 0 {
-		return exit.Errorf(exit.Code(code), "crm_simulate ended with status %d", code)
+		return exit.Errorf(exit.Code(code), "crm_simulate exited with status %d", code)
 	}
 	return nil
 }

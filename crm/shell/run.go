@@ -195,13 +195,13 @@ func (sh *Shell) leave(ctx context.Context, to *command) error {
 		return nil
 	}
 	if sh.typed && sh.here.inside("configure") {
-		switch sh.ask("There are changes that are not committed. Commit them (y/n/cancel)? ") {
+		switch sh.ask("There are uncommitted changes. Commit them (y/n/cancel)? ") {
 		case "n", "no":
 			sh.edit = nil
 			return nil
 		case "y", "yes":
 		default:
-			return errors.New("still in configure; commit, or refresh to drop the changes")
+			return errors.New("still in configure; commit, or refresh to discard the changes")
 		}
 	}
 	err := sh.commit(ctx, sh.set.force)

@@ -24,20 +24,20 @@ import (
 func serviceCommands() (list []*command) {
 	for _, verb := range []struct{ name, short, done string }{
 		{"start", "Start systoled", "started"},
-		{"stop", "Move everything off nodes, and stop systoled", "stopped"},
-		{"restart", "Stop systoled and start it again", "restarted"},
-		{"enable", "Have systoled start at boot", "enabled"},
-		{"disable", "Keep systoled from starting at boot", "disabled"},
+		{"stop", "Move all resources off nodes and stop systoled", "stopped"},
+		{"restart", "Restart systoled", "restarted"},
+		{"enable", "Start systoled automatically at boot", "enabled"},
+		{"disable", "Do not start systoled at boot", "disabled"},
 	} {
 		list = append(list, &command{
 			name: verb.name, args: "[--all | NODE…]", short: verb.short, max: -1, complete: theNodes, run: controlService(verb.name, verb.done),
-			flags: func(fs *pflag.FlagSet) { fs.Bool("all", false, "on all nodes at once") },
-			long:  "It runs systemctl " + verb.name + " systoled: on this node, or through ssh on those named.",
+			flags: func(fs *pflag.FlagSet) { fs.Bool("all", false, "act on all nodes at once") },
+			long:  "Runs systemctl " + verb.name + " systoled on this node, or over ssh on the named nodes.",
 		})
 	}
 	return append(list,
-		&command{name: "run", args: "COMMAND [NODE…]", short: "Run a shell command on all nodes, or on those named", min: 1, max: -1, raw: true, run: clusterRun, complete: inTurn(words(), theNodes),
-			long: "Other nodes are reached by ssh, which must need no password.", example: `crm cluster run "df -h /"`},
+		&command{name: "run", args: "COMMAND [NODE…]", short: "Run a shell command on all nodes, or on the named nodes", min: 1, max: -1, raw: true, run: clusterRun, complete: inTurn(words(), theNodes),
+			long: "Other nodes are reached over ssh, which must work without a password.", example: `crm cluster run "df -h /"`},
 		&command{name: "wait_for_startup", args: "[SECONDS]", short: "Wait until this node is online", max: 1, harmless: true, run: waitForStartup})
 }
 
@@ -46,7 +46,7 @@ func controlService(verb, done string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		script := "systemctl " + verb + " systoled"
 		if !c.src.Live() {
-			return exit.Errorf(exit.Usage, "crm works on the file %s, which has no daemon; for this machine run %s", c.src.Place().Path, script)
+			return exit.Errorf(exit.Usage, "crm is working on the file %s, which has no daemon; for this machine run %s", c.src.Place().Path, script)
 		}
 		all, _ := c.flags.GetBool("all")
 		if all && len(c.args) > 0 {
@@ -106,7 +106,7 @@ func waitForStartup(ctx context.Context, c *call) error {
 	if len(c.args) > 0 {
 		ms, ok := effective.Millis(c.args[0])
 		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", c.args[0])
+			return exit.Errorf(exit.Usage, "%q is not a duration; write 30s or a number of seconds", c.args[0])
 		}
 		within = time.Duration(ms) * time.Millisecond
 	}

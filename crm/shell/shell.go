@@ -86,7 +86,7 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 	case len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0:
 		return nil, exit.Errorf(exit.Usage, "--display %s: crm prints only plain text; leave the option out", display)
 	case sh.set.cibFile != "" && sh.set.socket != "":
-		return nil, exit.Errorf(exit.Usage, "--cib-file and --socket exclude each other: name the file or the running cluster")
+		return nil, exit.Errorf(exit.Usage, "--cib-file and --socket are mutually exclusive; use either a file or the running cluster")
 	}
 	return fs.Args(), nil
 }
@@ -97,17 +97,17 @@ func globalFlags(s *settings) *pflag.FlagSet {
 	fs.SetInterspersed(false)
 	fs.Usage = func() {}
 	s.sorted = true
-	fs.BoolVarP(&s.force, "force", "F", false, "go on where crm would refuse or ask")
-	fs.BoolVarP(&s.wait, "wait", "w", false, "wait until the cluster has nothing more to do; status 113 if what was asked for did not come about")
+	fs.BoolVarP(&s.force, "force", "F", false, "proceed where crm would otherwise refuse or ask for confirmation")
+	fs.BoolVarP(&s.wait, "wait", "w", false, "wait until the cluster is idle; exit with status 113 if the requested state was not reached")
 	fs.StringVarP(&s.file, "file", "f", "", "read commands from `FILE`, - for standard input")
 	fs.StringVarP(&s.shadow, "cib", "c", "", "work on the shadow CIB `NAME`")
 	fs.StringVar(&s.cibFile, "cib-file", "", "work on the CIB in `FILE` (or set CIB_file)")
-	fs.StringVar(&s.socket, "socket", "", "the daemon's socket (or set SYSTOLE_SOCKET)")
-	fs.BoolVar(&s.dryRun, "dry-run", false, "commit nothing, show what the cluster would do")
-	fs.StringP("display", "D", "", "plain or color, accepted for crmsh's sake: the text is always plain")
+	fs.StringVar(&s.socket, "socket", "", "path of the daemon's socket (or set SYSTOLE_SOCKET)")
+	fs.BoolVar(&s.dryRun, "dry-run", false, "show what the cluster would do, without committing anything")
+	fs.StringP("display", "D", "", "plain or color; ignored (for crmsh compatibility), as output is always plain")
 	fs.BoolVar(&s.version, "version", false, "print the version")
-	fs.BoolP("regression-tests", "R", false, "accepted for crmsh's sake")
-	fs.BoolP("debug", "d", false, "accepted for crmsh's sake")
+	fs.BoolP("regression-tests", "R", false, "ignored (for crmsh compatibility)")
+	fs.BoolP("debug", "d", false, "ignored (for crmsh compatibility)")
 	fs.Lookup("regression-tests").Hidden, fs.Lookup("debug").Hidden = true, true
 	return fs
 }
@@ -193,7 +193,7 @@ func (sh *Shell) batchFile(ctx context.Context, name string) error {
 		return err
 	}
 	if len(bytes.TrimSpace(doc)) == 0 {
-		sh.warn("%s is empty: nothing is done", name)
+		sh.warn("%s is empty; nothing was done", name)
 	}
 	return sh.batch(ctx, name, strings.NewReader(string(doc)))
 }

@@ -15,7 +15,7 @@ func siteTicket(ctx context.Context, c *call) error {
 		"show": {"-G", "granted"}, "time": {"-G", "last-granted"}, "delete": {"-D", "granted"},
 	}[verb]
 	if !ok {
-		return exit.Errorf(exit.Usage, "%q is not a command for tickets; use grant, revoke, standby, activate, show, time or delete", verb)
+		return exit.Errorf(exit.Usage, "%q is not a ticket command; use grant, revoke, standby, activate, show, time or delete", verb)
 	}
 	args = append([]string{"-t", ticket}, args...)
 	if verb == "show" || verb == "time" {

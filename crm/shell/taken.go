@@ -49,7 +49,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 	}
 	answers, err := validate.Cluster(ctx, client, ask)
 	if err != nil {
-		sh.warn("no agent was asked about the parameters: %v", err)
+		sh.warn("the parameters were not validated by any agent: %v", err)
 		return nil
 	}
 	var refused []error
@@ -58,15 +58,15 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 		reason := strings.ReplaceAll(strings.TrimSpace(a.Reason), "\n", "; ")
 		switch a.Verdict {
 		case validate.Refused:
-			refused = append(refused, exit.Errorf(exit.Config, "%s: %s cannot run so: %s", a.Resource, agents[a.Resource], reason))
+			refused = append(refused, exit.Errorf(exit.Config, "%s: %s cannot run with these parameters: %s", a.Resource, agents[a.Resource], reason))
 		case validate.Doubt:
-			sh.warn("%s: %s says on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
+			sh.warn("%s: %s reports on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
 		case validate.Unasked:
 			unasked = append(unasked, a.Resource)
 		}
 	}
 	if slices.Sort(unasked); len(unasked) > 0 {
-		sh.warn("no agent answered about the parameters of %s", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
+		sh.warn("no agent responded to the request to validate the parameters of %s", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
 	}
 	return errors.Join(refused...)
 }

@@ -35,7 +35,7 @@ func templateCommands() []*command {
 	}
 	list := []*command{
 		{name: "list", short: "List the templates", shows: shows(templateList, tellTemplates)},
-		{name: "show", args: "TEMPLATE", short: "Show the variables of a template: defaults and meanings", min: 1, max: 1, shows: shows(templateShow, tellTemplate),
+		{name: "show", args: "TEMPLATE", short: "Show a template's variables, with their defaults and descriptions", min: 1, max: 1, shows: shows(templateShow, tellTemplate),
 			complete: inTurn(words(names...), words()), example: "crm template show ha-lamp"},
 	}
 	for _, t := range template.All {
@@ -53,29 +53,29 @@ func templateCommand(t *template.Template) *command {
 	c := &command{
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
 		flags: templateFlags, harmless: true, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
-		long: "Asks for the variables that are not given, on a terminal; else they have their defaults (crm template show " + t.Name + "). " +
-			"Nothing is written that does not verify in a cluster of those nodes. Load it by crm -f.",
+		long: "On a terminal, prompts for any variables not given; otherwise their defaults are used (see crm template show " + t.Name + "). " +
+			"The configuration is written only if it passes verification for a cluster of those nodes. Load it with crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,
 	}
 	if t.Applies() {
 		c.args, c.changes = "[NAME=VALUE]… [--apply | --output FILE|DIR/|-] [--yes]", true
 		c.flags = func(fs *pflag.FlagSet) {
 			templateFlags(fs)
-			fs.Bool("apply", false, "prepare this machine, and load the site when both are prepared")
+			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
 		}
-		c.long = "Checks both machines of the cluster, and asks only for what it cannot find out (crm template show " + t.Name + " lists the variables). " +
-			"Run it with --apply on one machine and then on the other, which needs no answers. Running it again changes nothing. " +
-			"Without --apply it prints the configuration and says what it would do."
+		c.long = "Checks both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
+			"Run it with --apply on one machine and then on the other, where no values need to be entered. Running it again changes nothing. " +
+			"Without --apply, it only prints the configuration and the steps it would take."
 		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
 	}
 	return c
 }
 
 func templateFlags(fs *pflag.FlagSet) {
-	fs.StringArray("var", nil, "give a variable its `NAME=VALUE`; as an argument too")
-	fs.StringP("output", "o", "-", "write the script to `FILE`, or into a directory with every other file of the site")
-	fs.BoolP("yes", "y", false, "ask nothing: defaults for what is not given")
-	fs.Bool("force", false, "write over files that are there")
+	fs.StringArray("var", nil, "set a variable (`NAME=VALUE`); can also be given as a plain argument")
+	fs.StringP("output", "o", "-", "write the script to `FILE`; if FILE is a directory, write all of the site's files there")
+	fs.BoolP("yes", "y", false, "do not prompt; use defaults for variables that are not given")
+	fs.Bool("force", false, "overwrite existing files")
 }
 
 // siteTemplate is an example site with its variables.
@@ -130,7 +130,7 @@ func tellTemplate(c *call, t siteTemplate) error {
 	for _, v := range t.Variables {
 		c.io.Printf("\n%s=%s\n    %s (%s)\n", v.Name, v.Default, v.Meaning, v.Kind)
 		if v.Example {
-			c.io.Println("    this is an example: the value is found in the cluster, or asked for")
+			c.io.Println("    example only: the actual value is detected in the cluster or prompted for")
 		}
 		if v.When != "" {
 			c.io.Printf("    only with %s\n", v.When)
@@ -148,7 +148,7 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 		}
 		apply, _ := c.flags.GetBool("apply")
 		if apply && c.flags.Changed("output") {
-			return exit.Errorf(exit.Usage, "--apply and --output exclude each other")
+			return exit.Errorf(exit.Usage, "--apply and --output are mutually exclusive")
 		}
 		s, err := c.setup(ctx, t, apply)
 		if err != nil {
@@ -187,7 +187,7 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 			return err
 		}
 		for _, s := range secrets {
-			c.info("before it is loaded: crm resource secret set %s -C (asks for the value, which is nowhere in the site)", s)
+			c.info("before loading the configuration, run: crm resource secret set %s -C (prompts for the value, which is not stored in the site's files)", s)
 		}
 		return nil
 	}
@@ -226,7 +226,7 @@ func (c *call) asker(ctx context.Context) template.Question {
 		}
 		answer, err := prompt(v.Name + def + ": ")
 		if err != nil {
-			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no answer, so nothing was written: %w", v.Name, err))
+			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no value, so nothing was written: %w", v.Name, err))
 		}
 		return strings.TrimSpace(answer), nil
 	}
@@ -303,7 +303,7 @@ func (c *call) writeSite(site template.Site, output string, force bool) error {
 			if err != nil {
 				return exit.With(exit.CantCreate, err)
 			}
-			return exit.Errorf(exit.Exists, "%s is there already and nothing was written; name another place, or write over it by --force", f.Path)
+			return exit.Errorf(exit.Exists, "%s already exists, so nothing was written; choose another path, or overwrite it with --force", f.Path)
 		}
 	}
 	for _, f := range files {

@@ -54,7 +54,7 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 	case err != nil && apply:
 		return nil, fmt.Errorf("%w\n--apply needs a running cluster of two machines: crm cluster init --start, and crm cluster join --start on the other", source.Coded(err))
 	case err != nil:
-		c.info("no cluster runs here, so no machine is checked, and what is not given is an example")
+		c.info("no cluster is running here, so no machine was checked and example values are used for variables that were not given")
 		return &setup{}, nil
 	}
 	s := &setup{call: c, client: client}
@@ -114,7 +114,7 @@ func (s *setup) tell(site template.Site, plan template.Plan) {
 		}
 	}
 	if !plan.Loaded {
-		fmt.Fprintf(s.io.Err, "When all machines are prepared, the configuration is loaded.\n%s\n", site.Price(s.Cluster))
+		fmt.Fprintf(s.io.Err, "The configuration will be loaded once all machines are prepared.\n%s\n", site.Price(s.Cluster))
 	}
 }
 
@@ -126,7 +126,7 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		s.tell(site, plan)
 		return nil
 	case !slices.Contains(site.Nodes, here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
-		return exit.Errorf(exit.Usage, "%s has no part in the site; run this on %s", here, strings.Join(site.Nodes, " and "))
+		return exit.Errorf(exit.Usage, "%s is not part of the site; run this on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
 		s.tell(site, plan)
 		if err := s.agreed(ctx, "Do this on "+here+" now (y/n)? "); err != nil {
@@ -145,7 +145,7 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		return nil
 	case plan.Loaded:
 		if err = s.running(ctx, site); err == nil {
-			s.io.Println("The site runs, and nothing is left to do.")
+			s.io.Println("The site is running; there is nothing left to do.")
 		}
 		return err
 	}
@@ -160,14 +160,14 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
 	plan, err := s.plan(ctx, site)
 	if err == nil && !slices.Equal(plan.Steps[s.status.Node], steps) {
-		err = exit.Errorf(exit.Old, "the machines have changed meanwhile; run the command again")
+		err = exit.Errorf(exit.Old, "the machines have changed in the meantime; run the command again")
 	}
 	if err != nil {
 		return plan, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	for _, step := range steps {
 		if err := carryOut(ctx, step); err != nil {
-			return plan, exit.Errorf(exit.Error, "%s: %w\nthe steps before it are done; correct this, and run the command again with the same answers", step.What, err)
+			return plan, exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; correct this, and run the command again with the same answers", step.What, err)
 		}
 		s.io.Printf("Done: %s.\n", step.What)
 	}
@@ -181,7 +181,7 @@ func (s *setup) agreed(ctx context.Context, question string) error {
 	}
 	prompt := s.prompt(ctx)
 	if prompt == nil {
-		return exit.Errorf(exit.Unsafe, "nothing was changed: there is no terminal to ask on, so add --yes")
+		return exit.Errorf(exit.Unsafe, "nothing was changed: there is no terminal to ask for confirmation; add --yes")
 	}
 	if answer, _ := prompt(question); !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
 		return exit.Errorf(exit.Unsafe, "nothing was changed")
@@ -220,7 +220,7 @@ func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, e
 		return nil, exit.Errorf(exit.NoInput, "there is no terminal to ask for a password; set it first: crm resource secret set %s password -C", device)
 	}
 	for len(typed) == 0 && err == nil {
-		fmt.Fprintf(s.io.Err, "Password of the BMC of %s: ", strings.TrimPrefix(device, "fence-"))
+		fmt.Fprintf(s.io.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
 		typed, err = cli.Password(ctx, s.io.In.(*os.File))
 		fmt.Fprintln(s.io.Err)
 	}
@@ -278,7 +278,7 @@ func (s *setup) running(ctx context.Context, site template.Site) error {
 		}
 	}
 	if len(stopped) > 0 {
-		return exit.Errorf(exit.Unsatisfied, "the site is loaded, but these do not run: %s; crm status and crm explain %s say why", strings.Join(stopped, ", "), stopped[0])
+		return exit.Errorf(exit.Unsatisfied, "the site is loaded, but these resources are not running: %s; crm status and crm explain %s say why", strings.Join(stopped, ", "), stopped[0])
 	}
 	return nil
 }

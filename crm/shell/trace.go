@@ -25,7 +25,7 @@ func tracingOf(words []string) (t tracing, _ error) {
 		t.op, t.interval = "monitor", cmp.Or(t.interval, "0")
 	}
 	if actions := []string{"start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"}; t.op != "" && !slices.Contains(actions, t.op) {
-		return t, exit.Errorf(exit.Usage, "%q is not an operation of an agent%s", t.op, didYouMean(t.op, actions))
+		return t, exit.Errorf(exit.Usage, "%q is not an agent operation%s", t.op, didYouMean(t.op, actions))
 	}
 	if _, ok := effective.Millis(t.interval); t.interval != "" && !ok {
 		return t, exit.Errorf(exit.Usage, "%q is not an interval; write 10s, or 10", t.interval)
@@ -93,7 +93,7 @@ func (c *call) warnOfMuteAgents(root *cib.Element, ids []string) {
 		}
 	}
 	if len(mute) > 0 {
-		c.warn("%s: only shell agents write traces; journalctl -u systoled has what this one says", strings.Join(mute, ", "))
+		c.warn("%s: only shell agents write traces; see journalctl -u systoled for this agent's output", strings.Join(mute, ", "))
 	}
 }
 

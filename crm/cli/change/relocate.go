@@ -59,7 +59,7 @@ func Move(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relocat
 		at = promotedAt
 	}
 	if len(at) == 1 && at[0] == node.Index && !r.Force {
-		return root, out, exit.Errorf(exit.Exists, "%s is on %s already", r.Resource, node.Name)
+		return root, out, exit.Errorf(exit.Exists, "%s is already on %s", r.Resource, node.Name)
 	}
 	root, _ = Clear(root, Cleared{Resource: out.Resource, Node: node.Name, kind: model.BanPrefix})
 	root = Prefer(root, Location{Resource: out.Resource, Node: node.Name, Promoted: out.Promoted, Until: out.Until})
@@ -78,7 +78,7 @@ func obstacles(v *effective.View, id, node string) (found []string) {
 			continue
 		}
 		for _, ban := range v.Bans(r, on) {
-			text := fmt.Sprintf("the constraint %s keeps %s off %s; the move has no effect until that is deleted", ban.Constraint, ban.Resource, node)
+			text := fmt.Sprintf("the constraint %s keeps %s off %s; the move has no effect until that constraint is deleted", ban.Constraint, ban.Resource, node)
 			if !slices.Contains(found, text) {
 				found = append(found, text)
 			}
@@ -102,7 +102,7 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 			}
 		}
 		if len(at) != 1 {
-			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes, not on one: name the node it must leave", r.Resource, len(at))
+			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes, not exactly one; name the node it must leave", r.Resource, len(at))
 		}
 		r.Node = s.Nodes[at[0]].Name
 	} else if _, ok := s.Node(r.Node); !ok {
@@ -128,7 +128,7 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 		return out, nil, exit.Errorf(exit.NoSuch, "Resource '%s' not found", r.Resource)
 	}
 	if rsc.Instance != "" && r.Resource != rsc.BaseID {
-		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints are about all of them: name %s", r.Resource, rsc.BaseID)
+		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints apply to all instances; name %s", r.Resource, rsc.BaseID)
 	}
 	if r.Lifetime != "" {
 		until, err := lifetimeEnd(r.Lifetime, now)

@@ -184,7 +184,7 @@ func (a *Agents) hint(ctx context.Context, class, provider, typ string) string {
 	if near := clitext.Nearest(typ, names); err == nil && near != "" {
 		return "did you mean " + near + "?"
 	}
-	return strings.TrimSpace("crm ra list "+class+" "+provider) + " shows what there is"
+	return strings.TrimSpace("crm ra list "+class+" "+provider) + " shows the available agents"
 }
 
 // Classes are the classes of agents.

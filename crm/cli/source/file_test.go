@@ -9,7 +9,7 @@ import (
 	"systole/crm/exit"
 )
 
-// Who holds the file open while a tool works on it, as pcs does, reads what the tool wrote.
+// A program that holds the file open while a tool works on it, as pcs does, reads what the tool wrote.
 func TestWriteFileIsSeenByWhoHasItOpen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cib.xml")
 	if err := os.WriteFile(path, []byte("the old and longer text"), 0o640); err != nil {

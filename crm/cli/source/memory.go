@@ -35,6 +35,6 @@ func fits(size, used, limit uint64) error {
 	if used+need <= limit {
 		return nil
 	}
-	return exit.Errorf(exit.OSErr, "the document has %d MiB and takes some %d MiB of memory to read, more than this process may have: raise ulimit -v by %d MiB",
+	return exit.Errorf(exit.OSErr, "the document is %d MiB and needs about %d MiB of memory to read, which exceeds the limit of this process; raise ulimit -v by %d MiB",
 		size>>20, need>>20, (used+need-limit)>>20+1)
 }

@@ -137,7 +137,7 @@ func (s *Source) present() (*cib.CIB, error) {
 func (s *Source) readFile() (*cib.CIB, error) {
 	doc, err := ReadFile(s.place.Path)
 	if errors.Is(err, fs.ErrNotExist) && s.place.Kind == File {
-		return nil, exit.With(exit.Of(err), fmt.Errorf("%w (cibadmin --empty > %s makes a new one)", err, s.place.Path))
+		return nil, exit.With(exit.Of(err), fmt.Errorf("%w (cibadmin --empty > %s creates a new one)", err, s.place.Path))
 	}
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func (s *Source) writeFile(c Change) (version, output string, err error) {
 		return "", "", err
 	}
 	if v := before.Version(); c.Expect != nil && (v.AdminEpoch != c.Expect.AdminEpoch || v.Epoch != c.Expect.Epoch) {
-		return "", "", exit.Errorf(exit.Old, "%s was changed meanwhile (version %s, read at %s); read it again and repeat the change", s.place.Path, v, *c.Expect)
+		return "", "", exit.Errorf(exit.Old, "%s was changed in the meantime (version %s, read at %s); read it again and repeat the change", s.place.Path, v, *c.Expect)
 	}
 	return s.writeOver(before, c)
 }

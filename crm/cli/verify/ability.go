@@ -41,8 +41,8 @@ func (c *checker) instances(r effective.Resource, meta map[string]string) {
 	switch {
 	case clone.Unique:
 	case cib.True(meta["globally-unique"]):
-		c.note(fails, "globally-unique=true is ignored, because an init script or a unit cannot tell instances apart: choose an OCF agent, or delete the attribute")
+		c.note(fails, "globally-unique=true is ignored, because an init script or a unit cannot distinguish between instances: choose an OCF agent, or delete the attribute")
 	case clone.NodeMax > 1:
-		c.note(fails, "clone-node-max=%d is ignored, because instances on one node must be told apart: that takes globally-unique=true and an OCF agent", clone.NodeMax)
+		c.note(fails, "clone-node-max=%d is ignored, because instances on one node must be distinguishable, which requires globally-unique=true and an OCF agent", clone.NodeMax)
 	}
 }

@@ -44,7 +44,7 @@ func (c *checker) constraints() {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
 			if d := c.rsc[dev]; d == nil {
 				c.told[level.ID()] = true
-				c.add(cib.Error, "fencing_topology", "there is no fence device %q; define it, or take it out of the level for %s", dev, level.Get("target"))
+				c.add(cib.Error, "fencing_topology", "there is no fence device %q; define it, or remove it from the level for %s", dev, level.Get("target"))
 			}
 		}
 	}
@@ -65,9 +65,9 @@ func (c *checker) names(e *cib.Element, id string) {
 		}
 		c.add(cib.Error, e.ID(), "the %s constraint names the resource %q, which does not exist%s", kind, id, hint)
 	case c.parent[id] != nil && c.parent[id].Name() == "group" && e.Name() != "rsc_order":
-		c.add(cib.Warning, e.ID(), "%s is in the group %s; a constraint is better put on the group", id, c.parent[id].ID())
+		c.add(cib.Warning, e.ID(), "%s is in the group %s; put the constraint on the group instead", id, c.parent[id].ID())
 	case c.parent[id] != nil && c.parent[id].Name() != "group" && c.parent[id].Name() != "bundle":
-		c.add(cib.Warning, e.ID(), "%s is in the %s %s; a constraint must be put on that", id, c.parent[id].Name(), c.parent[id].ID())
+		c.add(cib.Warning, e.ID(), "%s is in the %s %s; constraints must refer to that parent resource", id, c.parent[id].Name(), c.parent[id].ID())
 	}
 }
 
@@ -107,7 +107,7 @@ func (c *checker) property(nv *cib.Element) {
 		case n != "":
 			c.add(cib.Error, "property", "%q is not a property of the cluster; did you mean %s?", name, n)
 		default:
-			c.add(cib.Warning, "property", "%q is not a property that the cluster knows; it has no effect (values of your own belong into a set of their own: property NAME: %s=…)", name, name)
+			c.add(cib.Warning, "property", "%q is not a known cluster property and has no effect (put custom values in a separate set: property NAME: %s=…)", name, name)
 		}
 		return
 	}

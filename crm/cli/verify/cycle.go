@@ -183,6 +183,6 @@ func (c *checker) cycle(path []edge) {
 		object = constraints[0]
 	}
 	slices.Sort(why)
-	c.add(cib.Error, object, "the mandatory order goes round in a circle through %s (%s); nothing of it could ever start: delete one of these constraints or make it Optional",
+	c.add(cib.Error, object, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints or make it Optional",
 		strings.Join(names, ", "), strings.Join(why, ", "))
 }

@@ -64,13 +64,13 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):
 		c.notHere(r.ID, "the fence plugin %s is not supported: choose a fence_ agent (crm ra list stonith)", r.Type)
 	case name == "dlm" || name == "dlm_controld":
-		c.notHere(r.ID, "%s needs Corosync: for GFS2, replace it by ocf:systole:controld", agent)
+		c.notHere(r.ID, "%s needs Corosync: for GFS2, replace it with ocf:systole:controld", agent)
 	case slices.Contains(lockServices, name):
 		c.notHere(r.ID, "%s uses cluster-wide locking (DLM) %s", agent, noLocks)
 	case r.Class == "upstart" || r.Class == "nagios":
 		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
 	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
-		c.notHere(r.ID, "%s is a part of Corosync or Pacemaker, which do not run beside Systole: delete the resource", agent)
+		c.notHere(r.ID, "%s is part of Corosync or Pacemaker, which do not run alongside Systole: delete the resource", agent)
 	}
 	params := c.view.PossibleParams(r)
 	for _, need := range []struct{ param, value string }{{"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
@@ -107,5 +107,5 @@ func Moving(root *cib.Element) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: cib.Warning, Object: "property", Foreign: true,
-		Msg: sign + " counts on a watchdog, and sbd does not run here: set watchdog in systole.conf on every node, unless that is done already"}}
+		Msg: sign + " relies on a watchdog, but sbd does not run here: set watchdog in systole.conf on every node, if you have not already done so"}}
 }

@@ -15,7 +15,7 @@ func TestNeedsOfGFS2(t *testing.T) {
 		both + "group g dlm fs\nclone c g\n" + freeze:                   "",
 		apart + "order o Mandatory: dlms fss\n" + freeze:                "",
 		apart + "order o Mandatory: dlms d fss\n" + freeze:              "",
-		apart + "order o Mandatory: fss d\n" + freeze:                   "nothing starts this GFS2 after controld",
+		apart + "order o Mandatory: fss d\n" + freeze:                   "this GFS2 file system is not ordered after controld",
 		apart + "order o Mandatory: dlms fss\n":                         "no-quorum-policy=freeze",
 		both + "group g dlm fs\nclone c g\nproperty stonith-enabled=no": "GFS2 needs fencing",
 	} {

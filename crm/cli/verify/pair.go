@@ -38,13 +38,13 @@ func (c *checker) pair() {
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
 		c.notHere("property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for that, %s", choices)
 	case !s.Fencing:
-		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; to do without a person, %s`, choices)
+		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
 	}
 	for _, node := range nodes {
 		all := fencing.Read(c.view, node, nodes)
 		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
 		if by := all.ByPower(); s.Fencing && meant && (len(by.Devices) == 0 || by.Topology && len(by.Levels) == 0) {
-			c.notHere("property", "in a pair a watchdog or a device that only blocks storage is no proof, so a failure needs a person: add a fence device that cuts the power, or a witness")
+			c.notHere("property", "in a two-node cluster, a watchdog or a device that only blocks storage does not prove that a node is down, so failover needs manual confirmation: add a fence device that cuts the power, or a witness")
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (c *checker) tieBreaker(host string) {
 	}
 	switch {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
-		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; give addresses such as the gateway's, separated by blanks", host)
+		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; give addresses such as the gateway's, separated by spaces", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
 		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is on the nodes themselves, so it says nothing about their network; use the gateway", host)
 	}

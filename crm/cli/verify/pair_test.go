@@ -12,7 +12,7 @@ import (
 // Each text of want must begin one finding, in this order, and nothing else may be found.
 func TestPair(t *testing.T) {
 	const base, off, power = "node a\nnode b\nprimitive vip IPaddr2 params ip=192.0.2.10\n", "property stonith-enabled=false", "primitive s stonith:fence_pdu params pcmk_host_list=a,b\n"
-	const noProof = "warning: property: in a pair a watchdog or a device that only blocks storage is no proof"
+	const noProof = "warning: property: in a two-node cluster, a watchdog or a device that only blocks storage does not prove that a node is down"
 	for text, want := range map[string][]string{
 		power: nil,
 		power + "property no-quorum-policy=ignore": nil,

@@ -30,7 +30,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 			}
 		case "clone", "master", "group":
 			if !slices.ContainsFunc(e.Children(), func(m *cib.Element) bool { return cib.IsResource(m.Name()) }) {
-				c.add(cib.Error, e.ID(), "the %s has no resource; put one in or delete it", e.Name())
+				c.add(cib.Error, e.ID(), "the %s has no resource; add one, or delete it", e.Name())
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 		}
 	}
 	if more := unknown - unknownNamed; more > 0 {
-		c.add(cib.Error, r.ID, "%d more parameters are unknown to %s; crm ra info %s lists those it has", more, id, id)
+		c.add(cib.Error, r.ID, "%d more parameters are unknown to %s; crm ra info %s lists the valid ones", more, id, id)
 	}
 	for _, p := range m.Parameters { // a value under a former name serves the present one, and the other way round
 		_, now := given[p.Name]
@@ -139,7 +139,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 	}
 	for _, p := range m.Parameters {
 		if _, ok := given[p.Name]; p.Required && !ok && !deviceGets(id, p.Name) {
-			c.add(cib.Error, r.ID, "parameter %s is required by %s and missing; add params %s=…", p.Name, id, p.Name)
+			c.add(cib.Error, r.ID, "parameter %s is required by %s but missing; add params %s=…", p.Name, id, p.Name)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (c *checker) operations(r effective.Resource) {
 			value := op.Source.Get(attr)
 			if _, ok := effective.Millis(value); !ok && value != "" {
 				c.told[op.ID] = true
-				c.add(cib.Error, r.ID, "op %s: %s %q is not a time; write 10s, 5min or a number of seconds", op.Name, attr, value)
+				c.add(cib.Error, r.ID, "op %s: %s %q is not a duration; write 10s, 5min or a number of seconds", op.Name, attr, value)
 			}
 		}
 	}

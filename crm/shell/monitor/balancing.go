@@ -80,7 +80,7 @@ func (m Model) balancing() []Line {
 		add(Plain, " %s", text)
 	}
 	if len(mute) > 0 {
-		add(Quiet, " nothing is known of directors on %s", strings.Join(mute, ", "))
+		add(Quiet, " no information about directors on %s", strings.Join(mute, ", "))
 	}
 	if m.balancers.missing != "" {
 		add(Quiet, " %s", m.balancers.missing)
@@ -90,7 +90,7 @@ func (m Model) balancing() []Line {
 	}
 	for _, w := range m.facts.Weights {
 		if w.Why != "" {
-			add(Plain, " %s takes %s: %s", w.Node, share(w.Drain, w.Set, w.Number), w.Why)
+			add(Plain, " %s gets %s: %s", w.Node, share(w.Drain, w.Set, w.Number), w.Why)
 		}
 	}
 	return out
@@ -106,7 +106,7 @@ func service(v director.Virtual, where string) []Line {
 		text += ", answered by " + v.Sorry
 	}
 	if v.Panic {
-		style, text = Alert, text+", too many down: checks are not believed"
+		style, text = Alert, text+", too many down: health checks are ignored"
 	}
 	out := []Line{line(style, text)}
 	for _, s := range v.Servers {
@@ -136,9 +136,9 @@ func standby(d control.Status, where string) string {
 			}
 		}
 	}
-	text := d.Resource + " stands by on " + where
+	text := d.Resource + " is on standby on " + where
 	if down > 0 {
-		text += fmt.Sprintf(", and finds %d down", down)
+		text += fmt.Sprintf(", servers down: %d", down)
 	}
 	return text
 }
@@ -146,7 +146,7 @@ func standby(d control.Status, where string) string {
 func share(drain, set bool, number int) string {
 	switch {
 	case drain:
-		return "nothing new"
+		return "no new connections"
 	case set:
 		return "weight " + strconv.Itoa(number)
 	}

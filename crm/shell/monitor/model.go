@@ -252,13 +252,13 @@ func (m Model) pressed(k Key) (Model, []Effect) {
 		m.filter = filter{}
 		m.choose()
 	case "p":
-		m.page = &page{title: "Problems, the worst first", lines: or(m.problemsInFull(), "There are no problems.")}
+		m.page = &page{title: "Problems, most severe first", lines: or(m.problemsInFull(), "There are no problems.")}
 	case "?":
 		m.page = &page{title: "Keys", lines: strings.Split(strings.TrimSpace(help), "\n")}
 	case "f":
-		m.page = &page{title: "Failures and fencing", lines: or(plain(m.troubles()), "Nothing has failed, and nobody was fenced.")}
+		m.page = &page{title: "Failures and fencing", lines: or(plain(m.troubles()), "Nothing has failed, and no node has been fenced.")}
 	case "b":
-		m.page = &page{title: "Load balancing", lines: or(plain(m.balancing()), "No director runs: nothing is balanced here.")}
+		m.page = &page{title: "Load balancing", lines: or(plain(m.balancing()), "No load balancer director is running.")}
 	case "v":
 		return m.ask("Events, newest first", Effect{Events: true})
 	case "l":
@@ -282,25 +282,25 @@ func or(lines []string, none string) []string {
 }
 
 const help = `
-arrows     choose a resource and a node; page up and down, home, end; also j, k and tab
+arrows     select a resource and a node; page up and down, home, end; also j, k and tab
 /          search by name, agent or node; enter keeps the search, esc ends it
 !          show only the resources with a problem, or all again
-p          all problems in full, and the daemon's notes
+p          show all problems in full, and the daemon's notices
 e, enter   explain why the resource is where it is, and what would change that
 v          events of the cluster
 l          log of the daemon on this node
 f          all failures and fencing
 b          load balancing
 
-These ask first, and say what will happen:
+These keys show what will happen and ask for confirmation:
 +, -       start or stop the resource
-c          clean up: forget the failures of the resource, and look again
+c          clean up: clear the resource's failures and probe it again
 m          move the resource to the node
-u          undo moves: the resource may be where it likes again
+u          undo moves: let the cluster place the resource again
 s          standby: move everything off the node
 o          online: let the node run resources again
 
-q          quit, or back to the board
+q          quit, or back to the main screen
 `
 
 // ask opens a page that an effect fills.
@@ -324,7 +324,7 @@ func (m Model) act(k Key) (Model, []Effect) {
 	case k == "m" && m.resource != "" && m.node != "":
 		q = question{text: fmt.Sprintf("Move %s to %s?", m.resource, m.node), command: []string{"resource", "move", m.resource, m.node}}
 	case k == "u" && m.resource != "":
-		q = question{text: "Let " + m.resource + " be where it likes again?", command: []string{"resource", "clear", m.resource}}
+		q = question{text: "Clear the move and ban constraints of " + m.resource + "?", command: []string{"resource", "clear", m.resource}}
 	case k == "s" && m.node != "":
 		q = question{text: "Move everything off " + m.node + "?", command: []string{"node", "standby", m.node}}
 	case k == "o" && m.node != "":
@@ -333,7 +333,7 @@ func (m Model) act(k Key) (Model, []Effect) {
 		return m, nil
 	}
 	if !m.away.IsZero() {
-		m.said = "The cluster does not answer: nothing can be changed now."
+		m.said = "The cluster is not responding, so nothing can be changed now."
 		return m, nil
 	}
 	m.question = &q
@@ -351,18 +351,18 @@ func (m Model) forgotten() []string {
 	names := m.facts.below(m.resource)
 	for _, f := range m.facts.Board.Failures {
 		if slices.Contains(names, f.Resource) {
-			lines = append(lines, fmt.Sprintf("  * forget: %s of %s failed on %s: %s", f.Operation, f.Resource, f.Node, f.Result))
+			lines = append(lines, fmt.Sprintf("  * clear: %s of %s failed on %s: %s", f.Operation, f.Resource, f.Node, f.Result))
 		}
 	}
 	for _, f := range m.facts.Board.FailCounts {
 		if slices.Contains(names, f.Resource) {
-			lines = append(lines, fmt.Sprintf("  * forget: %s failed %s on %s", f.Resource, times(f.Count), f.Node))
+			lines = append(lines, fmt.Sprintf("  * clear: %s failed %s on %s", f.Resource, times(f.Count), f.Node))
 		}
 	}
 	if len(lines) == 0 {
-		return []string{"There are no failures to forget."}
+		return []string{"There are no failures to clear."}
 	}
-	return append([]string{"The cluster would:"}, append(lines, "  * look again, and may start it where it has failed")...)
+	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it where it failed")...)
 }
 
 // below are a resource and all that is in it, as instances are called too.
@@ -450,7 +450,7 @@ func times(n int) string {
 		return "once"
 	}
 	if n >= 1000000 {
-		return "for good"
+		return "permanently"
 	}
 	return fmt.Sprint(n, " times")
 }

@@ -177,7 +177,7 @@ func screen(t *testing.T, m Model, width, height int) string {
 	return out.String()
 }
 
-// Who reads a page while an action is under way learns after that it failed.
+// Anyone who reads a page while an action is under way learns after that it failed.
 func TestFailureBehindAPage(t *testing.T) {
 	m, _ := Model{}.Update(Heard{facts(t, "mixed.xml"), start})
 	m, _ = m.Update(Key("c"))

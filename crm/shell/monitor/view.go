@@ -107,7 +107,7 @@ func (m Model) top(width int) []Line {
 func (m Model) absence() string {
 	text := fmt.Sprintf("No answer since %s (%s)", m.away.Format(time.TimeOnly), problem.Length(m.now.Sub(m.away)))
 	if m.facts != nil {
-		text += ", so all below is old"
+		text += ", so the data below is stale"
 	}
 	return text + ": " + m.why
 }
@@ -193,7 +193,7 @@ func (m Model) waits() []Line {
 	}
 	t := m.facts.Status.Transition
 	for _, w := range t.Waiting {
-		add(Alert, "the DC waits for %s", w)
+		add(Alert, "the DC is waiting for %s", w)
 	}
 	for _, a := range t.Awaited {
 		text := a.Task
@@ -230,7 +230,7 @@ func (m Model) troubles() []Line {
 	for _, f := range m.facts.Board.Fencing {
 		switch f.State {
 		case "pending":
-			out = append(out, line(Alert, fmt.Sprintf(" fencing of %s (%s) is under way, asked by %s", f.Target, f.Action, f.Origin)))
+			out = append(out, line(Alert, fmt.Sprintf(" fencing of %s (%s) is in progress, requested by %s", f.Target, f.Action, f.Origin)))
 		case "failed":
 			out = append(out, line(Alert, fmt.Sprintf(" %sfencing of %s FAILED: %s", at(f.Completed), f.Target, f.Reason)))
 		}
@@ -248,7 +248,7 @@ func (m Model) troubles() []Line {
 		}
 	}
 	if !m.facts.Board.FencingKnown {
-		out = append(out, line(Alert, " the history of fencing could not be read"))
+		out = append(out, line(Alert, " the fencing history could not be read"))
 	}
 	return out
 }
@@ -289,7 +289,7 @@ func (m Model) bottom(width, height int) []Line {
 			texts = append(texts, wrap(l, width)...)
 		}
 		if most := height - 2; len(texts) > most {
-			texts = append(texts[:most-1:most-1], fmt.Sprintf("  and %d lines more", len(texts)-most+1))
+			texts = append(texts[:most-1:most-1], fmt.Sprintf("  and %d more lines", len(texts)-most+1))
 		}
 		for _, t := range texts {
 			out = append(out, line(Plain, t))

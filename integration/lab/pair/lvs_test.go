@@ -26,7 +26,7 @@ func TestDirectors(t *testing.T) {
 	for _, n := range servers {
 		m.run(n, advice[0]+"hostname | tr -d '\\n' > /var/www/html/index.html; nginx")
 	}
-	if said := m.run(m.a, template); !strings.Contains(said, "nothing is left to do") {
+	if said := m.run(m.a, template); !strings.Contains(said, "nothing left to do") {
 		t.Error("a second run had something to do")
 	}
 

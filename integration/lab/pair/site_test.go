@@ -151,7 +151,7 @@ func (m *machines) apply(commands []stage.Typed, answers string) {
 		n := m.node(c.On)
 		before, _ := m.try(n, state)
 		said := m.run(n, c.Command)
-		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(said, "nothing is left to do") {
+		if after, err := m.try(n, state); err != nil || after != before || !strings.Contains(said, "nothing left to do") {
 			m.Fatalf("a second run on %s has changed something (%v):\n%s\nbecame\n%s", n.Name, err, before, after)
 		}
 	}

@@ -60,7 +60,7 @@ func hesitate(t *testing.T, m *machine, command string) {
 	if said := answer("", `\003`); !strings.Contains(said, "nothing was changed") {
 		t.Errorf("after Ctrl-C:\n%s", said)
 	}
-	if said := answer("systemctl --quiet disable nginx >&2;", `y\n`); !strings.Contains(said, "changed meanwhile") {
+	if said := answer("systemctl --quiet disable nginx >&2;", `y\n`); !strings.Contains(said, "changed in the meantime") {
 		t.Errorf("with an old plan:\n%s", said)
 	}
 }

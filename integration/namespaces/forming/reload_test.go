@@ -20,7 +20,7 @@ func (l *life) refusedReloads(n *netlab.Node) {
 	for setting, words := range map[string]string{
 		"watchdog = /dev/null":    "watchdog /dev/null",
 		"metrics = 0.0.0.0:7737":  "the same port",
-		"advertise = 10.77.0.250": "on no interface",
+		"advertise = 10.77.0.250": "not on any interface",
 		"run-dir = " + n.Dir:      "run-dir",
 	} {
 		l.must(os.WriteFile(conf, []byte(string(good)+setting+"\n"), 0o600))
