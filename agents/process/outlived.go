@@ -59,6 +59,7 @@ func boottime() time.Duration {
 // Outlived finds the processes of operations whose daemon has ended, by the mark of the operation
 // without the prefix. Each function returns when they have ended; it ends them when the
 // operation's time is over, or ctx is done. Its error is [ErrStuck].
+// A [Command.Lasting] process is waited for just as long, and then left running.
 func Outlived(prefix string) map[string]func(ctx context.Context) error {
 	found := map[string][]outlived{}
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
@@ -122,6 +123,9 @@ func (p outlived) wait(ctx context.Context) error {
 	timely, cancel := context.WithTimeout(ctx, p.end-boottime())
 	defer cancel()
 	if h.Wait(timely) {
+		return nil
+	}
+	if lasting, _ := proc.Variable(p.pid, lastingName); lasting != "" {
 		return nil
 	}
 	exited := make(chan struct{})

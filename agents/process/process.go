@@ -57,6 +57,9 @@ type Command struct {
 	// Service is for a program that is the service of a resource, or leaves it behind. Where systemd runs it is in the
 	// resource's [Scope] before its first instruction, so its memory, its limits and its death are its own.
 	Service bool
+	// Lasting is for a program of [Run] that must be allowed to finish. The end of the context does not kill it, nor does [Outlived],
+	// and it can go on writing after Run has returned or this program has exited; that output is discarded.
+	Lasting bool
 	// User is whom it runs as; nil is who runs this program.
 	User *syscall.Credential
 }
@@ -92,6 +95,12 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	stdout, stderr := &collector{max: MaxStdout}, &collector{max: MaxStderr, tail: true}
 	if err := errors.Join(stdout.open(&cmd.Stdout), stderr.open(&cmd.Stderr)); err != nil {
 		return Exit{}, fmt.Errorf("run %s: %w", c.Path, err)
+	}
+	if c.Lasting {
+		ctx = context.WithoutCancel(ctx)
+		cmd.Env = append(cmd.Env, lastingName+"=1")
+		defer c.drainLater(ctx, stdout.r)()
+		defer c.drainLater(ctx, stderr.r)()
 	}
 	err = c.begin(ctx, cmd)
 	stdout.start()

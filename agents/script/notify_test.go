@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"systole/agents/process"
 	"systole/resources"
 )
 
@@ -95,6 +97,39 @@ func TestSlowProgramEnds(t *testing.T) {
 		t.Errorf("%+v", res)
 	}
 	await(t, done, "yes\n")
+}
+
+// Such a program outlives the daemon, however much it writes, and the next daemon does not kill it either.
+func TestSlowProgramOutlivesTheDaemon(t *testing.T) {
+	if dir := os.Getenv("DAEMON_DIR"); dir != "" {
+		ctx, cancel := context.WithTimeout(resources.WithMark(t.Context(), dir+"/r"), margin+10*time.Millisecond)
+		defer cancel()
+		New(Config{Dir: dir}).Execute(ctx, resources.Op{Resource: "r", Action: "start", Params: map[string]string{"start": "/bin/sh -ec 'cd " + dir +
+			"; echo yes >begun; until test -e gate; do test -e begun; sleep 0.02; done; echo one >/dev/stderr; head -c 2000000 /dev/zero; head -c 2000000 /dev/zero >&2; echo yes >done'"}})
+		await(t, dir+"/begun", "yes\n")
+		return
+	}
+	for _, next := range []bool{false, true} {
+		dir := t.TempDir()
+		daemon := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$")
+		daemon.Env = append(os.Environ(), "DAEMON_DIR="+dir)
+		if out, err := daemon.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		if next {
+			wait := process.Outlived(dir + "/")["r"]
+			if wait == nil {
+				t.Fatal("the next daemon does not find the program")
+			}
+			if err := wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := os.WriteFile(dir+"/gate", nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		await(t, dir+"/done", "yes\n")
+	}
 }
 
 // A script may write wherever it likes, and what it leaves in the background goes on after it.

@@ -51,7 +51,7 @@ func early(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// run runs a command until shortly before the deadline; "" means that there is none.
+// run runs a command; "" means that there is none. A check is killed shortly before the deadline, any other runs to its end.
 func run(ctx context.Context, op resources.Op, line string) error {
 	words, err := command(line)
 	if err != nil || len(words) == 0 {
@@ -61,6 +61,7 @@ func run(ctx context.Context, op resources.Op, line string) error {
 	defer cancel()
 	cmd := program(op, words)
 	cmd.Service = op.Action == resources.ActionStart
+	cmd.Lasting = op.Action == resources.ActionStart || op.Action == resources.ActionStop
 	exit, err := process.Run(ctx, cmd)
 	if err != nil {
 		return fmt.Errorf("%s: %w", words[0], err)
@@ -87,7 +88,7 @@ func (c Config) launch(ctx context.Context, op resources.Op, words []string) <-c
 // hook runs the command of a start or stop, and waits for it as long as the operation can. Its failure is logged.
 func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
 	ended := make(chan error, 1)
-	go func() { ended <- c.logged(op, run(context.WithoutCancel(ctx), op, line)) }()
+	go func() { ended <- c.logged(op, run(ctx, op, line)) }()
 	waiting, cancel := early(ctx)
 	defer cancel()
 	select {

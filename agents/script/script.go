@@ -28,7 +28,6 @@ var Metadata = resources.Metadata{
 	Long: "Runs one program when it starts on a node, one when it stops, and asks a third one at every monitor. In a group, the first two are told that the group comes and goes. " +
 		"As a clone with attribute, the third one tells location rules how each node is: location web-by-disk web rule -inf: not_defined disk or disk eq 0. " +
 		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. " +
-		"A program that goes on in the background loses its output when the daemon restarts, and its next write ends it; use ocf:systole:notify for long programs. " +
 		"When a node is lost, another one starts before anybody could run stop on the first: the programs must bear that. What must never run twice needs an agent of its own.",
 	Parameters: []resources.Parameter{
 		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "The start waits for it until shortly before its timeout; then it goes on in the background, even beside a later stop. What it returns is logged and does not count."},

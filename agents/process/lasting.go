@@ -1,0 +1,37 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"os"
+)
+
+// This file keeps the output pipes of a lasting program open. A file would need no reader, but it either grows without
+// bound or makes writes fail when it is full.
+
+// lastingName is the variable that tells a later daemon not to kill the process; see [Command.Lasting].
+const lastingName = "SYSTOLE_LASTING"
+
+// drainLater starts a standby reader for a pipe. It is a cat that first waits for the end of its standard input, which comes when
+// handOver is called or this program exits. It then discards what the pipe delivers, and exits when the last writer has gone.
+// If the reader cannot be started, the command still runs, as it would without Lasting.
+func (c Command) drainLater(ctx context.Context, pipe *os.File) (handOver func()) {
+	handOver = func() {}
+	conn, err := pipe.SyscallConn()
+	if err != nil {
+		return handOver
+	}
+	var theirs *os.File // opened again, because passing a file to a child makes it blocking
+	if closed := conn.Control(func(fd uintptr) { theirs, err = os.Open(fmt.Sprintf("/proc/self/fd/%d", fd)) }); closed != nil || err != nil {
+		return handOver
+	}
+	defer theirs.Close()
+	wait, release, err := os.Pipe()
+	if err != nil {
+		return handOver
+	}
+	defer wait.Close()
+	// As a service it shares the program's scope, and so its fate.
+	_, _ = Spawn(ctx, Command{Path: "/bin/cat", Args: []string{"/proc/self/fd/3", "/proc/self/fd/4"}, Files: []*os.File{wait, theirs}, Service: c.Service})
+	return func() { release.Close() }
+}
