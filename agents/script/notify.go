@@ -17,20 +17,20 @@ import (
 // NotifyMetadata describes the agent.
 var NotifyMetadata = resources.Metadata{
 	Name: "notify", Version: "1.0", API: "1.1",
-	Short: "Tells programs whether this node is master, backup or faulty",
-	Long: "Runs a program whenever the state of a node changes, as keepalived runs its notify scripts. Use it as a promotable clone with notify=true, promoted where the addresses are. " +
-		"A promoted instance is MASTER, another one is BACKUP or FAULT as the parameter unpromoted says, and one that stops is STOP. A node is always BACKUP before it is MASTER. " +
-		"The cluster does not wait for the programs and never kills them; a failure is logged, and their output is discarded. The programs of one change begin when those of the change before have ended, or have had 3 seconds. " +
-		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. A node that loses its power runs nothing.",
+	Short: "Runs programs when this node becomes MASTER, BACKUP or FAULT",
+	Long: "Runs a program whenever the state of a node changes, like keepalived's notify scripts. Configure it as a promotable clone with notify=true that is promoted on the node with the virtual IPs. " +
+		"A promoted instance is MASTER, an unpromoted instance is BACKUP or FAULT depending on the unpromoted parameter, and a stopping instance is STOP. A node always becomes BACKUP before it becomes MASTER. " +
+		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. The programs for a state change start once those for the previous change have finished or have run for 3 seconds. " +
+		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
 	Parameters: []resources.Parameter{
-		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes MASTER", Long: "The instance has been promoted."},
-		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes BACKUP", Long: "Also after a boot, and when a fault is over."},
-		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command run when the node becomes FAULT", Long: "Also after a boot."},
-		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run when the instance stops", Long: "The node shuts down, goes into standby, or has lost the cluster."},
-		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command run at every change", Long: "It begins after the other one, with two more arguments: the new state, and priority."},
-		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument of any", Long: "It has no other meaning."},
+		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes MASTER", Long: "Runs when the instance is promoted."},
+		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes BACKUP", Long: "Also runs when the node starts in this state after a boot, and when a fault clears."},
+		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "Also runs when the node starts in this state after a boot."},
+		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
+		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "Started after the command for the specific state, with two extra arguments: the new state and the value of the priority parameter."},
+		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument passed to the command in the any parameter", Long: "The value has no other effect."},
 		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
-			Long: "Give it to demote and to the monitor of the unpromoted role, by rules: op_params 1: rule uplink eq 0 unpromoted=FAULT. While it is unknown, no program is told of it."},
+			Long: "Set it with rules on the demote operation and on the monitor for the unpromoted role: op_params 1: rule uplink eq 0 unpromoted=FAULT. The value unknown is never reported to a program."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -164,7 +164,7 @@ func (n *Notifier) tell(ctx context.Context, op resources.Op, v resources.Values
 		programs = append(programs, append(words, string(now), v.String("priority")))
 	}
 	if n.cfg.Log != nil {
-		n.cfg.Log.Info("programs are told of a new state", "rsc", instance(op), "state", now)
+		n.cfg.Log.Info("notifying programs of a state change", "rsc", instance(op), "state", now)
 	}
 	ctx, next := context.WithoutCancel(ctx), make(chan struct{})
 	n.mu.Lock()

@@ -18,7 +18,7 @@ import (
 func command(s string) ([]string, error) {
 	words, err := process.Words(s)
 	if err == nil && len(words) > 0 && !filepath.IsAbs(words[0]) {
-		err = fmt.Errorf("%q: name the program by its whole path", words[0])
+		err = fmt.Errorf("%q: the program must be given as an absolute path", words[0])
 	}
 	return words, err
 }
@@ -95,13 +95,13 @@ func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
 	case err := <-ended:
 		return err
 	case <-waiting.Done():
-		return c.logged(op, fmt.Errorf("the program of the %s has not ended yet, and goes on in the background", op.Action))
+		return c.logged(op, fmt.Errorf("the %s program has not finished yet and keeps running in the background", op.Action))
 	}
 }
 
 func (c Config) logged(op resources.Op, err error) error {
 	if err != nil && c.Log != nil {
-		c.Log.Warn("a program has failed", "rsc", instance(op), "err", err)
+		c.Log.Warn("program failed or is still running", "rsc", instance(op), "err", err)
 	}
 	return err
 }

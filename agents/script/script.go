@@ -1,14 +1,14 @@
 // Package script has three agents for what keepalived calls tracking and notification:
 //
-//   - ocf:systole:script runs the administrator's programs where a resource begins and ends, and asks one regularly;
+//   - ocf:systole:script runs the administrator's programs when a resource starts and stops, and a check at regular intervals;
 //   - ocf:systole:track keeps the state of a link, or the number in a file, in a node attribute;
 //   - ocf:systole:notify tells programs whether a node is master, backup or faulty.
 //
-// None of them may ever keep an address from moving: what a program returns, and an attribute that
-// cannot be written, are reported and are no failure.
+// None of them may ever keep an address from moving: a program that fails, or an attribute that
+// cannot be written, is reported but does not fail the operation.
 //
-// That an instance runs is in a state file, which outlives the daemon and not a boot. How often in a row
-// a check has failed is in memory only: after a restart its next result counts.
+// A state file records that an instance is running; it survives a restart of the daemon, but not a reboot. The count
+// of consecutive check results is kept in memory only, so after a restart the next result takes effect at once.
 package script
 
 import (
@@ -24,18 +24,18 @@ import (
 // Metadata describes the agent.
 var Metadata = resources.Metadata{
 	Name: "script", Version: "1.0", API: "1.1",
-	Short: "Runs programs of your own",
-	Long: "Runs one program when it starts on a node, one when it stops, and asks a third one at every monitor. In a group, the first two are told that the group comes and goes. " +
-		"As a clone with attribute, the third one tells location rules how each node is: location web-by-disk web rule -inf: not_defined disk or disk eq 0. " +
-		"Commands name programs by their whole path; blanks separate arguments, quotes keep them, there is no shell. " +
-		"When a node is lost, another one starts before anybody could run stop on the first: the programs must bear that. What must never run twice needs an agent of its own.",
+	Short: "Runs your own start, stop and check programs",
+	Long: "Runs one program when the resource starts on a node, another when it stops, and a check program at every monitor operation. In a group, the start and stop programs act as hooks that run when the group starts and stops. " +
+		"In a clone with the attribute parameter set, the check result is stored in a node attribute that location rules can use: location web-by-disk web rule -inf: not_defined disk or disk eq 0. " +
+		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. " +
+		"When a node is lost, the resource starts on another node although the stop program has not run on the lost one, and your programs must tolerate that. A service that must never run on two nodes at once needs its own agent.",
 	Parameters: []resources.Parameter{
-		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command run at the start", Long: "The start waits for it until shortly before its timeout; then it goes on in the background, even beside a later stop. What it returns is logged and does not count."},
-		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command run at the stop", Long: "The stop waits for it until shortly before its timeout; then it goes on in the background. What it returns is logged and does not count."},
-		{Name: "check", Type: resources.ParamString, Reloadable: true, Short: "Command run by every monitor", Long: "Exit status 0 is well; another one, or no end within the monitor's timeout, is a failure."},
-		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute for the check's result", Long: "It is 1 while the check is well and 0 when it is not, and the resource itself does not fail. Before the first result it is not defined. Left out, a failed check is a failure of the resource."},
-		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Successes in a row that count", Long: "How many it takes after a failure."},
-		{Name: "fall", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Failures in a row that count", Long: "How many it takes after a success."},
+		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the resource starts", Long: "The start operation waits for the command until shortly before the timeout. After that the command keeps running in the background, even during a later stop or a restart of systoled. A nonzero exit status is logged but does not fail the start."},
+		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the resource stops", Long: "The stop operation waits for the command until shortly before the timeout. After that the command keeps running in the background. A nonzero exit status is logged but does not fail the stop."},
+		{Name: "check", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every monitor operation", Long: "The check passes if the command exits with status 0. It fails on any other status, or if the command does not finish within the monitor timeout."},
+		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute that holds the check result", Long: "The attribute is 1 while the check passes, 0 while it fails, and undefined until the first result; the resource itself does not fail. If this parameter is not set, a failed check is a resource failure."},
+		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive successes needed to become healthy", Long: "After a failure, the check must pass this many times in a row."},
+		{Name: "fall", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive failures needed to become unhealthy", Long: "After a success, the check must fail this many times in a row."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -77,7 +77,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Configured(err)
 	}
 	if v.Int("rise") < 1 || v.Int("fall") < 1 {
-		return ocferr.Configured(Metadata.Wrong("rise", "rise and fall are 1 at least"))
+		return ocferr.Configured(Metadata.Wrong("rise", "rise and fall must be at least 1"))
 	}
 	switch op.Action {
 	case resources.ActionStart:

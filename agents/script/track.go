@@ -25,20 +25,20 @@ import (
 // TrackMetadata describes the agent.
 var TrackMetadata = resources.Metadata{
 	Name: "track", Version: "1.0", API: "1.1",
-	Short: "Keeps the state of a link or a file in a node attribute",
-	Long: "Keeps a number in a node attribute, for location rules: location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0. " +
-		"The number comes from a network device, a file or the parameter value. Use it as a clone with a monitor; it notices changes at once, whatever the interval. The resource itself does not fail.",
+	Short: "Tracks a network link or a file in a node attribute",
+	Long: "Stores a number in a node attribute that location rules can use: location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0. " +
+		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation; changes are detected immediately, regardless of the monitor interval. The resource itself does not fail.",
 	Parameters: []resources.Parameter{
-		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute for the number", Long: "It is defined while the resource runs on the node."},
-		{Name: "nic", Type: resources.ParamString, Short: "Network device", Long: "The number is 1 while the device exists, is up and has a carrier, else 0."},
-		{Name: "file", Type: resources.ParamString, Short: "File with a number", Long: "The whole path of a file that begins with a whole number. If it does not, or is missing, the number is 0."},
-		{Name: "content", Type: resources.ParamInteger, Short: "First content of the file", Long: "The start writes it if the file is missing."},
-		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write content at every start", Long: "Also if the file exists."},
-		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "The number itself", Long: "It counts if neither nic nor file is set. Rules can make it depend on other attributes."},
-		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "What the number is multiplied by", Long: "For a rule that uses the attribute as its score. The product is limited to 500000 either way."},
-		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "How long a greater number must last", Long: "Until then the attribute keeps its value."},
-		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "How long a smaller number must last", Long: "Until then the attribute keeps its value."},
-		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute at the start", Long: "For rise and fall. Left out, the first number counts at once."},
+		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute that holds the number", Long: "The attribute is defined while the resource is running on the node."},
+		{Name: "nic", Type: resources.ParamString, Short: "Network interface to track", Long: "The number is 1 while the interface exists, is up and has a carrier, and 0 otherwise."},
+		{Name: "file", Type: resources.ParamString, Short: "File to read the number from", Long: "Absolute path of a file that starts with an integer. If the file is missing or starts with anything else, the number is 0."},
+		{Name: "content", Type: resources.ParamInteger, Short: "Initial content of the file", Long: "Written when the resource starts, if the file does not exist."},
+		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, an existing file is overwritten."},
+		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither nic nor file is set. Rules can make the value depend on other attributes."},
+		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "Useful for a rule that uses the attribute as its score. The result is limited to the range -500000 to 500000."},
+		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute keeps its value until the number has been higher for this long."},
+		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute keeps its value until the number has been lower for this long."},
+		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute when the resource starts", Long: "The rise and fall delays apply to changes from this value. If not set, the first number read takes effect immediately."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -90,13 +90,13 @@ func readTrack(params map[string]string) (resources.Values, error) {
 	}
 	switch device, file := v.String("nic"), v.String("file"); {
 	case len(device) >= unix.IFNAMSIZ || strings.ContainsAny(device, "/ :"):
-		err = TrackMetadata.Wrong("nic", "%q is not the name of a device", device)
+		err = TrackMetadata.Wrong("nic", "%q is not a valid interface name", device)
 	case file != "" && !filepath.IsAbs(file):
-		err = TrackMetadata.Wrong("file", "%q: name the file by its whole path", file)
+		err = TrackMetadata.Wrong("file", "%q is not an absolute path", file)
 	case file != "" && device != "":
 		err = TrackMetadata.Wrong("file", "set nic or file, not both")
 	case file == "" && v.String("content") != "":
-		err = TrackMetadata.Wrong("content", "it needs a file")
+		err = TrackMetadata.Wrong("content", "requires the file parameter")
 	}
 	return v, err
 }
@@ -143,7 +143,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 		}
 	}
 	if r.Counts != was.Counts && runs && t.cfg.Log != nil {
-		t.cfg.Log.Info("a tracked value has changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Counts, "reason", why)
+		t.cfg.Log.Info("tracked value changed", "rsc", instance(op), "attribute", v.String("attribute"), "value", r.Counts, "reason", why)
 	}
 	return told(errors.Join(note, why, t.cfg.publish(ctx, op, v.String("attribute"), strconv.Itoa(r.Counts))))
 }

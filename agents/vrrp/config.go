@@ -17,33 +17,33 @@ import (
 // Metadata describes the agent.
 var Metadata = resources.Metadata{
 	Name: "vrrp", Version: "1.0", API: "1.0",
-	Short: "Shares addresses with VRRP routers",
-	Long: "Makes the cluster one VRRP router beside keepalived or a hardware router. Run it as a clone, ordered before the group with the addresses, which are resources of ocf:systole:IPaddr2. " +
-		"The node that has them advertises, also while its daemon restarts. " +
-		"A node attribute says whether the cluster may have them: location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready. " +
-		"Its other values are listening (for three intervals after the start), backup (another master goes first), mismatch (another master has other settings) and fault (no link); the log has the details. " +
-		"When a master of higher priority appears, the addresses are removed at once, and their monitors report that. Give the addresses a failure-timeout, because a start that VRRP refuses counts as a failure. The virtual MAC address is not used.",
+	Short: "Shares virtual IPs with VRRP routers",
+	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure it as a clone, ordered before the group that contains the virtual IPs, which must be ocf:systole:IPaddr2 resources. " +
+		"The node that holds the addresses sends the advertisements, even while its daemon is restarting. " +
+		"A node attribute is set to ready when the cluster may hold the addresses; use it in a location rule: location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready. " +
+		"The other values of the attribute are listening (for three intervals after the start), backup (another master takes precedence), mismatch (another master has different settings) and fault (no link); see the log for details. " +
+		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. If VRRP refuses to let an address start, that also counts as a failure, so set failure-timeout on the group (for example, meta failure-timeout=30s) to have the cluster try again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
-		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses in the advertisements",
-			Long: "IPv4 or IPv6 addresses without prefix length, separated by blanks: the same as the other routers advertise."},
-		{Name: "excluded", Type: resources.ParamString, Short: "Addresses that move along",
-			Long: "Addresses of either family that the master has too, but does not advertise."},
-		{Name: "nic", Type: resources.ParamString, Required: true, Short: "Network device", Long: "The device on which advertisements are sent and received."},
-		{Name: "router_id", Type: resources.ParamInteger, Required: true, Short: "Virtual router id", Long: "From 1 to 255."},
-		{Name: "priority", Type: resources.ParamInteger, Default: "100", Short: "Priority of the cluster",
-			Long: "From 1 to 254, the same on all nodes. No other router should have it: its advertisements would be taken for those of a node."},
-		{Name: "preempt", Type: resources.ParamBoolean, Default: "true", Short: "Take over from a lower priority", Long: "If false, the cluster stays back while any other router is master."},
-		{Name: "version", Type: resources.ParamInteger, Default: "3", Short: "Version of VRRP", Long: "2 (RFC 3768) or 3 (RFC 9568). IPv6 needs 3."},
+		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses to advertise",
+			Long: "Space-separated IPv4 or IPv6 addresses without a prefix length. They must match the addresses that the other routers advertise."},
+		{Name: "excluded", Type: resources.ParamString, Short: "Addresses that fail over but are not advertised",
+			Long: "Additional IPv4 or IPv6 addresses that the master holds but leaves out of its advertisements."},
+		{Name: "nic", Type: resources.ParamString, Required: true, Short: "Network interface", Long: "The interface on which advertisements are sent and received."},
+		{Name: "router_id", Type: resources.ParamInteger, Required: true, Short: "Virtual router ID", Long: "From 1 to 255."},
+		{Name: "priority", Type: resources.ParamInteger, Default: "100", Short: "VRRP priority of the cluster",
+			Long: "From 1 to 254, and the same on all nodes. No other router should use this priority, because its advertisements would be mistaken for those of a cluster node."},
+		{Name: "preempt", Type: resources.ParamBoolean, Default: "true", Short: "Take over from a master with a lower priority", Long: "If false, the cluster remains backup as long as any other router is master."},
+		{Name: "version", Type: resources.ParamInteger, Default: "3", Short: "VRRP version", Long: "2 (RFC 3768) or 3 (RFC 9568). IPv6 requires version 3."},
 		{Name: "interval", Type: resources.ParamTime, Default: "1s", Short: "Time between advertisements",
-			Long: "In version 2 whole seconds up to 255, in version 3 a multiple of 10ms up to 40.95s."},
-		{Name: "password", Type: resources.ParamString, Private: true, Short: "Simple password",
-			Long: "Version 2 only. The first 8 bytes count, and are sent as plain text. Keep it out of the configuration with crm resource secret set."},
-		{Name: "peers", Type: resources.ParamString, Short: "Where advertisements go",
-			Long: "The addresses of the other routers and of all nodes, separated by blanks, or a multicast group. Left out, it is 224.0.0.18 or ff02::12."},
-		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "Left out, it is the device's oldest address; for IPv6 multicast a link-local one."},
-		{Name: "pseudo_header", Type: resources.ParamBoolean, Default: "true", Short: "Kind of checksum for IPv4 in version 3",
-			Long: "True covers the IP pseudo-header, as keepalived expects by default. False does not, as RFC 9568 says and many routers expect."},
-		{Name: "attribute", Type: resources.ParamString, Default: "vrrp", Unique: true, Short: "Node attribute for the state", Long: "Each virtual router needs its own."},
+			Long: "For version 2, whole seconds up to 255s; for version 3, a multiple of 10ms up to 40.95s."},
+		{Name: "password", Type: resources.ParamString, Private: true, Short: "Password for simple authentication",
+			Long: "Version 2 only. Only the first 8 bytes are used, and they are sent in plain text. Use crm resource secret set to keep the password out of the configuration."},
+		{Name: "peers", Type: resources.ParamString, Short: "Destinations of advertisements",
+			Long: "Either a multicast group, or the space-separated addresses of the other routers and of all cluster nodes. The default is 224.0.0.18 or ff02::12."},
+		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "The default is the oldest address on the interface, or a link-local address for IPv6 multicast."},
+		{Name: "pseudo_header", Type: resources.ParamBoolean, Default: "true", Short: "Include the IPv4 pseudo-header in version 3 checksums",
+			Long: "By default, keepalived expects the checksum to include the pseudo-header. Set this to false for the many routers that follow RFC 9568 and leave it out."},
+		{Name: "attribute", Type: resources.ParamString, Default: "vrrp", Unique: true, Short: "Node attribute that holds the VRRP state", Long: "Each virtual router needs its own attribute."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -102,9 +102,9 @@ func read(params map[string]string) (config, error) {
 	}
 	c.all = slices.Concat(c.addresses, list("excluded"))
 	require(v.Int("version") == 2 || v.Int("version") == 3, "version", "%d is neither 2 nor 3", v.Int("version"))
-	require(len(c.nic) < unix.IFNAMSIZ && !strings.ContainsAny(c.nic, "/ :"), "nic", "%q is not the name of a device", c.nic)
+	require(len(c.nic) < unix.IFNAMSIZ && !strings.ContainsAny(c.nic, "/ :"), "nic", "%q is not a valid interface name", c.nic)
 	if len(c.addresses) == 0 || len(c.addresses) > 255 {
-		return c, errors.Join(append(errs, Metadata.Wrong("addresses", "name from 1 to 255 addresses"))...)
+		return c, errors.Join(append(errs, Metadata.Wrong("addresses", "specify from 1 to 255 addresses"))...)
 	}
 
 	v6 := c.addresses[0].Is6()
@@ -112,9 +112,9 @@ func read(params map[string]string) (config, error) {
 		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Is6() != v6 })
 	}
 	source := list("source")
-	require(alike(c.addresses), "addresses", "IPv4 and IPv6 are mixed: name those of one family as excluded")
-	require(alike(c.peers), "peers", "they must be of the same family as the addresses")
-	require(alike(source) && len(source) <= 1, "source", "name one address, of the same family as the addresses")
+	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the excluded parameter")
+	require(alike(c.peers), "peers", "must be in the same family (IPv4 or IPv6) as the advertised addresses")
+	require(alike(source) && len(source) <= 1, "source", "must be a single address in the same family (IPv4 or IPv6) as the advertised addresses")
 	if len(source) > 0 {
 		c.source = source[0]
 	}
@@ -128,10 +128,10 @@ func read(params map[string]string) (config, error) {
 	}
 	require(c.interval >= step && c.interval <= most && c.interval%step == 0, "interval", "version %d needs a multiple of %v, up to %gs", c.version, step, most.Seconds())
 	require(c.version == 3 || !v6, "version", "IPv6 needs version 3")
-	require(v.Bool("pseudo_header") || !v6, "pseudo_header", "the checksum for IPv6 always has it")
+	require(v.Bool("pseudo_header") || !v6, "pseudo_header", "cannot be false for IPv6, where the checksum always includes the pseudo-header")
 	c.pseudo = c.version == 3 && v.Bool("pseudo_header")
 	if password := v.String("password"); password != "" {
-		require(c.version == 2, "password", "version 3 has no passwords: remove it, or set version=2")
+		require(c.version == 2, "password", "version 3 does not support passwords; remove the password or set version=2")
 		c.auth = authPassword
 		copy(c.password[:], password)
 	}

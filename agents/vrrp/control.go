@@ -80,7 +80,7 @@ func (c *caller) tell(s status) {
 }
 
 // errNoSpeaker says that no process listens.
-var errNoSpeaker = errors.New("the VRRP process does not run")
+var errNoSpeaker = errors.New("the VRRP process is not running")
 
 // line is a connection as the agent sees it.
 type line struct {
@@ -117,7 +117,7 @@ func call(ctx context.Context, path string, r request) (*line, status, error) {
 func (l *line) next(ctx context.Context) (s status, err error) {
 	defer context.AfterFunc(ctx, func() { l.SetReadDeadline(time.Now()) })()
 	if l.answers.Decode(&s) != nil {
-		return s, errors.New("the VRRP process does not answer")
+		return s, errors.New("the VRRP process is not responding")
 	}
 	return s, nil
 }
@@ -145,11 +145,11 @@ func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err 
 	}
 	l, s, err := call(ctx, path, request{Claim: true})
 	if err != nil {
-		return nil, fmt.Errorf("claim %v at %s: %w: restart its resource", ip, path, err)
+		return nil, fmt.Errorf("claim %v through %s: %w; restart the vrrp resource", ip, path, err)
 	}
 	if !s.State.holds() {
 		l.Close()
-		return nil, fmt.Errorf("VRRP does not allow %v here: %s", ip, s.Why)
+		return nil, fmt.Errorf("VRRP does not allow %v on this node: %s", ip, s.Why)
 	}
 	return func() { l.Close() }, nil
 }

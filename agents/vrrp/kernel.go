@@ -67,13 +67,13 @@ func (c config) look(guards *guard.View) (s sight, err error) {
 	})
 	switch {
 	case s.index == 0:
-		s.trouble = "there is no device " + c.nic
+		s.trouble = "interface " + c.nic + " does not exist"
 	case !up:
 		s.trouble = c.nic + " has no link"
 	case !s.source.IsValid() && c.source.IsValid():
-		s.trouble = fmt.Sprintf("the source address %v is not on this node", c.source)
+		s.trouble = fmt.Sprintf("the source address %v is not configured on this node", c.source)
 	case !s.source.IsValid():
-		s.trouble = c.nic + " has no address of its own to advertise from"
+		s.trouble = c.nic + " has no address of its own to send advertisements from"
 	}
 	return s, nil
 }

@@ -45,12 +45,12 @@ func FuzzParse(f *testing.F) {
 		b, _ := hex.DecodeString(s.packet)
 		f.Add(b, strings.Contains(s.from, ":"), false)
 	}
-	f.Fuzz(func(t *testing.T, b []byte, v6, mend bool) {
+	f.Fuzz(func(t *testing.T, b []byte, v6, repair bool) {
 		from, to := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("224.0.0.18")
 		if v6 {
 			from, to = netip.MustParseAddr("fe80::1"), netip.MustParseAddr("ff02::12")
 		}
-		if mend && len(b) >= headerSize { // else few inputs would get past the checksum
+		if repair && len(b) >= headerSize { // else few inputs would get past the checksum
 			b = bytes.Clone(b)
 			b[6], b[7] = 0, 0
 			sum := checksum(b, v6, from, to)

@@ -108,7 +108,7 @@ func (r *router) step(now time.Time, f facts, h *heard) action {
 }
 
 var (
-	unopposed   = status{ready, "no other master goes first"}
+	unopposed   = status{ready, "no other master takes precedence"}
 	advertising = status{master, "this node is master"}
 )
 
@@ -128,7 +128,7 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 		r.due = now.Add(r.c.interval)
 		return remove
 	case due:
-		r.status, r.due = status{silent, "the addresses are silent, since this node has no lease"}, now.Add(r.c.interval)
+		r.status, r.due = status{silent, "the addresses are silenced because this node has no lease"}, now.Add(r.c.interval)
 	}
 	return nothing
 }
@@ -151,9 +151,9 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 		}
 		return nothing
 	case differs != "":
-		return giveWay(mismatch, "with %s, so it ignores this cluster: make the settings agree", differs)
+		return giveWay(mismatch, "with %s, so it ignores this cluster; use the same settings on both sides", differs)
 	case h.priority > r.c.priority, !r.c.preempt && !own && !holds:
-		return giveWay(backup, "with priority %d; the cluster has %d", h.priority, r.c.priority)
+		return giveWay(backup, "with priority %d; the cluster's priority is %d", h.priority, r.c.priority)
 	case r.stubborn && h.from == r.rival:
 		r.due = now.Add(r.down(h.interval))
 		return nothing
@@ -172,10 +172,10 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	switch {
 	case own && f.source.Less(h.from):
 		r.rival, r.stubborn = h.from, true
-		return giveWay(backup, "with the cluster's own priority %d and a higher address; if it is no node, give it another priority", h.priority)
+		return giveWay(backup, "with the cluster's own priority %d and a higher address; if it is not a cluster node, give it a different priority", h.priority)
 	case now.Sub(r.first) >= r.down(h.interval):
 		r.rival, r.stubborn = h.from, true
-		return giveWay(backup, "with priority %d and does not hear this node: let IP protocol %d through its firewall", h.priority, protocol)
+		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)
 	}
 	return insist
 }
@@ -207,9 +207,9 @@ func (a advert) differs(other advert) string {
 	case other.routerID != a.routerID:
 		return fmt.Sprintf("router id %d", other.routerID)
 	case other.auth != a.auth || other.password != a.password:
-		return "another password or kind of authentication"
+		return "another password or authentication type"
 	case other.pseudo != a.pseudo:
-		return fmt.Sprintf("the checksum of pseudo_header=%t", other.pseudo)
+		return fmt.Sprintf("a checksum that matches pseudo_header=%t", other.pseudo)
 	case a.version == 2 && other.interval != a.interval:
 		return fmt.Sprintf("an interval of %v", other.interval)
 	case len(other.addresses) != len(a.addresses) || slices.ContainsFunc(other.addresses, foreign):

@@ -199,8 +199,8 @@ func TestWrongParameters(t *testing.T) {
 		"addresses= ": "from 1 to 255 addresses", "addresses=192.0.2.10/24": "not an IP address", "addresses=192.0.2.10 ::2": "mixed",
 		"router_id=256": "from 1 to 255", "priority=255": "from 1 to 254", "priority=0": "from 1 to 254", "version=4": "neither 2 nor 3",
 		"interval=15ms": "multiple of 10ms", "interval=41s": "up to 40.95s", "version=2,interval=0.5": "multiple of 1s", "interval=0": "multiple",
-		"version=2,addresses=::2": "needs version 3", "password=hunter2": "no passwords", "peers=::1": "same family", "source=::1": "same family",
-		"addresses=::2,pseudo_header=false": "always has it", "nic=a/b": "name of a device",
+		"version=2,addresses=::2": "needs version 3", "password=hunter2": "does not support passwords", "peers=::1": "same family", "source=::1": "same family",
+		"addresses=::2,pseudo_header=false": "always includes the pseudo-header", "nic=a/b": "not a valid interface name",
 	} {
 		params := settingsWith(strings.Split(wrong, ",")...)
 		if err := Check(params); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {

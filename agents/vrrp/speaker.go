@@ -111,7 +111,7 @@ func (s *speaker) step(h *heard) time.Duration {
 	}
 	if seen.trouble == "" {
 		if err := s.connect(seen.index); err != nil {
-			seen.trouble = fmt.Sprintf("no VRRP on %s: %v", c.nic, err)
+			seen.trouble = fmt.Sprintf("cannot run VRRP on %s: %v", c.nic, err)
 		}
 	}
 	for caller := range s.callers {
@@ -142,7 +142,7 @@ func (s *speaker) step(h *heard) time.Duration {
 	return time.Second
 }
 
-// connect opens a socket if there is none, or if the device was made anew.
+// connect opens a socket if there is none, or if the device was re-created.
 func (s *speaker) connect(index int) (err error) {
 	if s.socket != nil {
 		if s.socket.index == index {

@@ -1,5 +1,5 @@
 // Package vrrp is the agent ocf:systole:vrrp: it makes the cluster one VRRP router, so that it can share addresses with
-// keepalived or a hardware router. DESIGN.md says how there is one owner at a time.
+// keepalived or a hardware router. DESIGN.md explains how each address has only one owner at a time.
 //
 // The protocol runs in a process of its own (this program run again, see [Child]), because addresses outlive the daemon.
 // The agent starts and stops that process, and passes its state on to a node attribute. It never adds an address.
@@ -108,7 +108,7 @@ func (a *Agent) start(ctx context.Context, op resources.Op, c config) error {
 	_ = json.NewEncoder(ours).Encode(orders{a.socket(c), op.Params}) // if that fails, the speaker has ended
 	err = retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		if _, alive := proc.Find(pid); !alive {
-			return retry.Final(fmt.Errorf("the VRRP process has ended: %s", cmp.Or(said.Text(), "it said nothing")))
+			return retry.Final(fmt.Errorf("the VRRP process exited: %s", cmp.Or(said.Text(), "no output")))
 		}
 		return a.monitor(ctx, op, c)
 	})
@@ -147,7 +147,7 @@ func end(ctx context.Context, socket string) error {
 	}
 	defer h.Close()
 	if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL}) {
-		return fmt.Errorf("the VRRP process (%d) does not end", pid)
+		return fmt.Errorf("the VRRP process (%d) did not exit after SIGKILL", pid)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (a *Agent) set(ctx context.Context, op resources.Op, c config, value string
 	defer cancel()
 	err := a.cfg.Attribute(ctx, op, c.attribute, value)
 	if err != nil {
-		a.cfg.Log.Debug("VRRP state is not in the node attribute yet", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Debug("cannot write the VRRP state to the node attribute yet", "rsc", op.Resource, "err", err)
 	}
 	return err == nil
 }
