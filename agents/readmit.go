@@ -59,7 +59,7 @@ func (a *absences) execute(ctx context.Context, agent resources.Agent, op resour
 		}
 	}
 	if err != nil {
-		a.cfg.Log.Warn("the return of the device will not be noticed; run crm resource cleanup then", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch the device; run crm resource cleanup when it is back", "rsc", op.Resource, "err", err)
 	}
 	return res
 }
@@ -153,7 +153,7 @@ func (r *Registry) clear(ctx context.Context, one absence) bool {
 	// With --force, the other members of its group keep their failures.
 	_, err := record{r.cfg}.tool(ctx, resources.Op{Node: one.Node}, "crm_resource", "--cleanup", "--force", "--resource", one.Resource, "--node", one.Node)
 	if err != nil {
-		r.cfg.Log.Debug("failures are not cleared", "rsc", one.Resource, "err", err)
+		r.cfg.Log.Debug("could not clear the failures", "rsc", one.Resource, "err", err)
 		return errors.Is(err, errNoSuch) // the resource was deleted
 	}
 	r.cfg.Log.Info("the device works again: the resource may return to this node", "rsc", one.Resource)

@@ -194,7 +194,7 @@ func (r Result) Late(had time.Duration, setting string) Result {
 		return r
 	}
 	doing := strings.NewReplacer(": "+expired, "", expired, "timed out").Replace(": " + r.Reason)
-	r.Reason = fmt.Sprintf("did not end within %gs (set by %s)%s", had.Seconds(), setting, strings.TrimSuffix(doing, ": "))
+	r.Reason = fmt.Sprintf("did not finish within %gs (set by %s)%s", had.Seconds(), setting, strings.TrimSuffix(doing, ": "))
 	return r
 }
 

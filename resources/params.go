@@ -129,7 +129,7 @@ func ParseBool(s string) (bool, error) {
 	case "false", "off", "no", "n", "0":
 		return false, nil
 	}
-	return false, fmt.Errorf("%q is not a truth value: use true or false", s)
+	return false, fmt.Errorf("%q is not a boolean: use true or false", s)
 }
 
 func isTrue(s string) bool {
@@ -144,7 +144,7 @@ func ParseTime(s string) (time.Duration, error) {
 	scale, known := timeUnits[unit]
 	n, err := strconv.ParseFloat(strings.TrimSpace(digits), 64)
 	if err != nil || !known || n < 0 || n*float64(scale) > float64(1<<62) {
-		return 0, fmt.Errorf("%q is not a time: write it like 30, 30s, 500ms or 2min", s)
+		return 0, fmt.Errorf("%q is not a duration: write it like 30, 30s, 500ms or 2min", s)
 	}
 	return time.Duration(n * float64(scale)), nil
 }

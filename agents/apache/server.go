@@ -84,7 +84,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	s.tests.Base = s.url
 	if s.status == "" && v.String("testregex") != "" {
 		if s.status = s.statusPath; s.status == "" {
-			return s, ocferr.Errorf(resources.ErrInstalled, "%s has no \"SetHandler server-status\" whose page could match testregex: set statusurl", s.configfile)
+			return s, ocferr.Errorf(resources.ErrInstalled, "%s has no \"SetHandler server-status\" page for testregex to match: set statusurl", s.configfile)
 		}
 	}
 	s.status, err = web.OnServer(s.status, s.url, "")
@@ -133,7 +133,7 @@ func fromValues(v resources.Values) (server, error) {
 		page, err := web.OnServer(v.String(name), "", "")
 		refuse(err != nil || page != "" && web.Address(page) == "", name, "write a URL or a path, such as http://127.0.0.1/server-status")
 	}
-	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "name the server's own program by its whole path, such as %s", l.program)
+	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "name the server binary itself by its full path, such as %s", l.program)
 	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
 	refuse(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")
 	refuse(s.tests.Name != "" && s.tests.Path == "", "testname", "it needs testconffile")

@@ -14,22 +14,22 @@ var kinds = []struct {
 	port uint16
 	doc  string
 }{
-	{None, 0, "not asked: always up"},
-	{TCP, 0, "a connection is accepted; with expect, an answer matches"},
-	{HTTP, 80, "a page has an accepted status, and what else is asked of its body"},
+	{None, 0, "no check: the server always counts as up"},
+	{TCP, 0, "a connection is accepted; if expect is set, the response must match it"},
+	{HTTP, 80, "a page returns an accepted status, and its body meets any conditions given"},
 	{HTTPS, 443, "the same over TLS"},
-	{DNS, 53, "a question gets the answer NOERROR with at least one record"},
+	{DNS, 53, "a query returns NOERROR with at least one record"},
 	{SMTP, 25, "greeting 220, then EHLO (or HELO) is accepted"},
-	{FTP, 21, "greeting 220; with user, the log-in is accepted"},
-	{IMAP, 143, "greeting OK; with user, the log-in is accepted"},
-	{POP3, 110, "greeting +OK; with user, the log-in is accepted"},
+	{FTP, 21, "greeting 220; if user is set, the login must succeed"},
+	{IMAP, 143, "greeting OK; if user is set, the login must succeed"},
+	{POP3, 110, "greeting +OK; if user is set, the login must succeed"},
 	{LDAP, 389, "a bind is accepted (anonymous without user); with base, that entry is found"},
-	{MySQL, 3306, "a greeting that is not an error; with user, a query has a row"},
-	{PgSQL, 5432, "the start-up is answered as by a server that takes connections; with user, a query has a row"},
+	{MySQL, 3306, "the server's greeting is not an error; if user is set, a query must return a row"},
+	{PgSQL, 5432, "the server reports that it accepts connections; if user is set, a query must return a row"},
 	{Ping, 0, "an ICMP echo request is answered"},
-	{UDP, 0, "a datagram causes no ICMP error until the timeout; with expect, an answer matches"},
+	{UDP, 0, "a datagram causes no ICMP error within the timeout; if expect is set, the response must match it"},
 	{Script, 0, "a program exits with 0; its environment has CHECK_ADDRESS, CHECK_PORT and CHECK_TIMEOUT (seconds), and {address} and {port} in args are replaced"},
-	{File, 0, "the number in a file of this node is 0 (a missing file is); with weight, the number times it is added to the server's weight instead"},
+	{File, 0, "a local file contains 0 or is missing; if weight is set, the number in the file is instead multiplied by it and added to the server's weight"},
 }
 
 // Kinds are all kinds.
@@ -91,7 +91,7 @@ func defaults(k Kind) Spec {
 type option struct {
 	name   string
 	kinds  []Kind // nil: all
-	common bool   // may stand in defaults
+	common bool   // may appear in defaults
 	repeat bool
 	doc    string
 	field  func(*Spec) value
@@ -162,53 +162,53 @@ const (
 
 // options are all options, in the order in which String prints them.
 var options = []option{
-	{name: "path", kinds: web, doc: "page, with its query", field: func(s *Spec) value { return (*textValue)(&s.Path) }},
+	{name: "path", kinds: web, doc: "path to request, including any query string", field: func(s *Spec) value { return (*textValue)(&s.Path) }},
 	{name: "path", kinds: []Kind{Script, File}, doc: "absolute path of the program or file", field: func(s *Spec) value { return (*pathValue)(&s.Path) }},
 	{name: "arg", kinds: []Kind{Script}, repeat: true, doc: "one argument; may be repeated", field: func(s *Spec) value { return (*listValue)(&s.Args) }},
-	{name: "dynamic", kinds: []Kind{Script}, doc: "exit status n of 2 to 255 means up with the weight n-2; otherwise any but 0 is a failure", field: func(s *Spec) value { return (*boolValue)(&s.Dynamic) }},
-	{name: "weight", kinds: []Kind{File}, doc: "factor of the number, may be negative; 0: the number itself says up (0) or down", field: func(s *Spec) value { return &intValue{&s.Weight, -maxWeight, maxWeight} }},
+	{name: "dynamic", kinds: []Kind{Script}, doc: "treat exit status n from 2 to 255 as up with weight n-2; without this option, any non-zero status is a failure", field: func(s *Spec) value { return (*boolValue)(&s.Dynamic) }},
+	{name: "weight", kinds: []Kind{File}, doc: "multiplier for the number in the file, may be negative; if 0, the server is up only while that number is 0", field: func(s *Spec) value { return &intValue{&s.Weight, -maxWeight, maxWeight} }},
 	{name: "host", kinds: web, doc: "the Host header (the target's address)", field: func(s *Spec) value { return (*textValue)(&s.Host) }},
 	{name: "method", kinds: web, doc: "GET, HEAD, OPTIONS or POST", field: func(s *Spec) value { return &choiceValue{&s.Method, []string{"GET", "HEAD", "OPTIONS", "POST"}} }},
 	{name: "header", kinds: web, repeat: true, doc: "\"Name: value\"; may be repeated", field: func(s *Spec) value { return (*headersValue)(&s.Headers) }},
 	{name: "status", kinds: web, doc: "accepted statuses: 200-299,304", field: func(s *Spec) value { return (*statusValue)(&s.Status) }},
-	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS, Script}, doc: "the body, one of the records as zone-file text, or the standard output of the program matches this regular expression (RE2)", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
-	{name: "regex-not", kinds: web, doc: "the body does not match this one", field: func(s *Spec) value { return &regexValue{&s.NoRegex} }},
+	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS, Script}, doc: "regular expression (RE2) that must match the body, a DNS record in zone-file form, or the program's standard output", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
+	{name: "regex-not", kinds: web, doc: "regular expression that the body must not match", field: func(s *Spec) value { return &regexValue{&s.NoRegex} }},
 	{name: "digest", kinds: web, doc: "digest of the body: md5:… or sha256:… in hexadecimal", field: func(s *Spec) value { return (*digestValue)(&s.Digest) }},
-	{name: "body-limit", kinds: web, doc: "bytes of the body that are read; regex sees these only, and a digest needs a body within it", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},
-	{name: "follow", kinds: web, doc: "how many redirects are followed, on the same server", field: func(s *Spec) value { return &intValue{&s.Follow, 0, maxRedirect} }},
-	{name: "name", kinds: []Kind{DNS}, doc: "name asked for", field: func(s *Spec) value { return (*textValue)(&s.Name) }},
+	{name: "body-limit", kinds: web, doc: "maximum number of body bytes to read; regex sees only these, and a digest requires the whole body to fit", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},
+	{name: "follow", kinds: web, doc: "maximum number of redirects to follow, on the same server only", field: func(s *Spec) value { return &intValue{&s.Follow, 0, maxRedirect} }},
+	{name: "name", kinds: []Kind{DNS}, doc: "DNS name to look up", field: func(s *Spec) value { return (*textValue)(&s.Name) }},
 	{name: "type", kinds: []Kind{DNS}, doc: "A, AAAA, CNAME, MX, NS, PTR, SOA, SRV or TXT", field: func(s *Spec) value {
 		return &choiceValue{&s.Type, []string{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}}
 	}},
-	{name: "empty", kinds: []Kind{DNS}, doc: "NOERROR is enough, even without a record: a referral, or a type that the name lacks", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
-	{name: "helo", kinds: []Kind{SMTP}, doc: "name to introduce ourselves by", field: func(s *Spec) value { return (*textValue)(&s.Helo) }},
-	{name: "send", kinds: []Kind{TCP, UDP}, doc: "what is sent: text, or hex:…", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
-	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "what the answer matches: a regular expression, or its first bytes as hex:… with x for any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},
+	{name: "empty", kinds: []Kind{DNS}, doc: "accept NOERROR even without a record, as for a referral or a name that has no record of that type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
+	{name: "helo", kinds: []Kind{SMTP}, doc: "host name to send in EHLO or HELO", field: func(s *Spec) value { return (*textValue)(&s.Helo) }},
+	{name: "send", kinds: []Kind{TCP, UDP}, doc: "data to send: text, or hex:…", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
+	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "expected response: a regular expression, or its first bytes as hex:… with x for any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},
 	{name: "base", kinds: []Kind{LDAP}, doc: "distinguished name of an entry that must be found", field: func(s *Spec) value { return (*textValue)(&s.Base) }},
 	{name: "database", kinds: []Kind{MySQL, PgSQL}, doc: "database to use", field: func(s *Spec) value { return (*textValue)(&s.Database) }},
-	{name: "query", kinds: []Kind{MySQL, PgSQL}, doc: "statement that must give a row (SELECT 1)", field: func(s *Spec) value { return (*textValue)(&s.Query) }},
+	{name: "query", kinds: []Kind{MySQL, PgSQL}, doc: "statement that must return a row (SELECT 1)", field: func(s *Spec) value { return (*textValue)(&s.Query) }},
 	{name: "user", kinds: logins, doc: "user, or distinguished name, to log in as", field: func(s *Spec) value { return (*textValue)(&s.User) }},
 	{name: "password-file", kinds: logins, doc: "file whose first line is the password; read for each probe", field: func(s *Spec) value { return (*pathValue)(&s.PasswordFile) }},
-	{name: "password-env", kinds: logins, doc: "variable of the daemon's environment with the password", field: func(s *Spec) value { return (*textValue)(&s.PasswordEnv) }},
-	{name: "tls", kinds: mayTLS, doc: "speak TLS from the first byte (smtps, imaps, …)", field: func(s *Spec) value { return (*boolValue)(&s.TLS) }},
-	{name: "sni", kinds: withTLS, doc: "server name of the TLS greeting (host without its port, if given)", field: func(s *Spec) value { return (*textValue)(&s.SNI) }},
-	{name: "verify", kinds: withTLS, doc: "check the certificate against sni; off by default, as it speaks of the clients' way, not of the server's health", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
+	{name: "password-env", kinds: logins, doc: "variable in the daemon's environment that holds the password", field: func(s *Spec) value { return (*textValue)(&s.PasswordEnv) }},
+	{name: "tls", kinds: mayTLS, doc: "use TLS from the start of the connection (smtps, imaps, …)", field: func(s *Spec) value { return (*boolValue)(&s.TLS) }},
+	{name: "sni", kinds: withTLS, doc: "server name for the TLS handshake (default: host without its port, if set)", field: func(s *Spec) value { return (*textValue)(&s.SNI) }},
+	{name: "verify", kinds: withTLS, doc: "verify the certificate against sni; off by default, because a certificate says little about the server's health", field: func(s *Spec) value { return (*boolValue)(&s.Verify) }},
 	{name: "ca-file", kinds: withTLS, doc: "certificates to trust (PEM) instead of the system's", field: func(s *Spec) value { return (*pathValue)(&s.CAFile) }},
 
-	{name: "interval", common: true, doc: "time between probes", field: func(s *Spec) value { return &durationValue{&s.Interval, minInterval, maxInterval} }},
-	{name: "timeout", common: true, doc: "time for one probe", field: func(s *Spec) value { return &durationValue{&s.Timeout, minTimeout, maxTimeout} }},
-	{name: "rise", common: true, doc: "successes in a row that bring a server up again", field: func(s *Spec) value { return &intValue{&s.Rise, 1, maxCount} }},
-	{name: "fall", common: true, doc: "failures in a row that take a server down", field: func(s *Spec) value { return &intValue{&s.Fall, 1, maxCount} }},
-	{name: "retry", common: true, doc: "repetitions of a failed probe of a server that is up, before that counts as one failure", field: func(s *Spec) value { return &intValue{&s.Retry, 0, maxCount} }},
-	{name: "delay-retry", common: true, doc: "time before each repetition", field: func(s *Spec) value { return &durationValue{&s.DelayRetry, 0, maxInterval} }},
-	{name: "jitter", common: true, doc: "each probe is late by up to this, differently for each server and each time", field: func(s *Spec) value { return &durationValue{&s.Jitter, 0, maxInterval} }},
-	{name: "warmup", common: true, doc: "the first probes of all servers are spread over this time (0: all at once)", field: func(s *Spec) value { return &durationValue{&s.Warmup, 0, maxInterval} }},
-	{name: "slow-start", common: true, doc: "a server that comes back grows to its full weight over this time", field: func(s *Spec) value { return &durationValue{&s.SlowStart, 0, maxInterval} }},
-	{name: "initial", common: true, doc: "what a new server counts as until its first result: up or down", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
-	{name: "port", kinds: ported, common: true, doc: "port to ask instead of the server's", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
-	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Script), common: true, doc: "address to ask instead of the server's", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
-	{name: "source", kinds: socket, common: true, doc: "own address to ask from", field: func(s *Spec) value { return (*addrValue)(&s.Source) }},
-	{name: "device", kinds: socket, common: true, doc: "network device to ask through", field: func(s *Spec) value { return (*textValue)(&s.Device) }},
+	{name: "interval", common: true, doc: "time between health checks", field: func(s *Spec) value { return &durationValue{&s.Interval, minInterval, maxInterval} }},
+	{name: "timeout", common: true, doc: "timeout of a single health check", field: func(s *Spec) value { return &durationValue{&s.Timeout, minTimeout, maxTimeout} }},
+	{name: "rise", common: true, doc: "consecutive successes needed to mark a server up", field: func(s *Spec) value { return &intValue{&s.Rise, 1, maxCount} }},
+	{name: "fall", common: true, doc: "consecutive failures needed to mark a server down", field: func(s *Spec) value { return &intValue{&s.Fall, 1, maxCount} }},
+	{name: "retry", common: true, doc: "number of retries before a failed check of a server that is up counts as one failure", field: func(s *Spec) value { return &intValue{&s.Retry, 0, maxCount} }},
+	{name: "delay-retry", common: true, doc: "delay before each retry", field: func(s *Spec) value { return &durationValue{&s.DelayRetry, 0, maxInterval} }},
+	{name: "jitter", common: true, doc: "maximum random delay added to each check", field: func(s *Spec) value { return &durationValue{&s.Jitter, 0, maxInterval} }},
+	{name: "warmup", common: true, doc: "period over which the first checks of all servers are spread (0: all at once)", field: func(s *Spec) value { return &durationValue{&s.Warmup, 0, maxInterval} }},
+	{name: "slow-start", common: true, doc: "time over which a recovered server ramps up to its full weight", field: func(s *Spec) value { return &durationValue{&s.SlowStart, 0, maxInterval} }},
+	{name: "initial", common: true, doc: "state of a new server until its first result: up or down", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
+	{name: "port", kinds: ported, common: true, doc: "port to check instead of the server's", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
+	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Script), common: true, doc: "address to check instead of the server's", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
+	{name: "source", kinds: socket, common: true, doc: "source address for the check", field: func(s *Spec) value { return (*addrValue)(&s.Source) }},
+	{name: "device", kinds: socket, common: true, doc: "network interface to send the check through", field: func(s *Spec) value { return (*textValue)(&s.Device) }},
 	{name: "source-mark", kinds: socket, common: true, doc: "firewall mark of the probe's packets", field: func(s *Spec) value { return (*markValue)(&s.SourceMark) }},
 }
 

@@ -1,4 +1,4 @@
-// Package check is what a health check is, as values: its [Spec] read from one
+// Package check describes a health check as values: its [Spec] read from one
 // line of text, and the [State] that decides when to probe and what a run of
 // results means. It reads no clock and opens nothing; package probe asks the
 // servers, package runner does it on time. See DESIGN.md.
@@ -180,7 +180,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 			errs = append(errs, fmt.Errorf("%s: no option %q: it has %s", place, w.name, names(allowed)))
 			continue
 		case seen[w.name] && !options[i].repeat:
-			errs = append(errs, fmt.Errorf("%s: option %s is given twice: leave one", place, w.name))
+			errs = append(errs, fmt.Errorf("%s: option %s is given twice: remove one", place, w.name))
 			continue
 		}
 		seen[w.name] = true
@@ -205,26 +205,26 @@ func (s Spec) validate() error {
 		errs = append(errs, fmt.Errorf("check %s: option %s: %s", s.Kind, option, text))
 	}
 	if s.Jitter >= s.Interval {
-		problem("jitter", fmt.Sprintf("%s is not shorter than the interval of %s: make it a part of that", s.Jitter, s.Interval))
+		problem("jitter", fmt.Sprintf("%s is not shorter than the interval of %s: use a fraction of the interval", s.Jitter, s.Interval))
 	}
 	switch s.Kind {
 	case Script, File:
 		if s.Path == "" {
-			problem("path", "it is needed: path=/…")
+			problem("path", "it is required: path=/…")
 		}
 	case HTTP, HTTPS:
 		if !strings.HasPrefix(s.Path, "/") {
-			problem("path", "it begins with /")
+			problem("path", "it must begin with /")
 		}
 	}
 	if s.PasswordFile != "" && s.PasswordEnv != "" {
-		problem("password-env", "password-file is given too: leave one")
+		problem("password-env", "password-file is also set: use only one of them")
 	}
 	if s.User == "" && (s.PasswordFile != "" || s.PasswordEnv != "") {
-		problem("user", "a password needs one")
+		problem("user", "it is required with a password")
 	}
 	if s.User == "" && (s.Kind == MySQL || s.Kind == PgSQL) && (s.Database != "" || s.Query != "") {
-		problem("user", "a database or query needs one")
+		problem("user", "it is required with a database or query")
 	}
 	if !s.TLS && (s.SNI != "" || s.Verify || s.CAFile != "") {
 		problem("tls", "sni, verify and ca-file need tls=yes")

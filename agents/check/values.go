@@ -119,7 +119,7 @@ func (v *durationValue) set(s string) error {
 		d, err = time.Duration(math.Round(min(max(seconds, 0), 1e9)*1e6))*time.Microsecond, nil
 	}
 	if err != nil || d < v.min || d > v.max {
-		return fmt.Errorf("%q is not a time from %s to %s: write 500ms, 2s or 1m30s", s, v.min, v.max)
+		return fmt.Errorf("%q is not a duration from %s to %s: write 500ms, 2s or 1m30s", s, v.min, v.max)
 	}
 	*v.at = d
 	return nil
@@ -199,7 +199,7 @@ type regexValue struct{ at **regexp.Regexp }
 
 func (v *regexValue) set(s string) (err error) {
 	if *v.at, err = regexp.Compile(s); err != nil || s == "" {
-		return fmt.Errorf("%q is not a regular expression as RE2 has them: %v", s, err)
+		return fmt.Errorf("%q is not a valid RE2 regular expression: %v", s, err)
 	}
 	return nil
 }
@@ -393,7 +393,7 @@ func (v *patternValue) set(s string) error {
 	}
 	re, err := regexp.Compile(s)
 	if err != nil || s == "" {
-		return fmt.Errorf("%q is not a regular expression as RE2 has them: %v", s, err)
+		return fmt.Errorf("%q is not a valid RE2 regular expression: %v", s, err)
 	}
 	*v = patternValue{s, re}
 	return nil

@@ -35,15 +35,15 @@ var Metadata = resources.Metadata{
 	Name: "controld", Version: "1.0", API: "1.0",
 	Short: "Lets a node mount GFS2",
 	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced, and serves POSIX locks. " +
-		"Run it as a clone, and start each Filesystem of type gfs2 after it. It needs fencing that switches a node off or resets it. " +
-		"It needs neither Corosync nor dlm_controld, and so it always runs in the place of ocf:pacemaker:controld.",
+		"Run it as a clone, and start each Filesystem of type gfs2 after it. It needs fencing that powers a node off or resets it. " +
+		"It needs neither Corosync nor dlm_controld, so it always runs in place of ocf:pacemaker:controld.",
 	Parameters: []resources.Parameter{
 		{Name: "args", Type: resources.ParamString, Short: "Options of dlm_controld",
-			Long: "For existing configurations. -s and -q, with 0 or 1, are accepted: the cluster's own startup fencing and quorum apply. Other options are refused."},
-		{Name: "daemon", Type: resources.ParamString, Default: foreignDaemon, Short: "Program that is replaced",
-			Long: "For existing configurations. It must be dlm_controld, which is not started."},
+			Long: "Accepted for compatibility. -s and -q, with 0 or 1, are accepted: the cluster's own startup fencing and quorum apply. Other options are refused."},
+		{Name: "daemon", Type: resources.ParamString, Default: foreignDaemon, Short: "Daemon that this agent replaces",
+			Long: "Accepted for compatibility. It must be dlm_controld, which is not started."},
 		{Name: "allow_stonith_disabled", Type: resources.ParamBoolean, Default: "false", Short: "Start without fencing",
-			Long: "For existing configurations. It must be false."},
+			Long: "Accepted for compatibility. It must be false."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "90s"},
@@ -115,7 +115,7 @@ func (a Agent) start(ctx context.Context) error {
 func alone() error {
 	for _, p := range proc.Select(func(int) bool { return true }) {
 		if p.Name == foreignDaemon {
-			return fmt.Errorf("dlm_controld runs (process %d): unmount all GFS2 file systems, then stop and disable dlm.service", p.PID)
+			return fmt.Errorf("dlm_controld is running (process %d): unmount all GFS2 file systems, then stop and disable dlm.service", p.PID)
 		}
 	}
 	return nil

@@ -80,7 +80,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 		m.conf = conf
 	}
 	if v.Bool("connect_only_after_promote") {
-		return m, Metadata.Wrong("connect_only_after_promote", "this agent connects at the start; use ocf:linbit:drbd")
+		return m, Metadata.Wrong("connect_only_after_promote", "this agent always connects at start; use ocf:linbit:drbd")
 	}
 	words := strings.Fields(v.String("adjust_master_score"))
 	for i, w := range words {
@@ -194,7 +194,7 @@ func (m mirror) start(ctx context.Context) error {
 			return err
 		}
 		if !s.Up {
-			return fmt.Errorf("%s is not there after it was brought up", m.name)
+			return fmt.Errorf("%s does not exist after being brought up", m.name)
 		}
 		if !s.unseen() || s.Alone || time.Now().After(until) || !rest(ctx) {
 			m.rate(ctx, s)
@@ -226,7 +226,7 @@ func (m mirror) stop(ctx context.Context) error {
 		return err
 	}
 	if s.Up {
-		return fmt.Errorf("%s is still there after it was taken down", m.name)
+		return fmt.Errorf("%s still exists after being taken down", m.name)
 	}
 	m.tell(ctx, -1, settled)
 	return nil
@@ -308,7 +308,7 @@ func (m mirror) monitor(ctx context.Context) error {
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }
 
-// settled is the delay of scores that can wait. Each change of one makes the cluster plan anew, and the
+// settled is the delay of scores that can wait. Each change of one makes the cluster plan again, and the
 // loss of the other side, or a stop, comes when it has better things to do: the promotion sets the score again.
 const settled = 10 * time.Second
 
@@ -345,7 +345,7 @@ func (m mirror) whole(ctx context.Context, s State) {
 	ctx, cancel := context.WithTimeout(ctx, 2*tellWithin)
 	defer cancel()
 	if err := m.cfg.Whole(ctx, m.op, m.name); err != nil {
-		m.cfg.Log.Warn("the other side may still be kept from a promotion", "rsc", m.op.Resource, "err", err)
+		m.cfg.Log.Warn("the peer may still be blocked from promotion", "rsc", m.op.Resource, "err", err)
 	}
 }
 

@@ -135,7 +135,7 @@ func TestLife(t *testing.T) {
 	}
 }
 
-// Who was promoted says that the mirror is whole, so that the other side may be promoted next; only if it is so.
+// The side that was promoted reports that the mirror is whole, so that the other side may be promoted next; only if it is so.
 func TestWholeIsTold(t *testing.T) {
 	for state, want := range map[string]int{
 		with("role:Secondary", "role:Primary"):                                                      2,
@@ -318,7 +318,7 @@ func TestWholeBeforeTheWatch(t *testing.T) {
 	}
 }
 
-// A node that has lost the cluster can set no score, and must stop all the same.
+// A node that has lost the cluster can set no score, and must stop anyway.
 func TestNobodyListens(t *testing.T) {
 	f := newFake(t, together)
 	f.agent.cfg.Score = func(ctx context.Context, _ resources.Op, _ int, _ time.Duration) error {

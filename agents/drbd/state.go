@@ -91,7 +91,7 @@ func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 func (s State) unfit() error {
 	switch {
 	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
-		return fmt.Errorf("its data here is %s, and the newest is not within reach", s.Disks())
+		return fmt.Errorf("its data here is %s, and no up-to-date copy is reachable", s.Disks())
 	case !s.each(func(v Volume) bool { return v.Quorum }):
 		return errors.New("it does not have DRBD's quorum")
 	case s.Failing:
@@ -154,9 +154,9 @@ func parse(out string) (s State, err error) {
 	}
 	switch {
 	case !complete:
-		return s, fmt.Errorf("drbdsetup did not tell the whole state: %q", out)
+		return s, fmt.Errorf("drbdsetup reported an incomplete state: %q", out)
 	case s.Up && s.Role != primary && s.Role != secondary:
-		return s, fmt.Errorf("drbdsetup names the role %q, which is neither Primary nor Secondary", s.Role)
+		return s, fmt.Errorf("drbdsetup reports the role %q, which is neither Primary nor Secondary", s.Role)
 	}
 	return s, nil
 }

@@ -113,7 +113,7 @@ func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, er
 		d += time.Duration(n) * unit
 	}
 	if d == 0 {
-		return 0, fmt.Errorf("drbdsetup does not tell the ping-int and ping-timeout of %s: %.80q", resource, out)
+		return 0, fmt.Errorf("drbdsetup does not report the ping-int and ping-timeout of %s: %.80q", resource, out)
 	}
 	return d, nil
 }
@@ -126,7 +126,7 @@ func run(ctx context.Context, path string, args ...string) (string, error) {
 	case err != nil:
 		return "", err
 	case exit.Killed:
-		return "", fmt.Errorf("%s %s: no end within the time of the operation", path, strings.Join(args, " "))
+		return "", fmt.Errorf("%s %s: did not finish within the operation's timeout", path, strings.Join(args, " "))
 	case exit.Code != 0:
 		return "", fmt.Errorf("%s %s: exit %d: %s", path, strings.Join(args, " "), exit.Code, exit.Text())
 	}

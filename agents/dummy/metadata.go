@@ -6,7 +6,7 @@ var all = []*resources.Metadata{&dummyMeta, &statefulMeta, &delayMeta}
 
 var (
 	stateParam = resources.Parameter{Name: "state", Type: resources.ParamString, Unique: true,
-		Short: "State file", Long: "Where to remember that the resource runs; left out, a file named for the instance."}
+		Short: "State file", Long: "The file that records that the resource is running; by default, a file named for the instance."}
 	sleepParam = resources.Parameter{Name: "op_sleep", Type: resources.ParamTime, Default: "0",
 		Short: "Duration of every operation", Long: "How long every operation takes."}
 )
@@ -23,7 +23,7 @@ func actions(names ...string) []resources.ActionSpec {
 }
 
 var dummyMeta = resources.Metadata{
-	Name: "Dummy", Version: "1.0", API: "1.0", Short: "Does nothing", Long: "A resource that only remembers that it runs. For tests and examples.",
+	Name: "Dummy", Version: "1.0", API: "1.0", Short: "Does nothing", Long: "A resource that only records that it is running. For tests and examples.",
 	Parameters: []resources.Parameter{
 		stateParam, sleepParam,
 		{Name: "fake", Type: resources.ParamString, Default: "dummy", Short: "Any text", Long: "A parameter to change."},
@@ -33,13 +33,13 @@ var dummyMeta = resources.Metadata{
 }
 
 var statefulMeta = resources.Metadata{
-	Name: "Stateful", Version: "1.0", API: "1.0", Short: "Can be promoted", Long: "A resource with two roles that only remembers them. For tests and examples.",
+	Name: "Stateful", Version: "1.0", API: "1.0", Short: "Can be promoted", Long: "A resource with two roles that only records its current role. For tests and examples.",
 	Parameters: []resources.Parameter{stateParam, sleepParam},
 	Actions:    actions("promote", "demote", "notify"),
 }
 
 var delayMeta = resources.Metadata{
-	Name: "Delay", Version: "1.0", API: "1.0", Short: "Takes its time", Long: "A resource whose operations take a given time. For tests and examples.",
+	Name: "Delay", Version: "1.0", API: "1.0", Short: "Takes its time", Long: "A slow dummy resource",
 	Parameters: []resources.Parameter{
 		stateParam,
 		{Name: "startdelay", Type: resources.ParamTime, Default: "20", Short: "Start", Long: "How long the start takes."},

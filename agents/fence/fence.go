@@ -122,7 +122,7 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 func (a *Agent) exec(ctx context.Context, input string, urgent bool) (process.Exit, error) {
 	exit, err := process.Run(ctx, process.Command{Path: a.path, Env: environment, Stdin: []byte(input), Urgent: urgent})
 	if err == nil && exit.Killed {
-		err = fmt.Errorf("did not end in time: %w", context.Cause(ctx))
+		err = fmt.Errorf("did not finish in time: %w", context.Cause(ctx))
 	}
 	return exit, err
 }
@@ -148,7 +148,7 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 	}
 	c.Action = word(c.Params, "on")
 	if on := a.once(ctx, meta, c); on.Code != resources.OK || on.Status != resources.StatusDone {
-		res.Output = fmt.Sprintf("%s is off; switching it on again failed: %s", c.Target, on.Reason)
+		res.Output = fmt.Sprintf("%s is off; powering it back on failed: %s", c.Target, on.Reason)
 	}
 	return res
 }
@@ -203,7 +203,7 @@ func lastLine(exit process.Exit) string {
 		line, _, _ := strings.Cut(text[at+len("ERROR: "):], "\n")
 		return strings.TrimSpace(line)
 	}
-	return cmp.Or(exit.LastLine(), "it said nothing")
+	return cmp.Or(exit.LastLine(), "it printed no message")
 }
 
 // Input is what the agent reads: one "name=value" a line. Names the cluster

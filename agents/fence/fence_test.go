@@ -97,12 +97,12 @@ func TestResults(t *testing.T) {
 	}{
 		{"exit 0", "off", resources.OK, resources.StatusDone, ""},
 		{"exit 2", "status", 2, resources.StatusDone, ""},
-		{"exit 2", "off", resources.ErrGeneric, resources.StatusDone, "exit 2: it said nothing"},
+		{"exit 2", "off", resources.ErrGeneric, resources.StatusDone, "exit 2: it printed no message"},
 		{"echo '2026-01-01 00:00:00,000 ERROR: Failed: Unable to obtain plug status' >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone,
 			"fence_test off: exit 1: Failed: Unable to obtain plug status"},
 		{"echo 'ERROR: Failed: no plug' >&2; echo \"Please use '-h' for usage\" >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: Failed: no plug"},
 		{"echo wrong password; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: wrong password"},
-		{"sleep 60", "off", resources.ErrGeneric, resources.StatusTimeout, "did not end in time"},
+		{"sleep 60", "off", resources.ErrGeneric, resources.StatusTimeout, "did not finish in time"},
 	} {
 		a, _ := device(t, true, c.body)
 		if _, err := a.MetaData(t.Context()); err != nil {
@@ -131,7 +131,7 @@ func TestRebootWithoutReboot(t *testing.T) {
 		return as
 	}
 	a, input := device(t, false, "[ $action = off ]")
-	if res := a.Use(t.Context(), Call{Action: "reboot", Target: "n1"}); res.Code != resources.OK || !strings.Contains(res.Output, "switching it on again failed") {
+	if res := a.Use(t.Context(), Call{Action: "reboot", Target: "n1"}); res.Code != resources.OK || !strings.Contains(res.Output, "powering it back on failed") {
 		t.Errorf("off succeeded, on did not: %+v", res)
 	}
 	if got := actions(input()); !slices.Equal(got, []string{"off", "on"}) {

@@ -107,7 +107,7 @@ func read(params map[string]string) (config, error) {
 	switch c.kind() {
 	case onTree:
 		if !filepath.IsAbs(c.device) {
-			problem("device", "%q is not the absolute path of a directory, as options %q want it", c.device, strings.Join(c.options, ","))
+			problem("device", "%q is not the absolute path of a directory, which options %q require", c.device, strings.Join(c.options, ","))
 		}
 	case onBlock, onCluster:
 		if _, tagged := c.tag(); !tagged && !filepath.IsAbs(c.device) {

@@ -114,7 +114,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		}
 	}
 	if a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 {
-		return errors.New("the node lease has ended: nothing is mounted")
+		return errors.New("the node lease has expired: nothing is mounted")
 	}
 	return a.mount(ctx, c, source, hint)
 }
@@ -229,7 +229,7 @@ func (c config) unfinished() error {
 			continue
 		}
 		if strings.HasSuffix(p.Command, " "+c.dir) || strings.Contains(p.Command, " "+c.dir+" ") {
-			return fmt.Errorf("process %d still tries to mount %s (%s) and cannot be ended", p.PID, c.dir, p.Command)
+			return fmt.Errorf("process %d is still trying to mount %s (%s) and cannot be killed", p.PID, c.dir, p.Command)
 		}
 	}
 	return nil
@@ -307,7 +307,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		})
 	}
 	if err != nil {
-		a.cfg.Log.Warn("changes of mounts are not watched; monitors will find them", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch for mount changes; only monitors will detect them", "rsc", op.Resource, "err", err)
 		<-ctx.Done()
 	}
 	return gone

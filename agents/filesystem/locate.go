@@ -77,7 +77,7 @@ func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mo
 	case m.ID != top.ID:
 		return place{m, astray, fmt.Sprintf("%s is mounted on %s, but covered by %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
 	case is == astray:
-		return place{m, astray, fmt.Sprintf("%s shows what %s was before something was mounted over it", c.dir, c.device)}, nil
+		return place{m, astray, fmt.Sprintf("%s shows the contents that %s had before something was mounted over it", c.dir, c.device)}, nil
 	}
 	return place{Mount: m, state: seen}, nil
 }

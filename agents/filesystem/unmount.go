@@ -61,7 +61,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 		return fmt.Errorf("%s is not mounted on %s, but it is still mounted on %s: unmount it there", c.device, c.dir, others[0].Point)
 	}
 	if who := inNamespaces(d.dev); who != "" {
-		return fmt.Errorf("%s is not mounted on %s, but it is still mounted in another mount namespace%s: unmount it there, or end those processes", c.device, c.dir, who)
+		return fmt.Errorf("%s is not mounted on %s, but it is still mounted in another mount namespace%s: unmount it there, or kill those processes", c.device, c.dir, who)
 	}
 	if !unmounted {
 		return nil
@@ -198,7 +198,7 @@ func latest(a, b time.Time) time.Time {
 // abandon makes the kernel forget a network file system: what was asked of its
 // server fails (MNT_FORCE), and the mount goes now, its last user later (MNT_DETACH).
 func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
-	l.agent.cfg.Log.Warn("server does not answer or users do not end: unmounting by force", "dev", m.Source, "dir", l.dir)
+	l.agent.cfg.Log.Warn("the server is not responding or processes will not exit: forcing the unmount", "dev", m.Source, "dir", l.dir)
 	first, cancel := context.WithTimeout(ctx, forceGrace)
 	defer cancel()
 	if err := l.unmount(first, m, unix.MNT_FORCE); err == nil {
@@ -219,7 +219,7 @@ func (l ladder) signal(users []mounts.User, s unix.Signal, told map[int]unix.Sig
 		if err != nil {
 			continue // gone
 		}
-		l.agent.cfg.Log.Warn("ending a process in the way of an unmount", "dir", l.dir, "process", u.String(), "signal", unix.SignalName(s))
+		l.agent.cfg.Log.Warn("killing a process that blocks the unmount", "dir", l.dir, "process", u.String(), "signal", unix.SignalName(s))
 		if h.Signal(s) == nil {
 			told[u.PID] = s
 			n++
@@ -270,7 +270,7 @@ const maxNamed = 5
 // held is the error that says who is in the way.
 func (l ladder) held(m mounts.Mount, users []mounts.User) error {
 	if len(users) == 0 {
-		return fmt.Errorf("%s on %s is busy and no process is seen to use it: the kernel does (an NFS export, a loop device, a swap file) or a process in another namespace", m.Source, l.dir)
+		return fmt.Errorf("%s on %s is busy, but no visible process is using it: it is held by the kernel (an NFS export, a loop device, a swap file) or by a process in another namespace", m.Source, l.dir)
 	}
 	var names []string
 	for _, u := range users[:min(len(users), maxNamed)] {

@@ -172,7 +172,7 @@ func (k *keeper) sorted() []Address {
 	})
 }
 
-// valid_lft counts whole seconds. It is set anew every lifetimeStep at most, and
+// valid_lft counts whole seconds. It is set again every lifetimeStep at most, and
 // the kernel may take an address away lifetimeEarly before its time.
 const (
 	lifetimeStep  = 300 * time.Millisecond
@@ -196,7 +196,7 @@ func (k *keeper) settle() {
 		}
 	}
 	if boottime() >= k.until {
-		k.expire() // it took so long that one may have been made anew
+		k.expire() // it took so long that one may have been recreated
 	}
 }
 

@@ -165,7 +165,7 @@ func TestSlowKernel(t *testing.T) {
 	}
 }
 
-// What a renewal adds may wait for the next one; if that says the same, the kernel is told all the same.
+// What a renewal adds may wait for the next one; if that says the same, the kernel is told anyway.
 func TestWhatIsLeftOutIsToldInTheEnd(t *testing.T) {
 	g := newGuard(Config{}, &slow{do: func() {}})
 	const lease = time.Minute

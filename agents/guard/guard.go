@@ -1,4 +1,4 @@
-// Package guard makes virtual addresses fall silent when the node's lease ends,
+// Package guard makes virtual addresses stop responding when the node's lease expires,
 // even if this process is stopped, hangs or is killed.
 //
 // The nftables guard (nftables.go) keeps it in the kernel: an address answers
@@ -278,7 +278,7 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 }
 
-// A firewall that is loaded anew may take the guard with it. It is inspected often while it has to silence something.
+// A firewall that is reloaded may take the guard with it. It is inspected often while it has to silence something.
 const (
 	inspectOften  = 20 * time.Millisecond
 	inspectRarely = 5 * time.Second
@@ -292,10 +292,10 @@ func (g *Guard) mend() bool {
 	}
 	mended, err := m.mend()
 	if err != nil { // the device may be gone, and its addresses with it
-		g.log.Debug("the guard of addresses could not be restored", "err", err)
+		g.log.Debug("the address guard could not be restored", "err", err)
 	}
 	if mended {
-		g.log.Warn("the guard of addresses had been removed from nftables, and is back")
+		g.log.Warn("the address guard was removed from nftables and has been restored")
 	}
 	return mended
 }
@@ -314,7 +314,7 @@ func (g *Guard) adopt(ctx context.Context) bool {
 			}
 			return true
 		}
-		g.log.Warn("cannot learn yet which addresses are guarded; no address starts until then", "err", err)
+		g.log.Warn("cannot determine yet which addresses are guarded; no address can start until this is known", "err", err)
 		select {
 		case <-ctx.Done():
 			return false
@@ -344,7 +344,7 @@ func (g *Guard) renew(until time.Duration) time.Duration {
 		}
 		if err := g.backend.renew(remaining - g.delay); err != nil {
 			g.unsure()
-			g.log.Error("lease of addresses not renewed; they fall silent when the old one ends", "err", err)
+			g.log.Error("address lease not renewed; the addresses will stop responding when the current lease expires", "err", err)
 			return until
 		}
 		took, expected := boottime()-read, g.delay

@@ -73,7 +73,7 @@ func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 }
 
 // protect writes the whole table in one transaction: it is right whatever was
-// there, also when the device was made anew and took the chains with it.
+// there, also when the device was recreated and took the chains with it.
 func (n *nft) protect(a Address) error {
 	if err := n.transaction(func() error {
 		t, err := n.addTable(a.Device)
@@ -122,7 +122,7 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		}
 		return n.set(guarded, a.Addr, silent)
 	}); err != nil {
-		return fmt.Errorf("end the guard of %v on %s: %w", a.Addr, a.Device, err)
+		return fmt.Errorf("stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
 	return nil
@@ -162,7 +162,7 @@ func (n *nft) unset(s *nftables.Set, addr netip.Addr) error {
 }
 
 // renew replaces the live elements of all devices. A table that is gone (a
-// firewall that was loaded anew has flushed everything) is written again.
+// firewall that was reloaded has flushed everything) is written again.
 func (n *nft) renew(remaining time.Duration) error {
 	if !n.guards() {
 		return nil

@@ -34,7 +34,7 @@ func TestKernelWithoutEgress(t *testing.T) {
 	}
 }
 
-// kernel acknowledges everything, but for chains at a hook it does not have. Its sets are empty.
+// kernel acknowledges everything, except for chains at a hook it does not have. Its sets are empty.
 func kernel(egress bool) nltest.Func {
 	return func(asked []netlink.Message) (answers []netlink.Message, err error) {
 		for _, m := range asked {

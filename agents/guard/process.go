@@ -121,7 +121,7 @@ func (r *remote) tell(format string, args ...any) (string, error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		r.within = min(2*r.within, mostWithin)
 		if err := r.end(); err != nil {
-			return "", fmt.Errorf("end the silent guard process: %w", err)
+			return "", fmt.Errorf("kill the unresponsive guard process: %w", err)
 		}
 	}
 	if err := r.connect(); err != nil {

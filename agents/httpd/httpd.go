@@ -37,11 +37,11 @@ var Metadata = resources.Metadata{
 	Short: "A tiny web server",
 	Long:  "Serves one page, or the files of a directory, on an address and port. Every answer names the node in the header X-Served-By.",
 	Parameters: []resources.Parameter{
-		{Name: "ip", Type: resources.ParamString, Short: "Address to listen on", Long: "IPv4 or IPv6 address; left out, all of the node."},
+		{Name: "ip", Type: resources.ParamString, Short: "Address to listen on", Long: "IPv4 or IPv6 address; by default, all addresses of the node."},
 		{Name: "port", Type: resources.ParamInteger, Default: "80", Short: "Port", Long: "TCP port to listen on."},
-		{Name: "page", Type: resources.ParamString, Default: "served by %n\n", Short: "Text of the page", Long: "What to answer; %n is the name of the node."},
+		{Name: "page", Type: resources.ParamString, Default: "served by %n\n", Short: "Text of the page", Long: "The response body; %n is replaced with the name of the node."},
 		{Name: "root", Type: resources.ParamString, Short: "Directory to serve", Long: "If set, its files are served instead of the page."},
-		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "Left out, a file named for the instance."},
+		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "By default, a file named for the instance."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -160,7 +160,7 @@ func (s server) start(ctx context.Context) error {
 	return retry.Until(ctx, 20*time.Millisecond, func(ctx context.Context) error {
 		err := s.answers(ctx)
 		if _, running := s.running(); !running { // whoever may have answered
-			return retry.Final(fmt.Errorf("the server (%s) has ended: %s", s.self, cmp.Or(said.Text(), "it said nothing")))
+			return retry.Final(fmt.Errorf("the server (%s) exited: %s", s.self, cmp.Or(said.Text(), "it printed no message")))
 		}
 		return err
 	})
@@ -174,7 +174,7 @@ func (s server) begin(ctx context.Context, said *process.Transcript) error {
 	}
 	l, err := s.listen(ctx)
 	if err != nil {
-		return fmt.Errorf("httpd cannot answer on %s; is it free, and on this node? %w", s.addr, err)
+		return fmt.Errorf("httpd cannot serve on %s; is the port free and the address on this node? %w", s.addr, err)
 	}
 	meanwhile := serve(l, handler(s.page, s.root, s.node, s.pidfile))
 	defer meanwhile.end()
@@ -251,7 +251,7 @@ func (s server) stop(ctx context.Context) error {
 		if err == nil {
 			defer h.Close()
 			if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, proc.Step{Signal: unix.SIGKILL}) {
-				return fmt.Errorf("the server (%d) does not end", pid)
+				return fmt.Errorf("the server (%d) does not exit", pid)
 			}
 		} else if !errors.Is(err, unix.ESRCH) {
 			return err

@@ -35,7 +35,7 @@ func (h *hooks) add(hook director.Hook) {
 	select {
 	case h.queue <- hook:
 	default:
-		h.say(fmt.Sprintf("%s was not run: %d programs wait already", hook.Argv[0], hooksWaiting))
+		h.say(fmt.Sprintf("%s was not run: %d programs are already queued", hook.Argv[0], hooksWaiting))
 	}
 }
 
@@ -63,7 +63,7 @@ func (h *hooks) finish(limit time.Duration) {
 	select {
 	case <-h.done:
 	case <-time.After(limit):
-		h.say(fmt.Sprintf("the programs for changes took more than %v when the director stopped: ended", limit))
+		h.say(fmt.Sprintf("the notification programs took more than %v when the director stopped, and were killed", limit))
 	}
 }
 

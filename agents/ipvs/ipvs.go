@@ -41,7 +41,7 @@ const (
 	// respawnWithin: a process that dies twice in this time fails the resource.
 	respawnWithin = time.Minute
 	// promotedDelay: the address waits for the promotion, and a changed score makes the
-	// cluster plan anew before it starts anything else. The first monitor writes it sooner.
+	// cluster plan again before it starts anything else. The first monitor writes it sooner.
 	promotedDelay = time.Second
 	// askTime bounds a question to the process, which only touches memory and netlink.
 	askTime = 10 * time.Second
@@ -98,7 +98,7 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		i.setup.Tell = append(slices.Clone(a.cfg.Tell), i.name)
 	}
 	if i.setup.Services != "" && i.setup.File != "" {
-		return i, Metadata.Wrong("config", "services are given too: give one of them")
+		return i, Metadata.Wrong("config", "services is also set: use only one of them")
 	}
 	if i.setup.Sync, err = readSync(v); err != nil {
 		return i, err
@@ -119,7 +119,7 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 		return nil, nil
 	}
 	if len(d.Interface) > 15 {
-		return nil, Metadata.Wrong("sync_interface", "%q is not an interface's name", d.Interface)
+		return nil, Metadata.Wrong("sync_interface", "%q is not a valid interface name", d.Interface)
 	}
 	if d.ID < 0 || d.ID > 255 {
 		return nil, Metadata.Wrong("sync_id", "%d is not from 0 to 255", d.ID)
@@ -254,7 +254,7 @@ func (i instance) monitor(ctx context.Context) (code resources.Code, note string
 		if err := i.revive(ctx, r); err != nil {
 			return resources.ErrGeneric, "", err
 		}
-		note = "the director's process had died and was started again; the kernel went on without it"
+		note = "the director's process died and was restarted; the kernel kept forwarding in the meantime"
 	}
 	st, err := i.ask(ctx, control.Request{Do: control.Show})
 	if err != nil {
@@ -342,7 +342,7 @@ func (i instance) stop(ctx context.Context) (resources.Code, error) {
 		}
 	}
 	if r, err := readRecord(i.record()); err != nil || r != nil {
-		return resources.ErrGeneric, errors.Join(errors.New("the director's process ended before it had undone everything"), err)
+		return resources.ErrGeneric, errors.Join(errors.New("the director's process exited before it finished cleaning up"), err)
 	}
 	return resources.OK, i.forget()
 }
@@ -358,7 +358,7 @@ func (i instance) await(ctx context.Context, pid int) error {
 	}
 	defer h.Close()
 	if !h.Wait(ctx) {
-		return fmt.Errorf("the director's process (%d) does not end", pid)
+		return fmt.Errorf("the director's process (%d) does not exit", pid)
 	}
 	return nil
 }

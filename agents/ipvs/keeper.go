@@ -200,7 +200,7 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 		return nil
 	case control.Configure:
 		if r.Setup == nil {
-			return errors.New("a request to configure must bring a setup")
+			return errors.New("a configure request must include a setup")
 		}
 		if k.configured && r.Setup.File == "" && reflect.DeepEqual(*r.Setup, k.setup) {
 			return nil // a promotion says it again, and the address waits for that; a file may have changed

@@ -292,7 +292,7 @@ func TestStartRepairStop(t *testing.T) {
 		d.kernel.mu.Unlock()
 		time.Sleep(time.Second + time.Millisecond)
 		d.isTable("fwmark 9 " + shopTable)
-		if st := d.must(control.Request{Do: control.Show}); st.Repairs != 3 || !strings.Contains(st.Events[len(st.Events)-1].Text, "somebody changed the IPVS table") {
+		if st := d.must(control.Request{Do: control.Show}); st.Repairs != 3 || !strings.Contains(st.Events[len(st.Events)-1].Text, "the IPVS table was changed externally") {
 			t.Errorf("after the repair: %d repairs, %v", st.Repairs, st.Events)
 		}
 		d.mu.Lock()

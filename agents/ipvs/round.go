@@ -83,7 +83,7 @@ func (k *keeper) program(wanted []table.Virtual, entries []table.Entry) error {
 	ops := table.Diff(wanted, k.record.Owned, entries)
 	if len(ops) > 0 && k.wanted != nil && reflect.DeepEqual(wanted, *k.wanted) {
 		k.status.Repairs += len(ops)
-		k.events.add("somebody changed the IPVS table; it is set right again: " + summary(ops))
+		k.events.add("the IPVS table was changed externally and has been restored: " + summary(ops))
 	}
 	k.wanted = nil
 	if err := k.applyAll(ops, wanted); err != nil {
@@ -244,7 +244,7 @@ func (k *keeper) keepSetting(s setting) error {
 	}
 	if ours {
 		k.status.Repairs++
-		k.events.add(fmt.Sprintf("somebody set %s to %s; it is %s again", dotted(s.path), have, s.value))
+		k.events.add(fmt.Sprintf("%s was set to %s externally and has been reset to %s", dotted(s.path), have, s.value))
 	}
 	return k.sysctls.write(s.path, s.value)
 }
@@ -344,7 +344,7 @@ func (k *keeper) remember(change func(*record)) error {
 		return nil
 	}
 	if err := next.write(k.recordPath); err != nil {
-		return fmt.Errorf("remember what was changed: %w", err)
+		return fmt.Errorf("record the changes: %w", err)
 	}
 	k.record = next
 	return nil

@@ -52,7 +52,7 @@ func (c *crier) add(argv, env []string, changes []director.Change) {
 	c.waiting = append(c.waiting, changes[:room]...)
 	c.mu.Unlock()
 	if over := len(changes) - room; over > 0 {
-		c.say(fmt.Sprintf("the cluster's alerts will not hear of %d changes: %d wait already", over, changesWaiting))
+		c.say(fmt.Sprintf("no cluster alerts will be sent for %d changes: %d are already queued", over, changesWaiting))
 	}
 	c.wake()
 }
@@ -75,7 +75,7 @@ func (c *crier) run(ctx context.Context) {
 		}
 		err := c.tell(ctx)
 		if err != nil && wait == tellAgain {
-			c.say(fmt.Sprintf("the cluster's alerts cannot be told of changes, trying again: %v", err))
+			c.say(fmt.Sprintf("cannot send cluster alerts for changes; retrying: %v", err))
 		}
 		select {
 		case <-ctx.Done():

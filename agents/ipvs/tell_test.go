@@ -57,13 +57,13 @@ func TestCrier(t *testing.T) {
 		if got, want := strings.Join(told, ", "), fmt.Sprintf("/tell 1, /tell 5, /tell %d", changesWaiting); got != want {
 			t.Errorf("told %s, want %s", got, want)
 		}
-		if len(said) != 3 || !strings.Contains(said[0], "will not hear of 1 changes") || !strings.Contains(said[1], "no daemon") {
+		if len(said) != 3 || !strings.Contains(said[0], "no cluster alerts will be sent for 1 changes") || !strings.Contains(said[1], "no daemon") {
 			t.Errorf("said %q", said)
 		}
 	})
 }
 
-// The active director tells of a server whose checks fail, while nothing waits for the program.
+// The active director reports a server whose checks fail, while nothing waits for the program.
 func TestKeeperTells(t *testing.T) {
 	keep(t, func(d *desk) {
 		var told []string

@@ -118,7 +118,7 @@ func (k *keeper) keepRules(f table.Family, rules []fullnat.Rule, now time.Time) 
 			return nil
 		}
 		k.status.Repairs++
-		k.events.add("somebody changed the firewall rules of fullnat; they are set right again")
+		k.events.add("the fullnat firewall rules were changed externally and have been restored")
 	}
 	if err := k.firewall.Write(k.place(f), rules); err != nil {
 		return err

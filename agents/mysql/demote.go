@@ -79,7 +79,7 @@ func (r *replica) closeWrites(ctx context.Context, c *session) error {
 			return refused
 		}
 		if err := r.probe(ctx, c); err != nil && !timedOut(err) {
-			return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server was killed, since no replica confirms what it has: %w", err))
+			return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server was killed, because no replica acknowledges its transactions: %w", err))
 		}
 		if err := c.endClients(ctx); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (r *replica) awaitHeir(ctx context.Context, p Position, kept map[string]map
 	defer cancel()
 	peers, err := r.peersOf(ctx)
 	if err != nil {
-		r.log.Warn("nobody is known who could hold everything", "err", err)
+		r.log.Warn("no known instance could have all the data", "err", err)
 	}
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

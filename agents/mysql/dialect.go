@@ -130,7 +130,7 @@ var cloneOptions = [...][]option{
 	},
 }
 
-// filters keep writes from a replica, which confirms them all the same.
+// filters keep writes from a replica, which confirms them anyway.
 var filters = []string{
 	"binlog-do-db", "binlog-ignore-db", "replicate-do-db", "replicate-ignore-db", "replicate-do-table", "replicate-ignore-table",
 	"replicate-wild-do-table", "replicate-wild-ignore-table", "replicate-rewrite-db", "slave-skip-errors", "replica-skip-errors",

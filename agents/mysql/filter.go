@@ -84,6 +84,6 @@ func (r *replica) incomplete(filter, primary string) error {
 	if filter == "" {
 		return nil
 	}
-	return fmt.Errorf("this replica has had a filter (%s) and cannot take over until it is rebuilt. Remove the filter; if it kept nothing out, remove %s too. Otherwise stop the instance; %s",
+	return fmt.Errorf("this replica has had a filter (%s) and cannot take over until it is rebuilt. Remove the filter; if it never excluded anything, remove %s too. Otherwise stop the instance; %s",
 		filter, r.markFile(), r.rebuilding(cmp.Or(primary, "PRIMARY")))
 }

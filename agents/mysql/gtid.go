@@ -46,7 +46,7 @@ func ParsePosition(s string) (p Position, err error) {
 			return Position{}, fmt.Errorf("position %q: %w", s, err)
 		}
 		if _, twice := p.domains[g.Domain]; twice || len(p.domains) >= maxDomains {
-			return Position{}, fmt.Errorf("position %q: domain %d is there twice, or there are too many", s, g.Domain)
+			return Position{}, fmt.Errorf("position %q: domain %d appears twice, or there are too many", s, g.Domain)
 		}
 		p.domains[g.Domain] = g
 	}

@@ -116,7 +116,7 @@ func judge(f Facts) (v Verdict, err error) {
 	best, found := furthest(line, f.Self)
 	if !found {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("the histories of %s differ, none holds all: rebuild all but one", describe(line))
+			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and none contains all the others: rebuild all but one", describe(line))
 		}
 		best, v.Loss = line[slices.IndexFunc(line, func(i Instance) bool { return i.Node == f.Self })], true
 	}
@@ -124,7 +124,7 @@ func judge(f Facts) (v Verdict, err error) {
 	why, err := complete(f, line, best, node, last, known)
 	if err != nil {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("%w; bring it back, or set accept_data_loss=true if what it alone holds may be lost", err)
+			return Verdict{}, fmt.Errorf("%w; bring it back, or set accept_data_loss=true to accept losing data that only it has", err)
 		}
 		why, v.Loss = "accept_data_loss is set although "+err.Error(), true
 	}
@@ -187,29 +187,29 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	case !known:
 		return "", fmt.Errorf("the record of promotion %d is missing from the cluster's node attributes", best.Term)
 	case last.Role == RoleDemoted && best.reach().Covers(last.At):
-		return fmt.Sprintf("%s was demoted in order at %q", node, last.At), nil
+		return fmt.Sprintf("%s was demoted cleanly at %q", node, last.At), nil
 	case present(node):
 		return fmt.Sprintf("the last primary, %s, is among them", node), nil
 	case last.Role == RoleDemoted:
-		return "", fmt.Errorf("%s was demoted at %q, which nobody here reaches", node, last.At)
+		return "", fmt.Errorf("%s was demoted at %q, which no available instance has reached", node, last.At)
 	case len(last.With) == 0:
-		return "", fmt.Errorf("the last primary, %s, ran without a replica that confirmed its transactions, and is not here", node)
+		return "", fmt.Errorf("the last primary, %s, ran without a replica that confirmed its transactions, and is not available", node)
 	}
 	var in []string
 	for _, m := range last.With {
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("%s may have confirmed transactions of the last primary, %s, and does not hold them here now", m.Node, node)
+			return "", fmt.Errorf("%s may have confirmed transactions of the last primary, %s, but is not available with them now", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}
 	}
 	if len(in) == 0 {
-		return "", fmt.Errorf("no replica had caught up with the last primary, %s, which is not here", node)
+		return "", fmt.Errorf("no replica had caught up with the last primary, %s, which is not available", node)
 	}
 	slices.Sort(in)
-	return fmt.Sprintf("all that %s confirmed was confirmed by %s first", node, strings.Join(in, " or ")), nil
+	return fmt.Sprintf("every write that %s confirmed was confirmed by %s first", node, strings.Join(in, " or ")), nil
 }
 
 func describe(line []Instance) string {

@@ -97,11 +97,11 @@ func (p Plan) Exposure(s Sight) error {
 	case s.Unsound != nil:
 		return fmt.Errorf(risk+"%w", s.Unsound)
 	case len(leaving) > 0:
-		return fmt.Errorf("commits wait: no confirmation arrives from %s; check the network between the servers", strings.Join(leaving, " or "))
+		return fmt.Errorf("commits are blocked: no acknowledgement from %s; check the network between the servers", strings.Join(leaving, " or "))
 	case len(behind) > 0:
 		return fmt.Errorf(risk+"%s has not caught up yet", strings.Join(behind, " and "))
 	case len(in) == 0:
-		return errors.New(risk + "none confirms the writes of this primary")
+		return errors.New(risk + "no replica acknowledges this primary's writes")
 	}
 	return nil
 }

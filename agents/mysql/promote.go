@@ -115,7 +115,7 @@ func (r *replica) promote(ctx context.Context) error {
 	if err := r.unmark(ctx, kept); err != nil {
 		return err
 	}
-	return r.ascend(ctx, c, v)
+	return r.becomePrimary(ctx, c, v)
 }
 
 // askPeers asks all other instances; one that does not answer within a third of
@@ -149,11 +149,11 @@ func remaining(ctx context.Context) time.Duration {
 	return resources.DefaultTimeout
 }
 
-// ascend makes a judged instance the primary. Its row comes first: a crash
+// becomePrimary makes a judged instance the primary. Its row comes first: a crash
 // between row and record leaves a row that nobody else has, on this node alone;
 // the other way round there would be a term of which nobody could say whether
 // something was written in it.
-func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
+func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) error {
 	if err := c.stopApplying(ctx); err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (r *replica) ascend(ctx context.Context, c *session, v Verdict) error {
 		return err
 	}
 	if err := c.runEvents(ctx); err != nil {
-		r.log.Warn("the events of the former primary do not all run here", "err", err)
+		r.log.Warn("not all scheduled events of the former primary are enabled here", "err", err)
 	}
 	return r.cluster.Score(ctx, r.op, scorePrimary)
 }

@@ -40,7 +40,7 @@ func TestCommitsThatWaitAreReported(t *testing.T) {
 		b.hang()
 		var told <-chan error
 		a.notices(func() { told = a.commit("CREATE DATABASE shop") })
-		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait", "from b")
+		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked", "from b")
 
 		out := c.note("b") // as its monitor does
 		out.State = StateOut
@@ -66,7 +66,7 @@ func TestCommitThatReturnsUnconfirmedIsNoticed(t *testing.T) {
 	if err := <-told; err != nil {
 		t.Fatal("docs/safety.md says that this commit returns: ", err)
 	}
-	a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait")
+	a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked")
 }
 
 func TestOutsiderThatConfirms(t *testing.T) {
@@ -272,7 +272,7 @@ func TestPrimaryDiesWithinATransaction(t *testing.T) {
 		}
 		go writer.exec(context.Background(), "COMMIT")
 		a.awaitWord("SELECT COUNT(*) FROM information_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%'", "1")
-		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits wait")
+		a.says(resources.ActionMonitor, resources.DegradedPromoted, "commits are blocked")
 		a.kill()
 		b.signal(unix.SIGCONT)
 		c.running("b")

@@ -68,7 +68,7 @@ const (
 // notes reads what all nodes have on record.
 func (r *replica) notes(ctx context.Context) (notes map[string]Note, kept map[string]map[string]string, err error) {
 	if r.cluster == nil {
-		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql needs a cluster around it")
+		return nil, nil, ocferr.Errorf(resources.ErrConfigured, "a promotable clone of mysql can only run in a cluster")
 	}
 	if kept, err = r.cluster.Kept(ctx, r.op); err != nil {
 		return nil, nil, err
@@ -170,13 +170,13 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		r.log.Info("started again, with all that its log has", "reason", err)
+		r.log.Info("restarted with its whole binary log", "reason", err)
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
-			r.log.Info("started with all that its log has", "reason", err)
+			r.log.Info("started with its whole binary log", "reason", err)
 		} else if saved != "" {
-			r.log.Info("transactions that nobody confirmed are left out", "file", saved)
+			r.log.Info("unacknowledged transactions were moved out of the binary log", "file", saved)
 		}
 	}
 	return r.start(ctx)
@@ -311,7 +311,7 @@ func (r *replica) follow(ctx context.Context) error {
 		return err
 	}
 	if !slices.Contains(active, node) {
-		return fmt.Errorf("the last primary, %s, does not run", node)
+		return fmt.Errorf("the last primary, %s, is not running", node)
 	}
 	primary, err := r.askNode(ctx, node, kept)
 	if err != nil {
@@ -390,7 +390,7 @@ func (r *replica) changeMaster(host, port string) string {
 	return change
 }
 
-// peersOf are the nodes where the cluster says instances run, but for this one.
+// peersOf are the nodes where the cluster says instances run, except for this one.
 func (r *replica) peersOf(ctx context.Context) (nodes []string, err error) {
 	list := func(name string) []string { return strings.Fields(r.op.Meta["notify_"+name+"_uname"]) }
 	stopping := list("stop")

@@ -83,7 +83,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	score, trouble := scoreOf(self, notes), unfit
 	switch {
 	case backlog != nil:
-		score, trouble = -1, fmt.Errorf("no primary runs, and this replica cannot take over now: %w", backlog)
+		score, trouble = -1, fmt.Errorf("no primary is running, and this replica cannot take over now: %w", backlog)
 	case !led, unfit != nil:
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
@@ -202,7 +202,7 @@ func (r *replica) keepsUp(ctx context.Context, c *session, addr string) bool {
 }
 
 // confirm makes this replica confirm transactions, or not. The connection to
-// the primary has to be made anew for it.
+// the primary has to be recreated for it.
 func (r *replica) confirm(ctx context.Context, c *session, on bool) error {
 	if is, err := c.isOn(ctx, confirms); err != nil || is == on {
 		return err

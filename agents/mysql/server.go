@@ -134,7 +134,7 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 		case denied(err):
 			return retry.Final(fmt.Errorf("the server refuses the agent; correct test_user and test_passwd: %w", err))
 		default:
-			return fmt.Errorf("the server was started and does not answer: %w", err)
+			return fmt.Errorf("the server was started but does not answer: %w", err)
 		}
 	})
 	if h.Ended() {
@@ -145,7 +145,7 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 
 // died explains a server that ended by itself, from what it wrote since.
 func (s server) died(from int64) error {
-	return fmt.Errorf("the server ended: %s (see %s)", lastError(tail(s.log, from)), s.log)
+	return fmt.Errorf("the server exited: %s (see %s)", lastError(tail(s.log, from)), s.log)
 }
 
 // maxTail bounds what is read of a log.
@@ -174,7 +174,7 @@ func tail(path string, from int64) []byte {
 
 // lastError is the first line with an error: what follows are consequences.
 func lastError(log []byte) string {
-	last := "it said nothing"
+	last := "it printed no message"
 	for line := range bytes.Lines(log) {
 		text := strings.ToValidUTF8(strings.TrimSpace(string(line)), "?")
 		if strings.Contains(text, "[ERROR]") || strings.HasPrefix(text, "ERROR") { // the second is a statement's
@@ -262,7 +262,7 @@ func (s server) end(ctx context.Context, pid int, grace time.Duration) error {
 		ladder = slices.Insert(ladder, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
 	}
 	if !h.End(ctx, ladder...) {
-		return fmt.Errorf("server %d does not end", pid)
+		return fmt.Errorf("server %d does not exit", pid)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 		if err := r.keep(ctx, plan.Note); err != nil {
 			return err
 		}
-		r.log.Info("replicas that confirm", "with", fmt.Sprint(plan.Note.With))
+		r.log.Info("replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
 	}
 	if plan.Wait != sight.Waiting {
 		if err := c.turn(ctx, waits, plan.Wait); err != nil {
@@ -112,7 +112,7 @@ func (r *replica) unconfirmed(ctx context.Context, c *session, count int) (stall
 		return false, err
 	}
 	if count > 0 {
-		r.log.Warn("commits have returned without the confirmation of a replica", "count", count)
+		r.log.Warn("commits completed without acknowledgement from a replica", "count", count)
 		if err := r.probe(ctx, c); err != nil {
 			return true, nil
 		}

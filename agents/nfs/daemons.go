@@ -38,7 +38,7 @@ func (a *Server) serves(name string) error {
 	}
 	for _, p := range found {
 		if place := a.astray(p); place != "" {
-			return fmt.Errorf("%s keeps its state in another place than this server (%s), so clients could not reclaim after a failover: "+
+			return fmt.Errorf("%s uses a different state directory from this server (%s), so clients could not reclaim after a failover: "+
 				"disable the unit that started it", proc.Describe(p), place)
 		}
 	}
@@ -94,11 +94,11 @@ func spawn(ctx context.Context, name string, ready func(files []string) bool, ar
 			return nil
 		}
 		_, alive := proc.Find(pid)
-		reason := cmp.Or(said.Text(), "its reason is in the system's log")
+		reason := cmp.Or(said.Text(), "see the system log for the reason")
 		if !alive {
-			return retry.Final(fmt.Errorf("%s %s ended at once: %s", name, strings.Join(args, " "), reason))
+			return retry.Final(fmt.Errorf("%s %s exited immediately: %s", name, strings.Join(args, " "), reason))
 		}
-		return fmt.Errorf("%s was started and is not ready: %s", name, reason)
+		return fmt.Errorf("%s was started but is not ready: %s", name, reason)
 	})
 }
 
@@ -134,7 +134,7 @@ func end(ctx context.Context, spareRivals bool, names ...string) error {
 			ended := h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 			h.Close()
 			if !ended {
-				return fmt.Errorf("%s (%d) does not end", name, p.PID)
+				return fmt.Errorf("%s (%d) does not exit", name, p.PID)
 			}
 		}
 	}

@@ -72,7 +72,7 @@ func readExports(params map[string]string) (exports, error) {
 	options := strings.Split(v.String("options"), ",")
 	x.options = strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" || strings.HasPrefix(o, "fsid=") }), ",")
 	if strings.ContainsAny(x.options, " ()") {
-		problem("options", "%q has a blank or a parenthesis", v.String("options"))
+		problem("options", "%q contains a space or a parenthesis", v.String("options"))
 	}
 	if x.backup != "" && !filepath.IsLocal(x.backup) {
 		problem("rmtab_backup", "%q is not a path below the directory", x.backup)
@@ -102,7 +102,7 @@ func readExports(params map[string]string) (exports, error) {
 		}
 	}
 	if len(x.want) == 0 {
-		problem("directory", "directory and clientspec must each name one at least")
+		problem("directory", "directory and clientspec must each have at least one entry")
 	}
 	return x, errors.Join(errs...)
 }
@@ -179,7 +179,7 @@ func (a *Exporter) start(ctx context.Context, x exports) error {
 	}
 	for _, want := range x.want {
 		if info, err := os.Stat(want.dir); err != nil || !info.IsDir() {
-			return ocferr.Errorf(resources.ErrInstalled, "%s is not a directory on this node: mount or make it first", want.dir)
+			return ocferr.Errorf(resources.ErrInstalled, "%s is not a directory on this node: mount or create it first", want.dir)
 		}
 		if x.backup != "" {
 			if err := a.paths.restoreMounts(filepath.Join(want.dir, x.backup)); err != nil {

@@ -59,7 +59,7 @@ func threadsOf(file string) (int, error) {
 func (p paths) unlock(dir string) error {
 	err := os.WriteFile(filepath.Join(p.nfsd, "unlock_filesystem"), []byte(dir+"\n"), 0)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("give back the locks on %s: %w", dir, err)
+		return fmt.Errorf("release the locks on %s: %w", dir, err)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 	case <-wait.C:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the leases of %d s had not ended: give the stop more time", seconds)
+		return fmt.Errorf("the leases of %d s had not expired yet: increase the stop timeout", seconds)
 	}
 }
 
@@ -143,7 +143,7 @@ func verdict(name string, args []string, exit process.Exit, err error) error {
 	case err != nil:
 		return err
 	case exit.Killed:
-		return fmt.Errorf("%s %s did not end in time", name, strings.Join(args, " "))
+		return fmt.Errorf("%s %s did not finish in time", name, strings.Join(args, " "))
 	case exit.Code != 0:
 		return fmt.Errorf("%s %s: exit %d: %s", name, strings.Join(args, " "), exit.Code, strings.ReplaceAll(exit.Text(), "\n", "; "))
 	}

@@ -79,10 +79,10 @@ func readAnswer(b []byte, xid uint32) error {
 	if skip := int(min(word(), maxAnswer)+3) &^ 3; skip <= len(b) {
 		b = b[skip:]
 	} else {
-		return errors.New("the server's answer is cut short")
+		return errors.New("the server's reply is truncated")
 	}
 	if len(b) < 4 {
-		return errors.New("the server's answer is cut short")
+		return errors.New("the server's reply is truncated")
 	}
 	if status := word(); status != 0 {
 		return fmt.Errorf("the server does not serve this version (RPC status %d)", status)

@@ -72,10 +72,10 @@ func (a *Server) recall(s server) error {
 }
 
 // forgetExports empties etab: what is in it was exported by another node or before
-// this boot, and whoever exports it now says so anew.
+// this boot, and whoever exports it now says so again.
 func (a *Server) forgetExports() error {
 	if err := os.WriteFile(a.paths.state("etab"), nil, 0o644); err != nil {
-		return fmt.Errorf("table of exports: %w", err)
+		return fmt.Errorf("export table: %w", err)
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (a *Server) running(s server) (bool, error) {
 	case other != "":
 		return false, fmt.Errorf("%w: %s on %s, not %s: stop that server first", errAnother, other, a.paths.lib, s.infodir)
 	case !ours:
-		return false, fmt.Errorf("the server runs without %s: it knows nothing of clients from before a failover", s.infodir)
+		return false, fmt.Errorf("the server runs without %s: it has no record of clients from before a failover", s.infodir)
 	}
 	for _, name := range s.daemons() {
 		if err := a.serves(name); err != nil {
@@ -128,7 +128,7 @@ func (a *Server) start(ctx context.Context, s server) error {
 		return err
 	}
 	if err != nil { // in parts: what there is may look into the wrong directory
-		a.log.Warn("only parts of the server run: it is stopped and started again", "err", err)
+		a.log.Warn("the server is only partly running: restarting it", "err", err)
 	}
 	if err := a.down(ctx, s); err != nil {
 		return err
@@ -174,7 +174,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 		return err
 	}
 	if running, err := a.running(s); !running {
-		return errors.Join(errors.New("the server was started and does not run"), err)
+		return errors.Join(errors.New("the server was started but is not running"), err)
 	}
 	if s.v3 && s.notify {
 		return a.notifyV3(ctx, s)

@@ -322,7 +322,7 @@ func (s server) queues(ctx context.Context) error {
 			return fmt.Errorf("status of pool %s: %d %q: %w", p.name, r.Status, clip(r.Body), err)
 		}
 		if status.Queue > s.maxQueue {
-			return fmt.Errorf("%d requests wait in pool %s, more than max_listen_queue", status.Queue, p.name)
+			return fmt.Errorf("%d requests are queued in pool %s, more than max_listen_queue", status.Queue, p.name)
 		}
 	}
 	return nil

@@ -119,7 +119,7 @@ func TestLife(t *testing.T) {
 	s.run(resources.ActionReload, resources.NotRunning)
 }
 
-// TestQueue has a server of the test stand in for the pool: a real one tells of its queue
+// TestQueue has a server of the test stand in for the pool: a real one reports its queue
 // only when it has a process free, and then there is none.
 func TestQueue(t *testing.T) {
 	s := newSite(t)
@@ -146,7 +146,7 @@ func TestQueue(t *testing.T) {
 		says          string
 	}{
 		{"2", `{"listen queue": 2}`, resources.OK, ""},
-		{"2", `{"listen queue": 3}`, resources.ErrGeneric, "3 requests wait in pool www"},
+		{"2", `{"listen queue": 3}`, resources.ErrGeneric, "3 requests are queued in pool www"},
 		{"0", `{"listen queue": 3}`, resources.OK, ""}, // no limit
 		{"2", `File not found.`, resources.ErrGeneric, "status of pool www"},
 	} {

@@ -18,7 +18,7 @@ func (e Exit) Complaint() string {
 		}
 	}
 	if said == nil {
-		return "it said nothing"
+		return "it printed no message"
 	}
 	return strings.ToValidUTF8(strings.Join(said, " "), "?")
 }

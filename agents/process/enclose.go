@@ -45,7 +45,7 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 		err = s.ask(ctx, pid)
 	}
 	if log, ok := ctx.Value(logKey{}).(*slog.Logger); ok && log != nil && err != nil {
-		log.Warn("systemd made no scope: the service runs in the control group of the daemon", "err", fmt.Errorf("%s: %w", s.name, err))
+		log.Warn("systemd did not create a scope: the service runs in the control group of the daemon", "err", fmt.Errorf("%s: %w", s.name, err))
 	}
 }
 

@@ -21,7 +21,7 @@ const killRounds = 10
 func Kill(ctx context.Context) error {
 	name := resources.Mark(ctx)
 	if name == "" {
-		return errors.New("no operation is named whose processes are to be killed")
+		return errors.New("cannot kill processes: no operation was specified")
 	}
 	scope := ScopeOf(ctx)
 	return killAll(ctx, name, func(pid int) bool {

@@ -64,7 +64,7 @@ func privileged() bool {
 // hold starts a command that waits before its program's first instruction. After an error it can be started in another way.
 func hold(cmd *exec.Cmd) error {
 	if cmd.SysProcAttr.Credential != nil {
-		return errors.New("a set-uid program would not get its rights")
+		return errors.New("a set-uid program would not gain its privileges")
 	}
 	before := *cmd
 	cmd.SysProcAttr.Ptrace = true

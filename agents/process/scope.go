@@ -78,5 +78,5 @@ func (s Scope) Rival(pid int) string {
 func (s Scope) Processes() []proc.Process { return proc.Select(s.Has) }
 
 // End ends what is left in the scope, with TERM and then KILL; systemd removes the empty scope. An agent calls it at the end
-// of a stop, and before it starts a service anew. Its error is [ErrStuck].
+// of a stop, and before it restarts a service. Its error is [ErrStuck].
 func (s Scope) End(ctx context.Context) error { return EndAll(ctx, s.name, s.Has) }

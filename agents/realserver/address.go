@@ -90,10 +90,10 @@ func raise(device string) error {
 		case "ip6tnl0":
 			made = &netlink.Ip6tnl{LinkAttrs: attrs}
 		default:
-			return fmt.Errorf("there is no device %s on this node: make it, or set nic", device)
+			return fmt.Errorf("there is no device %s on this node: create it, or set nic", device)
 		}
 		if err := netlink.LinkAdd(made); err != nil && !errors.Is(err, syscall.EEXIST) {
-			return fmt.Errorf("make %s: %w; is the kernel module ipip (ip6_tunnel for IPv6) there?", device, err)
+			return fmt.Errorf("create %s: %w; is the kernel module ipip (ip6_tunnel for IPv6) available?", device, err)
 		}
 		link, err = netlink.LinkByName(device)
 	}

@@ -19,12 +19,12 @@ import (
 
 // Whether the kernel keeps quiet about an address is best asked of the kernel:
 // a question comes in on a device that does not have the address, as it would
-// from the link. A station cannot ask itself over its own network card, so for a
-// moment there is a pair of virtual cards; the question is sent from one and
+// from the link. A station cannot ask itself over its own NIC, so for a
+// moment there is a pair of virtual NICs; the question is sent from one and
 // the answer, if any, arrives there. The other one's own arp_ignore is 0, so it
 // is conf/all that is tried, which no device can undercut.
 //
-// Silence proves nothing by itself, so the asked card has an address that the
+// Silence proves nothing by itself, so the probed NIC has an address that the
 // kernel does answer for. Its answer shows that the pair works, and, since frames
 // keep their order, that every question before has been dealt with.
 const (
@@ -36,10 +36,10 @@ const (
 	answerWait = 50 * time.Millisecond
 )
 
-// control is the address the asked card has: the dummy address of RFC 7600.
+// control is the address the probed NIC has: the dummy address of RFC 7600.
 var control = netip.AddrFrom4([4]byte{192, 0, 0, 8})
 
-// errNoProbe: this kernel cannot be asked in this way. Its settings are checked all the same.
+// errNoProbe: this kernel cannot be asked in this way. Its settings are checked anyway.
 var errNoProbe = errors.New("the kernel cannot be asked whether it answers ARP")
 
 // answers asks the kernel for each IPv4 address and returns one it answers for,
@@ -79,7 +79,7 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip
 			return netip.Addr{}, err
 		}
 		if talker != control && (time.Now().After(end) || ctx.Err() != nil) {
-			return netip.Addr{}, errors.New("no frame passes between its virtual cards")
+			return netip.Addr{}, errors.New("no frames pass between the virtual test interfaces")
 		}
 	}
 	vips = slices.DeleteFunc(slices.Clone(vips), netip.Addr.Is6)
@@ -87,18 +87,18 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip
 	case err != nil || talker == control:
 		return netip.Addr{}, err
 	case !talker.IsValid():
-		return netip.Addr{}, errors.New("it does not even answer for an address it should")
+		return netip.Addr{}, errors.New("it does not answer for the control address either")
 	}
 	return talker, nil
 }
 
-// probePair makes the cards and a socket on the asking one. A pair left by a
+// probePair makes the NICs and a socket on the asking one. A pair left by a
 // process that was killed is replaced.
 func probePair() (hw net.HardwareAddr, fd int, err error) {
 	removePair()
 	err = netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: askedDevice}, PeerName: askingDevice})
 	if err != nil {
-		return nil, -1, fmt.Errorf("make a pair of virtual cards: %w", err)
+		return nil, -1, fmt.Errorf("create a veth pair: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -143,7 +143,7 @@ func up(device string) (netlink.Link, error) {
 	return link, nil
 }
 
-// removePair removes both: a virtual card goes with its peer.
+// removePair removes both: a virtual NIC goes with its peer.
 func removePair() {
 	if link, err := netlink.LinkByName(askedDevice); err == nil && link.Type() == "veth" {
 		_ = netlink.LinkDel(link) // the next probe tries again

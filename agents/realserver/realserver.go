@@ -110,7 +110,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 		if err != nil {
 			return "", err
 		}
-		if len(have) > 0 { // ours from before, or the director's: then it is on its network card
+		if len(have) > 0 { // ours from before, or the director's: then it is on its NIC
 			continue
 		}
 		if err := hold(vip, c.device(vip)); err != nil {
@@ -126,7 +126,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 	}
 	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
 	if talker.IsValid() {
-		return "", errors.Join(fmt.Errorf("the kernel answers ARP for %v in spite of arp_ignore: the address is taken away again", talker), c.withdraw(func(string) bool { return true }))
+		return "", errors.Join(fmt.Errorf("the kernel answers ARP for %v despite arp_ignore: the address is being removed again", talker), c.withdraw(func(string) bool { return true }))
 	}
 	if err != nil {
 		note = err.Error()
@@ -148,8 +148,8 @@ func (a *Agent) takeBack(ctx context.Context, op resources.Op, user string) (not
 		err = a.tell(ctx, user, false)
 	}
 	if err != nil {
-		a.cfg.Log.Warn("the director still drains this node; the next monitor tries again", "rsc", op.Resource, "err", err)
-		return fmt.Sprintf("the director still drains this node: %v", err)
+		a.cfg.Log.Warn("the director is still draining this node; the next monitor tries again", "rsc", op.Resource, "err", err)
+		return fmt.Sprintf("the director is still draining this node: %v", err)
 	}
 	return ""
 }
@@ -196,7 +196,7 @@ func (a *Agent) quieten(ctx context.Context, c config, user string) error {
 	}
 	todo := b.enter(user, needs, now, c.things()...)
 	if err := b.save(); err != nil {
-		return fmt.Errorf("note the settings to restore: %w", err)
+		return fmt.Errorf("record the settings to restore: %w", err)
 	}
 	if err := write(todo); err != nil {
 		return err
@@ -238,7 +238,7 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 	}
 	defer b.close()
 	alone := func(thing string) bool { return b.alone(user, thing) }
-	if err := errors.Join(c.withdraw(alone), c.mislead(alone)); err != nil {
+	if err := errors.Join(c.withdraw(alone), c.removeRoutes(alone)); err != nil {
 		return note, err
 	}
 	now := map[string]string{}
@@ -260,11 +260,11 @@ func (a *Agent) abandon(c config, why error) (note string, err error) {
 	everything := func(string) bool { return true }
 	path := filepath.Join(a.cfg.Dir, bookName)
 	a.cfg.Log.Warn("kernel settings are not restored", "err", why)
-	return why.Error(), errors.Join(c.withdraw(everything), c.mislead(everything), os.Rename(path, path+".damaged"))
+	return why.Error(), errors.Join(c.withdraw(everything), c.removeRoutes(everything), os.Rename(path, path+".damaged"))
 }
 
 // withdraw takes the addresses away that nobody else relies on. One that an
-// active director has on a network card is not ours.
+// active director has on a NIC is not ours.
 func (c config) withdraw(alone func(thing string) bool) error {
 	var errs []error
 	for _, vip := range c.local() {
@@ -309,7 +309,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 	if left == 0 {
 		return fmt.Sprintf("drained in %v", took)
 	}
-	a.cfg.Log.Warn("stopped with connections left", "rsc", op.Resource, "count", left, "took", took, "err", err)
+	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
 	return fmt.Sprintf("%d connections left after %v", left, took)
 }
 
@@ -332,9 +332,9 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 		}
 	}
 	if n := len(gone); n > 0 && n == len(c.local()) {
-		return resources.Result{Code: resources.NotRunning, Reason: "not there: " + strings.Join(gone, ", ")}
+		return resources.Result{Code: resources.NotRunning, Reason: "missing: " + strings.Join(gone, ", ")}
 	} else if n > 0 {
-		return failed("not there: " + strings.Join(gone, ", "))
+		return failed("missing: " + strings.Join(gone, ", "))
 	}
 	device, err := c.towards()
 	if err != nil {
@@ -358,7 +358,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 	}
 	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
 	if talker.IsValid() {
-		return failed(fmt.Sprintf("this node answers ARP for %v, so clients may send to it past the director", talker))
+		return failed(fmt.Sprintf("this node answers ARP for %v, so clients may bypass the director", talker))
 	}
 	if err != nil {
 		note = join(note, err.Error())
@@ -391,7 +391,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}()
 	if err := netlink.AddrSubscribe(updates, done); err != nil {
 		close(updates)
-		a.cfg.Log.Warn("changes of addresses are not watched; monitors will find them", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch for address changes; only monitors will detect them", "rsc", op.Resource, "err", err)
 		<-ctx.Done()
 		return false
 	}

@@ -389,7 +389,7 @@ func TestTwoResources(t *testing.T) {
 	}
 }
 
-// The active director on a real server has the address on its network card; the
+// The active director on a real server has the address on its NIC; the
 // real server is content, and takes it to be the director's.
 func TestDirectorOnTheSameNode(t *testing.T) {
 	if !nstest.Isolated(t) {

@@ -209,8 +209,8 @@ func sameRule(a, b netlink.Rule) bool {
 	return a.Table == b.Table && a.IPProto == b.IPProto && a.Sport != nil && b.Sport != nil && a.Sport.Start == b.Sport.Start
 }
 
-// mislead takes rules and routes away that nobody else relies on.
-func (c config) mislead(alone func(thing string) bool) error {
+// removeRoutes takes rules and routes away that nobody else relies on.
+func (c config) removeRoutes(alone func(thing string) bool) error {
 	if !c.gateway.IsValid() {
 		return nil
 	}

@@ -148,7 +148,7 @@ func readRoute(params map[string]string) (route, error) {
 	}
 	for name, a := range map[string]netip.Addr{"gateway": r.gateway, "source": r.source} {
 		if a.IsValid() && r.to.IsValid() && a.BitLen() != r.to.Addr().BitLen() {
-			problem(name, fmt.Errorf("%v is not of the family of %v", a, r.to))
+			problem(name, fmt.Errorf("%v is not in the same address family as %v", a, r.to))
 		}
 	}
 	if family == "ip4" && r.to.Addr().Is6() || family == "ip6" && r.to.Addr().Is4() {
@@ -277,9 +277,9 @@ func (r route) start() error {
 	err = netlink.RouteAdd(&n)
 	switch {
 	case errors.Is(err, unix.EEXIST) && len(others) > 0:
-		return fmt.Errorf("%v: there is another: %v: remove it", r, others[0])
+		return fmt.Errorf("%v: a conflicting route exists: %v: remove it", r, others[0])
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
-		return ocferr.Errorf(resources.ErrInstalled, "%v: the gateway is not reached by any device that is up", r)
+		return ocferr.Errorf(resources.ErrInstalled, "%v: the gateway is not reachable through any device that is up", r)
 	case err != nil:
 		return fmt.Errorf("%v: %w", r, err)
 	}

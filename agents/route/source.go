@@ -79,7 +79,7 @@ func readSource(params map[string]string) (source, error) {
 		s.to, err = network(to)
 		problem("destination", err)
 		if err == nil && s.to.Addr().BitLen() != s.ip.BitLen() {
-			problem("destination", fmt.Errorf("%v is not of the family of %v", s.to, s.ip))
+			problem("destination", fmt.Errorf("%v is not in the same address family as %v", s.to, s.ip))
 		}
 	}
 	if p := v.String("proto"); p != "" {

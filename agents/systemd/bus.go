@@ -20,7 +20,7 @@ import (
 // executes itself again, as each of its upgrades makes it do.
 
 // ErrNoSystemd: this machine was not booted with systemd (sd_booted(3)).
-var ErrNoSystemd = errors.New("no systemd runs on this node")
+var ErrNoSystemd = errors.New("systemd is not running on this node")
 
 const manager = pid1.Service + ".Manager."
 
@@ -154,7 +154,7 @@ func property[T any](all map[string]dbus.Variant, name string) T {
 
 func (b *systemBus) Reload(ctx context.Context) error {
 	if err := b.call(ctx, pid1.Path, manager+"Reload", nil); err != nil {
-		return fmt.Errorf("have systemd read its files again: %w", err)
+		return fmt.Errorf("reload systemd: %w", err)
 	}
 	return nil
 }

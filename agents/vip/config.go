@@ -81,7 +81,7 @@ func read(params map[string]string) (config, error) {
 	}
 	for _, name := range elsewhere {
 		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {
-			problem(name, "this agent does not have it: use ocf:heartbeat:IPaddr2")
+			problem(name, "this agent does not support it: use ocf:heartbeat:IPaddr2")
 		}
 	}
 	return c, errors.Join(errs...)

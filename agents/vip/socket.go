@@ -75,7 +75,7 @@ const (
 	candidates               // also those that ask for it at the same time, and may be about to take it
 )
 
-// holder asks the link who else has the address: the station's link address,
+// holder asks the link who else has the address: the station's MAC address,
 // or "" when nobody answers within askWait.
 func (c config) holder(ctx context.Context, p place, count rivals) (string, error) {
 	if !p.ethernet() {

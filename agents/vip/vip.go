@@ -113,7 +113,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	}
 	if !there {
 		if !a.leased() {
-			return errors.New("the node lease has ended: the address is not added")
+			return errors.New("the node lease has expired: the address is not added")
 		}
 		if err := c.add(p); err != nil {
 			return err
@@ -132,14 +132,14 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 func (a *Agent) askFor(ctx context.Context, c config, p place) error {
 	who, err := c.holder(ctx, p, candidates)
 	if err != nil {
-		a.cfg.Log.Warn("cannot ask the network whether another station has the address", "vip", c.ip, "dev", p.device(), "err", err)
+		a.cfg.Log.Warn("cannot check whether another host has the address", "vip", c.ip, "dev", p.device(), "err", err)
 		return nil
 	}
 	if who == "" {
 		return nil
 	}
 	if c.duplicate == "warn" {
-		a.cfg.Log.Warn("address is in use by another station", "vip", c.ip, "dev", p.device(), "peer", who)
+		a.cfg.Log.Warn("address is in use by another host", "vip", c.ip, "dev", p.device(), "peer", who)
 		return nil
 	}
 	return fmt.Errorf("%v is in use on %s by %s: stop it there", c.ip, p.device(), who)

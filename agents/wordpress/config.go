@@ -137,7 +137,7 @@ func as(uid, gid int, f func() error) error {
 		_, _ = unix.SetfsgidRetGid(gid)
 		_, _ = unix.SetfsuidRetUid(uid)
 		if now, _ := unix.SetfsuidRetUid(-1); now != uid {
-			done <- fmt.Errorf("the rights of user %d cannot be taken", uid)
+			done <- fmt.Errorf("cannot switch to user %d", uid)
 			return
 		}
 		done <- f()

@@ -124,7 +124,7 @@ func (s site) installed(ctx context.Context) error {
 }
 
 // installer is run by PHP's command line as the site's user. All values come by
-// the environment: secrets stand in no command line.
+// the environment: secrets never appear on a command line.
 const installer = `<?php
 $e = function ($name) { return (string) getenv('SITE_' . $name); };
 if (posix_getuid() === 0) { posix_setgid((int) $e('GID')); posix_setuid((int) $e('UID')); }

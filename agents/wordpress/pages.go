@@ -89,7 +89,7 @@ func (s site) remedy() string {
 const glanceWithin = 2 * time.Second
 
 // unserved is asked while the instance is not active, when its configuration refuses every page. A server on this machine that
-// shows the login page all the same has another copy of the site, unless it passes requests on to the PHP of other nodes.
+// shows the login page anyway has another copy of the site, unless it passes requests on to the PHP of other nodes.
 func (s site) unserved(ctx context.Context) error {
 	network, addr := "tcp", s.address
 	if s.fpm != "" {
@@ -103,7 +103,7 @@ func (s site) unserved(ctx context.Context) error {
 	if login, err := s.fetch(glance, "/wp-login.php"); err != nil || !login.isLogin() || s.fpm == "" && s.showsUploads(ctx) {
 		return nil
 	}
-	return fmt.Errorf("%s shows a WordPress before this one is started: %s", addr, s.remedy())
+	return fmt.Errorf("%s already serves a WordPress site before this one has started: %s", addr, s.remedy())
 }
 
 // showsUploads tells whether the web server has this site's uploads.
@@ -147,11 +147,11 @@ func (s site) fetch(ctx context.Context, path string) (page, error) {
 		}
 		next, err := target.Parse(p.location)
 		if err != nil || next.Host != s.url.Host {
-			return p, fmt.Errorf("%s leads away from the site, to %q", target, p.location)
+			return p, fmt.Errorf("%s redirects away from the site, to %q", target, p.location)
 		}
 		target = next
 	}
-	return page{}, fmt.Errorf("%s leads from page to page", target)
+	return page{}, fmt.Errorf("%s redirects too many times", target)
 }
 
 func (s site) ask(ctx context.Context, target *url.URL) (page, error) {

@@ -103,7 +103,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 		errs = append(errs, Metadata.Wrong("table_prefix", "%q: use letters, digits and underscores", s.db.prefix))
 	}
 	if s.fpm != "" && s.address != "" {
-		errs = append(errs, Metadata.Wrong("address", "fpm is given too: set one of them"))
+		errs = append(errs, Metadata.Wrong("address", "fpm is also set: use only one of them"))
 	}
 	if s.install && s.adminPassword == "" && op.Action == resources.ActionStart {
 		errs = append(errs, Metadata.Wrong("admin_password", "it is needed to install: set it (crm resource secret set)"))
@@ -205,7 +205,7 @@ func (s site) stop() error {
 	return nil
 }
 
-// monitor fails for what a restart, or another node, could mend. Where the
+// monitor fails for what a restart, or another node, could fix. Where the
 // whole site is concerned it says degraded.
 func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.Result {
 	if !s.active() {
@@ -241,7 +241,7 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 func (s site) versionAttr() string { return s.name + "-version" }
 
 // announce tells the others the version here, and notices other ones there: a
-// site of two versions is degraded, and mended by finishing the upgrade.
+// site of two versions is degraded, and fixed by finishing the upgrade.
 func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	if a.cfg.Cluster == nil || op.Node == "" {
 		return nil

@@ -163,7 +163,7 @@ func (e *Executor) Kill(ctx context.Context, demote bool) error {
 	errs := make([]error, len(left))
 	var tasks sync.WaitGroup
 	for i, a := range left {
-		e.log.Warn("the stop of a resource takes too long: its processes are ended by force", "rsc", a.ID)
+		e.log.Warn("a resource is taking too long to stop: killing its processes", "rsc", a.ID)
 		tasks.Go(func() { errs[i] = e.cfg.Kill(resources.WithMark(ctx, owner+"/"+a.ID), a.Op) })
 	}
 	tasks.Wait()

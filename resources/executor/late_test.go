@@ -11,7 +11,7 @@ import (
 func TestTimeoutSaysHowLongAndWhereToSetIt(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	const head = "did not end within 90s (set by op start timeout=)"
+	const head = "did not finish within 90s (set by op start timeout=)"
 	for res, want := range map[*resources.Result]string{
 		{Status: resources.StatusTimeout}:                                                          head,
 		{Status: resources.StatusTimeout, Reason: "context deadline exceeded"}:                     head,

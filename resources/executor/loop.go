@@ -218,7 +218,7 @@ func (l *loop) await(ctx context.Context, outlived func(context.Context) error, 
 	if outlived == nil {
 		return nil
 	}
-	l.log.Info("an operation from before the restart of the daemon still runs: waiting for its end", "rsc", id)
+	l.log.Info("an operation started before the daemon restarted is still running: waiting for it to finish", "rsc", id)
 	if !l.leased() {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
@@ -243,7 +243,7 @@ func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
 	// This is the last check of the lease before the agent runs. If the machine stands still just after it, the kernel
 	// guard, fencing and the stop in machine.done make up for that.
 	if op.Action.MayActivate() && !l.leased() {
-		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not begun: the node lease has ended"}
+		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not begun: the node lease has expired"}
 	}
 	go func() { ended <- agent.Execute(ctx, op) }() // the code below waits for it, but not for ever
 	select {
@@ -257,7 +257,7 @@ func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
 	case res := <-ended:
 		return timedOut(ctx, res, op, timeout)
 	case <-grace.C:
-		l.log.Error("an agent has not ended although its timeout is over", "rsc", instanceID(op), "op", string(op.Action), "timeout", timeout)
+		l.log.Error("an agent is still running after its timeout", "rsc", instanceID(op), "op", string(op.Action), "timeout", timeout)
 		return timedOut(ctx, resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}, op, timeout)
 	}
 }

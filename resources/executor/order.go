@@ -12,13 +12,13 @@ import (
 // Reasons for refusing an order. A refused order has no effect and no report.
 var (
 	// ErrLease: the node lease has ended, so nothing may be started or promoted here.
-	ErrLease = errors.New("the node lease has ended: nothing may be started here until the DC grants a new one")
+	ErrLease = errors.New("the node lease has expired: nothing may be started here until the DC grants a new one")
 	// ErrFrozen: Freeze is in force (no-quorum-policy freeze).
 	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze): nothing may be started here")
 	// ErrStopping: a StopAll or DemoteAll is under way.
 	ErrStopping = errors.New("this node is stopping its resources by policy")
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
-	ErrBusy = errors.New("too many results wait to be recorded: try again")
+	ErrBusy = errors.New("too many results are waiting to be recorded: try again")
 	// ErrOccupied: the announced resource may already run here, with other parameters.
 	ErrOccupied = errors.New("the resource may still run here with other parameters: stop it first")
 	// ErrClosed: Run has not begun or has ended.

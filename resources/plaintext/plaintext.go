@@ -157,7 +157,7 @@ func Problem(line string) string {
 		case r == utf8.RuneError && !strings.HasPrefix(line[i:], "\ufffd"):
 			return fmt.Sprintf("the byte 0x%02x is not UTF-8: the file was saved in an older encoding; save it as UTF-8", line[i])
 		case control(r):
-			return fmt.Sprintf("a control character (%U) stands here: delete it", r)
+			return fmt.Sprintf("unexpected control character (%U): delete it", r)
 		}
 	}
 	return ""

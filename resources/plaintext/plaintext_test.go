@@ -73,8 +73,8 @@ func TestProblem(t *testing.T) {
 	for line, want := range map[string]string{
 		"ip=1 ü\t\ufffd": "",
 		"B\xfcro":        "the byte 0xfc is not UTF-8: the file was saved in an older encoding; save it as UTF-8",
-		"\x1b[32mx":      "a control character (U+001B) stands here: delete it",
-		"a\x00":          "a control character (U+0000) stands here: delete it",
+		"\x1b[32mx":      "unexpected control character (U+001B): delete it",
+		"a\x00":          "unexpected control character (U+0000): delete it",
 	} {
 		if got := plaintext.Problem(line); got != want {
 			t.Errorf("%q: %q, want %q", line, got, want)

@@ -32,7 +32,7 @@ func (d dialogue) line(words ...string) (string, error) {
 	text = strings.TrimRight(text, "\r\n")
 	begins := func(word string) bool { return strings.HasPrefix(text, word) }
 	if len(words) > 0 && !slices.ContainsFunc(words, begins) {
-		return "", fmt.Errorf("the server said %q: wanted %s", clip(text), strings.Join(words, " or "))
+		return "", fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(words, " or "))
 	}
 	return text, nil
 }
@@ -54,7 +54,7 @@ func (d dialogue) reply(wanted ...string) (code, text string, err error) {
 		more = line != code && !strings.HasPrefix(line, code+" ")
 	}
 	if !slices.Contains(wanted, code) {
-		return "", "", fmt.Errorf("the server said %q: wanted %s", clip(text), strings.Join(wanted, " or "))
+		return "", "", fmt.Errorf("the server replied %q; expected %s", clip(text), strings.Join(wanted, " or "))
 	}
 	return code, text, nil
 }

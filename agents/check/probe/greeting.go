@@ -92,7 +92,7 @@ func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
 func pgsqlAnswer(kind byte, message []byte) (answer, error) {
 	switch kind {
 	case 'R', 'v': // Authentication…, NegotiateProtocolVersion
-		return says("takes connections")
+		return says("accepts connections")
 	case 'E':
 	default:
 		return answer{}, fmt.Errorf("an answer of type %q: this is not a PostgreSQL server", kind)
@@ -109,7 +109,7 @@ func pgsqlAnswer(kind byte, message []byte) (answer, error) {
 	// 28: invalid authorization, 3D: no such database. All else is trouble of its
 	// own: 57P03 cannot_connect_now, 53300 too_many_connections, …
 	if strings.HasPrefix(state, "28") || strings.HasPrefix(state, "3D") {
-		return says("takes connections")
+		return says("accepts connections")
 	}
 	return answer{}, fmt.Errorf("error %s: %s", state, text)
 }

@@ -75,7 +75,7 @@ func (q *question) request(ctx context.Context) (*http.Request, error) {
 func (q *question) judge(status int, body []byte) error {
 	switch {
 	case !q.Status.Has(status):
-		return fmt.Errorf("HTTP status %d: wanted %s", status, q.Status)
+		return fmt.Errorf("HTTP status %d: expected %s", status, q.Status)
 	case q.Regex != nil && !q.Regex.Match(body):
 		return fmt.Errorf("HTTP status %d, but the body does not match regex", status)
 	case q.NoRegex != nil && q.NoRegex.Match(body):

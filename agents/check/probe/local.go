@@ -28,7 +28,7 @@ func (q *question) script(ctx context.Context) (answer, error) {
 	case exit.Killed:
 		return answer{}, context.DeadlineExceeded
 	case exit.Signal != 0:
-		return answer{}, fmt.Errorf("the script was ended by signal %d (%s)", int(exit.Signal), exit.Signal)
+		return answer{}, fmt.Errorf("the script was killed by signal %d (%s)", int(exit.Signal), exit.Signal)
 	}
 	text := fmt.Sprintf("exit status %d", exit.Code)
 	if said := exit.Text(); said != "" {
@@ -74,7 +74,7 @@ func (q *question) file(context.Context) (answer, error) {
 	case q.Weight != 0:
 		return answer{fmt.Sprintf("%d in %s", n, q.Path), check.Weight{Mode: check.Relative, Value: n * q.Weight}}, nil
 	case n != 0:
-		return answer{}, fmt.Errorf("%d in %s: wanted 0", n, q.Path)
+		return answer{}, fmt.Errorf("%d in %s: expected 0", n, q.Path)
 	}
 	return says("0 in %s", q.Path)
 }

@@ -42,7 +42,7 @@ func TestScript(t *testing.T) {
 	env := "script path=" + program(t, `echo "$CHECK_ADDRESS $CHECK_PORT $CHECK_TIMEOUT ${CHECK_TEST_SECRET:-none} $*"`) + " timeout=10s"
 	wantUp(t, "environment", ask(t, env+" arg={address}:{port} arg='a b' arg=''", nowhere), "192.0.2.7 81 10 none 192.0.2.7:81 a b")
 	wantUp(t, "another port", ask(t, env+" port=82 connect-to=2001:db8::1", nowhere), "2001:db8::1 82")
-	wantDown(t, "signal", ask(t, "script timeout=10s path="+program(t, "kill -9 $$\n"), nowhere), "ended by signal 9")
+	wantDown(t, "signal", ask(t, "script timeout=10s path="+program(t, "kill -9 $$\n"), nowhere), "killed by signal 9")
 	wantDown(t, "missing", ask(t, "script timeout=10s path=/nonexistent/script", nowhere), "no such file or directory")
 }
 
@@ -84,7 +84,7 @@ func TestFile(t *testing.T) {
 	wantUp(t, "missing", ask(t, spec, nowhere), "0 in /")
 	for text, up := range map[string]bool{"0": true, " 0\n": true, "": true, "1": false, "-5": false} {
 		write(text)
-		if r := ask(t, spec, nowhere); r.OK != up || !r.OK && !strings.Contains(r.Reason, "wanted 0") {
+		if r := ask(t, spec, nowhere); r.OK != up || !r.OK && !strings.Contains(r.Reason, "expected 0") {
 			t.Errorf("%q: up=%v %q", text, r.OK, r.Reason)
 		}
 	}
@@ -111,7 +111,7 @@ func TestNewRefuses(t *testing.T) {
 	}{
 		{"tcp", netip.MustParseAddrPort("192.0.2.7:0"), "check tcp of 192.0.2.7:0: no port: write port=…"},
 		{"tcp port=1", netip.AddrPort{}, "no address: name the server or write connect-to=…"},
-		{"ping source=192.0.2.1", v6, "option source: 192.0.2.1 is of another family"},
+		{"ping source=192.0.2.1", v6, "option source: 192.0.2.1 is not in the server's address family"},
 	} {
 		spec, err := check.Parse(c.spec)
 		if err != nil {

@@ -1,4 +1,4 @@
-// Package probe asks servers whether they are well: one prober for each kind
+// Package probe checks the health of servers: one prober for each kind
 // of agents/check. Each question uses a connection of its own, ends at the
 // context's deadline whatever the server does, and is answered by one phrase
 // that an administrator understands. It keeps no state between questions and
@@ -91,7 +91,7 @@ func (q *question) address(target netip.AddrPort) error {
 		return errors.New("no port: write port=…")
 	}
 	if q.Source.IsValid() && q.Source.Is4() != q.server.Addr().Is4() {
-		return fmt.Errorf("option source: %s is of another family than the server", q.Source)
+		return fmt.Errorf("option source: %s is not in the server's address family", q.Source)
 	}
 	return nil
 }

@@ -118,9 +118,9 @@ func mysqlServer(conn net.Conn) {
 
 func TestMySQLAsAUser(t *testing.T) {
 	at := serve(t, mysqlServer)
-	wantUp(t, "joe", ask(t, "mysql user=joe timeout=10s", at), "the query gave a row")
-	wantDown(t, "no row", ask(t, "mysql user=joe query='SELECT 2' timeout=10s", at), "the query gave no row")
-	wantUp(t, "database", ask(t, "mysql user=joe database=here timeout=10s", at), "the query gave a row")
+	wantUp(t, "joe", ask(t, "mysql user=joe timeout=10s", at), "the query returned a row")
+	wantDown(t, "no row", ask(t, "mysql user=joe query='SELECT 2' timeout=10s", at), "the query returned no rows")
+	wantUp(t, "database", ask(t, "mysql user=joe database=here timeout=10s", at), "the query returned a row")
 	wantDown(t, "no database", ask(t, "mysql user=joe database=there timeout=10s", at), "Error 1049 (42000): Unknown database")
 	wantDown(t, "ann", ask(t, "mysql user=ann timeout=10s", at), "Error 1045 (28000): Access denied")
 	wantUp(t, "greeting", ask(t, "mysql timeout=10s", at), "version 8.0.1")
@@ -180,11 +180,11 @@ func TestPgSQLAsAUser(t *testing.T) {
 	t.Setenv("CHECK_TEST_PASSWORD", "pass")
 	t.Setenv("CHECK_TEST_WRONG", "no")
 	at := serve(t, pgsqlServer)
-	wantUp(t, "joe", ask(t, "pgsql user=joe password-env=CHECK_TEST_PASSWORD timeout=10s", at), "the query gave a row")
-	wantDown(t, "no row", ask(t, "pgsql user=joe password-env=CHECK_TEST_PASSWORD query='SELECT 2' timeout=10s", at), "the query gave no row")
+	wantUp(t, "joe", ask(t, "pgsql user=joe password-env=CHECK_TEST_PASSWORD timeout=10s", at), "the query returned a row")
+	wantDown(t, "no row", ask(t, "pgsql user=joe password-env=CHECK_TEST_PASSWORD query='SELECT 2' timeout=10s", at), "the query returned no rows")
 	wantDown(t, "no database", ask(t, "pgsql user=joe database=there password-env=CHECK_TEST_PASSWORD timeout=10s", at), "no such database")
 	wantDown(t, "wrong password", ask(t, "pgsql user=joe password-env=CHECK_TEST_WRONG timeout=10s", at), "password authentication failed")
-	wantUp(t, "start-up", ask(t, "pgsql timeout=10s", at), "takes connections")
+	wantUp(t, "start-up", ask(t, "pgsql timeout=10s", at), "accepts connections")
 }
 
 // nameServer answers by the first label of the name.
@@ -244,7 +244,7 @@ func TestDNS(t *testing.T) {
 		{"dns name=large.example.org type=TXT", true, "0 records"},
 		{"dns name=empty.example.org type=A", false, "no record for empty.example.org A"},
 		{"dns name=empty.example.org type=A empty=yes", true, "0 records"},
-		{"dns name=lame.example.org type=A", false, "SERVFAIL for lame.example.org A: wanted NOERROR"},
+		{"dns name=lame.example.org type=A", false, "SERVFAIL for lame.example.org A: expected NOERROR"},
 	} {
 		r := ask(t, c.spec+" timeout=10s", at)
 		if c.up {

@@ -138,7 +138,7 @@ func (q *question) password() (string, error) {
 		}
 	}
 	if strings.ContainsAny(secret, "\r\n\x00") {
-		return "", errors.New("the password has more than one line: no server takes that")
+		return "", errors.New("the password has more than one line: no server accepts that")
 	}
 	return secret, nil
 }

@@ -74,7 +74,7 @@ func (q *question) row(ctx context.Context, connector driver.Connector) (answer,
 	}
 	defer rows.Close()
 	if !rows.Next() {
-		return answer{}, cmp.Or(rows.Err(), errors.New("the query gave no row"))
+		return answer{}, cmp.Or(rows.Err(), errors.New("the query returned no rows"))
 	}
-	return says("the query gave a row")
+	return says("the query returned a row")
 }

@@ -81,7 +81,7 @@ func New(o Options) *Runner {
 }
 
 // Run probes until ctx is done, and returns when the probes under way have
-// ended, but for stuck ones. It is called once.
+// ended, except for stuck ones. It is called once.
 func (r *Runner) Run(ctx context.Context) error {
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithCancel(ctx)

@@ -1,4 +1,4 @@
-// Package daemon knows servers that put themselves into the background: a master
+// Package daemon manages servers that daemonize themselves: a master
 // process that writes a pid file and leads a session of workers.
 //
 // A server is known by its configuration file, whoever started it. The pid file only says where to look first: another
@@ -144,7 +144,7 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 		if p.PID != session && ctx.Err() == nil { // it has forked into the background since the first look
 			return d.Stop(ctx, quit, graceful)
 		}
-		return fmt.Errorf("%s (%d) does not end", d.Name, p.PID)
+		return fmt.Errorf("%s (%d) does not exit", d.Name, p.PID)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 	}
 	return d.explain(d.await(ctx, func(ctx context.Context, master proc.Process) error {
 		if now, err := os.Stat(d.PIDFile); before != nil && (err != nil || now.ModTime().Equal(before.ModTime())) {
-			return errors.New("it has not read its configuration again")
+			return errors.New("it has not reloaded its configuration")
 		}
 		return works(ctx, master)
 	}), from)
@@ -59,7 +59,7 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.Context) error) error {
 	master, running := d.Running(ctx)
 	if !running {
-		return ocferr.Errorf(resources.NotRunning, "%s does not run: nothing to reload", d.Name)
+		return ocferr.Errorf(resources.NotRunning, "%s is not running: nothing to reload", d.Name)
 	}
 	h, err := proc.Open(master.PID)
 	if err != nil {
@@ -85,16 +85,16 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 		if master, running := d.Running(ctx); running {
 			missed = 0
 			if err := works(ctx, master); err != nil {
-				return fmt.Errorf("%s was started and does not answer: %w", d.Name, err)
+				return fmt.Errorf("%s was started but does not answer: %w", d.Name, err)
 			}
 			return nil
 		}
 		if len(proc.Select(func(pid int) bool { return proc.Is(pid, begun) && proc.Beside(pid) })) > 0 {
 			missed = 0 // it is on its way into the background
 		} else if missed++; missed >= goneAfter {
-			return retry.Final(fmt.Errorf("%s was started and has ended", d.Name))
+			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
 		}
-		return fmt.Errorf("%s was started and has no master process in %s", d.Name, d.PIDFile)
+		return fmt.Errorf("%s was started but has no master process in %s", d.Name, d.PIDFile)
 	})
 }
 

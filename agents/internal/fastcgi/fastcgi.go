@@ -158,17 +158,17 @@ func Read(r io.Reader) (Response, error) {
 	for {
 		var head [headerSize]byte
 		if _, err := io.ReadFull(in, head[:]); err != nil {
-			return Response{}, fmt.Errorf("the answer breaks off: %w", err)
+			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if head[0] != version {
 			return Response{}, errors.New("the answer is not FastCGI")
 		}
 		content := make([]byte, binary.BigEndian.Uint16(head[4:]))
 		if _, err := io.ReadFull(in, content); err != nil {
-			return Response{}, fmt.Errorf("the answer breaks off: %w", err)
+			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if _, err := in.Discard(int(head[6])); err != nil {
-			return Response{}, fmt.Errorf("the answer breaks off: %w", err)
+			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if out.Len()+errs.Len()+len(content) > maxAnswer {
 			return Response{}, fmt.Errorf("the answer is longer than %d bytes", maxAnswer)
@@ -180,7 +180,7 @@ func Read(r io.Reader) (Response, error) {
 			errs.Write(content)
 		case endRequest:
 			if len(content) < headerSize {
-				return Response{}, errors.New("the answer's end is too short")
+				return Response{}, errors.New("the response's end record is too short")
 			}
 			if status := content[4]; status != 0 {
 				return Response{}, fmt.Errorf("the server refused the request (protocol status %d)", status)

@@ -80,7 +80,7 @@ func TestReadRefuses(t *testing.T) {
 		want   string
 	}{
 		"http":     {[]byte("HTTP/1.1 200 OK\r\n\r\n"), "not FastCGI"},
-		"cut":      {record(nil, stdout, []byte("Status: 200\r\n\r\n")), "breaks off"},
+		"cut":      {record(nil, stdout, []byte("Status: 200\r\n\r\n")), "is truncated"},
 		"overload": {record(nil, endRequest, []byte{0, 0, 0, 0, 2, 0, 0, 0}), "protocol status 2"},
 		"status":   {append(record(nil, stdout, []byte("Status: ok\r\n\r\n")), end...), "not a number"},
 		"huge":     {bytes.Repeat(record(nil, stdout, make([]byte, 65535)), 70), "longer than"},

@@ -95,7 +95,7 @@ func ParseARP(b []byte) (ARP, error) {
 	}
 	p := b[etherLen:]
 	if len(p) < arpLen {
-		return ARP{}, fmt.Errorf("ARP packet of %d bytes is cut off", len(p))
+		return ARP{}, fmt.Errorf("ARP packet of %d bytes is truncated", len(p))
 	}
 	if binary.BigEndian.Uint16(p) != 1 || binary.BigEndian.Uint16(p[2:]) != 0x0800 || p[4] != hardwareLen || p[5] != 4 {
 		return ARP{}, ErrOther

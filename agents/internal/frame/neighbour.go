@@ -116,7 +116,7 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	}
 	p := b[etherLen:]
 	if len(p) < ip6Len {
-		return Neighbour{}, fmt.Errorf("IPv6 packet of %d bytes is cut off", len(p))
+		return Neighbour{}, fmt.Errorf("IPv6 packet of %d bytes is truncated", len(p))
 	}
 	length := int(binary.BigEndian.Uint16(p[4:]))
 	if p[0]>>4 != 6 || p[6] != protoICMPv6 || p[7] != hopLimit {
@@ -124,7 +124,7 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	}
 	msg := p[ip6Len:]
 	if length > len(msg) {
-		return Neighbour{}, fmt.Errorf("ICMPv6 message of %d bytes is cut off after %d", length, len(msg))
+		return Neighbour{}, fmt.Errorf("ICMPv6 message of %d bytes is truncated after %d", length, len(msg))
 	}
 	msg = msg[:length]
 	if len(msg) < 24 || (msg[0] != typeSolicitation && msg[0] != typeAdvertisement) || msg[1] != 0 {

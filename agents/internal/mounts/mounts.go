@@ -1,4 +1,4 @@
-// Package mounts reads the table of mounts and finds who uses one. It only
+// Package mounts reads the mount table and finds who uses one. It only
 // reads /proc, and never looks at a mounted file system itself: one whose server
 // is dead would hold whoever does.
 package mounts
@@ -33,7 +33,7 @@ func Read() (Table, error) { return read("/proc/self/mountinfo") }
 func read(file string) (Table, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("table of mounts: %w", err)
+		return nil, fmt.Errorf("mount table: %w", err)
 	}
 	return Parse(string(data))
 }
@@ -44,7 +44,7 @@ func Parse(text string) (Table, error) {
 	for line := range strings.Lines(text) {
 		m, err := parseLine(strings.TrimSuffix(line, "\n"))
 		if err != nil {
-			return nil, fmt.Errorf("table of mounts: line %d: %w", len(t)+1, err)
+			return nil, fmt.Errorf("mount table: line %d: %w", len(t)+1, err)
 		}
 		t = append(t, m)
 	}

@@ -146,7 +146,7 @@ func mappedFile(line string) string {
 
 // boundSockets are the Unix sockets with a name under dir, as links of file
 // descriptors show them. A socket's descriptor does not say its name, and holds
-// its file system all the same.
+// its file system anyway.
 func boundSockets(dir string) map[string]bool {
 	found := map[string]bool{}
 	table, _ := os.ReadFile("/proc/self/net/unix")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// final is an error that no waiting mends.
+// final is an error that no waiting fixes.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }

@@ -96,11 +96,11 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	}
 	page, err := OnServer(k["url"], f.Base, f.Port)
 	if err != nil {
-		return t, errors.New("its url cannot be read")
+		return t, errors.New("its url cannot be parsed")
 	}
 	u, err := url.Parse(page)
 	if err != nil {
-		return t, errors.New("its url cannot be read")
+		return t, errors.New("its url cannot be parsed")
 	}
 	if k["user"] != "" {
 		u.User = url.UserPassword(k["user"], k["password"])
@@ -112,7 +112,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, nil
 	}
 	if u.User != nil { // everybody sees the arguments of a process
-		return t, errors.New("user and password cannot be given to a client program, as everybody sees its arguments: leave client and client_opts out, or let the client read them from a file of its own")
+		return t, errors.New("user and password cannot be given to a client program, because its arguments are visible to all users: leave client and client_opts out, or let the client read them from a file of its own")
 	}
 	opts, err := process.Words(k["client_opts"])
 	if err != nil {
@@ -160,7 +160,7 @@ func parseTests(text string) (tests []keywords, err error) {
 			tests, open = append(tests, open), nil
 			continue
 		case again:
-			return nil, fmt.Errorf("line %d: a second %q in one test: is the \"end\" of the test before missing?", number, word)
+			return nil, fmt.Errorf("line %d: a second %q in one test: is the previous test missing its \"end\"?", number, word)
 		case !slices.Contains(allKeywords, word):
 			return nil, fmt.Errorf("line %d: it does not begin with \"end\" or one of %q", number, allKeywords)
 		}

@@ -1,4 +1,4 @@
-// Package web asks servers whether they answer.
+// Package web checks that web servers respond.
 package web
 
 import (
@@ -47,7 +47,7 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
-		return errors.New("the URL of a page cannot be read") // the cause quotes it
+		return errors.New("the URL of a page cannot be parsed") // the cause quotes it
 	}
 	if u := req.URL.User; u != nil {
 		password, _ := u.Password()

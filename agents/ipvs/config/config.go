@@ -1,6 +1,6 @@
 // Package config is the text that says what a director serves: virtual
 // services, their real servers and how those are checked. It is read from a
-// file or from the CIB, one line for each thing:
+// file or from the CIB, one statement per line:
 //
 //	# the shop
 //	virtual tcp 192.0.2.10:80 scheduler=wrr forward=dr persistent=50
@@ -108,5 +108,5 @@ type Defaults struct {
 // Parse reads a configuration.
 func Parse(text string, d Defaults) (Config, error) { return parse(text, d) }
 
-// String is the canonical text: Parse reads it back to an equal Config but for the line numbers.
+// String is the canonical text: Parse reads it back to an equal Config except for the line numbers.
 func (c Config) String() string { return c.text() }

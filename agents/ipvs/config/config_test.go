@@ -129,12 +129,12 @@ func TestProblems(t *testing.T) {
 		"virtual tcp 1.2.3.4:80 speed=1":                           "has no option \"speed\"",
 		"virtual tcp 1.2.3.4:80 weight=1 weight=2":                 "given twice",
 		"virtual tcp 1.2.3.4:80 weight":                            "has no value",
-		"virtual tcp 1.2.3.4:80 quorum=2 hysteresis=2":             "hysteresis smaller",
+		"virtual tcp 1.2.3.4:80 quorum=2 hysteresis=2":             "greater than the hysteresis",
 		"virtual tcp 1.2.3.4:80 family=ipv6":                       "only for fwmark",
 		"virtual tcp 1.2.3.4:80 netmask=24":                        "add persistent=300",
 		"virtual tcp 1.2.3.4:80 quorum-up=echo":                    "absolute path",
-		"virtual tcp 1.2.3.4:80; virtual tcp 1.2.3.4:80":           "stands in line 1 already",
-		"virtual tcp 1.2.3.4:80; real 10.0.0.1; real 10.0.0.1":     "stands in line 1 already",
+		"virtual tcp 1.2.3.4:80; virtual tcp 1.2.3.4:80":           "is already defined on line 1",
+		"virtual tcp 1.2.3.4:80; real 10.0.0.1; real 10.0.0.1":     "is already defined on line 1",
 		"virtual tcp 1.2.3.4:80; real 10.0.0.1; sorry 10.0.0.1":    "is also the real server",
 		"virtual tcp 1.2.3.4:80; sorry 10.0.0.1; sorry 10.0.0.2":   "a second sorry server",
 		"virtual udp 1.2.3.4:53; real 10.0.0.1":                    "or check none",
@@ -163,7 +163,7 @@ func TestProblems(t *testing.T) {
 	}
 }
 
-// same compares configurations but for where they stand.
+// same compares configurations except for their line numbers.
 var same = cmp.Options{
 	cmpopts.IgnoreFields(Virtual{}, "Line"), cmpopts.IgnoreFields(Real{}, "Line"), cmpopts.EquateEmpty(), cmpopts.EquateComparable(table.Key{}, table.Server{}, netip.Addr{}),
 	cmp.Comparer(func(a, b check.Spec) bool { return a.String() == b.String() }),

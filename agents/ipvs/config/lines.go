@@ -100,7 +100,7 @@ func readWord(text string) (w word, rest string, err error) {
 			w.name = b.String()
 			b.Reset()
 		case c < ' ' && c != '\t' && c != '\r' || c == 0x7f:
-			return w, "", fmt.Errorf("a control character (0x%02x): take it out", c)
+			return w, "", fmt.Errorf("a control character (0x%02x): remove it", c)
 		default:
 			b.WriteByte(c)
 		}

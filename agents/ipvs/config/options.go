@@ -44,9 +44,9 @@ func Options() []Option {
 }
 
 var virtualOptions = []option{
-	{"family", false, "of the packets that carry the mark: ipv4 (default) or ipv6", on(func(v *virtual, s string) (err error) {
+	{"family", false, "address family of the marked packets: ipv4 (default) or ipv6", on(func(v *virtual, s string) (err error) {
 		if !v.IsMark() {
-			return fmt.Errorf("it is only for fwmark: leave it out")
+			return fmt.Errorf("it is only for fwmark services: leave it out")
 		}
 		v.Family, err = table.ParseFamily(s)
 		return err
@@ -55,38 +55,38 @@ var virtualOptions = []option{
 		v.Scheduler, err = table.ParseScheduler(s)
 		return err
 	})},
-	{"flags", false, "of the scheduler, separated by commas: sh-fallback sh-port mh-fallback mh-port flag-1 flag-2 flag-3", on(func(v *virtual, s string) error {
+	{"flags", false, "comma-separated scheduler flags: sh-fallback sh-port mh-fallback mh-port flag-1 flag-2 flag-3", on(func(v *virtual, s string) error {
 		f, err := table.ParseSchedFlags(s, v.Scheduler)
 		v.Flags |= f
 		return err
 	})},
-	{"persistent", false, "time a client stays with its server", on(func(v *virtual, s string) (err error) {
+	{"persistent", false, "how long a client stays with the same server", on(func(v *virtual, s string) (err error) {
 		v.Persistent, err = duration(s)
 		return err
 	})},
-	{"netmask", false, "clients that are one for persistence: 255.255.255.0, 24, for IPv6 a prefix length", on(func(v *virtual, s string) (err error) {
+	{"netmask", false, "mask that groups clients for persistence: 255.255.255.0 or 24; for IPv6, a prefix length", on(func(v *virtual, s string) (err error) {
 		v.Mask, err = table.ParseMask(s, v.Family)
 		return err
 	})},
-	{"engine", false, "of persistence: sip", on(func(v *virtual, s string) error {
+	{"engine", false, "persistence engine: sip", on(func(v *virtual, s string) error {
 		if strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" || s == "" || len(s) > 15 {
 			return fmt.Errorf("%q is not the name of an engine: use sip", s)
 		}
 		v.Engine = s
 		return nil
 	})},
-	{"ops", true, "one-packet scheduling: every UDP packet is distributed anew", on(func(v *virtual, s string) error {
+	{"ops", true, "one-packet scheduling: every UDP packet is scheduled separately", on(func(v *virtual, s string) error {
 		yes, err := resources.ParseBool(s)
 		if yes {
 			v.Flags |= table.OnePacket
 		}
 		return err
 	})},
-	{"quorum", false, "sum of weights that must live (default 1)", on(func(v *virtual, s string) (err error) {
+	{"quorum", false, "minimum total weight of healthy servers (default 1)", on(func(v *virtual, s string) (err error) {
 		v.Quorum, err = number(s, 1<<31-1)
 		return err
 	})},
-	{"hysteresis", false, "how far above the quorum it is regained and below it is lost (default 0)", on(func(v *virtual, s string) (err error) {
+	{"hysteresis", false, "margin above the quorum needed to regain it, and below it to lose it (default 0)", on(func(v *virtual, s string) (err error) {
 		v.Hysteresis, err = number(s, 1<<31-1)
 		return err
 	})},
@@ -98,12 +98,12 @@ var virtualOptions = []option{
 		v.QuorumDown, err = argv(s)
 		return err
 	})},
-	{"omega", true, "also run quorum-down, and notify-down of its servers, when the director is stopped or demoted by plan", on(func(v *virtual, s string) (err error) {
+	{"omega", true, "also run quorum-down, and notify-down for each server, on a planned stop or demotion of the director", on(func(v *virtual, s string) (err error) {
 		v.Omega, err = resources.ParseBool(s)
 		return err
 	})},
-	{"alerts", true, "no: the cluster's alerts hear nothing of its quorum and servers (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
-	{"panic", false, "share of living servers in percent below which checks are not believed and all servers serve; off; last (default without a sorry server): only never take the last one", on(func(v *virtual, s string) (err error) {
+	{"alerts", true, "whether changes of quorum and server state trigger cluster alerts (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
+	{"panic", false, "percentage of healthy servers below which checks are ignored and all servers are used; or off; or last (default without a sorry server), which never removes the last server", on(func(v *virtual, s string) (err error) {
 		v.panicSet = true
 		switch s {
 		case "off":
@@ -115,11 +115,11 @@ var virtualOptions = []option{
 		}
 		return err
 	})},
-	{"drain-timeout", false, "how long a server taken out of the configuration keeps its connections (default 60s)", on(func(v *virtual, s string) (err error) {
+	{"drain-timeout", false, "how long a server removed from the configuration keeps its connections (default 60s)", on(func(v *virtual, s string) (err error) {
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
-	{"forward", false, "how its servers are reached: dr, tun, masq (default), or fullnat, which is masq with an address of the director as the source", on(func(v *virtual, s string) (err error) {
+	{"forward", false, "forwarding method: dr, tun, masq (default), or fullnat, which is masq with an address of the director as the source", on(func(v *virtual, s string) (err error) {
 		v.server.Forward, err = table.ParseForward(s)
 		return err
 	})},
@@ -129,31 +129,31 @@ var virtualOptions = []option{
 	})},
 	{"tunnel", false, "kind of tunnel for tun: ipip (default), gue, gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
 	{"tunnel-port", false, "port of a gue tunnel", on(func(v *virtual, s string) error { return setTunnelPort(&v.server, s) })},
-	{"tunnel-checksum", false, "of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
-	{"weight", false, "of its servers (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
-	{"on-failure", false, "remove (default) a dead server, or inhibit it: weight 0, its connections stay", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
+	{"tunnel-checksum", false, "checksum mode of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
+	{"weight", false, "weight of the service's servers (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
+	{"on-failure", false, "what to do with a failed server: remove (default), or inhibit, which sets weight 0 and keeps its connections", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
 }
 
 var realOptions = []option{
-	{"weight", false, "share of new connections; 0 is none", on(func(r *Real, s string) error { return setWeight(&r.Server, s) })},
-	{"node", false, "cluster node it runs on: its standby and `crm lvs drain` drain the server", on(func(r *Real, s string) error {
+	{"weight", false, "share of new connections; 0 means none", on(func(r *Real, s string) error { return setWeight(&r.Server, s) })},
+	{"node", false, "cluster node that hosts the server; putting that node in standby, or `crm lvs drain`, drains the server", on(func(r *Real, s string) error {
 		r.Node = s
 		return nil
 	})},
-	{"upper", false, "connections at which it gets no new ones", on(func(r *Real, s string) (err error) {
+	{"upper", false, "connection count at which the server stops getting new connections", on(func(r *Real, s string) (err error) {
 		r.Upper, err = threshold(s)
 		return err
 	})},
-	{"lower", false, "connections below which it gets new ones again", on(func(r *Real, s string) (err error) {
+	{"lower", false, "connection count below which the server gets new connections again", on(func(r *Real, s string) (err error) {
 		r.Lower, err = threshold(s)
 		return err
 	})},
 	{"on-failure", false, "as for virtual", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
-	{"notify-up", false, "program run when it comes up", on(func(r *Real, s string) (err error) {
+	{"notify-up", false, "program run when the server comes up", on(func(r *Real, s string) (err error) {
 		r.NotifyUp, err = argv(s)
 		return err
 	})},
-	{"notify-down", false, "program run when it goes down", on(func(r *Real, s string) (err error) {
+	{"notify-down", false, "program run when the server goes down", on(func(r *Real, s string) (err error) {
 		r.NotifyDown, err = argv(s)
 		return err
 	})},
@@ -172,15 +172,15 @@ var sorryOptions = []option{
 }
 
 var timeoutOptions = []option{
-	{"tcp", false, "of an idle TCP connection", on(func(t *table.Timeouts, s string) (err error) {
+	{"tcp", false, "timeout of an idle TCP connection", on(func(t *table.Timeouts, s string) (err error) {
 		t.TCP, err = duration(s)
 		return err
 	})},
-	{"tcpfin", false, "of a TCP connection after its FIN", on(func(t *table.Timeouts, s string) (err error) {
+	{"tcpfin", false, "timeout of a TCP connection after FIN", on(func(t *table.Timeouts, s string) (err error) {
 		t.TCPFin, err = duration(s)
 		return err
 	})},
-	{"udp", false, "of a UDP flow", on(func(t *table.Timeouts, s string) (err error) {
+	{"udp", false, "timeout of a UDP flow", on(func(t *table.Timeouts, s string) (err error) {
 		t.UDP, err = duration(s)
 		return err
 	})},
@@ -249,7 +249,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 		}
 		for a := first; !last.Less(a); a = a.Next() {
 			if slices.Contains(all, a) {
-				return nil, fmt.Errorf("%s is given twice: leave one", a)
+				return nil, fmt.Errorf("%s is given twice: remove one", a)
 			}
 			if all = append(all, a); len(all) > maxLocal {
 				return nil, fmt.Errorf("there are more than %d addresses: give fewer", maxLocal)
@@ -263,7 +263,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 func argv(s string) ([]string, error) {
 	f := strings.Fields(s)
 	if len(f) == 0 || !strings.HasPrefix(f[0], "/") {
-		return nil, fmt.Errorf("%q: an absolute path is needed; arguments are separated by blanks", s)
+		return nil, fmt.Errorf("%q: an absolute path is needed; arguments are separated by spaces", s)
 	}
 	return f, nil
 }

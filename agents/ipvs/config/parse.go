@@ -168,7 +168,7 @@ func parseKey(kind, where string) (table.Key, error) {
 func (p *parser) takeReal(l line) {
 	v := p.virtual
 	if v == nil {
-		p.problem(l.number, "a real server before any virtual service: put a line virtual above it")
+		p.problem(l.number, "a real server before any virtual service: put a \"virtual\" line above it")
 		return
 	}
 	if len(l.words) < 2 || l.words[1].name != "" {
@@ -212,10 +212,10 @@ func (p *parser) takeSorry(l line) {
 	v := p.virtual
 	switch {
 	case v == nil:
-		p.problem(l.number, "a sorry server before any virtual service: put a line virtual above it, or use the parameter sorry")
+		p.problem(l.number, "a sorry server before any virtual service: put a \"virtual\" line above it, or use the parameter sorry")
 		return
 	case v.Sorry != nil:
-		p.problem(l.number, "a second sorry server of %s: leave one", v.Key)
+		p.problem(l.number, "a second sorry server for %s: remove one", v.Key)
 		return
 	case len(l.words) < 2 || l.words[1].name != "":
 		p.problem(l.number, "which server? Write sorry 127.0.0.1:80")
@@ -236,7 +236,7 @@ func (p *parser) takeSorry(l line) {
 // service when it stands before the first one.
 func (p *parser) takeCheck(l line) {
 	if p.virtual == nil {
-		p.problem(l.number, "a check before any virtual service: put a line virtual above it, or use the parameter check_defaults")
+		p.problem(l.number, "a check before any virtual service: put a \"virtual\" line above it, or use the parameter check_defaults")
 		return
 	}
 	spec, err := p.defaults.Check.Parse(l.rest)
@@ -281,7 +281,7 @@ func (p *parser) finishVirtual() {
 			r.Checks = v.checks
 		}
 		if len(r.Checks) == 0 {
-			p.problem(r.Line, "real %s of %s: say how it is checked: add a line such as check ping, or check none", r.Addr, v.Key)
+			p.problem(r.Line, "real %s of %s: no health check is specified: add a line such as check ping, or check none", r.Addr, v.Key)
 		}
 	}
 	p.validate(v)
@@ -310,7 +310,7 @@ func (p *parser) validate(v *virtual) {
 			p.problem(r.Line, "%w", err)
 		}
 		if first, twice := seen[r.Addr]; twice {
-			p.problem(r.Line, "real %s of %s stands in line %d already: leave one", r.Addr, v.Key, first)
+			p.problem(r.Line, "real %s of %s is already defined on line %d: remove one", r.Addr, v.Key, first)
 		}
 		seen[r.Addr] = r.Line
 	}
@@ -326,7 +326,7 @@ func (p *parser) validate(v *virtual) {
 		p.problem(v.Line, "virtual %s: local is only for fullnat: add forward=fullnat, or leave it out", v.Key)
 	}
 	if v.Quorum < 1 || v.Hysteresis < 0 || v.Hysteresis >= v.Quorum {
-		p.problem(v.Line, "virtual %s: quorum %d, hysteresis %d: the quorum is at least 1 and the hysteresis smaller than it", v.Key, v.Quorum, v.Hysteresis)
+		p.problem(v.Line, "virtual %s: quorum %d, hysteresis %d: the quorum must be at least 1 and greater than the hysteresis", v.Key, v.Quorum, v.Hysteresis)
 	}
 }
 
@@ -334,7 +334,7 @@ func (p *parser) duplicates() {
 	first := map[table.Key]int{}
 	for _, v := range p.cfg.Virtuals {
 		if line, twice := first[v.Key]; twice {
-			p.problem(v.Line, "virtual %s stands in line %d already: leave one", v.Key, line)
+			p.problem(v.Line, "virtual %s is already defined on line %d: remove one", v.Key, line)
 		} else {
 			first[v.Key] = v.Line
 		}
@@ -359,7 +359,7 @@ func (p *parser) options(l line, words []word, known []option, of any) {
 			p.problem(l.number, "%s has no option %q: it has %s", l.words[0].value, name, strings.Join(names, " "))
 			continue
 		case seen[name]:
-			p.problem(l.number, "option %s is given twice: leave one", name)
+			p.problem(l.number, "option %s is given twice: remove one", name)
 			continue
 		case bare && !known[i].flag:
 			p.problem(l.number, "option %s has no value: write %s=…", name, name)

@@ -1,4 +1,4 @@
-// Package control is how one talks to a director's process: requests and
+// Package control is the protocol for talking to a director's process: requests and
 // answers in JSON, one line each, over a Unix socket only root may use. The
 // agent is one client, `crm lvs` the other.
 package control
@@ -158,7 +158,7 @@ type Event struct {
 }
 
 // ErrNoProcess: nobody listens.
-var ErrNoProcess = errors.New("the director's process does not run")
+var ErrNoProcess = errors.New("the director's process is not running")
 
 // maxLine bounds a line: a status of 1000 servers has some 400 kB.
 const maxLine = 64 << 20
@@ -198,7 +198,7 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		return Status{}, errors.New(a.Error)
 	}
 	if a.Status == nil {
-		return Status{}, errors.New("the director's process answered nothing")
+		return Status{}, errors.New("the director's process sent no reply")
 	}
 	return *a.Status, nil
 }

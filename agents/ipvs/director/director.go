@@ -92,7 +92,7 @@ func (d *Director) Decide(in Inputs) Decision {
 	dec := Decision{Ready: true}
 	switch {
 	case in.Active && !d.active:
-		d.quorum, d.up, d.told = nil, nil, nil // hooks hear of everything anew, people of what is down
+		d.quorum, d.up, d.told = nil, nil, nil // hooks hear of everything again, people of what is down
 	case !in.Active:
 		dec.Hooks = d.End(in.Config)
 	}
@@ -334,7 +334,7 @@ func (s *service) pending() bool {
 	return slices.ContainsFunc(s.servers, func(v server) bool { return !v.known })
 }
 
-// place is a server as it stands in the table, if it does.
+// place is a server as it appears in the table, if it does.
 func (s *service) place(v server, sorry bool) []table.Server {
 	t := v.Server
 	switch {
@@ -372,7 +372,7 @@ func (s *service) leave(wanted []table.Server) []table.Server {
 		stay = append(stay, e.Server)
 		s.report.Servers = append(s.report.Servers, Server{
 			Server: e.Addr.String(), Forward: e.Forward.String(), State: StateLeaving, InTable: true,
-			Reason: "not in the configuration, its connections end", Since: since, Active: e.Active, Inactive: e.Inactive,
+			Reason: "not in the configuration; draining its connections", Since: since, Active: e.Active, Inactive: e.Inactive,
 		})
 	}
 	return stay

@@ -140,7 +140,7 @@ func wireMask(s table.Service) uint32 {
 	return swap32(m)
 }
 
-// swap32 turns a number in this machine's order into one whose bytes lie in
+// swap32 turns a number in this machine's order into one whose bytes are in
 // network order, and back.
 func swap32(v uint32) uint32 {
 	var b [4]byte
@@ -160,7 +160,7 @@ func explain(err error, op table.Op) error {
 	case errors.Is(err, syscall.ENOENT):
 		return ErrNotFound
 	case errors.Is(err, syscall.EPERM):
-		return fmt.Errorf("%w: only root may (CAP_NET_ADMIN)", err)
+		return fmt.Errorf("%w: root privileges are required (CAP_NET_ADMIN)", err)
 	}
 	return err
 }
@@ -260,7 +260,7 @@ func (h *Handle) startDaemon(d table.Daemon) error {
 	case errors.Is(err, syscall.ENODEV):
 		err = fmt.Errorf("there is no interface %s", d.Interface)
 	case errors.Is(err, syscall.EINVAL):
-		err = errors.New("the kernel refuses: it synchronises nothing while a service has servers of the other address family")
+		err = errors.New("the kernel cannot synchronise connections while a service has servers of the other address family")
 	case err != nil:
 		err = explain(err, table.Op{})
 	}

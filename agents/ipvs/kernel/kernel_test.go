@@ -52,7 +52,7 @@ func TestServerOnTheWire(t *testing.T) {
 	}
 }
 
-// The older counters have 32 bits but for bytes; the newer win, wherever they stand.
+// The older counters have 32 bits except for bytes; the newer win, wherever they stand.
 func TestCounters(t *testing.T) {
 	ae := netlink.NewAttributeEncoder()
 	ae.Nested(attrDest, func(ae *netlink.AttributeEncoder) error {

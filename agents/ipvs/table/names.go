@@ -98,7 +98,7 @@ type Flags uint32
 const (
 	FlagPersistent Flags = 1 << iota
 	FlagHashed
-	OnePacket // UDP: every packet is scheduled anew
+	OnePacket // UDP: every packet is scheduled separately
 	Sched1
 	Sched2
 	Sched3
@@ -162,7 +162,7 @@ const (
 	Masquerade    Forward = iota // NAT: addresses and port are rewritten, answers come back this way
 	LocalNode                    // the director serves itself; only the kernel says so
 	Tunneling                    // wrapped in another packet
-	DirectRouting                // sent to the server's link address, unchanged
+	DirectRouting                // sent to the server's MAC address, unchanged
 	Bypass                       // transparent caches; only the kernel says so
 
 	// FullNAT is Masquerade with the source translated too. It is beyond the kernel's mask: see [Forward.InKernel].

@@ -19,7 +19,7 @@ func (v Virtual) Validate() error {
 	seen := map[string]bool{}
 	for _, s := range v.Servers {
 		if id := s.Addr.String(); seen[id] {
-			errs = append(errs, fmt.Errorf("virtual %s: server %s is given twice: leave one", v.Key, s.Addr))
+			errs = append(errs, fmt.Errorf("virtual %s: server %s is given twice: remove one", v.Key, s.Addr))
 		} else {
 			seen[id] = true
 		}
@@ -83,12 +83,12 @@ func (s Service) ValidateServer(r Server) error {
 	switch port := s.Addr.Port(); {
 	case s.IsMark() || port == 0:
 		if r.Addr.Port() != 0 && r.Forward != Masquerade {
-			problem("with %s packets keep their port: leave the port out", r.Forward)
+			problem("with %s the port cannot be changed: leave the port out", r.Forward)
 		}
 	case r.Addr.Port() == 0:
 		problem("it has no port: add :%d", port)
 	case r.Addr.Port() != port && r.Forward != Masquerade:
-		problem("with %s packets keep their port: write :%d, or use forward=masq", r.Forward, port)
+		problem("with %s the port cannot be changed: write :%d, or use forward=masq", r.Forward, port)
 	}
 	if r.Weight < 0 || r.Weight > MaxWeight {
 		problem("weight %d: give 0 to %d", r.Weight, MaxWeight)

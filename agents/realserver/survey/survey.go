@@ -1,5 +1,5 @@
-// Package survey looks at what a node's network is, as far as load balancing
-// depends on it: addresses, cards, kernel settings, routes, modules, and who on
+// Package survey inspects a node's network setup, as far as load balancing
+// depends on it: addresses, NICs, kernel settings, routes, modules, and who on
 // the link says that it has a virtual address. It changes nothing; the only
 // packets it sends are ARP probes and neighbour solicitations, which claim nothing.
 package survey

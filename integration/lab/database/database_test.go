@@ -167,7 +167,7 @@ func packetsDropped(s story) {
 	s.Lab.LAN.DropTCP(primary, replica, 3306)
 	since := time.Now()
 	s.await("commits go on, or the status says why not", told, func() bool {
-		return strings.Contains(s.crm("status"), "commits wait") || s.clients.wroteAfter(since)
+		return strings.Contains(s.crm("status"), "commits are blocked") || s.clients.wroteAfter(since)
 	})
 	s.writes(since, patience)
 	s.reports("cannot fetch from the primary", told)

@@ -107,7 +107,7 @@ func firewallFlushed(s site) {
 	s.sh(on, "iptables-legacy -t nat -F && "+foreignRule)
 	s.eventually("the director has repaired its rules", func() bool {
 		st, err := s.status(on)
-		return err == nil && slices.ContainsFunc(st.Events, func(e control.Event) bool { return strings.Contains(e.Text, "firewall rules of fullnat") })
+		return err == nil && slices.ContainsFunc(st.Events, func(e control.Event) bool { return strings.Contains(e.Text, "fullnat firewall rules") })
 	})
 	s.sources("10.78.0.201", "10.78.0.202")
 }
