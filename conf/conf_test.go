@@ -99,7 +99,7 @@ func TestErrorsNamePlaceAndRemedy(t *testing.T) {
 		{"cluster-dir = data", "f:1: cluster-dir = data: use a plain absolute path"},
 		{"log-level = chatty", "f:1: log-level = chatty: use debug, info, warn or error"},
 		{"witness = maybe", "f:1: witness = maybe: use yes or no"},
-		{"node-name = a b", `f:1: node-name = a b: "a b" cannot be a node's name`},
+		{"node-name = a b", `f:1: node-name = a b: "a b" is not a valid node name`},
 		{"inputs = -1", "f:1: inputs = -1: use a number from 0"},
 		{"group = a b", "f:1: group = a b: use the name of one group"},
 	}

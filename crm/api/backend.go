@@ -14,7 +14,7 @@ import (
 type Backend interface {
 	CIB(ctx context.Context, local bool) (CIBReply, error)
 	// Configuration returns the newest CIB without the status section, which is the larger part. A daemon of an older
-	// release includes the status all the same.
+	// release includes the status anyway.
 	Configuration(ctx context.Context) (CIBReply, error)
 	Propose(ctx context.Context, p Proposal) (ProposeReply, error)
 	Status(ctx context.Context) (Status, error)

@@ -213,7 +213,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return err
 	}
 	if err := json.NewDecoder(body).Decode(out); err != nil {
-		return fmt.Errorf("answer of %s to %s %s: %w", c.name, method, path, err)
+		return fmt.Errorf("response from %s to %s %s: %w", c.name, method, path, err)
 	}
 	return nil
 }
@@ -275,12 +275,12 @@ func (c *Client) lost(err error) error {
 		return err
 	}
 	if errors.Is(err, os.ErrPermission) {
-		return &Error{Code: CodePrivilege, Message: fmt.Sprintf("no permission to use %s: run as root or as a member of the daemon's group (haclient unless systole.conf says another)", c.name)}
+		return &Error{Code: CodePrivilege, Message: fmt.Sprintf("no permission to use %s: run as root or as a member of the daemon's group (haclient, unless changed in systole.conf)", c.name)}
 	}
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot reach systoled at %s (is it running? systemctl status systoled says why not; a new machine needs crm cluster init or join first): %v", c.name, err)}
+	return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot reach systoled at %s (is it running? check systemctl status systoled; a new machine needs crm cluster init or join first): %v", c.name, err)}
 }
 
 func get[T any](ctx context.Context, c *Client, path string, pairs ...string) (T, error) {

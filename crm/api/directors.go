@@ -13,7 +13,7 @@ import (
 // NodeDirectors are the IPVS directors on one node.
 type NodeDirectors struct {
 	Node string `json:"node"`
-	// Error is why the node has not answered: it is away, or runs an older release.
+	// Error is why the node has not answered: it is down, or runs an older release.
 	Error     string           `json:"error,omitempty"`
 	Directors []control.Status `json:"directors"`
 	// Silent are directors whose processes do not answer.

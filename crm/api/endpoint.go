@@ -169,7 +169,7 @@ func FromAll[A any](nodes []string, ask func(node string) A) []A {
 func ReadAnswer(from string, resp *http.Response, limit int64, out any) error {
 	b, err := io.ReadAll(io.LimitReader(resp.Body, limit))
 	if err != nil {
-		return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("answer of %s: %v", from, err)}
+		return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("response from %s: %v", from, err)}
 	}
 	if resp.StatusCode != http.StatusOK {
 		e := &Error{}
@@ -179,7 +179,7 @@ func ReadAnswer(from string, resp *http.Response, limit int64, out any) error {
 		return e
 	}
 	if out != nil && json.Unmarshal(b, out) != nil {
-		return &Error{Code: CodeProtocol, Message: fmt.Sprintf("the answer of %s cannot be read: it may run a different release", from)}
+		return &Error{Code: CodeProtocol, Message: fmt.Sprintf("the response from %s cannot be read: it may run a different release", from)}
 	}
 	return nil
 }

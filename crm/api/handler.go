@@ -175,7 +175,7 @@ func (h Handler) reply(w http.ResponseWriter, r *http.Request, out any, err erro
 // note logs that an answer could not be sent, because the client has gone.
 func (h Handler) note(r *http.Request, err error) {
 	if err != nil {
-		h.Log.Debug("an answer could not be sent: the client has gone", "path", r.URL.Path, "err", err)
+		h.Log.Debug("a response could not be sent: the client has disconnected", "path", r.URL.Path, "err", err)
 	}
 }
 
@@ -207,7 +207,7 @@ func Decode[T any](from io.Reader) (T, error) {
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&in); err != nil {
 		if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("request body: more than %d bytes: send less at a time", long.Limit)}
+			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("request body: more than %d bytes: split it into smaller requests", long.Limit)}
 		}
 		return in, &Error{Code: CodeUsage, Message: "request body: " + err.Error()}
 	}

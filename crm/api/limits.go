@@ -419,7 +419,7 @@ func (l limited) ConfirmFence(ctx context.Context, target string) error {
 }
 
 func (l limited) ForgetFenceHistory(ctx context.Context, target string) error {
-	_, err := within(ctx, l, needsAll("delete the history of fencings", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ForgetFenceHistory(ctx, target) }, untrimmed)
+	_, err := within(ctx, l, needsAll("delete the fencing history", writesAll), func() (struct{}, error) { return struct{}{}, l.Backend.ForgetFenceHistory(ctx, target) }, untrimmed)
 	return err
 }
 

@@ -173,16 +173,16 @@ func requester(r *http.Request) (Peer, error) {
 		p.User = name
 	case r.Header.Get(accountHeader) != "":
 		if p.UID != 0 && p.UID != os.Getuid() || name == "" {
-			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not ask in the name of an account of the console", p.User)}
+			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of a console account", p.User)}
 		}
 		return Peer{User: name, UID: -1, GID: -1, Account: true}, nil
 	case name == "" || name == p.User:
 	case p.UID != 0 && p.User != "hacluster":
-		return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not ask in the name of %s: only root and hacluster may do that", p.User, name)}
+		return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("user %s may not act on behalf of %s: only root and hacluster may do that", p.User, name)}
 	default:
 		u, err := user.Lookup(name)
 		if err != nil {
-			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("cannot ask in the name of %s: this machine has no such user", name)}
+			return p, &Error{Code: CodePrivilege, Message: fmt.Sprintf("cannot act on behalf of %s: this machine has no such user", name)}
 		}
 		uid, uidErr := strconv.Atoi(u.Uid)
 		gid, gidErr := strconv.Atoi(u.Gid)

@@ -80,7 +80,7 @@ func (a Addresses) check() error {
 			}
 			if owner, taken := owners[addr]; taken {
 				if owner == node {
-					return refuse(api.CodeExists, "node %s has the address %s already", node, addr)
+					return refuse(api.CodeExists, "node %s already has the address %s", node, addr)
 				}
 				return refuse(api.CodeExists, "nodes %s and %s cannot both have the address %s", owner, node, addr)
 			}

@@ -57,7 +57,7 @@ func TestAdminThroughTheAPI(t *testing.T) {
 	}
 	_, err = root.Remove(t.Context(), RemoveRequest{Node: "n9"})
 	wantRefusal(t, err, api.CodeNoSuch, "there is no node n9")
-	if r, err := root.Leave(t.Context()); err != nil || !strings.Contains(strings.Join(r.Done, " "), "Node n2 runs nothing") {
+	if r, err := root.Leave(t.Context()); err != nil || !strings.Contains(strings.Join(r.Done, " "), "Node n2 no longer runs any resources") {
 		t.Errorf("leave: %v, %v", r, err)
 	}
 }

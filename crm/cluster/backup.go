@@ -140,14 +140,14 @@ func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err erro
 		return m, nil, nil, fmt.Errorf("backup: %s: %w", backupManifest, err)
 	}
 	if m.Format != backupFormat {
-		return m, nil, nil, fmt.Errorf("backup: format %d is not known to this release", m.Format)
+		return m, nil, nil, fmt.Errorf("backup: format %d is not supported by this release", m.Format)
 	}
 	doc, err = cib.Parse(files[backupCIB])
 	if err != nil {
 		return m, nil, nil, fmt.Errorf("backup: %s: %w", backupCIB, err)
 	}
 	if doc.Name() != "cib" || doc.Child("configuration") == nil {
-		return m, nil, nil, fmt.Errorf("backup: %s holds no configuration", backupCIB)
+		return m, nil, nil, fmt.Errorf("backup: %s contains no configuration", backupCIB)
 	}
 	return m, doc, files[backupSecrets], nil
 }
@@ -183,7 +183,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	switch {
 	case sealed == nil || o.NoSecrets:
 	case len(o.Passphrase) == 0:
-		return Report{}, refuse(api.CodeUsage, "the backup holds secrets: give the passphrase or key file it was made with (--key-file FILE, - for standard input), or go without them (--no-secrets)")
+		return Report{}, refuse(api.CodeUsage, "the backup contains secrets: give the passphrase or key file it was made with (--key-file FILE, - for standard input), or restore without them (--no-secrets)")
 	default:
 		if secrets, err = unseal(sealed, o.Passphrase); err != nil {
 			return Report{}, refuse(int(exit.DataErr), "backup: secrets: %v", err)
@@ -213,13 +213,13 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 		return report, err
 	}
 	if secrets != nil {
-		report.Done = append(report.Done, "The secrets of the resources and the accounts of the console are back.")
+		report.Done = append(report.Done, "Resource secrets and console accounts were restored.")
 	} else if strings.Contains(doc.String(), `value="lrm://"`) {
-		report.Done = append(report.Done, "Some parameters are secrets that are not restored: set them again with cibsecret.")
+		report.Done = append(report.Done, "Some parameters are secrets that were not restored: set them again with cibsecret.")
 	}
-	report.Done = append([]string{fmt.Sprintf("The configuration is that of %s, saved on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
+	report.Done = append([]string{fmt.Sprintf("Restored the configuration of %s, saved on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
-		report.Done = append(report.Done, fmt.Sprintf("Node %s joins again with a new token (its cluster directory must be emptied first).", n))
+		report.Done = append(report.Done, fmt.Sprintf("Node %s must join again with a new token (empty its cluster directory first).", n))
 	}
 	return report, nil
 }
@@ -243,7 +243,7 @@ func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 		return err
 	})
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: the cluster of this backup still has nodes that answer: %s. What they run would start here as well. To be one of them, join (crm cluster join HOST); to begin anew, stop systoled there first; crm -F restores all the same", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: the cluster that this backup came from still has nodes that answer: %s. Their resources would start here as well. To add this node to that cluster, run crm cluster join HOST; to start over, stop systoled there first; use crm -F to restore anyway", strings.Join(alive, ", "))
 	}
 	return nil
 }

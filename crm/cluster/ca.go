@@ -47,11 +47,11 @@ func newAuthority(clusterName string, now time.Time) (*authority, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, &key.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("make a CA: %w", err)
+		return nil, fmt.Errorf("create a CA: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make a CA: %w", err)
+		return nil, fmt.Errorf("create a CA: %w", err)
 	}
 	return &authority{cert, key}, nil
 }
@@ -87,7 +87,7 @@ func (a *authority) issue(request []byte, node string, generation uint64, now ti
 func request(node string, key *ecdsa.PrivateKey) ([]byte, error) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: node}}, key)
 	if err != nil {
-		return nil, fmt.Errorf("make a certificate request: %w", err)
+		return nil, fmt.Errorf("create a certificate request: %w", err)
 	}
 	return der, nil
 }
@@ -95,7 +95,7 @@ func request(node string, key *ecdsa.PrivateKey) ([]byte, error) {
 func newKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate a key: %w", err)
 	}
 	return key, nil
 }
@@ -131,7 +131,7 @@ func encodeKey(key *ecdsa.PrivateKey) (Secret, error) {
 	return encodePEM(pemKey, der), nil
 }
 
-var errNotPEM = errors.New("it is not what this program wrote")
+var errNotPEM = errors.New("the content is not in the expected format")
 
 func decodePEM(kind string, b []byte) ([]byte, error) {
 	block, _ := pem.Decode(b)

@@ -90,10 +90,10 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 		return Report{}, err
 	}
 	return Report{Done: []string{
-		fmt.Sprintf("Made cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
-		fmt.Sprintf("Start it: systemctl enable --now systoled. Node %s then answers at %s, TCP and UDP.", o.Node, strings.Join(own, " and ")),
+		fmt.Sprintf("Created cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
+		fmt.Sprintf("Start it: systemctl enable --now systoled. Node %s will then listen on %s, TCP and UDP.", o.Node, strings.Join(own, " and ")),
 		"Add a node: run \"crm cluster token\" here and \"crm cluster join HOST\" there.",
-		"Two nodes are a pair: if one fails, the other takes over after it has fenced it. Without a fence device, set the property two-node-takeover.",
+		"Two nodes form a pair: if one fails, the other fences it and takes over. Without a fence device, set the property two-node-takeover.",
 	}}, nil
 }
 
@@ -124,23 +124,23 @@ func makeDir(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	switch _, err := os.Lstat(d.file(fileIdentity)); {
 	case err == nil:
-		return nil, refuse(api.CodeExists, "%s holds a cluster already: \"crm cluster leave\" takes this node out of it; where that cannot be done, for it never got in or is the last one, stop systoled and delete %s", path, path)
+		return nil, refuse(api.CodeExists, "%s already contains a cluster: run \"crm cluster leave\" to take this node out of it; if the node never finished joining or is the last one, stop systoled and delete %s", path, path)
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("look into %s: %w", path, err)
+		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, full(fmt.Errorf("make %s: %w", path, err))
+		return nil, full(fmt.Errorf("create %s: %w", path, err))
 	}
 	if err := os.Chmod(path, 0o700); err != nil {
-		return nil, fmt.Errorf("make %s private: %w", path, err)
+		return nil, fmt.Errorf("restrict the permissions of %s: %w", path, err)
 	}
 	if _, err := os.Lstat(d.file(fileLeft)); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(d.StorePath()); err == nil {
-			return nil, refuse(api.CodeExists, "%s holds a store although no identity is there: its files may be the only copy of a cluster's CIB; move %s away first", path, d.StorePath())
+			return nil, refuse(api.CodeExists, "%s contains a store but no node identity: its files may be the only copy of a cluster's CIB; move %s away first", path, d.StorePath())
 		}
 	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {
-		return nil, fmt.Errorf("clear away the store of the cluster this node left: %w", err)
+		return nil, fmt.Errorf("remove the store of the cluster this node left: %w", err)
 	}
 	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileLeft) // also of a restore that was cut short
 }

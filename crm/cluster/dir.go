@@ -39,7 +39,7 @@ const (
 )
 
 // ErrNoCluster is a directory without a cluster.
-var ErrNoCluster = errors.New("this node is in no cluster yet: run \"crm cluster init\" here, or \"crm cluster join HOST\" with a token from a node of the cluster")
+var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" here, or \"crm cluster join HOST\" with a token from a node of the cluster")
 
 // Identity says which node of which cluster this is.
 type Identity struct {
@@ -126,7 +126,7 @@ func private(path string) error {
 		if info.IsDir() {
 			want = 0o700
 		}
-		return fmt.Errorf("%s may be read by others (mode %04o) and holds secrets: chmod %o %s", path, info.Mode().Perm(), want, path)
+		return fmt.Errorf("%s contains secrets but is readable by other users (mode %04o): run chmod %o %s", path, info.Mode().Perm(), want, path)
 	}
 	return nil
 }
@@ -139,9 +139,9 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist) && !required:
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s is missing: copy it back, or remove this node on another one (crm cluster remove) and join again", path)
+		return nil, fmt.Errorf("%s is missing: restore it, or run crm cluster remove on another node to remove this one, and join again", path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s: no permission to read it: run as the user it belongs to (root)", path)
+		return nil, fmt.Errorf("%s: no permission to read it: run as its owner (root)", path)
 	case err != nil:
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 
 // broken explains a file that cannot be understood.
 func (d *Dir) broken(name string, err error) error {
-	return fmt.Errorf("%s is damaged (%w): copy it back, or remove this node on another one (crm cluster remove) and join again", d.file(name), err)
+	return fmt.Errorf("%s is damaged (%w): restore it, or run crm cluster remove on another node to remove this one, and join again", d.file(name), err)
 }
 
 func (d *Dir) readJSON(name string, into any) error {
@@ -187,7 +187,7 @@ func (d *Dir) readTrust() error {
 		return d.broken(fileTrust, err)
 	}
 	if d.trust.ClusterID != d.identity.ClusterID {
-		return d.broken(fileTrust, errors.New("it belongs to another cluster than identity.json"))
+		return d.broken(fileTrust, errors.New("it belongs to a different cluster than identity.json does"))
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func (d *Dir) readCertificate() error {
 		return d.broken(fileNode, err)
 	}
 	if name, _, err := transport.NodeOf(cert.Leaf); err != nil || name != d.identity.Node {
-		return d.broken(fileNode, fmt.Errorf("it is for %q, this node is %s", cert.Leaf.Subject.CommonName, d.identity.Node))
+		return d.broken(fileNode, fmt.Errorf("it was issued for %q, but this node is %s", cert.Leaf.Subject.CommonName, d.identity.Node))
 	}
 	d.cert = cert
 	return nil
@@ -223,7 +223,7 @@ func nodeCertificate(der []byte, key *ecdsa.PrivateKey) (tls.Certificate, error)
 		return tls.Certificate{}, err
 	}
 	if !key.PublicKey.Equal(leaf.PublicKey) {
-		return tls.Certificate{}, errors.New("certificate and key do not belong together")
+		return tls.Certificate{}, errors.New("the certificate and the key do not match")
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
@@ -280,7 +280,7 @@ func (d *Dir) sync() error {
 // full adds the remedy to an error of a full disk.
 func full(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w: make room on that file system", err)
+		return fmt.Errorf("%w: free some space on that file system", err)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ const (
 // Compatible says whether a node that speaks protocol can be in one cluster with this one.
 func Compatible(protocol int) error {
 	if protocol < ProtocolMin || protocol > Protocol {
-		return fmt.Errorf("it speaks protocol %d, this node %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
+		return fmt.Errorf("it speaks protocol %d, but this node supports %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
 	}
 	return nil
 }
@@ -43,10 +43,10 @@ const (
 	nameLetters = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 )
 
-// CheckName refuses what cannot be a node's name: it stands in certificates, URLs, the CIB and file names.
+// CheckName refuses what cannot be a node's name: it appears in certificates, URLs, the CIB and file names.
 func CheckName(name string) error {
 	if name == "" || len(name) > maxName || strings.ContainsRune("._-", rune(name[0])) || strings.Trim(name, nameLetters+"._-") != "" {
-		return fmt.Errorf("%q cannot be a node's name: use up to 63 letters, digits, dots, dashes and underscores, a letter or digit first", name)
+		return fmt.Errorf("%q is not a valid node name: use up to 63 letters, digits, dots, dashes and underscores, starting with a letter or digit", name)
 	}
 	return nil
 }

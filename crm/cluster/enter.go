@@ -24,7 +24,7 @@ const enterInterval = time.Second
 // Enter asks the DC, through any known node, to take this node in, and tries
 // again until that is done or ctx ends. Call it at start when the store's
 // configuration does not hold this node with this address. A refusal that
-// trying again cannot mend is returned: an *[api.Error], or one that wraps
+// trying again cannot fix is returned: an *[api.Error], or one that wraps
 // transport.ErrRevoked.
 func (s *Server) Enter(ctx context.Context, e Entrant) error {
 	hint := ""
@@ -90,7 +90,7 @@ func (s *Server) askable(first string) []string {
 // admit answers Enter.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if from := asker(ctx); from != e.Name {
-		return enterReply{}, refuse(api.CodeConfig, "node %s asks to be taken in as %s", from, e.Name)
+		return enterReply{}, refuse(api.CodeConfig, "node %s asks to be admitted as %s", from, e.Name)
 	}
 	dc, self := s.o.Host.DC()
 	if !self {
@@ -106,10 +106,10 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	// A node whose store was lost comes with a new raft id from its old address.
 	// The same name from elsewhere while it is alive is a second machine.
 	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
-		return enterReply{}, refuse(api.CodeExists, "a node %s is running already at %s, this one is at %s: two machines have one name; take this one out (delete its cluster directory) and join it under another", e.Name, m.Addr, e.Addr)
+		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, and this one is at %s: two machines have the same name; delete this machine's cluster directory and join it under another name", e.Name, m.Addr, e.Addr)
 	}
 	if s.elsewhere(e.Name, e.Addr) {
-		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at another address than %s: is this machine a copy of it?", e.Name, e.Addr)
+		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at an address other than %s: is this machine a copy of it?", e.Name, e.Addr)
 	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
 		return enterReply{}, err
@@ -123,13 +123,13 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	self := s.o.Dir.Identity()
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
-		return Report{}, refuse(api.CodeNoDC, "%v. If this node never gets in, stop systoled and delete %s: it can join anew then, after \"crm cluster remove %s\" on a node of the cluster", err, s.o.Dir.Path(), self.Node)
+		return Report{}, refuse(api.CodeNoDC, "%v. If this node never manages to join, stop systoled and delete %s; to join again, first run \"crm cluster remove %s\" on a node of the cluster", err, s.o.Dir.Path(), self.Node)
 	}
 	if len(members) < 2 {
-		return Report{}, refuse(api.CodeUnsafe, "node %s is the last one of cluster %s: to end the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())
+		return Report{}, refuse(api.CodeUnsafe, "node %s is the last node of cluster %s: to dissolve the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())
 	}
 	if err := s.o.SyncSecrets(ctx); err != nil {
-		return Report{}, refuse(api.CodeTemporary, "node %s stays, for it may have the only copy of a secret: %v", self.Node, err)
+		return Report{}, refuse(api.CodeTemporary, "node %s cannot leave, because it may have the only copy of a secret: %v", self.Node, err)
 	}
 	stay, err := s.o.Host.Drain(ctx)
 	if err != nil {
@@ -156,8 +156,8 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	}
 	api.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
 	return Report{Done: []string{
-		"Node " + self.Node + " runs nothing any more and is out of cluster " + self.Cluster + "; its keys are deleted.",
-		"systoled ends now: systemctl disable systoled keeps it from starting again.",
+		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys are deleted.",
+		"systoled now exits; run systemctl disable systoled to keep it from starting again.",
 	}}, nil
 }
 
@@ -195,7 +195,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
-	return refuse(api.CodeNoDC, "no DC took this node out, and it runs nothing any more; \"crm cluster status\" on another node says whether it is still a member; try again, or remove it there: %v", errs)
+	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal; run \"crm cluster status\" on another node to see whether it is still a member, then try again or remove it there: %v", errs)
 }
 
 // depart (DC) takes the asking node out.
@@ -216,13 +216,13 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		m, ok := find(members, r.Node)
 		switch {
 		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
-			return Report{}, refuse(api.CodeNoSuch, "there is no node %s: \"crm cluster status\" lists them; to refuse a certificate of that name all the same, use --force", r.Node)
+			return Report{}, refuse(api.CodeNoSuch, "there is no node %s: \"crm cluster status\" lists the nodes; to revoke a certificate with that name anyway, use --force", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on it, or stop it and remove it from another node", r.Node)
 		case m.Online && !r.Force:
-			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or force this: its resources are moved away and its daemon ends", r.Node)
+			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or force the removal, which moves its resources away and stops its daemon", r.Node)
 		}
-		if m.Online { // it may have the only copy of a secret; if it does not answer, it goes all the same
+		if m.Online { // it may have the only copy of a secret; if it does not answer, it is removed anyway
 			_ = s.o.SyncSecrets(ctx)
 		}
 		release, err := s.o.Host.Silence(ctx, r.Node)
@@ -243,7 +243,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 // takeOut (DC) removes a node and stops believing its certificates.
 func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	if _, self := s.o.Host.DC(); !self {
-		return Report{}, refuse(api.CodeNoDC, "node %s is not the DC any more: try again", s.o.Dir.Identity().Node)
+		return Report{}, refuse(api.CodeNoDC, "node %s is no longer the DC: try again", s.o.Dir.Identity().Node)
 	}
 	if !s.changing.TryLock() {
 		return Report{}, errChanging
@@ -260,11 +260,11 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 		return Report{}, err
 	}
 	s.o.Log.Info("node removed", "node", node)
-	done := []string{"Node " + node + " is out of the cluster and its certificate is refused."}
+	done := []string{"Node " + node + " was removed from the cluster and its certificate is revoked."}
 	for _, l := range late {
-		done = append(done, "Node "+l.node+" does not answer; if it is still a member, it learns of this when it is back.")
+		done = append(done, "Node "+l.node+" does not answer; if it is still a member, it will be notified when it is back.")
 	}
 	return Report{Done: done}, nil
 }
 
-var errChanging error = &api.Error{Code: api.CodeTemporary, Message: "keys or members are being changed at this moment: try again when that is done"}
+var errChanging error = &api.Error{Code: api.CodeTemporary, Message: "another change of keys or members is in progress: try again when it has finished"}

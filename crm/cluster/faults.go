@@ -167,7 +167,7 @@ func (s *Server) linkWarnings() []string {
 			w = append(w, fmt.Sprintf("Two machines have the name %s: the member at %s, and a copy at %s, which is ignored. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
 		}
 		if p.Disowns {
-			w = append(w, fmt.Sprintf("Node %s ignores this machine, because another machine is %s already. Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
+			w = append(w, fmt.Sprintf("Node %s ignores this machine, because another machine already has the name %s. Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
 		}
 	}
 	return w

@@ -68,7 +68,7 @@ func TestRemoveOfAnUnknownName(t *testing.T) {
 	_, err := a.server.remove(t.Context(), RemoveRequest{Node: "n9"})
 	wantRefusal(t, err, api.CodeNoSuch, "there is no node n9", "--force")
 	_, err = a.server.remove(t.Context(), RemoveRequest{Node: "n9']", Force: true})
-	wantRefusal(t, err, api.CodeUsage, "cannot be a node's name")
+	wantRefusal(t, err, api.CodeUsage, "is not a valid node name")
 	if _, err := a.server.remove(t.Context(), RemoveRequest{Node: "n9", Force: true}); err != nil || a.dir.Trust().Revoked["n9"] == 0 {
 		t.Errorf("not refused from now on: %v", err)
 	}

@@ -109,7 +109,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}
 	trust, err := parseTrust(reply.Trust)
 	if err != nil {
-		return Report{}, fmt.Errorf("answer of %s: %w", host, err)
+		return Report{}, fmt.Errorf("response from %s: %w", host, err)
 	}
 	if err := d.setAddresses(Addresses{o.Node: own}); err != nil {
 		return Report{}, err
@@ -128,8 +128,8 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 		return Report{}, err
 	}
 	return Report{Done: []string{
-		fmt.Sprintf("Node %s belongs to cluster %s now; its files are in %s.", o.Node, reply.Cluster, o.Dir),
-		fmt.Sprintf("Start it: systemctl enable --now systoled. The others then reach it at %s, TCP and UDP.", strings.Join(own, " and ")),
+		fmt.Sprintf("Node %s now belongs to cluster %s; its files are in %s.", o.Node, reply.Cluster, o.Dir),
+		fmt.Sprintf("Start it: systemctl enable --now systoled. The other nodes will then reach it at %s, TCP and UDP.", strings.Join(own, " and ")),
 	}}, nil
 }
 
@@ -140,7 +140,7 @@ func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, e
 		issuer := reply.Redirect
 		reply, err = askOne(ctx, issuer, t.ca, r)
 		if err == nil && reply.Redirect != "" {
-			err = refuse(api.CodeUnavailable, "%s and %s send each other the token of node %s: make a new one with \"crm cluster token\"", host, issuer, t.issuer)
+			err = refuse(api.CodeUnavailable, "%s and %s redirect to each other for the token of node %s: create a new token with \"crm cluster token\"", host, issuer, t.issuer)
 		}
 	}
 	return reply, err
@@ -166,7 +166,7 @@ func askOne(ctx context.Context, host string, ca transport.Fingerprint, r joinRe
 	case errors.Is(err, transport.ErrWrongCA):
 		return reply, refuse(api.CodeConfig, "%s: %v", host, transport.ErrWrongCA)
 	case err != nil:
-		return reply, refuse(api.CodeNotConnected, "cannot reach the cluster at %s (does systoled run there, and does a firewall let TCP and UDP through?): %v", host, errors.Unwrap(err))
+		return reply, refuse(api.CodeNotConnected, "cannot reach the cluster at %s (is systoled running there, and does the firewall allow TCP and UDP?): %v", host, errors.Unwrap(err))
 	}
 	defer resp.Body.Close()
 	err = api.ReadAnswer(host, resp, maxJoinReply, &reply)
@@ -189,7 +189,7 @@ func withPort(host string) string {
 func OwnAddr(ctx context.Context) (string, error) {
 	addr, err := towards(ctx, "192.0.2.1:9") // TEST-NET-1: nobody is there, and nothing is sent
 	if err != nil {
-		return "", refuse(api.CodeUsage, "this machine's address is not clear (no default route): give it with --bind")
+		return "", refuse(api.CodeUsage, "cannot determine this machine's address (no default route): specify it with --bind")
 	}
 	return addr, nil
 }
@@ -199,7 +199,7 @@ func towards(ctx context.Context, host string) (string, error) {
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "udp", host)
 	if err != nil {
-		return "", refuse(api.CodeUnavailable, "no way to %s: %v", host, err)
+		return "", refuse(api.CodeUnavailable, "no route to %s: %v", host, err)
 	}
 	defer c.Close()
 	local := c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
@@ -208,7 +208,7 @@ func towards(ctx context.Context, host string) (string, error) {
 
 // errNotKnown is the one answer to all tokens that are not good, so that who
 // invents some learns nothing of the cluster.
-var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or not known here (any more): copy it again, or make a new one with \"crm cluster token\""}
+var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or unknown here: copy it again, or create a new one with \"crm cluster token\""}
 
 // welcome answers a join request, or has the node answer it that made the token
 // and alone can spend it.
@@ -231,13 +231,13 @@ func (s *Server) welcome(ctx context.Context, r joinRequest) (joinReply, error) 
 	case refused && refusal.Code == api.CodeProtocol: // an earlier release: it answers only the new node itself
 		return joinReply{Redirect: issuer.Addr}, nil
 	case err != nil && !refused:
-		s.o.Log.Warn("join refused: the node that made the token does not answer", "peer", issuer.Name, "err", err)
+		s.o.Log.Warn("join refused: the node that issued the token does not answer", "peer", issuer.Name, "err", err)
 		return joinReply{}, errNotKnown
 	}
 	return reply, err
 }
 
-// welcomeHere answers a request with a token of this node. What a person can mend
+// welcomeHere answers a request with a token of this node. What a person can fix
 // is checked before the token is spent, and nothing is told without a good one.
 func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, error) {
 	now := s.o.Now()
@@ -260,20 +260,20 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 	// A node that the CIB names and raft does not know was lost to a recovery, or
 	// configured before it came: it may join.
 	if m, ok := find(members, r.Node); ok && (m.RaftID != "" || m.Online) {
-		return joinReply{}, refuse(api.CodeExists, "a node %s is in the cluster already, at %s: choose another --node, or if this is the same machine set up anew, run \"crm cluster remove %s\" on another node first", r.Node, m.Addr, r.Node)
+		return joinReply{}, refuse(api.CodeExists, "a node named %s is already in the cluster, at %s: choose another --node, or if this is the same machine reinstalled, run \"crm cluster remove %s\" on another node first", r.Node, m.Addr, r.Node)
 	}
 	if owner := s.o.Dir.ownerOf(r.Addr, members); owner != "" && owner != r.Node {
-		return joinReply{}, refuse(api.CodeExists, "node %s has the address %s: give another one with --bind", owner, r.Addr)
+		return joinReply{}, refuse(api.CodeExists, "node %s already has the address %s: specify another one with --bind", owner, r.Addr)
 	}
 	id := s.o.Dir.Identity()
 	_, ca := s.o.Dir.issuer()
 	if ca == nil {
-		return joinReply{}, refuse(api.CodeUnavailable, "node %s has no CA key any more: make a new token with \"crm cluster token\" on the DC", id.Node)
+		return joinReply{}, refuse(api.CodeUnavailable, "node %s no longer has the CA key: create a new token with \"crm cluster token\" on the DC", id.Node)
 	}
 	if err := s.o.Dir.spendToken(r.TokenID, r.Secret, r.Node, now); err != nil {
 		return joinReply{}, err
 	}
-	if err := s.o.Dir.audit(Audit{now.UTC(), "join token", "join", fmt.Sprintf("node %s at %s got a certificate", r.Node, r.Addr)}); err != nil {
+	if err := s.o.Dir.audit(Audit{now.UTC(), "join token", "join", fmt.Sprintf("node %s at %s was issued a certificate", r.Node, r.Addr)}); err != nil {
 		return joinReply{}, err
 	}
 	der, err := s.sign(ca, r.Request, r.Node, now)

@@ -55,7 +55,7 @@ func TestTokenIsSpentWhereItWasMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := w.tryJoin("n4", b, token)
-	wantRefusal(t, err, api.CodePrivilege, "was used by n3", "make a new one")
+	wantRefusal(t, err, api.CodePrivilege, "was used by n3", "create a new one")
 }
 
 func TestJoinRefusals(t *testing.T) {
@@ -78,18 +78,18 @@ func TestJoinRefusals(t *testing.T) {
 		code   int
 		words  string
 	}{
-		{"damaged token", good[:len(good)-2], "n3", nil, api.CodeUsage, "not a whole join token"},
-		{"no token", "", "n3", nil, api.CodeUsage, "not a whole join token"},
+		{"damaged token", good[:len(good)-2], "n3", nil, api.CodeUsage, "the join token is incomplete"},
+		{"no token", "", "n3", nil, api.CodeUsage, "the join token is incomplete"},
 		{"wrong secret", wrongSecret.text(), "n3", nil, api.CodePrivilege, "token is wrong"},
 		{"token of another cluster", x.token(), "n3", nil, api.CodeConfig, "does not belong to the cluster of this token"},
-		{"token of a removed node", gone.text(), "n3", nil, api.CodePrivilege, "not known here"},
+		{"token of a removed node", gone.text(), "n3", nil, api.CodePrivilege, "unknown here"},
 		{"name in use", good, "n2", nil, api.CodeExists, "crm cluster remove n2"},
-		{"bad name", good, "-n3", nil, api.CodeUsage, "cannot be a node's name"},
-		{"address in use", good, "n3", func(o *JoinOptions) { o.Addr = a.fabric.Addr() }, api.CodeExists, "node n1 has the address"},
+		{"bad name", good, "-n3", nil, api.CodeUsage, "is not a valid node name"},
+		{"address in use", good, "n3", func(o *JoinOptions) { o.Addr = a.fabric.Addr() }, api.CodeExists, "node n1 already has the address"},
 		{"no address", good, "n3", func(o *JoinOptions) { o.Addr = "0.0.0.0:1" }, api.CodeUsage, "give the ip:port"},
 		{"clock", good, "n3", func(o *JoinOptions) { o.Now = func() time.Time { return w.now().Add(-3 * time.Hour) } }, api.CodeConfig, "differ by 3h0m0s"},
-		{"nobody there", good, "n3", func(o *JoinOptions) { o.Host = freeAddr(t) }, api.CodeNotConnected, "does systoled run there"},
-		{"in a cluster already", good, "n3", func(o *JoinOptions) { o.Dir = a.dir.Path() }, api.CodeExists, "holds a cluster already"},
+		{"nobody there", good, "n3", func(o *JoinOptions) { o.Host = freeAddr(t) }, api.CodeNotConnected, "is systoled running there"},
+		{"in a cluster already", good, "n3", func(o *JoinOptions) { o.Dir = a.dir.Path() }, api.CodeExists, "already contains a cluster"},
 	}
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestTokenExpires(t *testing.T) {
 	w.pass(25 * time.Hour)
 	a.token() // forgets what is older than a day
 	_, err = w.tryJoin("n2", a, token)
-	wantRefusal(t, err, api.CodePrivilege, "not known here")
+	wantRefusal(t, err, api.CodePrivilege, "unknown here")
 	if _, err := a.server.token(t.Context(), TokenRequest{ValidSeconds: int(MaxTokenLife/time.Second) + 1}); err == nil {
 		t.Error("a token of more than a day was made")
 	}
@@ -164,13 +164,13 @@ func TestSecondMachineOfANameIsRefused(t *testing.T) {
 	b := w.join("n2", a)
 	id := b.dir.Identity()
 	err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "127.0.0.1:1", RaftID: "n2/other", Protocol: Protocol})
-	wantRefusal(t, err, api.CodeExists, "two machines have one name", id.Addr)
+	wantRefusal(t, err, api.CodeExists, "two machines have the same name", id.Addr)
 	// The same machine with a new store is let in, and so is one that asks under its own name only.
 	if err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: id.Addr, RaftID: "n2/new", Protocol: Protocol}); err != nil {
 		t.Errorf("n2 with a new store: %v", err)
 	}
 	err = b.server.Enter(t.Context(), Entrant{Name: "n7", Addr: id.Addr, RaftID: "n7/1", Protocol: Protocol})
-	wantRefusal(t, err, api.CodeConfig, "node n2 asks to be taken in as n7")
+	wantRefusal(t, err, api.CodeConfig, "node n2 asks to be admitted as n7")
 }
 
 // A node that a recovery dropped is in the CIB still, and joins again.

@@ -84,7 +84,7 @@ func (s *Server) renew(ctx context.Context) error {
 		return fmt.Errorf("renew the certificate: %w", err)
 	}
 	if cert, err := x509.ParseCertificate(der); err == nil && now.Before(cert.NotBefore) && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil {
-		return errors.New("renew the certificate: the new one is not valid yet either: the clock of this node, or of the one that signs, is wrong")
+		return errors.New("renew the certificate: the new certificate is not valid yet either: the clock of this node or of the signing node is wrong")
 	}
 	return s.install(der, key)
 }
@@ -171,7 +171,7 @@ func (s *Server) giveCAKey(ctx context.Context, _ struct{}) (caKeyReply, error) 
 		return caKeyReply{}, err
 	}
 	if m, ok := find(members, asker(ctx)); !ok || !m.Voter {
-		return caKeyReply{}, refuse(api.CodePrivilege, "node %s does not vote; only voters hold the CA key", asker(ctx))
+		return caKeyReply{}, refuse(api.CodePrivilege, "node %s is not a voter; only voters hold the CA key", asker(ctx))
 	}
 	key, err := s.o.Dir.caKey()
 	return caKeyReply{key}, err

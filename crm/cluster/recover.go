@@ -49,7 +49,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	}
 	self, ok := find(others, d.Identity().Node)
 	if !ok {
-		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not have it as a server: recover on another node", d.Identity().Node)
+		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not list the node as a member: recover on another node", d.Identity().Node)
 	}
 	if len(others) == 1 { // a recovery may have been cut short after the store was rebuilt: then the directory still knows them
 		others = d.Members()
@@ -80,8 +80,8 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		return Report{}, err
 	}
 	done := []string{
-		fmt.Sprintf("Node %s is the only voter now; %s do not count any more. It is written to %s.", d.Identity().Node, lost, d.file(fileAudit)),
-		"Start it: systemctl start systoled. What the lost nodes ran starts here once their loss is proven: by fencing, by the end of their leases, or by your word (stonith_admin --confirm NODE).",
+		fmt.Sprintf("Node %s is now the only voter; removed as voters: %s. This is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
+		"Start it: systemctl start systoled. The resources of the lost nodes start here once those nodes are fenced, their leases have expired, or you confirm that they are off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {
 		done = append(done, fmt.Sprintf("Node %s must not start as it is: empty its cluster directory, then join it again with a new token.", n))
@@ -103,15 +103,15 @@ func namedLost(others []Member, lost []string) error {
 	}
 	for _, n := range lost {
 		if !slices.Contains(names, n) {
-			return refuse(api.CodeNoSuch, "%s is not another voter of this cluster; they are: %s", n, cmp.Or(strings.Join(names, ", "), "none"))
+			return refuse(api.CodeNoSuch, "%s is not one of the other voters of this cluster, which are: %s", n, cmp.Or(strings.Join(names, ", "), "none"))
 		}
 	}
 	if len(missing) > 0 {
-		return refuse(api.CodeUnsafe, "recovery makes this node the only voter: every other voter must be named as lost for ever, also %s (--lost %s); stop systoled on those that live, they join again later",
+		return refuse(api.CodeUnsafe, "recovery makes this node the only voter, so every other voter must be declared permanently lost, including %s (--lost %s); stop systoled on any that are still running, and join them again later",
 			strings.Join(missing, ", "), strings.Join(missing, " --lost "))
 	}
 	if len(lost) == 0 {
-		return refuse(api.CodeUnsafe, "this node is the only voter already: there is nothing to recover; start systoled")
+		return refuse(api.CodeUnsafe, "this node is already the only voter: there is nothing to recover; start systoled")
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func namedLost(others []Member, lost []string) error {
 func nobodyAnswers(ctx context.Context, d *Dir, members []Member) error {
 	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) error { return sayHello(ctx, d.Credentials(), m) })
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: %s answers. A node that answers is not lost: if it and others make a majority, start systoled here instead; else stop systoled there first", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: %s answers, so it is not lost. If the nodes that are up form a majority, start systoled here instead; otherwise stop systoled there first", strings.Join(alive, ", "))
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 joins again") {
+	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 must join again") {
 		t.Errorf("report: %q", report.Done)
 	}
 	d, err := OpenDir(path)
@@ -109,7 +109,7 @@ func TestBackupHoldsSecrets(t *testing.T) {
 	_, err = restore(r.Archive, RestoreOptions{})
 	wantRefusal(t, err, api.CodeUsage, "--key-file", "--no-secrets")
 	_, err = restore(r.Archive, RestoreOptions{Passphrase: Secret("correct house")})
-	wantRefusal(t, err, int(exit.DataErr), "passphrase is not the one")
+	wantRefusal(t, err, int(exit.DataErr), "the passphrase is wrong")
 	for name, archive := range map[string][]byte{"left behind": r.Archive, "none": without.Archive} {
 		if kept, err := restore(archive, RestoreOptions{NoSecrets: name == "left behind"}); kept != "" || err != nil {
 			t.Errorf("%s: %q, %v", name, kept, err)
@@ -186,7 +186,7 @@ func TestRecover(t *testing.T) {
 	c.stop()
 	wantRefusal(t, try("n2"), api.CodeUnsafe, "--lost n3")
 	wantRefusal(t, try(), api.CodeUnsafe, "--lost n2 --lost n3")
-	wantRefusal(t, try("n2", "n3", "n4"), api.CodeNoSuch, "n4 is not another voter", "n2, n3")
+	wantRefusal(t, try("n2", "n3", "n4"), api.CodeNoSuch, "n4 is not one of the other voters", "n2, n3")
 	if rebuilt != 0 {
 		t.Fatal("the store was rebuilt in spite of a refusal")
 	}
@@ -252,7 +252,7 @@ func TestStatusNamesALostQuorum(t *testing.T) {
 	b.stop()                                       // the CIB goes on calling it online
 	for _, w.unknown = range []bool{false, true} { // true: started again without a majority
 		got := strings.Join(a.server.Warnings(t.Context()), "\n")
-		if !strings.Contains(got, "Quorum is lost: of 2 voters n2 do not answer") || !strings.Contains(got, `"crm cluster recover --lost n2"`) {
+		if !strings.Contains(got, "Quorum is lost: of the 2 voters, there is no answer from n2") || !strings.Contains(got, `"crm cluster recover --lost n2"`) {
 			t.Errorf("warnings: %s", got)
 		}
 	}

@@ -21,7 +21,7 @@ const (
 )
 
 // errPassphrase does not tell a wrong passphrase from a damaged file: nobody can.
-var errPassphrase = errors.New("the passphrase is not the one it was made with, or the file is damaged")
+var errPassphrase = errors.New("the passphrase is wrong, or the file is damaged")
 
 func seal(plain, passphrase Secret) ([]byte, error) {
 	if len(passphrase) < minPassphrase {
@@ -35,7 +35,7 @@ func seal(plain, passphrase Secret) ([]byte, error) {
 func unseal(sealed []byte, passphrase Secret) (Secret, error) {
 	head := len(sealMagic) + sealSalt
 	if len(sealed) < head+chacha20poly1305.NonceSizeX || string(sealed[:len(sealMagic)]) != sealMagic {
-		return nil, errors.New("it is damaged, or of a later release")
+		return nil, errors.New("it is damaged, or was written by a later release")
 	}
 	rest := sealed[head:]
 	plain, err := sealer(passphrase, sealed[:head]).Open(nil, rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:], sealed[:head])

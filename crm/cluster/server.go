@@ -182,7 +182,7 @@ func onDC[In, Out any](ctx context.Context, s *Server, verb string, in In, here 
 	case self:
 		return here(ctx, in)
 	case dc == "" || dc == s.o.Dir.Identity().Node || asker(ctx) != "": // if it was passed on already, the DC has changed meanwhile
-		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if it stays so, see \"crm cluster status\""))
+		return out, cmp.Or(s.o.Host.Waiting(), refuse(api.CodeNoDC, "there is no DC at the moment: try again in a few seconds; if this persists, see \"crm cluster status\""))
 	}
 	return out, s.peer(ctx, dc, verb, in, &out)
 }

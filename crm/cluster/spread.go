@@ -143,7 +143,7 @@ func (s *Server) pull(ctx context.Context) error {
 		}
 		t, err := parseTrust(r.Trust)
 		if err != nil {
-			s.o.Log.Warn("trust not understood", "peer", m.Name, "err", err)
+			s.o.Log.Warn("the cluster's keys and certificates could not be parsed", "peer", m.Name, "err", err)
 			return
 		}
 		if t.newerThan(newest) {
@@ -152,7 +152,7 @@ func (s *Server) pull(ctx context.Context) error {
 	})
 	s.removed.Store(refused > 0 && heard == 0)
 	if s.removed.Load() {
-		return fmt.Errorf("all nodes that answer refuse this one: %w", transport.ErrRevoked)
+		return fmt.Errorf("every reachable node refuses this node: %w", transport.ErrRevoked)
 	}
 	return errors.Join(s.believe(ctx, newest), s.o.Dir.learn(issued))
 }
@@ -212,11 +212,11 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		}
 		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
 		if len(late) > 0 && !r.Force && !last {
-			return report, refuse(api.CodeTemporary, "%s: the rotation stopped after step %d of %d (%s), old and new keys both work; run it again when all nodes answer, or force it",
+			return report, refuse(api.CodeTemporary, "%s: the rotation stopped after step %d of %d (%s), and both old and new keys work; run it again when all nodes answer, or force it",
 				describeLate(late), i+1, len(steps), step.name)
 		}
 		for _, l := range late {
-			report.Done = append(report.Done, fmt.Sprintf("Step %s: node %s does not answer; it fetches the new keys when it is back.", step.name, l.node))
+			report.Done = append(report.Done, fmt.Sprintf("Step %s: node %s does not answer; it will fetch the new keys when it is back.", step.name, l.node))
 		}
 	}
 	what := "cluster key"

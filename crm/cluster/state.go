@@ -136,7 +136,7 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t.ClusterID != d.trust.ClusterID {
-		return false, refuse(api.CodeConfig, "trust of cluster %s was sent to a node of cluster %s", t.ClusterID, d.trust.ClusterID)
+		return false, refuse(api.CodeConfig, "keys and certificates of cluster %s were sent to a node of cluster %s", t.ClusterID, d.trust.ClusterID)
 	}
 	if !t.newerThan(d.trust) {
 		return false, nil
@@ -179,7 +179,7 @@ func (d *Dir) setCAKey(keyPEM Secret) error {
 		return fmt.Errorf("CA key: %w", err)
 	}
 	if ca == nil {
-		return errors.New("CA key: it belongs to no CA of this cluster")
+		return errors.New("CA key: it does not belong to any CA of this cluster")
 	}
 	if err := d.write(fileCAKey, keyPEM); err != nil {
 		return err
@@ -204,7 +204,7 @@ func (d *Dir) issueToken(now time.Time, life time.Duration) (text string, expire
 	defer d.mu.Unlock()
 	keep := forgetExpired(d.tokens, now)
 	if len(keep) >= maxIssued {
-		return "", time.Time{}, refuse(api.CodeTemporary, "%d join tokens of the last days are remembered here: make it on another node, or tomorrow", len(keep))
+		return "", time.Time{}, refuse(api.CodeTemporary, "this node has issued too many join tokens recently (%d): create the token on another node, or try again tomorrow", len(keep))
 	}
 	t := newToken(d.identity.Node, transport.FingerprintOf(cert))
 	expires = now.Add(life).UTC().Truncate(time.Second)

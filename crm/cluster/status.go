@@ -68,7 +68,7 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 	st.Majority = quorum.Of(st.Voters)
 	if removed {
 		// Nothing else counts, least of all that the majority is missing: a recovery here would make a second cluster.
-		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, which goes on without it: the others refuse it. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}
+		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, and the other nodes refuse its connections. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}
 		return st, nil
 	}
 	st.Warnings = append(warnings(st, trust, s.o.Dir.Certificate(), s.o.Now()), s.linkWarnings()...)
@@ -140,32 +140,32 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 	}
 	if st.DC == "" {
 		if lost := absentVoters(st); joined != 2 && len(lost) > 0 && st.Voters-len(lost) < st.Majority {
-			add("Quorum is lost: of %d voters %s do not answer. Bring them back. Only if they are gone for ever, stop systoled here and run \"crm cluster recover --lost %s\".",
+			add("Quorum is lost: of the %d voters, there is no answer from %s. Bring them back. Only if they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
 				st.Voters, strings.Join(lost, ", "), strings.Join(lost, " --lost "))
 		} else {
 			add("There is no DC at the moment.")
 		}
 	}
 	if joined > 2 && st.Voters == 2 {
-		add("Two nodes vote, and %d have joined, so they are no pair: the loss of a voter may stop the cluster. Bring the others online, so that they get a vote, or remove them.", joined)
+		add("Two nodes vote, but %d have joined, so the cluster is not a pair: the loss of a voter may stop the cluster. Bring the other nodes online, so that they get a vote, or remove them.", joined)
 	}
 	for _, name := range st.Outside {
-		add("Node %s has joined and is not in the cluster: start systoled there, or refuse its certificate: crm cluster remove %s", name, name)
+		add("Node %s has joined but is not in the cluster yet: start systoled there, or revoke its certificate: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
-		add("The certificate of node %s ends on %s and its renewal does not work: see the log of systoled; nothing stops because of it.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
+		add("The certificate of node %s expires on %s and renewing it fails: see the log of systoled. The expiry does not stop anything.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if now.Before(cert.NotBefore) {
 		add("The certificate of node %s is valid only from %s: the clock is wrong; set it (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if st.CAEnds.Sub(now) < renewBefore {
-		add("The cluster's CA ends on %s: run \"crm cluster rotate-keys --ca\".", st.CAEnds.UTC().Format(time.DateOnly))
+		add("The cluster's CA expires on %s: run \"crm cluster rotate-keys --ca\".", st.CAEnds.UTC().Format(time.DateOnly))
 	}
 	if now.Sub(t.KeyMade) > keyLife {
 		add("The cluster key is %d days old: run \"crm cluster rotate-keys\".", st.KeyAge)
 	}
 	if len(t.Keys) > 1 || len(t.Authorities) > 1 {
-		add("A rotation of keys was not finished: run \"crm cluster rotate-keys\" again.")
+		add("A key rotation was not finished: run \"crm cluster rotate-keys\" again.")
 	}
 	return w
 }

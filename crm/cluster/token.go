@@ -51,7 +51,7 @@ func (t token) text() string {
 }
 
 // errToken does not repeat what was read: it may be nearly right.
-var errToken = errors.New("this is not a whole join token: copy the line that \"crm cluster token\" printed, from systole1- to its end")
+var errToken = errors.New("the join token is incomplete: copy the line that \"crm cluster token\" printed, from systole1- to the end")
 
 func parseToken(text string) (token, error) {
 	coded, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
@@ -85,7 +85,7 @@ const maxTokenLine = 1024
 func ReadToken(r io.Reader) (string, error) {
 	line, err := bufio.NewReader(io.LimitReader(r, maxTokenLine)).ReadString('\n')
 	if errors.Is(err, io.EOF) && line == "" {
-		return "", errors.New("a token is needed: \"crm cluster token\" prints one on a node of the cluster")
+		return "", errors.New("a token is needed: run \"crm cluster token\" on a node of the cluster to get one")
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read the token: %w", err)
@@ -132,9 +132,9 @@ func spend(all []issued, id string, secret Secret, node string, now time.Time) (
 		case subtle.ConstantTimeCompare([]byte(hex.EncodeToString(sum[:])), []byte(e.Hash)) != 1:
 			return nil, errNotKnown
 		case e.UsedBy != "":
-			return nil, refuse(api.CodePrivilege, "the join token was used by %s at %s: make a new one with \"crm cluster token\"", e.UsedBy, e.Used.UTC().Format(time.RFC3339))
+			return nil, refuse(api.CodePrivilege, "the join token was used by %s at %s: create a new one with \"crm cluster token\"", e.UsedBy, e.Used.UTC().Format(time.RFC3339))
 		case now.After(e.Expires):
-			return nil, refuse(int(exit.Expired), "the join token expired at %s: make a new one with \"crm cluster token\"", e.Expires.UTC().Format(time.RFC3339))
+			return nil, refuse(int(exit.Expired), "the join token expired at %s: create a new one with \"crm cluster token\"", e.Expires.UTC().Format(time.RFC3339))
 		}
 		e.UsedBy, e.Used = node, now.UTC().Truncate(time.Second)
 		return all, nil

@@ -92,7 +92,7 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 func TestExpiredCertificateIsRenewed(t *testing.T) {
 	w, a, b, c := three(t)
 	w.pass(3 * certLife)
-	if got := c.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "The certificate of node n3 ends on") }) {
+	if got := c.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "The certificate of node n3 expires on") }) {
 		t.Errorf("warnings: %q", got)
 	}
 	if err := c.server.keep(t.Context()); err != nil { // n3 has no CA key: it asks n1, itself expired
@@ -116,7 +116,7 @@ func TestWarnThirtyDaysAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := warnings(st, a.dir.Trust(), a.dir.Certificate(), a.dir.Certificate().NotAfter.Add(-r.left))
-		has := slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "its renewal does not work") })
+		has := slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "renewing it fails") })
 		if has != r.want {
 			t.Errorf("%v before the end: warnings %q", r.left, got)
 		}
@@ -179,7 +179,7 @@ func TestRotationStopsForAnAbsentNode(t *testing.T) {
 	_, a, b, c := three(t)
 	c.stop()
 	_, err := a.server.rotate(t.Context(), RotateRequest{})
-	wantRefusal(t, err, api.CodeTemporary, "node n3", "stopped after step 1 of 3 (install)", "old and new keys both work")
+	wantRefusal(t, err, api.CodeTemporary, "node n3", "stopped after step 1 of 3 (install)", "both old and new keys work")
 	wantAllConnected(t, a, b)
 	if got := a.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "was not finished") }) {
 		t.Errorf("warnings: %q", got)
@@ -188,7 +188,7 @@ func TestRotationStopsForAnAbsentNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 does not answer; it fetches the new keys") {
+	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 does not answer; it will fetch the new keys") {
 		t.Errorf("report: %q", report.Done)
 	}
 	// n3 comes back with keys nobody uses any more, and fetches the new ones.
@@ -314,7 +314,7 @@ func TestLastNodeCannotLeave(t *testing.T) {
 	w := newWorld(t)
 	a := w.begin()
 	_, err := a.server.leave(t.Context(), struct{}{})
-	wantRefusal(t, err, api.CodeUnsafe, "the last one of cluster test")
+	wantRefusal(t, err, api.CodeUnsafe, "the last node of cluster test")
 }
 
 func TestTrustOrder(t *testing.T) {
@@ -392,7 +392,7 @@ func TestLeaveHandsOnSecrets(t *testing.T) {
 		return fails
 	}
 	_, err := b.server.leave(t.Context(), struct{}{})
-	wantRefusal(t, err, api.CodeTemporary, "n2 stays", "nobody took them")
+	wantRefusal(t, err, api.CodeTemporary, "n2 cannot leave", "nobody took them")
 	fails = nil
 	if _, err := b.server.leave(t.Context(), struct{}{}); err != nil {
 		t.Fatal(err)

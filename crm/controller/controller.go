@@ -24,7 +24,7 @@ type Plan struct {
 	RecheckBy time.Time
 	// Intents say what is planned, for people.
 	Intents []transition.Intent
-	// Faults are sentences about what the scheduler did wrong; the graph is safe all the same.
+	// Faults are sentences about what the scheduler did wrong; the graph is still safe.
 	Faults []string
 }
 
@@ -283,7 +283,7 @@ func (c *Controller) makePlan() {
 	c.cause, c.notUntil = "", time.Time{}
 	p, input, err := c.planAroundMisses()
 	if err != nil {
-		c.log(Warn, "the scheduler could not make a plan", "cause", trigger, "err", err)
+		c.log(Warn, "the scheduler could not compute a transition", "cause", trigger, "err", err)
 		c.recheck = c.now.Add(holdOff)
 		return
 	}
@@ -368,7 +368,7 @@ func (c *Controller) proposed(e Proposed) {
 	}
 	delete(c.proposals, e.ID)
 	if !e.OK {
-		c.log(Warn, "a change of the CIB was refused; the controller tries again", "reason", e.Reason)
+		c.log(Warn, "a change to the CIB was refused; the controller will try again", "reason", e.Reason)
 		c.notUntil = c.now.Add(holdOff)
 	}
 	if p.done != nil {

@@ -116,7 +116,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	case s.online || h.NoDoubt || !c.doubtful(s.Target, h):
 		return decided
 	default:
-		c.log(Info, "asking once more before fencing: several nodes fell silent at once, or this DC was late", "target", s.Target)
+		c.log(Info, "checking once more before fencing: several nodes fell silent at once, or this DC was delayed", "target", s.Target)
 		s.until = c.now.Add(h.DetectWithin)
 	}
 	return asking

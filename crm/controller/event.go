@@ -40,7 +40,7 @@ type NodeReady struct {
 	Incarnation uint64
 	// Promise is how the node behaves without a lease; its restart grant is the one that the node asks for.
 	Promise lease.Record
-	// QuorumWithout says that the cluster keeps its quorum while this node is away.
+	// QuorumWithout says that the cluster keeps its quorum while this node is down.
 	QuorumWithout bool
 }
 

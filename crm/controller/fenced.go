@@ -19,7 +19,7 @@ import (
 const maxFenceWait = 16 * time.Second
 
 // fenceRetry is the trigger of a transition that only tries a fencing once more.
-const fenceRetry = "fencing is tried again"
+const fenceRetry = "retrying fencing"
 
 // attempts describes the failed attempts to fence one node.
 type attempts struct {
@@ -91,11 +91,11 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	a.again = c.now.Add(wait)
 	switch {
 	case !a.due:
-		c.logEvent(Warn, "fencing failed too often: the cluster tries again after a change of the configuration or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
-		c.tellNotFenced(e, fmt.Sprintf("given up after %d attempts, until the configuration changes", a.failures))
+		c.logEvent(Warn, "fencing failed too often: the cluster will try again after a configuration change or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
+		c.tellNotFenced(e, fmt.Sprintf("giving up after %d attempts, until the configuration changes", a.failures))
 	case e.Reason != a.reason:
 		c.logEvent(Warn, "fencing failed", "target", e.Target, "reason", e.Reason, "failures", a.failures, "again_in", wait)
-		c.tellNotFenced(e, "it is tried again")
+		c.tellNotFenced(e, "fencing will be retried")
 	default:
 		c.log(Debug, "fencing failed again", "target", e.Target, "failures", a.failures, "again_in", wait)
 	}

@@ -178,7 +178,7 @@ func (c *Controller) desired(name string) (NodeState, bool) {
 }
 
 // restartGrant is the restart grant to commit for a node. A node gets the grant that it asks for only if no
-// other node is away for a restart, the cluster keeps its quorum without it, and it is not the DC, which
+// other node is down for a restart, the cluster keeps its quorum without it, and it is not the DC, which
 // must hand over first. Otherwise it keeps what it has, goes on serving and asks again.
 func (c *Controller) restartGrant(cur command.NodeRecord, m *member) time.Duration {
 	asked, granted := m.promise.Restart, cur.Promise.Restart
@@ -247,7 +247,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		unseen := c.lifeOf(name) == unheard
 		switch s, known := c.desired(name); {
 		case unseen && name == c.node:
-			out = append(out, name+": waits for the lease of this node itself")
+			out = append(out, name+": is waiting for its own lease")
 		case unseen && fences && !c.record(name).Seen && now.Before(c.grace):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):
@@ -257,7 +257,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		}
 	}
 	if len(underWay[CancelPending](c)) > 0 {
-		out = append(out, "the orders of the earlier DC are being cancelled")
+		out = append(out, "the orders of the previous DC are being cancelled")
 	}
 	slices.Sort(out)
 	return out
@@ -269,7 +269,7 @@ func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {
 		if m.life.unproven() && !m.proofBy.IsZero() && !c.fencing() {
-			out = append(out, name+": is lost, and may still run something")
+			out = append(out, name+": is lost, and may still be running resources")
 		}
 	}
 	slices.Sort(out)

@@ -36,7 +36,7 @@ func audited(p Plan, s *status.Status) Plan {
 	}
 	p.Graph = audit.Without(p.Graph, objections)
 	for _, o := range objections {
-		p.Faults = append(p.Faults, "The scheduler planned an unsafe action, which is left out with all that waits for it: "+o.Text)
+		p.Faults = append(p.Faults, "The scheduler planned an unsafe action, which is skipped along with all actions that depend on it: "+o.Text)
 		p.Intents = slices.DeleteFunc(p.Intents, func(i transition.Intent) bool { return i.Resource == o.Resource })
 	}
 	return p

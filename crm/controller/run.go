@@ -37,7 +37,7 @@ type run struct {
 // at once allow others to start, so it repeats until nothing more can start.
 func (c *Controller) walk() {
 	for _, a := range c.run.Expire(c.now) {
-		c.log(Warn, "an action gave no result in time", "action", describe(a), "transition", c.transition)
+		c.log(Warn, "an action did not report a result in time", "action", describe(a), "transition", c.transition)
 		c.missed(c.run.orders[a.ID])
 	}
 	c.limitJobs()
@@ -132,7 +132,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 		}
 		c.proposeAction(a, ch)
 	default:
-		c.log(Warn, "the transition has an unknown action: it is skipped", "action", describe(a), "task", a.Task)
+		c.log(Warn, "skipping an unknown action in the transition", "action", describe(a), "task", a.Task)
 		c.confirm(a.ID, transition.ActionFailed)
 	}
 }

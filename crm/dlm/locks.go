@@ -159,7 +159,7 @@ func (s *lockServer) fail(err error) {
 	defer s.mu.Unlock()
 	if s.broken == nil {
 		s.broken = fmt.Errorf("POSIX locks cannot be served until the daemon is restarted: %w", err)
-		s.cfg.Log.Error("POSIX locks fail", "err", err)
+		s.cfg.Log.Error("POSIX locks are failing", "err", err)
 	}
 }
 
@@ -279,8 +279,8 @@ func lockOf(q kernel.Request) lockspace.Lock {
 }
 
 var (
-	errNoMember = errors.New("this node is no member of the lockspace")
-	errContest  = errors.New("another node asks for the lock at the same time")
+	errNoMember = errors.New("this node is not a member of the lockspace")
+	errContest  = errors.New("another node is requesting the lock at the same time")
 )
 
 // inquire returns a lock, on any node, that excludes the request. If there is none, a request for a lock stays claimed until the
@@ -359,7 +359,7 @@ func (s *lockServer) conflict(l lockspace.Lock) (conflict, error) {
 	defer s.mu.Unlock()
 	if s.device == nil {
 		if _, err := os.Stat(s.file()); !errors.Is(err, fs.ErrNotExist) {
-			return conflict{}, errors.New("the locks of the daemon's last run have not been read yet")
+			return conflict{}, errors.New("the locks from the daemon's previous run have not been read yet")
 		}
 	}
 	return conflict{Held: s.ledger.Held.Conflict(l), Claimed: s.claim != nil && s.claim.Excludes(l)}, nil

@@ -99,7 +99,7 @@ func (l *loop) turn(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 // note keeps the outcome of a turn for the monitor, and says whether it is a failure.
 func (l *loop) note(err error) bool {
 	if err != nil && l.now.trouble == nil {
-		l.cfg.Log.Warn("this node cannot do its part for GFS2; it keeps trying", "err", err)
+		l.cfg.Log.Warn("lock management for GFS2 failed on this node; retrying", "err", err)
 		l.now.since = time.Now()
 	}
 	if err != nil || l.now.trouble != nil {
@@ -268,7 +268,7 @@ func (l *loop) propose(ctx context.Context, c *cib.CIB, step lockspace.Step) {
 	}
 	if step.Space != "" {
 		if err := l.nobodyHas(ctx, c, step.Space); err != nil {
-			l.tell(ctx, fmt.Sprintf("the mount of %s on %s waits: %v", step.Space, l.cfg.Name, err))
+			l.tell(ctx, fmt.Sprintf("the mount of %s on %s is waiting: %v", step.Space, l.cfg.Name, err))
 			return
 		}
 	}

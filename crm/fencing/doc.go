@@ -1,7 +1,7 @@
 // Package fencing makes sure that a node is down: it tries the configured devices
 // in the order of the topology, and says "fenced" only when a device said
-// so, and does not say the contrary when asked for the status after "off". Nothing
-// here ever takes silence, a timeout or a missing device for success.
+// so, and does not contradict that when asked for the status after "off". Nothing
+// here ever treats silence, a timeout or a missing device as success.
 //
 // [Read] is pure, and asks crm/effective. [Fence] runs one request and blocks; the
 // caller owns its goroutine, the [History] and the [Turns]. Devices are run by a [Runner],

@@ -39,7 +39,7 @@ type Request struct {
 }
 
 // ErrNoDevice: nothing is configured that can fence the target.
-var ErrNoDevice = errors.New("no fence device can reach it; configure one, or when you have seen that the node is off, say so: stonith_admin --confirm NODE")
+var ErrNoDevice = errors.New("no fence device can reach it; configure one, or check that the node is off and confirm that: stonith_admin --confirm NODE")
 
 // Fence runs one request to its end: nil is the devices' word that the target is
 // down (or, for "on", up). It blocks for as long as delays and retries take.
@@ -167,7 +167,7 @@ func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
 	case status && f.tellsApart(ctx, d):
 		return true, nil
 	}
-	return false, errors.New("set pcmk_host_list to the nodes that it switches off: it does not tell by itself")
+	return false, errors.New("set pcmk_host_list to the nodes that the device can fence: it cannot list them itself")
 }
 
 // tellsApart says whether a device that knows the target does not know a name that nobody has. It asks
@@ -260,7 +260,7 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 		var node string
 		res, node = f.run(ctx, call)
 		if ok(res) && action == "off" && f.stillOn(ctx, d) {
-			res = resources.Result{Code: resources.ErrGeneric, Reason: "said that it switched the node off, and says now that it is on"}
+			res = resources.Result{Code: resources.ErrGeneric, Reason: "reported that it powered the node off, but now reports that the node is on"}
 		}
 		if ok(res) {
 			f.delegate = node

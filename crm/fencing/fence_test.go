@@ -212,7 +212,7 @@ func TestHalfALevelFails(t *testing.T) {
 func TestLyingDevice(t *testing.T) {
 	c := parse(t, device("liar", "pcmk_host_check=none"), "")
 	_, err := fence(t, c, Request{Target: "n2", Action: "off"}, &power{lies: true})
-	if err == nil || !strings.Contains(err.Error(), "says now that it is on") {
+	if err == nil || !strings.Contains(err.Error(), "now reports that the node is on") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -47,19 +47,19 @@ func Check(t Timing, m Measured) []Violation {
 	}
 	r, f, w := m.RTT, m.Fsync, m.WakeLag
 
-	atLeast("I1", "a voter must keep its promise until the DC lease has ended on any clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
+	atLeast("I1", "a voter must keep its promise until the DC lease has expired on every clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
 	atLeast("I2", "an election must not begin while voters are still bound by their promise", "HB ≥ P", t.Heartbeat, t.Promise)
-	atLeast("I3", "a node must not count as lost before its lease has ended on any clock", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
+	atLeast("I3", "a node must not count as lost before its lease has expired on every clock", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
 	atLeast("I4", "the DC lease must outlast three beats", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
 	atLeast("I5", "a node's lease must outlast four beats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
-	atLeast("I6", "the heartbeat time-out must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
+	atLeast("I6", "the heartbeat timeout must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
 		warn("I7", "a lost DC is replaced later than it should be (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
 	if !m.Fencing {
-		atLeast("I8", "the give-up bound must outlast whatever silences a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
+		atLeast("I8", "the give-up bound must be longer than the time it takes to silence a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
 	}
-	atLeast("I9", "the disk must write much faster than the time after which it counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
+	atLeast("I9", "a disk write must take much less time than the limit after which the disk counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
 	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
 	if m.Voters > 2 && m.Voters%2 == 0 { // two are a pair
 		warn("I11", "with %d voters the cluster stops when it loses %d, and with %d only when it loses %d: add one voter, or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
@@ -67,7 +67,7 @@ func Check(t Timing, m Measured) []Violation {
 	if m.Pausable && !m.Waiver {
 		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or set the dated waiver"})
 	}
-	atLeast("I13", "a new DC must wait until the services of the DC before it have lost their lease", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
+	atLeast("I13", "a new DC must wait until the services of the previous DC have lost their lease", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
 	atLeast("I14", "the DC lease must outlast the longest pause of this machine", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)
 	if took := t.Heartbeat + t.Slot + t.Beat + r + 2*f + w; took > t.NodeLease {
 		warn("I12", "when the DC is lost, healthy nodes may stop their services for a moment (N ≥ HB + slot + h + r + 2f + w): %v is less than %v", t.NodeLease, took)

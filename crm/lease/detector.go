@@ -387,7 +387,7 @@ func (d *Detector) silencedAt(n *watched, provenAt time.Duration) time.Duration 
 	return provenAt - d.giveUp(n) + d.timing.GiveUp
 }
 
-// giveUp is the node's give-up bound. A longer one counts as soon as a beat tells of it.
+// giveUp is the node's give-up bound. A longer one counts as soon as a beat reports it.
 func (d *Detector) giveUp(n *watched) time.Duration {
 	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }

@@ -172,9 +172,9 @@ type Resignation string
 
 // The reasons.
 const (
-	HearsNoMajority   Resignation = "a majority of the voters answers it by TCP, but not by UDP"
-	ReachesNoMajority Resignation = "a majority of the voters answers it by UDP, but not by TCP"
-	HasNoLease        Resignation = "it has no lease of its own, because it has not stopped all its resources"
+	HearsNoMajority   Resignation = "a majority of the voters answers this node over TCP, but not over UDP"
+	ReachesNoMajority Resignation = "a majority of the voters answers this node over UDP, but not over TCP"
+	HasNoLease        Resignation = "this node has no lease of its own, because it has not stopped all its resources"
 )
 
 // Judge decides which nodes are broken, and returns why this leader must step down; "" if it need not. unleased says

@@ -8,11 +8,11 @@ import (
 
 // ErrNoLease means that this node must not run any services now: the DC has not
 // answered for a whole lease.
-var ErrNoLease = errors.New("this node's lease has ended: the DC has not answered its beats")
+var ErrNoLease = errors.New("this node's lease has expired: the DC has not answered its heartbeats")
 
 // ErrStale refuses an order that was on its way for too long. In the meantime the DC may have counted this node as lost and
 // given the same order to another node.
-var ErrStale = errors.New("the order came too late: it was on its way for longer than a lease")
+var ErrStale = errors.New("the order came too late: it was in transit for longer than a lease lasts")
 
 // OldTermError refuses an order of a DC that has been replaced.
 type OldTermError struct{ Order, Acknowledged uint64 }

@@ -50,7 +50,7 @@ func Obstacle(fencing bool, storage string) error {
 	case !fencing:
 		return errors.New("GFS2 needs fencing: configure a fence device and stonith-enabled=true")
 	case storage != "":
-		return fmt.Errorf("the fence device %s leaves a node running with its locks: for GFS2, replace it by one that cuts the power or resets the node", storage)
+		return fmt.Errorf("the fence device %s leaves a node running with its locks: for GFS2, replace it with one that cuts the power or resets the node", storage)
 	}
 	return nil
 }
@@ -151,11 +151,11 @@ func (v view) bury() Step {
 			n.Fenced = m.Fenced
 			return Step{Verb: Write, Record: v.withNode(n)}
 		case n == v.me && n.Addr != v.Addr && len(v.Local) == 0 && !slices.ContainsFunc(v.Spaces, func(s Space) bool { return v.member(s.Name) }):
-			why = "has another address"
+			why = "has changed its address"
 		case n == v.me:
 			continue
 		case n.Name == v.Name:
-			why = "has booted again"
+			why = "has rebooted"
 		case !configured:
 			why = "was removed from the cluster"
 		case m.Off && (m.Fenced != n.Fenced || v.without == "L2"):
@@ -187,7 +187,7 @@ func (v view) fault() string {
 		case l.Withdrawn:
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
-			return fmt.Sprintf("the kernel of %s has the lockspace %s, and the cluster does not count it as a member", v.Name, l.Name)
+			return fmt.Sprintf("the kernel of %s has the lockspace %s, but the cluster does not count the node as a member", v.Name, l.Name)
 		}
 	}
 	return ""
@@ -285,7 +285,7 @@ func (v view) objection(l Local) string {
 	twin := find(v.Spaces, func(s Space) bool { return s.Name != l.Name && ID(s.Name) == ID(l.Name) })
 	switch {
 	case !v.running():
-		return "controld does not run there"
+		return "controld is not running there"
 	case v.Objection != "":
 		return v.Objection
 	case twin.Name != "":
@@ -337,14 +337,14 @@ func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	}
 	for _, name := range names(s.Nodes()) {
 		if !machines[name].Online {
-			return fmt.Sprintf("Access to the GFS2 file system %s may wait until node %s is back or fenced; if that machine is off, confirm it with \"stonith_admin --confirm %[2]s\".", s.Name, name)
+			return fmt.Sprintf("Access to the GFS2 file system %s may block until node %s is back or fenced; if that machine is off, confirm it with \"stonith_admin --confirm %[2]s\".", s.Name, name)
 		}
 	}
 	switch {
 	case !slow || s.Settled():
 		return ""
 	case len(s.Nodes(Asked)) > 0:
-		return fmt.Sprintf("The GFS2 file system %s waits for the daemon on %s: see its log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
+		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see its log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
 	}
-	return fmt.Sprintf("The GFS2 file system %s waits for the kernels of %s: they must reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
+	return fmt.Sprintf("The GFS2 file system %s is waiting for the kernels of %s: they must reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
 }

@@ -68,7 +68,7 @@ func Parse(text string) (r Record, _ error) {
 		if slices.ContainsFunc(s.Members, func(m Member) bool {
 			return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{Asked, Stopped, Recovered}, m.Stage)
 		}) {
-			err = errors.New("lockspace " + s.Name + " has a member that is not understood")
+			err = errors.New("lockspace " + s.Name + " has a member that cannot be parsed")
 		}
 	}
 	if err != nil {

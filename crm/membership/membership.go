@@ -1,4 +1,4 @@
-// Package membership tells which nodes can be reached, with their addresses and versions. It uses
+// Package membership reports which nodes can be reached, with their addresses and versions. It uses
 // the gossip library memberlist. What it says may be some seconds old: status shows it, and other packages
 // look up addresses in it. Nothing may ever be started, stopped or fenced because of it. Which nodes
 // are lost is decided by beats (crm/lease).
@@ -222,7 +222,7 @@ func (m *Membership) Update(meta Meta) error {
 		return err
 	}
 	if err := m.list.UpdateNode(broadcastTimeout); err != nil {
-		return fmt.Errorf("membership: tell the others: %w", err)
+		return fmt.Errorf("membership: notify the other nodes: %w", err)
 	}
 	return nil
 }

@@ -23,11 +23,11 @@ type RealServer struct {
 }
 
 var (
-	directorActive = gauge("systole_director_active", "Whether a director on the answering node forwards; a standby does not.", "resource")
+	directorActive = gauge("systole_director_active", "Whether a director on this node is forwarding traffic; a standby director does not.", "resource")
 	serviceQuorum  = gauge("systole_virtual_service_quorum", "Whether enough real servers of a virtual service are up.", "resource", "service")
-	serverUp       = gauge("systole_real_server_up", "Whether the checks of a real server pass.", "resource", "service", "server", "node")
-	serverWeight   = gauge("systole_real_server_weight", "The weight of a real server in the kernel's table; 0 gets no new connections.", "resource", "service", "server", "node")
-	connections    = gauge("systole_real_server_connections", "The connections of a real server.", "resource", "service", "server", "node", "state")
+	serverUp       = gauge("systole_real_server_up", "Whether the health checks of a real server pass.", "resource", "service", "server", "node")
+	serverWeight   = gauge("systole_real_server_weight", "The weight of a real server in the kernel's table; a server with weight 0 gets no new connections.", "resource", "service", "server", "node")
+	connections    = gauge("systole_real_server_connections", "The number of connections to a real server.", "resource", "service", "server", "node", "state")
 )
 
 func directors(out *series, all []Director) {

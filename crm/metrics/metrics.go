@@ -1,4 +1,4 @@
-// Package metrics shows a node to Prometheus: the series of ha_cluster_exporter,
+// Package metrics exposes a node to Prometheus: the series of ha_cluster_exporter,
 // by its names and labels, so that ready-made dashboards work, and Systole's own.
 //
 // Everything is computed from one [Source] at each scrape; the package keeps no

@@ -20,8 +20,8 @@ var (
 	resources         = gauge("ha_cluster_pacemaker_resources", "The status of each resource, one series for each possible status.", "node", "resource", "role", "managed", "status", "agent", "group", "clone")
 	stonith           = gauge("ha_cluster_pacemaker_stonith_enabled", "Whether the cluster option stonith-enabled is set.")
 	maintenance       = gauge("ha_cluster_pacemaker_maintenance_mode_enabled", "Whether the cluster option maintenance-mode is set.")
-	failCount         = gauge("ha_cluster_pacemaker_fail_count", "How often a resource has failed on a node.", "node", "resource")
-	migration         = gauge("ha_cluster_pacemaker_migration_threshold", "After how many failures a resource leaves the node.", "node", "resource")
+	failCount         = gauge("ha_cluster_pacemaker_fail_count", "The number of times a resource has failed on a node.", "node", "resource")
+	migration         = gauge("ha_cluster_pacemaker_migration_threshold", "The number of failures after which a resource is moved off the node.", "node", "resource")
 	lastChange        = counter("ha_cluster_pacemaker_config_last_change", "When the CIB was last written, in seconds since 1970.")
 	locations         = gauge("ha_cluster_pacemaker_location_constraints", "The score of each location constraint that names a node.", "constraint", "node", "resource", "role")
 	cibLastWrittenFmt = time.ANSIC // the attribute cib-last-written

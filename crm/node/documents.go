@@ -86,9 +86,9 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 	if err != nil {
 		remedy := lostQuorum
 		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
-			remedy = "; the DC " + dc + " does not answer by TCP: check its firewall and the MTU, and try again"
+			remedy = "; the DC " + dc + " does not answer over TCP: check its firewall and the MTU, and try again"
 		}
-		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + remedy + "; this node's own copy is read by crm status and cibadmin -l -Q"}
+		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + remedy + "; to read this node's own copy, use crm status or cibadmin -l -Q"}
 	}
 	return r, nil
 }
@@ -160,7 +160,7 @@ func (d *documents) History(context.Context) ([]api.Change, error) {
 func (d *documents) HistoryShow(_ context.Context, version string) (api.CIBReply, error) {
 	r, e, ok := d.store.Revision(version)
 	if !ok {
-		return api.CIBReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("configuration %s is not in the history, or not any more: \"crm configure history\" lists what there is", version)}
+		return api.CIBReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("configuration %s is not in the history: \"crm configure history\" lists the available versions", version)}
 	}
 	return api.CIBReply{XML: e.String(), Version: r.Version.String(), Index: r.Index, Linearizable: true}, nil
 }

@@ -47,7 +47,7 @@ type driver struct {
 // run works until ctx is done.
 func (d *driver) run(ctx context.Context) {
 	defer func() {
-		d.endTerm("the node stops")
+		d.endTerm("the node is stopping")
 		d.wait.Wait()
 		d.courier.wait.Wait()
 	}()

@@ -50,7 +50,7 @@ func (h *history) write(ctx context.Context, told []command.Told) bool {
 	e.Ignorable, e.Told = true, told
 	_, err := h.gateway.propose(ctx, e)
 	if err != nil {
-		h.log.Debug("the log has not taken some events", "count", len(told), "err", err)
+		h.log.Debug("some events could not be written to the log", "count", len(told), "err", err)
 	}
 	return err == nil
 }
@@ -92,7 +92,7 @@ func (h *history) writeRemembered(ctx context.Context) {
 		e := h.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, told
 		if _, err := h.store.Propose(ctx, e); err != nil && ctx.Err() == nil {
-			h.log.Debug("some events are missing in the history", "count", len(told), "err", err)
+			h.log.Debug("some events are missing from the history", "count", len(told), "err", err)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 // This file carries out a fencing for the DC: it runs the fence device here, or on another node that can. The target
 // itself runs a device only to get its disks back.
 
-// byWatchdog stands in the fencing history in place of the node that did it, if the target's own watchdog did.
+// byWatchdog appears in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
 
 // fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
@@ -88,7 +88,7 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 		if err := f.store.HandOver(ctx); err != nil {
 			return fmt.Errorf("only another DC can fence %s by its watchdog: %w", target, err)
 		}
-		return fmt.Errorf("the next DC fences %s by its watchdog", target)
+		return fmt.Errorf("the next DC will fence %s by its watchdog", target)
 	}
 	if _, err := controller.WatchdogWait(f.cib(), target, time.Now()); err != nil {
 		return err // before the target misses a lease for nothing

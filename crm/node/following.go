@@ -14,7 +14,7 @@ import (
 // its log and its orders. lease.Health decides. It runs under the heart's lock, and must never wait.
 
 // examine hands what is known about all nodes to lease.Health and acts on its verdicts. That begins with the election: a
-// leader that cannot commit never becomes DC, and must step down all the same.
+// leader that cannot commit never becomes DC, and must still step down.
 func (h *heart) examine() {
 	if h.dc.Elected == 0 {
 		h.health = nil
@@ -38,7 +38,7 @@ func (h *heart) examine() {
 	}
 	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
-		h.log.Warn("this node gives up the role of DC, and lets the others go first in the next elections", "reason", string(why), "term", h.dc.Term)
+		h.log.Warn("this node is stepping down as DC, and will let the other nodes go first in the next elections", "reason", string(why), "term", h.dc.Term)
 	}
 }
 
@@ -98,11 +98,11 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 
 // troubles are the sentences, with the node, the DC, and the port and address in question.
 var troubles = [...]string{
-	lease.Deaf:        "Node %[1]s sends beats, but does not hear the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
-	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s by TCP, but not by UDP: is UDP port %[3]s open on both?",
-	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but takes no TCP: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
-	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and may %[1]s open connections?",
-	lease.LogUnheard:  "Node %[1]s does not take the log from the DC %[2]s: does its disk hang, or are full-sized packets lost (MTU)?",
+	lease.Deaf:        "Node %[1]s sends heartbeats, but does not hear the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
+	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
+	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
+	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
+	lease.LogUnheard:  "Node %[1]s is not replicating the log from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log from the DC %[2]s: is its disk full or broken?",
 	lease.Ignored:     "Node %[1]s answers, but it was fenced, confirmed to be off or replaced by a copy: stop its resources and restart systoled there, or reboot it.",
 }
@@ -120,5 +120,5 @@ func withTroubles(s api.Status) api.Status {
 
 // unansweredDC is the warning of a node that has its lease from the DC, but gets no status from it.
 func unansweredDC(dc string) string {
-	return "The DC " + dc + " does not answer this node by TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets pass (MTU)?"
+	return "The DC " + dc + " does not answer this node over TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets pass (MTU)?"
 }

@@ -29,9 +29,9 @@ func (c *testCluster) warns(text string) bool {
 func TestHalfBrokenNodeStaysOut(t *testing.T) {
 	for defect, says := range map[fabric.Defect]string{
 		fabric.NoDatagramsIn: "does not hear the DC",
-		fabric.NoStreamsIn:   "takes no TCP",
+		fabric.NoStreamsIn:   "does not accept TCP connections",
 		fabric.NoStreamsOut:  "cannot connect to the DC",
-		fabric.SmallPackets:  "takes no TCP",
+		fabric.SmallPackets:  "does not accept TCP connections",
 	} {
 		t.Run(string(defect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -150,13 +150,13 @@ func TestNodeSaysThatItsDiskHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Second)
-		if s, err := n.backend().Status(t.Context()); err != nil || !strings.Contains(strings.Join(s.Faults, " "), "on this node hangs") {
+		if s, err := n.backend().Status(t.Context()); err != nil || !strings.Contains(strings.Join(s.Faults, " "), "on this node is hanging") {
 			t.Errorf("got %q, %v", s.Faults, err)
 		}
 	})
 }
 
-// Nothing happens in the cluster, so only people's commands show that the DC takes no TCP.
+// Nothing happens in the cluster, so only people's commands show that the DC does not accept TCP connections.
 func TestCommandsFindAHalfBrokenDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3, 1, noFencing...)

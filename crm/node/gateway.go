@@ -115,7 +115,7 @@ func (g *gateway) commit(ctx context.Context, e command.Entry) (command.Reply, c
 			return reply, live, err
 		}
 	}
-	return command.Reply{Code: exit.Old, Msg: "other changes of the CIB came first again and again: repeat your change", Version: g.cib().Version()}, e, nil
+	return command.Reply{Code: exit.Old, Msg: "the change repeatedly conflicted with other changes to the CIB: try again", Version: g.cib().Version()}, e, nil
 }
 
 // noteIndex notes that this node's users were told that everything up to index is committed.
@@ -158,7 +158,7 @@ func (g *gateway) whileLeading(ctx context.Context, leader string) (context.Cont
 		for {
 			d := g.store.DC()
 			if d.Leader != leader {
-				cancel(fmt.Errorf("%s no longer leads", leader))
+				cancel(fmt.Errorf("%s is no longer the leader", leader))
 				return
 			}
 			select {
@@ -310,7 +310,7 @@ func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) 
 }
 
 // lostQuorum is added to errors when no majority came back in time.
-const lostQuorum = "; bring back a majority of the voters (crm cluster status lists them), or, if they are lost for ever, see crm cluster recover"
+const lostQuorum = "; bring back a majority of the voters (crm cluster status lists them), or, if they are permanently lost, see crm cluster recover"
 
 // entry makes a log entry in the name of the daemon.
 func (g *gateway) entry(kind command.Kind) command.Entry {

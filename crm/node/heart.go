@@ -162,7 +162,7 @@ func (h *heart) weigh(something func()) {
 	})
 }
 
-// nextDC returns the channel that tells of a new DC.
+// nextDC returns the channel that announces a new DC.
 func (h *heart) nextDC() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -361,7 +361,7 @@ func (h *heart) beginTerm(now time.Duration) {
 // lease. So the next DC need not wait longer than that lease.
 func (h *heart) markTerm() {
 	if err := h.store.MarkDC(h.life); err != nil && h.life.Err() == nil {
-		h.log.Debug("the mark of this DC could not be written: if this node is lost, the next DC waits longer", "err", err)
+		h.log.Debug("this DC could not record itself in the log: if this node is lost, the next DC will wait longer", "err", err)
 	}
 }
 
@@ -410,11 +410,11 @@ func (h *heart) event(e lease.Event) controller.Event {
 		h.log.Debug("a node has not answered", "node", e.Node, "silent", e.Silent)
 		trouble, _ := h.trouble(e.Node)
 		if trouble != "" { // the status forgets it after the repair
-			h.log.Warn("a node does not work", "node", e.Node, "reason", trouble)
+			h.log.Warn("a node is not working properly", "node", e.Node, "reason", trouble)
 		}
 		return controller.NodeLost{Node: e.Node, Trouble: trouble, Proof: e.Proof}
 	case lease.NodeSilenced:
-		h.log.Info("the end of the lost node's lease has silenced its addresses", "node", e.Node, "silent", e.Silent)
+		h.log.Info("the lost node's lease has expired, which has silenced its addresses", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
 	case lease.NodeProven:
 		h.log.Log(context.Background(), events.LevelFact, "loss proven: what the node ran is silent", "node", e.Node, "silent", e.Silent)

@@ -170,7 +170,7 @@ func (h *host) keepMembers(ctx context.Context) {
 		if slices.Contains(known, name) {
 			continue
 		}
-		h.log.Warn("a node of the cluster was missing in the CIB: it is added again", "node", name)
+		h.log.Warn("a cluster node was missing from the CIB; adding it again", "node", name)
 		if err := h.configure(ctx, cluster.Entrant{Name: name}); err != nil && ctx.Err() == nil {
 			h.log.Warn("the missing node could not be added to the CIB", "node", name, "err", err)
 		}

@@ -81,7 +81,7 @@ func (d *departure) Leave(ctx context.Context) error {
 	quiet := d.remind(bounded)
 	_, err := d.drain(bounded, func() bool { return d.idleWithoutLease() || d.abandoned() })
 	if quiet(); err != nil {
-		d.log.Warn("this node now stops its resources itself", "cause", err)
+		d.log.Warn("this node is now stopping its resources itself", "cause", err)
 		return d.stopAlone(context.WithoutCancel(ctx))
 	}
 	if err := d.strays.stop(context.WithoutCancel(ctx)); err != nil {
@@ -134,8 +134,8 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 			}
 			text := ""
 			if len(ids) > 0 {
-				text = fmt.Sprintf(`this node is leaving and waits for the cluster to stop %s; "crm explain RESOURCE" says why a resource still runs: `+
-					`an unmanaged one needs "crm resource manage RESOURCE", a blocked one "crm resource cleanup RESOURCE"; in %v this node stops them itself`,
+				text = fmt.Sprintf(`this node is leaving and is waiting for the cluster to stop %s; "crm explain RESOURCE" shows why a resource is still running: `+
+					`an unmanaged one needs "crm resource manage RESOURCE", a blocked one "crm resource cleanup RESOURCE"; in %v this node will stop them itself`,
 					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
 				d.log.Log(ctx, events.LevelNotable, text)
 			}
@@ -150,7 +150,7 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 // must not be told that this node leaves, because it would then take the resources for stopped. So the node counts as
 // lost without proof until the daemon is back.
 func (d *departure) leaveRunning(ctx context.Context) error {
-	d.log.Warn("the cluster is in maintenance, so all resources here go on running; the cluster manages them again when the daemon is back")
+	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; the cluster will manage them again when the daemon is back")
 	d.deliverResults(ctx)
 	d.handOver(ctx)
 	return nil
@@ -171,13 +171,13 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
 		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
-			d.log.Warn("this node stays in the cluster, but could not tell the DC: run \"crm node ready\"", "err", err)
+			d.log.Warn("this node stays in the cluster, but could not notify the DC: run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
 		d.partner.Stay()
 	}
 	d.resign(ctx)
-	d.log.Info("leaving: the DC is asked to move all resources to other nodes")
+	d.log.Info("leaving: asking the DC to move all resources to other nodes")
 	heard, end := unless(ctx, noDC)
 	defer end()
 	return stay, d.awaitOrder(heard)
@@ -240,7 +240,7 @@ func (d *departure) deliverResults(ctx context.Context) {
 
 // stopAlone stops everything on this node without the DC.
 func (d *departure) stopAlone(ctx context.Context) error {
-	if err := d.exec.StopAll(ctx, "the daemon leaves"); err != nil {
+	if err := d.exec.StopAll(ctx, "the daemon is leaving"); err != nil {
 		return fmt.Errorf("stop everything on %s: %w", d.name, err)
 	}
 	return d.sayLeaving(ctx)

@@ -234,7 +234,7 @@ func (n *Node) Store() *store.Store { return n.store }
 // ReadIndex returns the log index that has every change committed by now.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) { return n.gateway.readIndex(ctx) }
 
-// Propose makes one attempt to commit an entry of the daemon's own. After an error it may be committed all the same.
+// Propose makes one attempt to commit an entry of the daemon's own. After an error it may still be committed.
 func (n *Node) Propose(ctx context.Context, e command.Entry) (command.Reply, error) {
 	p, err := n.gateway.propose(ctx, e)
 	return p.Reply, err

@@ -87,7 +87,7 @@ func forged(r *http.Request, messages ...orderMessage) string {
 	peer := transport.RequestPeer(r)
 	for _, m := range messages {
 		if m.DC != peer {
-			return "an order in the name of " + m.DC + " came from " + peer
+			return "an order on behalf of " + m.DC + " came from " + peer
 		}
 	}
 	return ""

@@ -30,7 +30,7 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 		Right: n.right, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
 		Call: func(ctx context.Context, node, path string, in, out any) error {
 			if _, found := n.heart.checker.check(ctx, node, n.timing.CheckWithin()); found != lease.NoTrouble {
-				return errors.New("full-sized packets do not pass by TCP in both directions")
+				return errors.New("full-sized packets do not pass over TCP in both directions")
 			}
 			return n.gateway.rpc.call(ctx, node, path, in, out)
 		},
@@ -42,7 +42,7 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 		},
 		Fence: func(ctx context.Context, target, reason string) error {
 			if cfg.Witness {
-				return errors.New("a witness runs nothing, so it must not outlive the other node")
+				return errors.New("a witness runs no resources, so it must not fence the other node")
 			}
 			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power")}
 			if done, _ := n.api.fences.fenceNode(ctx, r, "systoled", reason); !done.OK {
@@ -94,7 +94,7 @@ func (o *overview) describePair(s *api.Status) {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
 	} else if r.Facts.Older {
-		s.Warnings = append(s.Warnings, "Node "+r.Peer+" runs an earlier release, so the two are no pair yet, and the loss of either stops the cluster: upgrade it.")
+		s.Warnings = append(s.Warnings, "Node "+r.Peer+" runs an earlier release, so the two nodes are not a pair yet, and the loss of either stops the cluster: upgrade it.")
 	}
 	s.Faults = append(s.Faults, o.discarded()...)
 }
@@ -102,8 +102,8 @@ func (o *overview) describePair(s *api.Status) {
 // discarded are sentences about configurations that this machine has given up.
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
-		all = append(all, "Both machines of the pair had gone on alone, and "+o.name+" gave up its configuration. It is saved in "+path+
-			`: compare it with "crm_diff", make the changes again that you need, and delete the file.`)
+		all = append(all, "Both nodes of the pair had continued alone, and "+o.name+" discarded its configuration. A copy is saved in "+path+
+			`: compare it with "crm_diff", reapply the changes that you need, and delete the file.`)
 	}
 	return all
 }

@@ -57,7 +57,7 @@ func (l *lookout) shown(found []problem.Problem) []problem.Problem {
 func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			found = l.fault("scheduler", "The state of the cluster cannot be judged", fmt.Sprintf("This is a bug in Systole, please report it: %v.", mistake))
+			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole, please report it: %v.", mistake))
 		}
 	}()
 	v := l.view
@@ -81,12 +81,12 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 func (l *lookout) own() []problem.Problem {
 	v := l.view
 	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
-		l.fault("disk", "The disk of node "+v.name+" is full or hangs", v.store.DiskWarnings()...),
-		l.fault("discarded", "Node "+v.name+" has given up changes of the configuration", v.discarded()...))
+		l.fault("disk", "The disk of node "+v.name+" is full or hung", v.store.DiskWarnings()...),
+		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}
 		if v.heart.describe(&n); n.Trouble != "" {
-			all = append(all, l.fault(name, "Node "+name+" answers, but does not work", n.Trouble)...)
+			all = append(all, l.fault(name, "Node "+name+" answers, but is not working properly", n.Trouble)...)
 		}
 	}
 	return all

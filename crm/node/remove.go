@@ -33,7 +33,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		switch {
 		case !h.store.DC().Active && asked && h.partner.State() != pair.Unpaired: // the peer's resignation begins a new term
 		case !h.store.DC().Active || h.store.DC().Apart:
-			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is not the DC any more: try again"}
+			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
 		case command.RecordOf(s.CIB, name).Silent():
 			release := h.withhold(name)
 			if command.RecordOf(h.cib(), name).Silent() {

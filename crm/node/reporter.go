@@ -80,7 +80,7 @@ func (rp *reporter) tellEnd(ctx context.Context, r executor.Report) {
 	defer cancel()
 	err = rp.gateway.callLeader(ctx, rp.store.DC().Leader, "/rpc/done", map[string]any{"Key": k, "Reason": reason}, nil)
 	if err != nil && ctx.Err() == nil {
-		rp.log.Debug("the DC could not be told that an operation has ended", "rsc", r.Op.Instance, "err", err)
+		rp.log.Debug("the DC could not be notified that an operation has finished", "rsc", r.Op.Instance, "err", err)
 	}
 }
 

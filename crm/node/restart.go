@@ -16,7 +16,7 @@ import (
 // This file prepares a restart of the daemon alone: the node stays in the cluster, and its resources go on running.
 
 // grantWait is how long to wait for a restart grant. All nodes may ask at once and get theirs one after the
-// other; each is away for seconds.
+// other; each is down for seconds.
 const grantWait = 10 * time.Minute
 
 // Restart prepares a restart of the daemon during which its resources go on running. It asks the DC for a restart grant that
@@ -42,7 +42,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
 				d.Stay()
-				return errors.New("the cluster has two votes and is not a pair yet, so it would stop while this node is away: let everything run on meanwhile: \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
+				return errors.New("the cluster has two votes and is not a pair yet, so it would stop while this node is down; to keep resources running during the restart, run \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			d.askFor(0)
@@ -89,14 +89,14 @@ func (d *departure) RestartObstacle() string {
 	c := d.cib()
 	for _, s := range d.store.Servers() {
 		if s.Node != d.name && command.RecordOf(c, s.Node).Restarting() {
-			return "node " + s.Node + " restarts first"
+			return "node " + s.Node + " is restarting first"
 		}
 	}
 	online := func(voter string) bool { return voter == d.name || command.RecordOf(c, voter).Online }
 	if voters := d.store.Voters(); !voters.MetWithout(d.name, online) {
 		return "the cluster would lose its quorum without this node, because these nodes are offline: " + strings.Join(voters.Absent(online), ", ")
 	}
-	return "other nodes restart first"
+	return "other nodes are restarting first"
 }
 
 // othersStay says whether no other node has a restart grant or asks for one. Only the DC knows this. It lets the others restart first.

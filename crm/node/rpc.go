@@ -49,13 +49,13 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		// The connection can be used again only if the answer was read to its end.
 		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
 	} else if err := json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(out); err != nil {
-		return fmt.Errorf("answer of %s to %s: %w", node, path, err)
+		return fmt.Errorf("response from %s to %s: %w", node, path, err)
 	}
 	return refused
 }
 
 // errUnknownRequest means that the node runs an older release, which does not have this request.
-var errUnknownRequest = errors.New("the node runs an older release that does not know this request")
+var errUnknownRequest = errors.New("the node runs an older release that does not support this request")
 
 // maxMessage is the largest message between nodes in bytes: the largest log entry as JSON.
 const maxMessage = 32 << 20

@@ -38,9 +38,9 @@ func (s strays) run(ctx context.Context) {
 			if !slices.Contains(missing, a.ID) {
 				continue
 			}
-			s.log.Warn("a resource runs here but is not recorded in the CIB: it is probed and recorded again", "rsc", a.ID)
+			s.log.Warn("a resource is running here but is not recorded in the CIB; probing and recording it again", "rsc", a.ID)
 			if err := s.exec.Execute(ctx, executor.Order{Op: once(a.Op, resources.ActionMonitor)}); err != nil {
-				s.log.Debug("the probe could not begin yet", "rsc", a.ID, "err", err)
+				s.log.Debug("the probe could not be started yet", "rsc", a.ID, "err", err)
 			}
 		}
 		if missing = again; len(missing) == 0 {
@@ -68,7 +68,7 @@ func (s strays) stop(ctx context.Context) error {
 	return nil
 }
 
-var errStillRuns = errors.New("it may still run here: stop it by hand")
+var errStillRuns = errors.New("it may still be running here: stop it by hand")
 
 // list returns the resources that run here and are not in this node's history, in the order in which they were started.
 func (s strays) list() []*executor.Active {

@@ -14,7 +14,7 @@ import (
 )
 
 // This file keeps the end of a lease from stopping resources that nobody would start again, and says so where it has stopped
-// them all the same. See "Unmanaged resources" in crm/right/DESIGN.md.
+// them anyway. See "Unmanaged resources" in crm/right/DESIGN.md.
 
 // endPolicy is what a node must do when its lease ends. The option no-quorum-policy says it, unless the node has nothing that
 // the cluster would start again: in maintenance of the cluster, and when all that runs there is unmanaged.

@@ -72,7 +72,7 @@ func (r Report) Sentence() string {
 	confirm := `bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 	switch {
 	case r.Failure != "":
-		confirm = "fencing it has failed (%[3]s) and is tried again; " + confirm
+		confirm = "fencing it has failed (%[3]s) and is being retried; " + confirm
 	case f.Fencing && f.Armed && r.State != Isolated:
 		confirm = "it is about to fence %[2]s"
 	}
@@ -81,36 +81,36 @@ func (r Report) Sentence() string {
 	case r.Shown() == ShownTogether:
 		text = "%[1]s and %[2]s are together. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook()
 	case s.Sole():
-		text = "%[1]s is alone: it runs everything and takes changes. If it fails before %[2]s is back, the site is down."
+		text = "%[1]s is alone: it runs everything and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
-		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses changes: " + confirm + "."
+		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes: " + confirm + "."
 	case s == Resigning || s == Resigned:
-		text = "%[1]s is leaving, and %[2]s goes on alone."
+		text = "%[1]s is leaving, and %[2]s continues alone."
 	case s == Meeting:
-		text = "%[1]s hears %[2]s again. They first stop what runs on both."
+		text = "%[1]s hears %[2]s again. Resources that run on both nodes are stopped first."
 	case s == Overruled:
-		text = "%[1]s and %[2]s have both gone on alone. %[1]s stops its resources, saves its configuration and joins %[2]s again."
+		text = "%[1]s and %[2]s have both continued alone. %[1]s stops its resources, saves its configuration and rejoins %[2]s."
 	case s == Isolated:
-		text = "%[1]s reaches neither %[2]s nor a tie-breaker, so it fences nobody and takes nothing over: check its network."
+		text = "%[1]s reaches neither %[2]s nor a tie-breaker, so it does not fence and takes nothing over: check its network."
 		if f.Takeover > Nothing {
 			text += " It gives up " + takes[f.Takeover] + "."
 		}
 	case s == Yielded && f.Takeover > Nothing:
-		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them; else " + confirm + "."
+		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them; otherwise " + confirm + "."
 	case !f.Armed:
-		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It waits: " + confirm + "."
+		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It is waiting: " + confirm + "."
 	case f.Contact == InTouch:
-		text = "%[1]s hears %[2]s, but they cannot share a log: check TCP between them, and both disks. It keeps what it runs, and takes no changes."
+		text = "%[1]s hears %[2]s, but they cannot share a log: check TCP between them, and both disks. It keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
-		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps what it runs, and takes over " + takes[f.Takeover] +
-			" unless %[2]s is heard or answers for an address. It takes no changes: " + confirm + "."
+		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, and takes over " + takes[f.Takeover] +
+			" unless %[2]s is heard from or answers on a virtual IP. It refuses configuration changes: " + confirm + "."
 	default:
-		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps what it runs, takes nothing over and takes no changes: " + confirm + "."
+		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, takes nothing over and refuses configuration changes: " + confirm + "."
 	}
 	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
 }
 
-var takes = [...]string{Nothing: "nothing", Addresses: "the addresses and whatever holds no shared data", Everything: "everything"}
+var takes = [...]string{Nothing: "nothing", Addresses: "the virtual IPs and the resources that hold no shared data", Everything: "everything"}
 
 // Outlook says what the failure of a machine would do.
 func (s Settings) Outlook() string {
@@ -118,7 +118,7 @@ func (s Settings) Outlook() string {
 	case s.Fencing && s.Takeover == Nothing:
 		return "If one fails, the other fences it and takes over."
 	case s.Takeover == Nothing:
-		return `If one fails, the other keeps what it runs, but takes over only after "stonith_admin --confirm".`
+		return `If one fails, the other keeps its own resources running, but takes over only after "stonith_admin --confirm".`
 	case s.Fencing:
 		return "If one fails, the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 	}
@@ -128,8 +128,8 @@ func (s Settings) Outlook() string {
 // Price says what it costs to take this much without proof.
 func (r Reach) Price() string {
 	return [...]string{
-		Nothing:    "without a fence device a person must confirm each failure",
-		Addresses:  "while the two cannot reach each other, not even on an address's own network, both may have it",
+		Nothing:    "without a fence device, an administrator must confirm each failure",
+		Addresses:  "if the two nodes cannot reach each other, not even on a virtual IP's own network, both may hold that address",
 		Everything: "if all links between the two fail, both may run everything, which destroys shared data",
 	}[r]
 }

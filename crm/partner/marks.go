@@ -54,7 +54,7 @@ func (p *Partner) insist(ctx context.Context, what string, step func() error) bo
 		err := step()
 		if err != nil && ctx.Err() == nil && err.Error() != said {
 			said = err.Error()
-			p.cfg.Log.Error(what+" has failed, and is tried again", "err", err)
+			p.cfg.Log.Error(what+" failed; retrying", "err", err)
 		}
 		return err == nil
 	})
@@ -62,7 +62,7 @@ func (p *Partner) insist(ctx context.Context, what string, step func() error) bo
 
 // keepArmed keeps the mark on the disk as the loop wants it.
 func (p *Partner) keepArmed(ctx context.Context) {
-	for wanted := true; p.insist(ctx, "noting the pair's state on the disk", func() error { return p.mark(noteArmed, wanted) }); wanted = !wanted {
+	for wanted := true; p.insist(ctx, "saving the pair's state to disk", func() error { return p.mark(noteArmed, wanted) }); wanted = !wanted {
 		p.change(func() { p.marks.Armed = wanted || p.wanted })
 		if !p.await(ctx, func() bool { return p.wanted != wanted }) {
 			return

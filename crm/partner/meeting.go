@@ -83,7 +83,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 		cancel()
 	}
 	if err != nil {
-		p.cfg.Log.Debug("the peer could not be met", "err", err)
+		p.cfg.Log.Debug("could not reunite with the peer", "err", err)
 		return pair.Unreached
 	}
 	p.hear(peer, theirs.Pulse, (*pair.Ear).Learn)
@@ -91,7 +91,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 	switch its := theirs.Pulse; {
 	case mine.Pulse.State != pair.Meeting || its.State.Apart() || its.State == pair.Proven:
 	case its.State == pair.Alone:
-		if p.cfg.Executor.StopAll(ctx, peer+" has gone on alone") == nil {
+		if p.cfg.Executor.StopAll(ctx, peer+" has continued alone") == nil {
 			return pair.Settled
 		}
 	case len(twice) == 0, p.cfg.Without == pair.SettleFirst:
@@ -105,7 +105,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 // stop stops resources one after the other. Their results wait for the log.
 func (p *Partner) stop(ctx context.Context, twice []*executor.Active, peer string) {
 	for _, a := range twice {
-		p.cfg.Log.Warn("a resource runs on both machines: it is stopped here", "rsc", a.ID, "peer", peer)
+		p.cfg.Log.Warn("a resource is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)
 		op := a.Op
 		op.Action, op.Interval, op.Timeout = resources.ActionStop, 0, a.StopTimeout
 		if err := p.cfg.Executor.Execute(ctx, executor.Order{Op: op}); err != nil {

@@ -59,7 +59,7 @@ func (p *Partner) Confirm(ctx context.Context, peer string, f command.Fencing) e
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
 	if !p.await(ctx, func() bool { return p.state == pair.Alone }) {
-		return fmt.Errorf("this machine could not go on without %s: it is %s; its log says why", peer, p.State())
+		return fmt.Errorf("this machine could not continue without %s: its state is %s; see its log for the reason", peer, p.State())
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (p *Partner) goAlone(ctx context.Context, peer string, by *proof) {
 	if by == nil && !p.cfg.Store.Unbound(ctx) { // it may have been elected since
 		return
 	}
-	p.insist(ctx, "going on without "+peer, func() error {
+	p.insist(ctx, "continuing without "+peer, func() error {
 		var entries []command.Entry
 		if by != nil {
 			lost := command.NodeUpdate{Node: peer, Standing: command.Standing{Expected: true}} // or the events would say that it has left
@@ -118,8 +118,8 @@ func (p *Partner) goAlone(ctx context.Context, peer string, by *proof) {
 
 // discard stops everything and gives up the log, because the peer has newer proof (rule P10).
 func (p *Partner) discard(ctx context.Context) {
-	p.insist(ctx, "making way for the other machine", func() error {
-		if err := p.cfg.Executor.StopAll(ctx, "the other machine went on alone later than this one"); err != nil {
+	p.insist(ctx, "yielding to the other machine", func() error {
+		if err := p.cfg.Executor.StopAll(ctx, "the other machine continued alone more recently than this one"); err != nil {
 			return err
 		}
 		return p.cfg.Store.Discard()

@@ -128,7 +128,7 @@ func (p *Partner) ask(ctx context.Context, addresses []address) (others pair.Ans
 				defer mu.Unlock()
 				switch {
 				case err != nil:
-					p.cfg.Log.Debug("the network cannot be asked for an address", "err", err)
+					p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
 				case a.here:
 					claimed = claimed || answered
 				case answered:

@@ -1,5 +1,5 @@
-// Package redact says which values of a CIB are secret, and takes them out of documents and texts. It is pure. Every output
-// asks here, so that none has a list of its own.
+// Package redact says which values of a CIB are secret, and takes them out of documents and texts. It is pure. All output
+// goes through this package, so that no other keeps a list of its own.
 //
 // A value is secret if its name says so ([Named]), if its agent marks the parameter as private ([Marks]), or if it is the URL of a
 // webhook. Values that are not in the CIB at all are kept by crm/secret.

@@ -61,15 +61,15 @@ func (p *packer) close() error {
 
 // about says what the files are.
 var about = map[string]string{
-	"events.txt": "what happened in the cluster, in words", "events.json": "the same for programs", "systoled.log": "the daemon's log",
-	"cib.xml": "configuration and status when the report was made", "changes.json": "who changed the configuration", "status.json": "the cluster as the node sees it",
-	"timing.json": "derived and measured times", "version.txt": "the program", "inputs": "what decisions were made from: crm simulate -x FILE",
+	"events.txt": "cluster events, as text", "events.json": "the same events as JSON", "systoled.log": "the daemon's log",
+	"cib.xml": "configuration and status when the report was made", "changes.json": "who changed the configuration", "status.json": "the cluster status as seen by the node",
+	"timing.json": "derived and measured times", "version.txt": "the program version", "inputs": "scheduler inputs; replay with crm simulate -x FILE",
 }
 
 // contents is the list of what a report holds, and of what it lacks.
 func contents(parts []Part, s Span) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "From %s to %s. Values that are secret are replaced; keys and certificates are not here.\n", s.From.UTC().Format(time.RFC3339), s.To.UTC().Format(time.RFC3339))
+	fmt.Fprintf(&b, "From %s to %s. Secret values are redacted; keys and certificates are not included.\n", s.From.UTC().Format(time.RFC3339), s.To.UTC().Format(time.RFC3339))
 	for _, p := range parts {
 		fmt.Fprintf(&b, "\n%s\n", p.Node)
 		for _, f := range p.Files {

@@ -24,7 +24,7 @@ func DaemonLog(ctx context.Context, s Span, most int) ([]byte, error) {
 	}
 	journalctl, err := exec.LookPath("journalctl")
 	if err != nil {
-		return nil, errors.New("this machine has no journal, and the daemon writes to no file")
+		return nil, errors.New("this machine has no journal, and the daemon does not log to a file")
 	}
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()

@@ -1,7 +1,7 @@
-// Package report collects what explains a stretch of time of a cluster, from all nodes that
-// answer, into one archive that can be given to somebody else.
+// Package report collects diagnostic data for a period of time from all reachable nodes
+// into one archive that can be shared.
 //
-// Each node packs what it alone has ([Local]), and hands on what others pack ([Server]); [Write] makes
+// Each node packs its own data ([Local]), and forwards what the others pack ([Server]); [Write] makes
 // the archive, with a list of what is in it and of who is missing. Nobody holds more than one file of it.
 //
 // Keys and certificates are never read. Values that are secret (crm/redact) are in no file.
@@ -94,7 +94,7 @@ func (l Local) inputs(ctx context.Context, s Span, hide hider, p *packer) {
 	room := maxInputBytes
 	for i, f := range files {
 		if i == maxInputs || room < 0 {
-			p.add("inputs", nil, errors.New("only the newest are here, for there are too many: name a shorter time"))
+			p.add("inputs", nil, errors.New("there are too many, so only the newest are included: specify a shorter period"))
 			return
 		}
 		doc, err := l.Backend.Input(ctx, f.Name)

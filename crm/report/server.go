@@ -56,7 +56,7 @@ func (s *Server) PeerHandler() http.Handler {
 // AdminHandler answers [Ask] below AdminPrefix, to root only: logs may have what no list hides.
 func (s *Server) AdminHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("make a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
+	mux.Handle("POST "+AdminPrefix+pathPack, api.RootOnly("create a report", api.Stream(maxQuestion, func(ctx context.Context, q Question, w io.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		if q.Node == "" || q.Node == s.o.Node {

@@ -122,7 +122,7 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 		err = k.stop(ctx, s.due, s.policy == lease.PolicyDemote)
 	}
 	if err != nil && ctx.Err() == nil {
-		k.cfg.Log.Error("some resources may still run here, so this node stays out of the cluster: stop them by hand, or reboot the machine",
+		k.cfg.Log.Error("some resources may still be running here, so this node stays out of the cluster: stop them by hand, or reboot the machine",
 			"policy", s.policy.String(), "err", err)
 	}
 	return err == nil
@@ -150,7 +150,7 @@ func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error
 	force := time.AfterFunc(k.limit-k.cfg.Clock(), func() {
 		defer close(killed)
 		if err := k.exec.Kill(ctx, demote); err != nil {
-			k.cfg.Log.Error("not everything could be ended by force", "err", err)
+			k.cfg.Log.Error("some resources could not be stopped by force", "err", err)
 		}
 	})
 	err := all(ctx, LeaseEnded)

@@ -1,4 +1,4 @@
-// Package right holds a node's right to run resources, and does what the node has promised for its end.
+// Package right holds a node's right to run resources, and does what the node has promised to do when that right expires.
 //
 // [Right] is the node lease with all that must follow it: the kernel guard, an alarm, and a copy for the next run of the
 // daemon. [Keeper] says how long the stops here may take, and carries out the policy when the lease has ended.
@@ -367,7 +367,7 @@ func (r *Right) state() standing {
 
 func (r *Right) wake() { wake.Nudge(r.moved) }
 
-// tell hands on what has changed. The alarm is set anew by every grant, so nobody wakes up at an end that has moved on.
+// tell hands on what has changed. The alarm is set again by every grant, so nobody wakes up at an end that has moved on.
 func (r *Right) tell(s standing) {
 	r.renew(s)
 	r.cfg.Ending.Set(max(0, s.end-r.cfg.Clock()))

@@ -42,7 +42,7 @@ const (
 func (k Key) Check() error {
 	for _, name := range []string{k.Resource, k.Parameter} {
 		if name == "" || len(name) > maxName || strings.ContainsAny(name, "/\x00 \t\r\n") {
-			return fmt.Errorf("%q cannot be the name of a resource or a parameter", name)
+			return fmt.Errorf("%q is not a valid resource or parameter name", name)
 		}
 	}
 	return nil
@@ -50,10 +50,10 @@ func (k Key) Check() error {
 
 func (e Entry) check() error {
 	if len(e.Value) > maxValue {
-		return fmt.Errorf("secret %s of %s: %d bytes are too many, at most %d", e.Parameter, e.Resource, len(e.Value), maxValue)
+		return fmt.Errorf("secret %s of %s: the value has %d bytes; the limit is %d", e.Parameter, e.Resource, len(e.Value), maxValue)
 	}
 	if bytes.IndexByte(e.Value, 0) >= 0 {
-		return fmt.Errorf("secret %s of %s: a zero byte cannot be handed to an agent", e.Parameter, e.Resource)
+		return fmt.Errorf("secret %s of %s: a NUL byte cannot be passed to an agent", e.Parameter, e.Resource)
 	}
 	return e.Key.Check()
 }
@@ -89,7 +89,7 @@ func (s set) merge(entries []Entry) (merged set, changed bool, err error) {
 		}
 	}
 	if len(merged) > maxEntries {
-		return s, false, errors.New("too many secrets are kept")
+		return s, false, errors.New("too many secrets are stored")
 	}
 	return merged, changed, nil
 }

@@ -96,7 +96,7 @@ func (s *Server) pull(ctx context.Context) {
 			_, err = s.o.Vault.take(newer)
 		}
 		if err != nil {
-			s.o.Log.Debug("secrets not fetched", "peer", node, "err", err)
+			s.o.Log.Debug("secrets could not be fetched", "peer", node, "err", err)
 		}
 	})
 }
@@ -238,13 +238,13 @@ func (s *Server) sync(ctx context.Context, _ struct{}) (Spread, error) {
 func (s *Server) Sync(ctx context.Context) error {
 	spread, err := s.sync(ctx, struct{}{})
 	if len(s.o.Vault.snapshot()) > 0 && len(spread.Late) == len(s.others()) {
-		return errors.New("no other node has taken the secrets; try again when one is online")
+		return errors.New("no other node has received the secrets; try again when one is online")
 	}
 	return err
 }
 
 func notSet(k Key) error {
-	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %s: crm resource secret set", k.Resource, k.Parameter)}
+	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %s: set it with crm resource secret set", k.Resource, k.Parameter)}
 }
 
 // peer asks another node.
@@ -303,5 +303,5 @@ func (s Spread) String() string {
 	if len(s.Late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("node %s does not answer; it fetches the secret when it is back", strings.Join(s.Late, ", "))
+	return fmt.Sprintf("node %s does not answer; it will fetch the secret when it is back", strings.Join(s.Late, ", "))
 }

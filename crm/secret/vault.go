@@ -75,7 +75,7 @@ func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
 		if err := os.Rename(v.path, aside); err != nil {
 			return nil, nil, fmt.Errorf("secrets: %w", err)
 		}
-		return v, fmt.Errorf("%s cannot be used (%w): it is kept as %s, and the other nodes are asked for the secrets", v.path, err, aside), nil
+		return v, fmt.Errorf("%s cannot be used (%w): it was renamed to %s, and the secrets will be fetched from the other nodes", v.path, err, aside), nil
 	}
 	return v, nil, nil
 }
@@ -166,7 +166,7 @@ func syncDir(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// Rekey uses new cluster keys: the file is sealed anew with the first of them.
+// Rekey uses new cluster keys: the file is sealed again with the first of them.
 func (v *Vault) Rekey(keys [][]byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -190,7 +190,7 @@ func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 	var entries []Entry
 	if json.Unmarshal(plain, &entries) != nil { // whose error would quote it
-		return errors.New("secrets: they are of another release")
+		return errors.New("secrets: they were written by a different release")
 	}
 	v, _, err := Open(Dir(clusterDir), keys)
 	if err != nil {
@@ -234,7 +234,7 @@ func unseal(b []byte, keys [][]byte) (entries []Entry, err error) {
 			continue
 		}
 		if json.Unmarshal(text, &entries) != nil { // whose error would quote it
-			return nil, errors.New("it is of another release")
+			return nil, errors.New("it was written by a different release")
 		}
 		return entries, nil
 	}

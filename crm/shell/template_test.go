@@ -29,7 +29,7 @@ func TestTemplateAsks(t *testing.T) {
 	if err := typed(t.Context(), sh, "template lvs-dr --var address=192.0.2.80"); err != nil {
 		t.Fatal(err, errs)
 	}
-	if !strings.Contains(out.String(), "real 192.0.2.1:80 node=Web1\"") || !strings.Contains(errs.String(), `ERROR: webs: "Web 1" cannot be a node's name`) {
+	if !strings.Contains(out.String(), "real 192.0.2.1:80 node=Web1\"") || !strings.Contains(errs.String(), `ERROR: webs: "Web 1" is not a valid node name`) {
 		t.Errorf("%s\n%s", out, errs)
 	}
 	if len(asked) != 7 || asked[0] != "interface [eth0]: " {

@@ -20,9 +20,9 @@ var (
 	// ErrClosed is returned by all methods once the store has stopped.
 	ErrClosed = errors.New("the store is closed")
 	// ErrApart refuses a change of the configuration on a branch.
-	ErrApart = errors.New("this machine has lost its peer and has no proof that it is off, so it takes no changes")
+	ErrApart = errors.New("this machine has lost its peer and has no proof that it is off, so it refuses changes")
 	// ErrDiscarded ends Run after [Store.Discard]. The next Open finds an empty store.
-	ErrDiscarded = errors.New("this node has given up its log and must start again")
+	ErrDiscarded = errors.New("this node has discarded its log and must restart")
 
 	// ErrCorrupt means that raft.db or the snapshots cannot be read. The node must be removed from the cluster
 	// and join again with an empty directory.

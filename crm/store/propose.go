@@ -113,7 +113,7 @@ func (s *Store) verdict(err error) error {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return s.notLeader()
 	case errors.Is(err, raft.ErrEnqueueTimeout):
-		return fmt.Errorf("the change was not made: the store is too busy, or its disk hangs")
+		return fmt.Errorf("the change was not made: the store is too busy, or its disk is hung")
 	default: // leadership lost, shutdown, a failed write: the entry may be in some log
 		return fmt.Errorf("%w: %w", ErrMaybe, err)
 	}

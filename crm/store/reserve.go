@@ -72,7 +72,7 @@ func dropDamaged(dir string, snaps raft.SnapshotStore, log raft.LogStore, logger
 		damaged = append(damaged, path)
 	}
 	for _, path := range damaged {
-		logger.Warn("a snapshot is damaged and was deleted: the state is made from an older snapshot and the log", "path", path, "index", from)
+		logger.Warn("a damaged snapshot was deleted: the state is rebuilt from an older snapshot and the log", "path", path, "index", from)
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}

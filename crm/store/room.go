@@ -64,7 +64,7 @@ func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
 	for warned := false; ; {
 		if r, _ := roomIn(dir); r.spare < spareRoom {
 			if err := allocateSpare(dir); err != nil {
-				log.Debug("the store's reserve is not complete", "err", err)
+				log.Debug("the store's disk space reserve could not be fully allocated", "err", err)
 			}
 		}
 		warning := roomWarning(dir)
@@ -83,7 +83,7 @@ func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
 // DiskWarnings are sentences for the administrator if this node's disk hangs or its file system is nearly full.
 func (s *Store) DiskWarnings() (w []string) {
 	if s.stalled() {
-		w = append(w, fmt.Sprintf("A write to %s on this node hangs: check the disk.", s.cfg.Dir))
+		w = append(w, fmt.Sprintf("A write to %s on this node is hanging: check the disk.", s.cfg.Dir))
 	}
 	if full := roomWarning(s.cfg.Dir); full != "" {
 		w = append(w, full)
@@ -96,6 +96,6 @@ func roomWarning(dir string) string {
 	if !known || !r.short() {
 		return ""
 	}
-	return fmt.Sprintf("The file system of %s on this node is nearly full: %d MiB are free, and the store has %d MiB in reserve. Free some space: the daemon cannot be restarted now, and it fails when the reserve is used up.",
+	return fmt.Sprintf("The file system of %s on this node is nearly full: %d MiB are free, and the store has %d MiB in reserve. Free some space: the daemon cannot be restarted now, and it will fail when the reserve is used up.",
 		dir, r.free>>20, r.spare>>20)
 }

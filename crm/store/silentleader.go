@@ -51,7 +51,7 @@ func (s *Store) waitFor(hb time.Duration) {
 	}
 	c.HeartbeatTimeout, c.ElectionTimeout = hb, hb
 	if err := s.raft.ReloadConfig(c); err != nil {
-		s.log.Debug("raft did not accept longer time-outs", "err", err)
+		s.log.Debug("raft did not accept longer timeouts", "err", err)
 	}
 }
 

@@ -78,7 +78,7 @@ func readSnapshot(r io.Reader) (state, error) {
 		return state{}, fmt.Errorf("read snapshot: %w", err)
 	}
 	if string(magic) != snapshotMagic {
-		return state{}, errors.New("read snapshot: a newer version of systoled has written it; upgrade this node")
+		return state{}, errors.New("read snapshot: it was written by a newer version of systoled; upgrade this node")
 	}
 	z, err := gzip.NewReader(r)
 	if err != nil {
@@ -153,7 +153,7 @@ func encodeMark(node string) []byte { return append([]byte{markVersion}, node...
 
 func decodeMark(b []byte) (node string, err error) {
 	if len(b) == 0 || b[0] != markVersion {
-		return "", errors.New("a newer version of systoled has written it")
+		return "", errors.New("it was written by a newer version of systoled")
 	}
 	return string(b[1:]), nil
 }

@@ -12,7 +12,7 @@ import (
 const (
 	// stayBackFor is for how many times Timing.Patience a voter lets the others go first: about a minute.
 	stayBackFor = 12
-	// lastResort is after how many heartbeat time-outs without a leader it is a candidate all the same. The others have had
+	// lastResort is after how many heartbeat time-outs without a leader it is a candidate anyway. The others have had
 	// three elections by then.
 	lastResort = 8
 	// maxDoublings limits how long a leader that nobody replaced keeps the role before it tries again.

@@ -195,7 +195,7 @@ func (s *Store) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	case err = <-s.failed:
 		if err != ErrDiscarded {
-			s.log.Error("the store has failed: this node stops", "err", err)
+			s.log.Error("the store has failed: this node is stopping", "err", err)
 		}
 		s.gate.breakDown()
 	}
@@ -214,7 +214,7 @@ func (s *Store) Run(ctx context.Context) error {
 	select {
 	case <-stopped:
 	case <-time.After(stopWait):
-		s.log.Warn("a write to the disk still hangs: the store could not be closed")
+		s.log.Warn("a write to the disk is still hanging: the store could not be closed")
 	}
 	s.publish(DC{})
 	return err

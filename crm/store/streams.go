@@ -101,7 +101,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 		return 0, err
 	}
 	if b[0] != preludeVersion || b[1] != purposeRaft && b[1] != purposeRelease {
-		return 0, fmt.Errorf("this node does not know the store protocol %d/%d: upgrade the older node", b[0], b[1])
+		return 0, fmt.Errorf("this node does not support the store protocol %d/%d: upgrade the older node", b[0], b[1])
 	}
 	id := make([]byte, b[10])
 	if _, err := io.ReadFull(c, id); err != nil {
@@ -112,7 +112,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 	}
 	theirs := time.Duration(binary.BigEndian.Uint64(b[2:]))
 	if theirs <= 0 || theirs > lease.LongestDCLease() {
-		return 0, fmt.Errorf("the peer has a DC lease of %v, which no detect-within allows", theirs)
+		return 0, fmt.Errorf("the peer has a DC lease of %v, which no value of detect-within allows", theirs)
 	}
 	if err := s.cover(lease.PromiseFor(theirs)); err != nil {
 		return 0, fmt.Errorf("cannot write the promise for a DC lease of %v to the disk: %w", theirs, err)

@@ -58,9 +58,9 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 	case next != nil && dead != nil:
 		return MemberChange{ID: dead.ID, Why: "lost for " + DeadVoter.String() + "; " + next.Node + " takes its vote"}, true
 	case leaving != nil && voters > want:
-		return MemberChange{ID: leaving.ID, Why: "it shuts down"}, true
+		return MemberChange{ID: leaving.ID, Why: "it is shutting down"}, true
 	case leaving != nil && next != nil:
-		return MemberChange{ID: next.ID, Promote: true, Why: leaving.Node + " shuts down"}, true
+		return MemberChange{ID: next.ID, Promote: true, Why: leaving.Node + " is shutting down"}, true
 	}
 	return MemberChange{}, false
 }

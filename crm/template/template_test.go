@@ -199,7 +199,7 @@ func TestWrongValues(t *testing.T) {
 		{"webs", webs + "," + webs, "webs: web-1 is there twice"},
 		{"webs", "director-a/10.77.0.13/10.77.9.13", "webs: director-a is used by directors"},
 		{"webs", "web-1/10.77.0.11/10.77.9.13", "webs: 10.77.0.11 is used by directors"},
-		{"webs", "web 1/10.77.0.13/10.77.9.13", `webs: "web 1" cannot be a node's name`},
+		{"webs", "web 1/10.77.0.13/10.77.9.13", `webs: "web 1" is not a valid node name`},
 		{"webs", "web-1/10.77.0.300/10.77.9.13", `webs: web-1: "10.77.0.300" is not a valid address`},
 		{"data", "srv/site", `data: "srv/site" is not an absolute path`},
 		{"data", "/srv/../etc", "data: "},

@@ -162,7 +162,7 @@ func (s *Secure) handshake(raw *net.TCPConn) (*conn, *listener, error) {
 	}
 	l, v := s.listenerOf(proto), verdictOf(refusal)
 	if v == accepted && l == nil {
-		v, refusal = refusedBusy, fmt.Errorf("nobody listens for %s", proto)
+		v, refusal = refusedBusy, fmt.Errorf("there is no listener for %s", proto)
 	}
 	if _, err := tc.Write([]byte{byte(v)}); err != nil {
 		return nil, nil, err
@@ -204,7 +204,7 @@ func (s *Secure) configFor(tr *trust, hello *tls.ClientHelloInfo) (*tls.Config, 
 		cfg.NextProtos = append(cfg.NextProtos, alpn(p))
 	}
 	if len(hello.SupportedProtos) == 0 {
-		return nil, errors.New("the peer does not say which protocol it wants")
+		return nil, errors.New("the peer did not say which protocol it wants")
 	}
 	return cfg, nil
 }

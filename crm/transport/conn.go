@@ -78,7 +78,7 @@ func (s *Secure) register(c *conn) error {
 	s.seen[c.peer] = c.cert.NotAfter
 	if sentence := Expiry(c.cert, time.Now()); sentence != "" && !s.warned[sentence] {
 		s.warned[sentence] = true
-		s.log.Warn("a certificate was accepted although it is not valid today", "peer", c.peer, "reason", sentence)
+		s.log.Warn("a certificate was accepted although it is outside its validity period", "peer", c.peer, "reason", sentence)
 	}
 	return nil
 }

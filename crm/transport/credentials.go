@@ -38,7 +38,7 @@ var (
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("another node answers at this address")
 
-	errApart = errors.New("this node stays out of the cluster, which has gone on without it")
+	errApart = errors.New("the cluster has continued without this node, so the node stays out of it")
 )
 
 // NodeOf returns the node that a certificate was issued for, and the trust generation in which it was issued.

@@ -53,7 +53,7 @@ func (u *udpSocket) send(packet []byte, to netip.AddrPort) error {
 	return err
 }
 
-// receive waits for a datagram, and calls take for it and for those behind it, but for no more than most. A datagram that is
+// receive waits for a datagram, and calls take for it and for those behind it, up to a total of most. A datagram that is
 // longer than the buffer is cut.
 func (u *udpSocket) receive(buf []byte, most int, take func(packet []byte, from netip.AddrPort)) error {
 	var failed error

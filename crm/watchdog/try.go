@@ -15,7 +15,7 @@ import (
 func Try(path string, timeout time.Duration) error {
 	if dir := described(path); dir != "" {
 		if pid := holder(path); pid != "" {
-			return fmt.Errorf("watchdog %s: %w: process %s has it open (systemd does with RuntimeWatchdogSec)", path, unix.EBUSY, pid)
+			return fmt.Errorf("watchdog %s: %w: process %s has it open (systemd opens it if RuntimeWatchdogSec is set)", path, unix.EBUSY, pid)
 		}
 		if nowayout, _ := os.ReadFile(filepath.Join(dir, "nowayout")); string(nowayout) != "0\n" { // not every kernel says
 			return nil

@@ -1,5 +1,5 @@
-// Package watchdog feeds a hardware or software watchdog while this node may run
-// what it runs. When the daemon hangs, is killed, or is not sure that everything
+// Package watchdog feeds a hardware or software watchdog while this node is allowed
+// to run its resources. When the daemon hangs, is killed, or is not sure that everything
 // has stopped after its lease, the machine is reset: that is what
 // stonith-watchdog-timeout counts on.
 //
@@ -75,15 +75,15 @@ func (w Watchdog) feed(ctx context.Context) error {
 	for {
 		if w.May() {
 			if starving {
-				w.Log.Info("watchdog is fed again")
+				w.Log.Info("the watchdog is being fed again")
 			}
 			starving = false
 			if err := w.Device.Feed(); err != nil {
-				return fmt.Errorf("feed the watchdog: %w; the machine is reset within %v", err, w.Device.Timeout())
+				return fmt.Errorf("feed the watchdog: %w; the machine will be reset within %v", err, w.Device.Timeout())
 			}
 		} else if !starving {
 			starving = true
-			w.Log.Error("the lease has ended and not everything is stopped: the watchdog resets this machine", "within", w.Device.Timeout())
+			w.Log.Error("the lease has expired and some resources have not stopped: the watchdog will reset this machine", "within", w.Device.Timeout())
 		}
 		select {
 		case <-ctx.Done():
@@ -98,10 +98,10 @@ func (w Watchdog) end() error {
 	case !w.Counts():
 		return w.Device.Disarm()
 	case !w.May():
-		return errors.New("the watchdog stays armed: not everything is known to be stopped")
+		return errors.New("the watchdog stays armed: some resources may still be running")
 	}
 	within := w.Remaining() + w.Device.Timeout()
-	w.Log.Warn("the watchdog stays armed, since resources run here: start systoled again in time", "within", within)
+	w.Log.Warn("the watchdog stays armed because resources are running here: start systoled again before it resets the machine", "within", within)
 	return w.Device.Extend(within)
 }
 

@@ -136,7 +136,7 @@ func (l *life) join(n, through *netlab.Node) {
 		l.Fatal(err)
 	}
 	l.crm(n, "cluster", "join", through.Addr.String(), "--token-file", token)
-	l.refused(108, "holds a cluster already", n, "cluster", "join", through.Addr.String(), "--token-file", token)
+	l.refused(108, "already contains a cluster", n, "cluster", "join", through.Addr.String(), "--token-file", token)
 	if err := l.c.StartDaemon(n); err != nil {
 		l.Fatal(err)
 	}
@@ -285,7 +285,7 @@ func (l *life) loseAndRecover(a, b, c *netlab.Node) {
 	}
 	l.aloneAtOnce(a)
 	l.refused(107, "--lost c", a, "cluster", "recover", "--yes", "--lost", "b")
-	l.refused(105, "x is not another voter", a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c", "--lost", "x")
+	l.refused(105, "x is not one of the other voters", a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c", "--lost", "x")
 	l.must(os.Truncate(filepath.Join(a.Dir, "cluster", "raft", "events"), 0)) // the file is not synced: a power cut may do that
 	l.crm(a, "cluster", "recover", "--yes", "--lost", "b", "--lost", "c")
 	if err := l.c.StartDaemon(a); err != nil {
