@@ -79,7 +79,7 @@ func rulesOf(c *cib.CIB, u User, ask redact.Marks) (rules, error) {
 		}
 	}
 	if len(out.permissions) == 0 {
-		return out, exit.Errorf(exit.InsufficientPriv, "access lists are in force and give user %s no role: root can change that (crm configure acl_target %s ROLE)", u.Name, u.Name)
+		return out, exit.Errorf(exit.InsufficientPriv, "ACLs are enabled and user %s has no role: root can assign one (crm configure acl_target %s ROLE)", u.Name, u.Name)
 	}
 	return out, nil
 }
@@ -108,7 +108,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 			found = slices.DeleteFunc(found, grants)
 		}
 		if err != nil || !ok {
-			return nil, exit.Errorf(exit.InsufficientPriv, "user %s gets no access, for permission %s of a role cannot be understood: root can correct it", r.user, p.ID())
+			return nil, exit.Errorf(exit.InsufficientPriv, "user %s is denied access because permission %s of one of their roles is invalid: root can correct it", r.user, p.ID())
 		}
 		for _, e := range found {
 			out[e] = max(out[e], kind)

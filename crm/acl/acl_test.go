@@ -51,7 +51,7 @@ const (
 	noPass  = `<acl_permission id="p2" kind="deny" xpath="//nvpair[@name='passwd']"/>`
 )
 
-// What is shown is what cibadmin 2.1.5 shows a user of the same roles, but for the
+// What is shown is what cibadmin 2.1.5 shows a user of the same roles, except for the
 // document's settings and empty sections, without which no tool could go on.
 func TestShown(t *testing.T) {
 	for _, tt := range []struct{ name, permissions, there, gone string }{

@@ -25,7 +25,7 @@ func (s *Sight) mayCause(next *Sight) error {
 	was, is := s.orders(), next.orders()
 	for _, key := range slices.SortedFunc(maps.Keys(differing(was.attributes, is.attributes)), nodeAttribute.compare) {
 		if !slices.Contains(modes, key.name) {
-			return s.needsAll(fmt.Sprintf("change attribute %s of node %s, which gives an order to the cluster", key.name, key.node))
+			return s.needsAll(fmt.Sprintf("change attribute %s of node %s, which acts as a command to the cluster", key.name, key.node))
 		}
 		if !s.writesPermanent(key) {
 			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
@@ -41,14 +41,14 @@ func (s *Sight) mayCause(next *Sight) error {
 	}
 	for e := range cib.All(next.whole) {
 		if s.marks[e] == deny && next.marks[e] != deny {
-			return s.needsAll("make a change that reveals something hidden")
+			return s.needsAll("make a change that reveals hidden data")
 		}
 	}
 	return nil
 }
 
 func (s *Sight) needsAll(what string) error {
-	return exit.Errorf(exit.InsufficientPriv, "user %s may not %s: this needs a role that may write the whole CIB; ask root", s.rules.user, s.Blot(what))
+	return exit.Errorf(exit.InsufficientPriv, "user %s may not %s: this needs a role with write access to the whole CIB; ask root", s.rules.user, s.Blot(what))
 }
 
 // commands are the node attributes that have a node fenced, unfenced or shut down.
@@ -148,9 +148,9 @@ func (o *orders) readTicket(constraint, state *cib.Element) {
 	if constraint.Get("loss-policy") != "fence" {
 		return
 	}
-	o.powers = append(o.powers, power{"set up or change constraint " + constraint.ID() + ", which has nodes fenced", constraint.String()})
+	o.powers = append(o.powers, power{"set up or change constraint " + constraint.ID() + ", which can cause nodes to be fenced", constraint.String()})
 	if state == nil || !cib.True(state.Get("granted")) || cib.True(state.Get("standby")) {
-		o.powers = append(o.powers, power{what: "take away ticket " + constraint.Get("ticket") + ", whose loss has nodes fenced"})
+		o.powers = append(o.powers, power{what: "revoke ticket " + constraint.Get("ticket") + ", whose loss causes nodes to be fenced"})
 	}
 }
 

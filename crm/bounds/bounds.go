@@ -1,8 +1,8 @@
-// Package bounds knows how much fits: into the environment of an agent, and into
+// Package bounds enforces size limits on the environment of an agent, and on
 // the configuration that every node holds and reads again after each change. It is pure.
 //
-// Only what a change makes too large is complained of. What was there before stays,
-// so that a change of something else is never refused for it.
+// Only what a change makes too large is reported. What was already too large is accepted,
+// so that an unrelated change is never refused because of it.
 package bounds
 
 import (
@@ -60,7 +60,7 @@ func number(before, after *cib.Element) error {
 	if n <= MaxResources || n <= primitives(before) {
 		return nil
 	}
-	return fmt.Errorf("the configuration would have %d resources, and %d are the most: use a second cluster for the others", n, MaxResources)
+	return fmt.Errorf("the configuration would have %d resources, but the limit is %d: use a second cluster for the rest", n, MaxResources)
 }
 
 func primitives(root *cib.Element) (n int) {
@@ -85,7 +85,7 @@ func total(before, after *cib.Element) error {
 			}
 		}
 	}
-	return fmt.Errorf("the configuration would have %d bytes, and %d are the most; the largest object is %s with %d: keep long texts in files and name the files", size, MaxConfiguration, name, most)
+	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s with %d: store long values in files and refer to the files", size, MaxConfiguration, name, most)
 }
 
 // scripted tells primitives whose agent is a program: parameters are its environment.
@@ -127,13 +127,13 @@ func (env environment) size() (sum int) {
 func (env environment) outgrows(was environment, id string) (errs []error) {
 	for v, length := range env {
 		if most := MaxString - v.overhead(); length > most && length > was[v] {
-			errs = append(errs, fmt.Errorf("parameter %s of %s has %d bytes, and no program can be started with more than %d: put the text in a file and name the file",
+			errs = append(errs, fmt.Errorf("parameter %s of %s is %d bytes long, but a program cannot be started with more than %d: store the value in a file and refer to the file",
 				v.name, id, length, most))
 		}
 	}
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	if sum := env.size(); sum > MaxEnvironment && sum > was.size() {
-		errs = append(errs, fmt.Errorf("the parameters of %s have %d bytes together, and no program can be started with more than %d: put long texts in files and name the files", id, sum, MaxEnvironment))
+		errs = append(errs, fmt.Errorf("the parameters of %s total %d bytes, but a program cannot be started with more than %d: store long values in files and refer to the files", id, sum, MaxEnvironment))
 	}
 	return errs
 }

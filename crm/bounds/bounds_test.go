@@ -48,15 +48,15 @@ func TestCheck(t *testing.T) {
 		want          string
 	}{
 		{"fits", with("a"), with("a", text(most)), ""},
-		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r has %d bytes, and no program can be started with more than %d: put the text in a file", most+1, most)},
+		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r is %d bytes long, but a program cannot be started with more than %d: store the value in a file", most+1, most)},
 		{"longer than before", with("a", text(most+1)), with("a", text(most+2)), "parameter n0 of r"},
 		{"as long as before", with("a", text(most+1)), with("a", text(most+1), "new"), ""},
 		{"of a template's agent", with("a"), templated(text(most + 1)), "parameter n0 of r"},
 		{"of a native agent", with("systole"), with("systole", text(most+1)), ""},
-		{"many long ones", with("a"), with("a", large...), "the parameters of r have"},
+		{"many long ones", with("a"), with("a", large...), "the parameters of r total"},
 		{"a configuration nobody can read", with("systole"), with("systole", text(MaxConfiguration)), "the largest object is r with"},
 		{"as many resources as may be", with("a"), many(MaxResources), ""},
-		{"a resource too many", many(MaxResources), many(MaxResources + 1), fmt.Sprintf("%d resources, and %d are the most", MaxResources+1, MaxResources)},
+		{"a resource too many", many(MaxResources), many(MaxResources + 1), fmt.Sprintf("%d resources, but the limit is %d", MaxResources+1, MaxResources)},
 		{"too many already", many(MaxResources + 2), many(MaxResources + 1), ""},
 		{"a configuration that shrinks", with("systole", text(MaxConfiguration+9)), with("systole", text(MaxConfiguration)), ""},
 	} {

@@ -12,7 +12,7 @@ import (
 func (u *upgrader) ancient(e *Element) []*Element {
 	switch e.name {
 	case "attributes": // the wrapper around nvpairs
-		u.note("nvpairs stand in their sets, without <attributes>")
+		u.note("nvpairs are now directly in their sets, without <attributes>")
 		return e.children
 	case "cluster_property_set", "crm_config":
 		return []*Element{u.propertySet(e)}
@@ -103,7 +103,7 @@ func (u *upgrader) ancientResource(e *Element) *Element {
 		}
 		e = e.Without(a.Name)
 		if meta != "" && a.Value != "default" {
-			u.note("%s of %q is a meta-attribute", a.Name, e.ID())
+			u.note("%s of %q is now a meta-attribute", a.Name, e.ID())
 			e = u.withMeta(e, meta, a.Value)
 		}
 	}
@@ -119,7 +119,7 @@ func (u *upgrader) ancientResource(e *Element) *Element {
 			}
 			at := set.IndexFunc(func(c *Element) bool { return c == pair })
 			set = set.RemoveChild(at)
-			u.note("%s of %q is a meta-attribute", pair.Get("name"), e.ID())
+			u.note("%s of %q is now a meta-attribute", pair.Get("name"), e.ID())
 			e = u.withMeta(e.ReplaceChild(e.indexOf(set), set), meta, pair.Get("value"))
 		}
 		if len(set.children) == 0 {
@@ -133,7 +133,7 @@ func (u *upgrader) ancientColocation(e *Element) *Element {
 	for _, a := range []Attr{{"from", "rsc"}, {"to", "with-rsc"}, {"from-role", "rsc-role"}, {"to-role", "with-rsc-role"}} {
 		if v, ok := e.Lookup(a.Name); ok {
 			e = e.Without(a.Name).With(a.Value, v)
-			u.note("%s of colocation %q is %s", a.Name, e.ID(), a.Value)
+			u.note("%s of colocation %q is now %s", a.Name, e.ID(), a.Value)
 		}
 	}
 	return e
@@ -150,7 +150,7 @@ func (u *upgrader) ancientOrder(e *Element) *Element {
 	if e.Get("type") == "before" {
 		first, then = then, first
 	}
-	u.note("order %q says first and then", e.ID())
+	u.note("order %q now uses first and then", e.ID())
 	for _, name := range []string{"from", "to", "type", "action", "to-action"} {
 		e = e.Without(name)
 	}

@@ -2,8 +2,8 @@ package cib
 
 import "slices"
 
-// attributes are what stands in the tag of an element, and its character data. They are immutable, as the element is. A large CIB has
-// millions of attributes, but few kinds of element, and most values stand in many elements: so elements share both.
+// attributes are what appears in the tag of an element, and its character data. They are immutable, as the element is. A large CIB has
+// millions of attributes, but few kinds of element, and most values appear in many elements: so elements share both.
 type attributes struct {
 	*kind
 	values []string // as many as the kind has names; the character data comes last

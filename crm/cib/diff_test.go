@@ -134,7 +134,7 @@ func TestPatchThatDoesNotFit(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		if _, err := p.Apply(root); exit.Of(err) != exit.Error || !strings.Contains(err.Error(), "does not fit") {
+		if _, err := p.Apply(root); exit.Of(err) != exit.Error || !strings.Contains(err.Error(), "does not apply") {
 			t.Errorf("%s: error %v", path, err)
 		}
 	}

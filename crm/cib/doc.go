@@ -1,5 +1,5 @@
-// Package cib is the cluster information base: one XML document, of which
-// configuration holds what people want and status what was observed.
+// Package cib is the cluster information base: one XML document, whose
+// configuration section holds the desired state and whose status section holds the observed state.
 //
 // The document is an immutable tree of [Element]. [CIB] wraps its root with the
 // version triple; operations ([CIB.Apply]) take a CIB and give another that

@@ -18,7 +18,7 @@ func (u *upgrader) former(root *Element) *Element {
 	root = rewrite(root, func(e *Element) []*Element {
 		switch e.name {
 		case "attributes": // the wrapper around nvpairs
-			u.note("nvpairs stand in their sets, without <attributes>")
+			u.note("nvpairs are now directly in their sets, without <attributes>")
 			return e.children
 		case "lrm_rsc_op":
 			return []*Element{u.result(e)}
@@ -113,7 +113,7 @@ func (u *upgrader) property(pair *Element) []*Element {
 	case isDefault(now, pair.Get("value")):
 		return nil
 	}
-	u.note("option %s is called %s", name, now)
+	u.note("option %s is now called %s", name, now)
 	return []*Element{pair.With("name", now)}
 }
 
@@ -127,7 +127,7 @@ func (u *upgrader) options(e *Element) *Element {
 		}
 		e = e.Without(a.Name)
 		if !isDefault(name, a.Value) {
-			u.note("%s of %q is a meta-attribute", a.Name, e.ID())
+			u.note("%s of %q is now a meta-attribute", a.Name, e.ID())
 			e = u.withMeta(e, name, a.Value)
 		}
 	}
@@ -149,11 +149,11 @@ func (u *upgrader) options(e *Element) *Element {
 				u.note("%s of %q is the default", pair.Get("name"), e.ID())
 			case set.name == "meta_attributes":
 				if name != pair.Get("name") {
-					u.note("%s of %q is called %s", pair.Get("name"), e.ID(), name)
+					u.note("%s of %q is now called %s", pair.Get("name"), e.ID(), name)
 				}
 				stay = append(stay, pair.With("name", name))
 			default:
-				u.note("%s of %q is a meta-attribute", pair.Get("name"), e.ID())
+				u.note("%s of %q is now a meta-attribute", pair.Get("name"), e.ID())
 				options = append(options, pair.With("name", name))
 			}
 		}
@@ -214,7 +214,7 @@ func (u *upgrader) patience(conf *Element) *Element {
 	loss, _ := valueIn(conf.Child("crm_config"), crmConfig, "default-"+perFailure)
 	usual := failures(stick, loss)
 	if usual != "" {
-		u.note("default-%s=%s is %s=%s: a resource moves after so many failures", perFailure, loss, threshold, usual)
+		u.note("default-%s=%s is now %s=%s: a resource moves after that many failures", perFailure, loss, threshold, usual)
 	}
 	return rewrite(conf, func(e *Element) []*Element {
 		switch {
@@ -233,7 +233,7 @@ func (u *upgrader) patience(conf *Element) *Element {
 			mine = loss
 		}
 		if n := failures(own, mine); (sticks || loses) && n != usual {
-			u.note("%s of %q is %s=%s: it moves after so many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
+			u.note("%s of %q is now %s=%s: the resource moves after that many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
 			e = u.withMeta(e, threshold, cmp.Or(n, "INFINITY"))
 		}
 		return []*Element{rewrite(e, func(pair *Element) []*Element {

@@ -53,7 +53,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 	}
 	if predicate, ok := strings.CutPrefix(rest, "[@id="); ok {
 		if predicate == "" || predicate[0] != '\'' && predicate[0] != '"' {
-			return s, "", fmt.Errorf("id without quotes in path")
+			return s, "", fmt.Errorf("unquoted id in path")
 		}
 		closing := predicate[:1] + "]"
 		id := predicate[1:]
@@ -62,7 +62,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 		} else if text, ok := strings.CutSuffix(id, closing); ok {
 			s.id, rest = text, ""
 		} else {
-			return s, "", fmt.Errorf("id without end in path")
+			return s, "", fmt.Errorf("unterminated id in path")
 		}
 		s.hasID = true
 	} else if predicate, ok := strings.CutPrefix(rest, "["); ok {
@@ -78,7 +78,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 	}
 	rest, ok := strings.CutPrefix(rest, "/")
 	if !ok || rest == "" {
-		return s, "", fmt.Errorf("path goes on with %q", rest)
+		return s, "", fmt.Errorf("unexpected %q in path", rest)
 	}
 	return s, rest, nil
 }

@@ -26,7 +26,7 @@ func (u *upgrader) optionSets(conf *Element) *Element {
 				stay = append(stay, pair)
 				continue
 			}
-			u.note("option %s is %s of %s", pair.Get("name"), to.name, to.section)
+			u.note("option %s is now %s in %s", pair.Get("name"), to.name, to.section)
 			options[to.section] = append(options[to.section], pair.With("name", to.name))
 		}
 		if len(options) == 0 {
@@ -77,13 +77,13 @@ func (u *upgrader) laterNames(set *Element) *Element {
 		switch {
 		case pair.name != "nvpair":
 		case name == "notification-agent":
-			u.lose("notification-agent=%q has no counterpart: configure an alert (crm configure alert)", pair.Get("value"))
+			u.lose("notification-agent=%q has no equivalent: configure an alert (crm configure alert)", pair.Get("value"))
 			return nil
 		case presentName(name) == "default-resource-failure-stickiness" && score.ParseOr(pair.Get("value"), 0) == score.MinusInfinity:
-			u.note("option %s is migration-threshold=1", name)
+			u.note("option %s is now migration-threshold=1", name)
 			return []*Element{pair.With("name", "default-migration-threshold").With("value", "1")}
 		case now != "":
-			u.note("option %s is called %s", name, now)
+			u.note("option %s is now called %s", name, now)
 			return []*Element{pair.With("name", now)}
 		}
 		return []*Element{pair}
@@ -106,15 +106,15 @@ func (u *upgrader) device(e *Element) []*Element {
 		if name == "pcmk_arg_map" {
 			for _, entry := range strings.FieldsFunc(pair.Get("value"), func(r rune) bool { return r == ',' || r == ';' || r == ' ' }) {
 				if argument, ok := strings.CutPrefix(entry, "port:"); ok {
-					u.note("pcmk_arg_map of %q is called pcmk_host_argument", e.ID())
+					u.note("pcmk_arg_map of %q is now called pcmk_host_argument", e.ID())
 					return []*Element{pair.With("name", "pcmk_host_argument").With("value", argument)}
 				}
 			}
-			u.lose("pcmk_arg_map=%q of %q has no counterpart", pair.Get("value"), e.ID())
+			u.lose("pcmk_arg_map=%q of %q has no equivalent", pair.Get("value"), e.ID())
 			return nil
 		}
 		if action, ok := strings.CutSuffix(name, "_cmd"); ok {
-			u.note("%s of %q is called %s_action", name, e.ID(), action)
+			u.note("%s of %q is now called %s_action", name, e.ID(), action)
 			return []*Element{pair.With("name", action+"_action")}
 		}
 		return []*Element{pair}
@@ -138,11 +138,11 @@ func (u *upgrader) tidied(e *Element) *Element {
 		case e.name == "rsc_colocation" && a.Name == "symmetrical" && slices.Contains([]string{"false", "no", "off", "0"}, a.Value):
 			e = e.Without(a.Name)
 		case (!has || r.old) && !strings.HasPrefix(a.Name, "xml"):
-			u.lose("%s=%q of <%s id=%q> has no counterpart", a.Name, a.Value, e.name, e.ID())
+			u.lose("%s=%q of <%s id=%q> has no equivalent", a.Name, a.Value, e.name, e.ID())
 			e = e.Without(a.Name)
 		case has:
 			if v := r.canonical(a.Value); v != a.Value {
-				u.note("%s=%q is written %q", a.Name, a.Value, v)
+				u.note("%s=%q is now written as %q", a.Name, a.Value, v)
 				e = e.With(a.Name, v)
 			}
 		}
@@ -152,30 +152,30 @@ func (u *upgrader) tidied(e *Element) *Element {
 		provider, has := e.Lookup("provider")
 		switch class := e.Get("class"); {
 		case class == "ocf" && provider == "":
-			u.note("%q is of the provider heartbeat", e.ID())
+			u.note("%q now uses the provider heartbeat", e.ID())
 			e = e.With("provider", "heartbeat")
 		case class == "heartbeat": // scripts of /etc/ha.d/resource.d, or else of /etc/init.d
 			if e.Child("instance_attributes") != nil {
-				u.lose("%q is the script %s of /etc/ha.d/resource.d with arguments: choose an agent (crm ra list ocf)", e.ID(), e.Get("type"))
+				u.lose("%q runs the script %s from /etc/ha.d/resource.d with arguments: choose an agent instead (crm ra list ocf)", e.ID(), e.Get("type"))
 				break
 			}
-			u.note("%q is run as lsb:%s", e.ID(), e.Get("type"))
+			u.note("%q now runs as lsb:%s", e.ID(), e.Get("type"))
 			e = e.With("class", "lsb")
 		case class != "" && class != "ocf" && has:
-			u.note("%q has no provider: only ocf agents have", e.ID())
+			u.note("%q no longer has a provider: only ocf agents have one", e.ID())
 			e = e.Without("provider")
 		}
 	case "nvpair":
 		if e.Get("name") == "target-role" {
 			if role := (attrRule{kind: "role"}).canonical(e.Get("value")); role != e.Get("value") {
-				u.note("target-role=%q is written %q", e.Get("value"), role)
+				u.note("target-role=%q is now written as %q", e.Get("value"), role)
 				e = e.With("value", role)
 			}
 		}
 	case "instance_attributes", "meta_attributes", "cluster_property_set", "utilization":
 		e = u.oneRule(e)
 		if i := e.IndexFunc(func(c *Element) bool { return c.Get("name") == "restart-type" }); i >= 0 && e.name == "meta_attributes" {
-			u.lose("restart-type=%q has no counterpart: constraints of order say what restarts with what", e.children[i].Get("value"))
+			u.lose("restart-type=%q has no equivalent: order constraints determine which resources restart together", e.children[i].Get("value"))
 			e = e.RemoveChild(i)
 		}
 	}
@@ -220,7 +220,7 @@ func (u *upgrader) oneRule(set *Element) *Element {
 	if len(rules) < 2 {
 		return set
 	}
-	u.note("the rules of %q are one", set.ID())
+	u.note("the rules of %q were merged into one", set.ID())
 	any := New("rule", "id", u.newID(set.ID()+"-rule"), "boolean-op", "or", "score", cmp.Or(rules[0].Get("score"), "0")).WithChildren(rules...)
 	return set.WithChildren(append([]*Element{any}, rest...)...)
 }
@@ -241,7 +241,7 @@ func (u *upgrader) head(root *Element) *Element {
 		root = root.Without(a.Name)
 		now := strings.ReplaceAll(a.Name, "_", "-")
 		if r, ok := u.ruleOf("cib").attrs[now]; ok {
-			u.note("%s is called %s", a.Name, now)
+			u.note("%s is now called %s", a.Name, now)
 			root = root.With(now, r.canonical(a.Value))
 		}
 	}
@@ -282,7 +282,7 @@ func (u *upgrader) named(e *Element, in string, resources bool, names map[string
 			names[id] = now
 		}
 		if has {
-			u.note("the id %q is now %q: the old one was not valid, or another element had it too", id, now)
+			u.note("the id %q is now %q: the old one was invalid or not unique", id, now)
 		}
 		e, id = e.With("id", now), now
 	}

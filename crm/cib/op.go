@@ -94,7 +94,7 @@ func (c *CIB) advance(root *Element, bumped, patched bool, by Stamp) (*CIB, erro
 		return c, nil
 	}
 	if d := depth(root); d > DefaultMaxDepth {
-		return c, exit.Errorf(exit.Config, "elements would nest %d deep, and a document deeper than %d cannot be read back", d, DefaultMaxDepth)
+		return c, exit.Errorf(exit.Config, "elements would be nested %d deep, and a document deeper than %d cannot be read back", d, DefaultMaxDepth)
 	}
 	if configuration {
 		if err := c.accept(root); err != nil {
@@ -288,7 +288,7 @@ func descend(e *Element, tags []string, add bool) (root *Element, at Path, ok bo
 func (op Op) create(root *Element, at Path, data *Element) (*Element, error) {
 	target := at.In(root)
 	if op.XPath == "" && len(at) == 0 && data.name != root.name {
-		return nil, exit.Errorf(exit.NoSuch, "<%s> cannot be put into <cib>: name its section", data.name)
+		return nil, exit.Errorf(exit.NoSuch, "<%s> cannot be placed directly in <cib>: specify its section", data.name)
 	}
 	if op.XPath == "" && data.name == target.name {
 		created, err := createIn(target, data)
@@ -308,7 +308,7 @@ func createIn(e, data *Element) (*Element, error) {
 		case i < 0 || c.name == commentName:
 			e = e.Append(c)
 		case hasID || len(c.children) == 0:
-			return nil, exit.Errorf(exit.Exists, "%s is there already", describe(c))
+			return nil, exit.Errorf(exit.Exists, "%s already exists", describe(c))
 		default:
 			sub, err := createIn(e.children[i], c)
 			if err != nil {
@@ -338,7 +338,7 @@ func (op Op) modify(root *Element, at Path, data *Element) (*Element, error) {
 		return found.Set(root, Merge(found.In(root), data)), nil
 	}
 	if !op.AllowCreate {
-		return nil, exit.Errorf(exit.NoSuch, "%s is not there", describe(data))
+		return nil, exit.Errorf(exit.NoSuch, "%s does not exist", describe(data))
 	}
 	return at.Set(root, target.Append(Merge(New(data.name), data))), nil
 }
@@ -352,7 +352,7 @@ func (op Op) replace(root *Element, at Path, data *Element) (*Element, error) {
 	}
 	found, ok := findLike(at.In(root), data, sameKey)
 	if !ok {
-		return nil, exit.Errorf(exit.NoSuch, "%s is not there", describe(data))
+		return nil, exit.Errorf(exit.NoSuch, "%s does not exist", describe(data))
 	}
 	return append(at[:len(at):len(at)], found...).Set(root, data), nil
 }
@@ -369,7 +369,7 @@ func replaceRoot(root, data *Element) (*Element, error) {
 		return nil, exit.With(exit.DataErr, err)
 	}
 	if given.Compare(have) < 0 {
-		return nil, exit.Errorf(exit.Old, "the CIB given has version %s and there is %s: read it again and repeat the change", given, have)
+		return nil, exit.Errorf(exit.Old, "the given CIB has version %s, but the current version is %s: read it again and repeat the change", given, have)
 	}
 	if status := root.Child("status"); status != nil && data.Child("status") == nil {
 		data = data.Append(status)
@@ -452,9 +452,9 @@ func (op Op) patch(root *Element) (*Element, error) {
 		}
 		switch order := p.Source.Compare(have); {
 		case order < 0:
-			return nil, exit.Errorf(exit.Old, "the patch is for version %s and there is %s: read the CIB again and repeat the change", *p.Source, have)
+			return nil, exit.Errorf(exit.Old, "the patch is for version %s, but the current version is %s: read the CIB again and repeat the change", *p.Source, have)
 		case order > 0:
-			return nil, exit.Errorf(exit.Error, "the patch is for version %s, which this CIB at %s has not reached", *p.Source, have)
+			return nil, exit.Errorf(exit.Error, "the patch is for version %s, but this CIB is only at version %s", *p.Source, have)
 		}
 	}
 	return p.Apply(root)

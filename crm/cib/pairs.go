@@ -9,7 +9,7 @@ func IsResource(tag string) bool {
 	return false
 }
 
-// Pairs yields the name/value pairs that stand in the attribute sets of e with this tag
+// Pairs yields the name/value pairs that appear in the attribute sets of e with this tag
 // (instance_attributes, meta_attributes, utilization), in document order. It shows what is
 // written, not what is in force: rules, scores and references are for those who know the
 // time and the node (crm/effective, crm/options). It may be called on nil.

@@ -140,7 +140,7 @@ func (p *parser) token(kind xml.TokenType, data []byte) error {
 		return p.textToken(data)
 	case xml.CDATAToken:
 		if !bytes.HasSuffix(data, []byte("]]>")) || len(p.open) == 0 {
-			return p.errorf("CDATA section without end or outside the root element")
+			return p.errorf("CDATA section is unterminated or outside the root element")
 		}
 		if err := p.checkChars(p.lex.Text()); err != nil {
 			return err
@@ -153,7 +153,7 @@ func (p *parser) token(kind xml.TokenType, data []byte) error {
 	case xml.StartTagPIToken:
 		return p.instruction()
 	case xml.DOCTYPEToken:
-		return p.errorf("a document type declaration has no place in a CIB: remove it")
+		return p.errorf("a document type declaration is not allowed in a CIB: remove it")
 	}
 	return p.errorf("unexpected %s", kind)
 }
@@ -198,7 +198,7 @@ func (p *parser) startTag(data []byte) error {
 				return err
 			}
 		default:
-			return p.errorf("tag <%s> does not end", s.name)
+			return p.errorf("unterminated tag <%s>", s.name)
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (p *parser) attribute(s *series, data []byte) (*series, error) {
 		return nil, p.errorf("<%s>: no white space before attribute %s", s.name, name)
 	}
 	if len(quoted) < 2 || quoted[0] != '"' && quoted[0] != '\'' || quoted[len(quoted)-1] != quoted[0] {
-		return nil, p.errorf("<%s>: the value of attribute %s needs plain quotation marks around it", s.name, name)
+		return nil, p.errorf("<%s>: the value of attribute %s must be enclosed in straight quotes", s.name, name)
 	}
 	quoted = quoted[1 : len(quoted)-1]
 	if bytes.IndexByte(quoted, '<') >= 0 {
@@ -239,7 +239,7 @@ func (p *parser) attribute(s *series, data []byte) (*series, error) {
 	}
 	next := s.with(p.intern(name))
 	if next == nil {
-		return nil, p.errorf("<%s>: attribute %s twice", s.name, name)
+		return nil, p.errorf("<%s>: duplicate attribute %s", s.name, name)
 	}
 	p.addValue(p.keep(value))
 	return next, nil
@@ -247,7 +247,7 @@ func (p *parser) attribute(s *series, data []byte) (*series, error) {
 
 func (p *parser) endTag(name string) error {
 	if len(p.open) == 0 {
-		return p.errorf("end tag </%s> without start", name)
+		return p.errorf("end tag </%s> without a start tag", name)
 	}
 	f := p.open[len(p.open)-1]
 	if f.e.name != name {
@@ -293,7 +293,7 @@ func (p *parser) textToken(data []byte) error {
 
 func (p *parser) comment(data []byte) error {
 	if !bytes.HasSuffix(data, []byte("-->")) || len(data) < len("<!---->") {
-		return p.errorf("comment does not end")
+		return p.errorf("unterminated comment")
 	}
 	text := data[len("<!--") : len(data)-len("-->")]
 	if bytes.Contains(text, []byte("--")) || bytes.HasSuffix(text, []byte("-")) {
@@ -325,13 +325,13 @@ func (p *parser) instruction() error {
 		case xml.AttributeToken:
 			v := strings.Trim(string(p.lex.AttrVal()), `"'`)
 			if target == "xml" && string(p.lex.Text()) == "encoding" && !strings.EqualFold(v, "utf-8") && !strings.EqualFold(v, "us-ascii") {
-				return p.errorf("encoding %q: only UTF-8 is read", v)
+				return p.errorf("encoding %q: only UTF-8 is supported", v)
 			}
 			if target == "xml" && string(p.lex.Text()) == "version" && v != "1.0" {
-				return p.errorf("XML version %q: only 1.0 is read", v)
+				return p.errorf("XML version %q: only 1.0 is supported", v)
 			}
 		default:
-			return p.errorf("processing instruction %s does not end", target)
+			return p.errorf("unterminated processing instruction %s", target)
 		}
 	}
 }

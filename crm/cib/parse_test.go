@@ -38,10 +38,10 @@ func TestParseRefuses(t *testing.T) {
 		"<a>":                "line 1: document ends inside <a>",
 		"<a>\n</b>":          "line 2: end tag </b> inside <a> opened on line 1",
 		"<a/><b/>":           "second root element",
-		"<a b='1' b='2'/>":   "attribute b twice",
+		"<a b='1' b='2'/>":   "duplicate attribute b",
 		"<a b='1'c='2'/>":    "no white space before attribute c",
-		"<a b=1/>":           "plain quotation marks",
-		"<a b/>":             "plain quotation marks",
+		"<a b=1/>":           "enclosed in straight quotes",
+		"<a b/>":             "enclosed in straight quotes",
 		"<a b='<'/>":         "write &lt;",
 		"<a b='&nbsp;'/>":    "unknown entity &nbsp;",
 		"<a b='& '/>":        "write &amp;",
@@ -55,10 +55,10 @@ func TestParseRefuses(t *testing.T) {
 		"<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>":    "document type",
 		"<?xml version='1.0' encoding='latin1'?><a/>": "only UTF-8",
 		"<1a/>":               "not an element name",
-		"<a":                  "does not end",
+		"<a":                  "unterminated",
 		"<a></a":              "end tag without >",
 		"<a><![CDATA[x</a>":   "CDATA",
-		"<a>\n<b>\n<!-- </a>": "line 3: comment does not end",
+		"<a>\n<b>\n<!-- </a>": "line 3: unterminated comment",
 	} {
 		_, err := Parse([]byte(text))
 		if _, ok := errors.AsType[*SyntaxError](err); !ok || !strings.Contains(err.Error(), want) {
@@ -144,8 +144,8 @@ func FuzzParse(f *testing.F) {
 
 // stricter: refusals that the XML specification or this package's own rules ask for and encoding/xml does not.
 func stricter(err error) bool {
-	for _, rule := range []string{"twice", "second root", "outside the root", "document type", "no white space", "deeper than", "no element", "name",
-		"NUL byte", "encoding", "XML version", "does not end", "processing instruction", "without a name", "unknown entity", "control character", "not UTF-8", "not allowed"} {
+	for _, rule := range []string{"duplicate attribute", "second root", "outside the root", "document type", "no white space", "deeper than", "no element", "name",
+		"NUL byte", "encoding", "XML version", "unterminated", "processing instruction", "without a name", "unknown entity", "control character", "not UTF-8", "not allowed"} {
 		if strings.Contains(err.Error(), rule) {
 			return true
 		}

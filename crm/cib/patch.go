@@ -126,10 +126,10 @@ func parseChange(e *Element) (Change, error) {
 		}
 	case ChangeCreate:
 		if len(e.children) != 1 {
-			return c, fmt.Errorf("create needs one child element, this has %d", len(e.children))
+			return c, fmt.Errorf("create needs exactly one child element, but has %d", len(e.children))
 		}
 		if c.Element = e.children[0]; c.Path == "/" && c.Element.name == commentName {
-			return c, fmt.Errorf("a comment cannot be the document")
+			return c, fmt.Errorf("a comment cannot be the document root")
 		}
 	case ChangeModify:
 		if r := e.Child("change-result"); r != nil && len(r.children) > 0 {
@@ -168,13 +168,13 @@ func (p Patch) Apply(root *Element) (*Element, error) {
 		}
 		in, err := top.perform(c)
 		if err != nil {
-			return nil, exit.Errorf(exit.Error, "patch does not fit: %s %s: %w", c.Kind, c.Path, err)
+			return nil, exit.Errorf(exit.Error, "patch does not apply: %s %s: %w", c.Kind, c.Path, err)
 		}
 		inserts = append(inserts, in...)
 	}
 	placeAll(inserts)
 	if len(top.kids) == 0 {
-		return nil, exit.Errorf(exit.Error, "patch does not fit: it deletes the document itself")
+		return nil, exit.Errorf(exit.Error, "patch does not apply: it deletes the document itself")
 	}
 	return top.kids[0].element(), nil
 }
@@ -305,7 +305,7 @@ func (w *work) find(path string, comment int) (parent *work, i int, err error) {
 	at := w
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {
-		return nil, 0, fmt.Errorf("the path does not begin at the document")
+		return nil, 0, fmt.Errorf("the path does not begin at the document root")
 	}
 	for rest != "" {
 		var s pathStep
@@ -320,7 +320,7 @@ func (w *work) find(path string, comment int) (parent *work, i int, err error) {
 			return parent, comment, nil
 		}
 		if i = s.among(parent.children()); i < 0 {
-			return nil, 0, fmt.Errorf("no %s there", s)
+			return nil, 0, fmt.Errorf("no %s at that path", s)
 		}
 	}
 	return parent, i, nil

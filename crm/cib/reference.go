@@ -34,7 +34,7 @@ func (v *validator) refersTo(at Path, e *Element, ids map[string]*Element) {
 		switch attrs[a.Name].kind {
 		case "resource":
 			if target := ids[a.Value]; target == nil || !IsResource(target.name) && target.name != "tag" && target.name != "template" {
-				v.add(Error, at, "%s=%q is not a resource, template or tag: create it or name another", a.Name, a.Value)
+				v.add(Error, at, "%s=%q is not a resource, template or tag: create it or fix the reference", a.Name, a.Value)
 			}
 		case "ref":
 			switch target := ids[a.Value]; {
@@ -47,18 +47,18 @@ func (v *validator) refersTo(at Path, e *Element, ids map[string]*Element) {
 			}
 		case "aclrole":
 			if target := ids[a.Value]; target == nil || target.name != "acl_role" {
-				v.add(Error, at, "id=%q is not an acl_role: create it or name another", a.Value)
+				v.add(Error, at, "id=%q is not an acl_role: create it or fix the reference", a.Value)
 			}
 		case "devices":
 			for device := range strings.SplitSeq(a.Value, ",") {
 				if target := ids[strings.TrimSpace(device)]; target == nil || !IsResource(target.name) {
-					v.add(Warning, at, "the device %q is not a resource: the level cannot succeed", device)
+					v.add(Warning, at, "the device %q is not a resource: this fencing level cannot succeed", device)
 				}
 			}
 		}
 	}
 	if e.name == "obj_ref" && ids[e.ID()] == nil {
-		v.add(Warning, at, "the tag holds %q, and no element has that id", e.ID())
+		v.add(Warning, at, "the tag refers to %q, but no element has that id", e.ID())
 	}
 }
 

@@ -51,7 +51,7 @@ var shapes = map[string]func(v *validator, at Path, e *Element){
 	"node":     (*validator).node,
 	"tag": func(v *validator, at Path, e *Element) {
 		if e.Child("obj_ref") == nil {
-			v.add(Error, at, "the tag holds nothing: add an obj_ref or delete the tag")
+			v.add(Error, at, "the tag is empty: add an obj_ref or delete the tag")
 		}
 	},
 	"port-mapping":    func(v *validator, at Path, e *Element) { v.exactlyOne(at, e, "port", "range") },
@@ -77,7 +77,7 @@ var shapes = map[string]func(v *validator, at Path, e *Element){
 func (v *validator) agent(at Path, e *Element) {
 	if _, ok := e.Lookup("template"); ok {
 		if e.Get("class") != "" || e.Get("type") != "" || e.Get("provider") != "" {
-			v.add(Error, at, "a resource of a template takes class, provider and type from there: remove them here")
+			v.add(Error, at, "a resource that uses a template inherits its class, provider and type: remove them from the resource")
 		}
 		return
 	}
@@ -88,7 +88,7 @@ func (v *validator) agent(at Path, e *Element) {
 	case class == "ocf" && provider == "":
 		v.add(Error, at, "an ocf resource needs a provider, such as heartbeat")
 	case class != "ocf" && hasProvider:
-		v.add(Error, at, "a resource of class %s has no provider: remove it", class)
+		v.add(Error, at, "a resource of class %s cannot have a provider: remove it", class)
 	}
 }
 
@@ -106,7 +106,7 @@ func (v *validator) operations(at Path, e *Element) {
 		lists++
 	}
 	if lists > 1 {
-		v.add(Error, at, "<operations> is there %d times: put all operations into one", lists)
+		v.add(Error, at, "<operations> appears %d times: put all operations into one", lists)
 	}
 	seen := make(map[string]string)
 	for op := range e.Child("operations").Each("op") {
@@ -132,7 +132,7 @@ func (v *validator) operation(at Path, e *Element) {
 		}
 	}
 	if e.Get("start-delay") != "" && e.Get("interval-origin") != "" {
-		v.add(Error, at, "start-delay and interval-origin exclude each other: remove one")
+		v.add(Error, at, "start-delay and interval-origin are mutually exclusive: remove one")
 	}
 	for _, name := range []string{"interval", "timeout", "start-delay"} {
 		if text, ok := e.Lookup(name); ok && valueKinds["interval"](text) != "" {
@@ -140,7 +140,7 @@ func (v *validator) operation(at Path, e *Element) {
 		}
 	}
 	if e.Get("name") == "stop" && e.Get("on-fail") == "demote" || e.Get("name") == "promote" && e.Get("on-fail") == "restart-container" {
-		v.add(Warning, at, "on-fail=%q means nothing for %s", e.Get("on-fail"), e.Get("name"))
+		v.add(Warning, at, "on-fail=%q has no meaning for %s", e.Get("on-fail"), e.Get("name"))
 	}
 }
 
@@ -158,7 +158,7 @@ func (v *validator) clone(at Path, e *Element) {
 		}
 	}
 	if n != 1 {
-		v.add(Error, at, "<%s> must hold one primitive or group, this has %d", e.name, n)
+		v.add(Error, at, "<%s> must contain exactly one primitive or group, but has %d", e.name, n)
 	}
 }
 
@@ -174,10 +174,10 @@ func (v *validator) bundle(at Path, e *Element) {
 		}
 	}
 	if containers != 1 {
-		v.add(Error, at, "the bundle must hold one of docker, podman, rkt, this has %d", containers)
+		v.add(Error, at, "the bundle must contain exactly one of docker, podman, rkt, but has %d", containers)
 	}
 	if primitives > 1 {
-		v.add(Error, at, "the bundle may hold one primitive, this has %d", primitives)
+		v.add(Error, at, "the bundle may contain only one primitive, but has %d", primitives)
 	}
 	if n := e.Child("network"); primitives == 1 && (n == nil || n.Get("ip-range-start") == "" && n.Get("control-port") == "") {
 		v.add(Warning, at, "the bundle's primitive cannot be reached: give its network an ip-range-start or a control-port")
@@ -194,7 +194,7 @@ func (v *validator) location(at Path, e *Element) {
 	case node && !hasScore && v.schema == schemaCurrent && e.Child("lifetime") == nil:
 		v.add(Error, at, "a location with a node needs a score")
 	case node && rules:
-		v.add(Error, at, "a location has a node or rules, not both")
+		v.add(Error, at, "a location can have a node or rules, but not both")
 	case !node && !rules:
 		v.add(Error, at, "a location needs a node with a score, or a rule")
 	}
@@ -213,7 +213,7 @@ func (v *validator) order(at Path, e *Element) {
 	}
 	v.pairOrSets(at, e, "first", "then")
 	if e.Get("kind") != "" && e.Get("score") != "" {
-		v.add(Error, at, "kind and score exclude each other: remove score")
+		v.add(Error, at, "kind and score are mutually exclusive: remove score")
 	}
 	if e.Get("first") != "" && e.Get("first") == e.Get("then") && cmp.Or(e.Get("first-action"), "start") == cmp.Or(e.Get("then-action"), e.Get("first-action"), "start") {
 		v.add(Warning, at, "%q is ordered after itself", e.Get("first"))
@@ -242,18 +242,18 @@ func (v *validator) exactlyOne(at Path, e *Element, names ...string) {
 		}
 	}
 	if n != 1 {
-		v.add(Error, at, "<%s> needs exactly one of %s, this has %d", e.name, strings.Join(names, ", "), n)
+		v.add(Error, at, "<%s> needs exactly one of %s, but has %d", e.name, strings.Join(names, ", "), n)
 	}
 }
 
 func (v *validator) level(at Path, e *Element) {
 	v.exactlyOne(at, e, "target", "target-pattern", "target-attribute")
 	if len(e.Get("index")) > 1 {
-		v.add(Warning, at, "index=%q: levels are 1 to 9, this one will not be tried", e.Get("index"))
+		v.add(Warning, at, "index=%q: levels are 1 to 9, so this one will not be tried", e.Get("index"))
 	}
 	_, attribute := e.Lookup("target-attribute")
 	if _, value := e.Lookup("target-value"); attribute != value {
-		v.add(Error, at, "target-attribute and target-value belong together")
+		v.add(Error, at, "target-attribute and target-value must be used together")
 	}
 }
 
@@ -265,7 +265,7 @@ func (v *validator) rule(at Path, e *Element) {
 		v.add(Error, at, "<rule> has no id")
 	}
 	if e.Get("score") != "" && e.Get("score-attribute") != "" {
-		v.add(Error, at, "score and score-attribute exclude each other: remove one")
+		v.add(Error, at, "score and score-attribute are mutually exclusive: remove one")
 	}
 	if !slices.ContainsFunc(e.children, func(c *Element) bool { return c.name != commentName }) {
 		v.add(Error, at, "the rule has no expression")
@@ -282,7 +282,7 @@ func (v *validator) expression(at Path, x *Element) {
 	op := x.Get("operation")
 	switch {
 	case x.name == "expression" && !hasValue && op != "defined" && op != "not_defined":
-		v.add(Warning, at, "the expression %q compares with no value", x.ID())
+		v.add(Warning, at, "the expression %q has no value to compare with", x.ID())
 	case x.name == "date_expression" && op == "date_spec" && x.Child("date_spec") == nil:
 		v.add(Error, at, "the date_expression %q has no date_spec", x.ID())
 	case x.name == "date_expression" && (op == "in_range" || op == "") && x.Get("start") == "" && x.Get("end") == "":
@@ -306,14 +306,14 @@ func (v *validator) set(at Path, e *Element) {
 		v.add(Error, at, "<%s> needs either an id or an id-ref", e.name)
 	}
 	if e.name == "resource_set" && hasID && e.Child("resource_ref") == nil {
-		v.add(Error, at, "the resource set names no resource")
+		v.add(Error, at, "the resource set contains no resources")
 	}
 	rules := 0
 	for range e.Each("rule") {
 		rules++
 	}
 	if rules > 1 {
-		v.add(Error, at, "<%s> has %d rules and may have one: put them into one", e.name, rules)
+		v.add(Error, at, "<%s> has %d rules, but only one is allowed: combine them", e.name, rules)
 	}
 }
 
@@ -345,7 +345,7 @@ func (v *validator) orderCycles(constraints *Element) {
 			switch state[then] {
 			case open:
 				circle := append(slices.Clone(trail[slices.Index(trail, then):]), then)
-				v.add(Warning, where[rsc+" "+then], "these must start one after the other in a circle, so none ever will: %s", strings.Join(circle, ", "))
+				v.add(Warning, where[rsc+" "+then], "the order constraints on these resources form a cycle, so none of them will ever start: %s", strings.Join(circle, ", "))
 			case fresh:
 				visit(then, trail)
 			}

@@ -23,7 +23,7 @@ func (u *upgrader) settings(conf *Element) *Element {
 		case e.name == "op_defaults":
 			var sets []*Element
 			if e, sets = takePairs(e, named("requires")); sets != nil {
-				u.lose("requires in op_defaults has no counterpart: set it in rsc_defaults")
+				u.lose("requires in op_defaults has no equivalent: set it in rsc_defaults")
 			}
 		case e.name == "rsc_defaults":
 			e = u.isolation(u.intolerance(e))
@@ -116,7 +116,7 @@ func (u *upgrader) opMeta(op *Element) *Element {
 	})
 	for _, set := range sets {
 		for pair := range set.Each("nvpair") {
-			u.note("%s of the operation %q is a meta-attribute", pair.Get("name"), op.ID())
+			u.note("%s of the operation %q is now a meta-attribute", pair.Get("name"), op.ID())
 		}
 	}
 	return u.asMeta(op, sets)
@@ -138,7 +138,7 @@ func (u *upgrader) requirement(e *Element) *Element {
 			op, sets = op.Without("requires"), slices.Insert(sets, 0, New("meta_attributes").Append(u.pair(e.ID()+"-meta_attributes", "requires", value)))
 		}
 		if sets != nil {
-			u.note("requires of operations of %q is a meta-attribute of the resource", e.ID())
+			u.note("the requires setting on operations of %q is now a meta-attribute of the resource", e.ID())
 		}
 		found[op.Get("name")] = append(found[op.Get("name")], sets...)
 		return []*Element{op}
@@ -155,10 +155,10 @@ func (u *upgrader) intolerance(e *Element) *Element {
 			case pair.name != "nvpair":
 				return []*Element{pair}
 			case score.ParseOr(pair.Get("value"), 0) != score.MinusInfinity:
-				u.lose("%s=%q of %s has no counterpart: set migration-threshold", pair.Get("name"), pair.Get("value"), describe(e))
+				u.lose("%s=%q of %s has no equivalent: set migration-threshold", pair.Get("name"), pair.Get("value"), describe(e))
 				return nil
 			}
-			u.note("%s of %s is migration-threshold=1", pair.Get("name"), describe(e))
+			u.note("%s of %s is now migration-threshold=1", pair.Get("name"), describe(e))
 			return []*Element{pair.With("name", "migration-threshold").With("value", "1")}
 		})
 	}
@@ -172,7 +172,7 @@ func (u *upgrader) isolation(e *Element) *Element {
 	if on, _ := valueIn(said, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
 		return e
 	}
-	u.lose("isolation of %s has no counterpart, so it has target-role=Stopped: run the container with an agent such as ocf:heartbeat:docker", describe(e))
+	u.lose("isolation of %s has no equivalent, so the resource was given target-role=Stopped: run the container with an agent such as ocf:heartbeat:docker", describe(e))
 	e = rewrite(e, func(pair *Element) []*Element {
 		if pair.name == "nvpair" && pair.Get("name") == "target-role" {
 			pair = pair.With("value", "Stopped")

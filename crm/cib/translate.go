@@ -8,7 +8,7 @@ import (
 
 // translate is the part of [Upgrade] that a change "upgrade" ([OpUpgrade]) does alone. The logs
 // of running clusters hold that word, and what comes of it must stay the same for ever: change
-// nothing here, nor in ancient.go. What else there is to do stands in former.go and loose.go.
+// nothing here, nor in ancient.go. The remaining steps are in former.go and loose.go.
 func (u *upgrader) translate(next *Element, from schema) *Element {
 	if from == schemaAncient || from == schemaNone {
 		next = rewrite(next, u.ancient)
@@ -20,7 +20,7 @@ func (u *upgrader) translate(next *Element, from schema) *Element {
 		next = rewrite(next, u.operation)
 	}
 	if schema := next.Get("validate-with"); schema != CurrentSchema && schema != "pacemaker-3.10" && schema != "pacemaker-next" {
-		u.note("schema %s instead of %q", CurrentSchema, schema)
+		u.note("the schema is now %s instead of %q", CurrentSchema, schema)
 		next = next.With("validate-with", CurrentSchema)
 	}
 	return next
@@ -68,7 +68,7 @@ func (u *upgrader) master(e *Element) []*Element {
 	if e.name != "master" && e.name != "master_slave" {
 		return []*Element{e}
 	}
-	u.note("<%s id=%q> is a clone with promotable=true", e.name, e.ID())
+	u.note("<%s id=%q> is now a clone with promotable=true", e.name, e.ID())
 	return []*Element{u.withMeta(e.renamed("clone"), "promotable", "true")}
 }
 
@@ -134,16 +134,16 @@ func (u *upgrader) defaults(configuration *Element) *Element {
 			}
 			name := strings.ReplaceAll(pair.Get("name"), "_", "-")
 			if to, ok := movedOptions[name]; ok {
-				u.note("option %s is %s of %s", pair.Get("name"), to.name, to.section)
+				u.note("option %s is now %s in %s", pair.Get("name"), to.name, to.section)
 				moved[to.section] = append(moved[to.section], pair.With("name", to.name))
 				return nil
 			}
 			if slices.Contains(goneOptions, name) {
-				u.note("option %s is dropped: it has no meaning any more", pair.Get("name"))
+				u.note("option %s was dropped: it is obsolete", pair.Get("name"))
 				return nil
 			}
 			if name != pair.Get("name") && optionCheck(name) != nil {
-				u.note("option %s is called %s", pair.Get("name"), name)
+				u.note("option %s is now called %s", pair.Get("name"), name)
 				return []*Element{pair.With("name", name)}
 			}
 			return []*Element{pair}
@@ -181,7 +181,7 @@ func (u *upgrader) operation(e *Element) []*Element {
 		if op.Get("name") == "start" {
 			requires = value
 		}
-		u.note("requires of operations of %q is a meta-attribute of the resource", e.ID())
+		u.note("the requires setting on operations of %q is now a meta-attribute of the resource", e.ID())
 		return []*Element{op.Without("requires")}
 	})
 	if requires != "" {
@@ -206,7 +206,7 @@ func (u *upgrader) acls(configuration *Element) *Element {
 		case "role_ref":
 			return []*Element{e.renamed("role")}
 		case "acl_user":
-			u.note("acl_user %q is an acl_target", e.ID())
+			u.note("acl_user %q is now an acl_target", e.ID())
 			return u.target(e)
 		}
 		return []*Element{e}

@@ -30,7 +30,7 @@ func Upgrade(root *Element) (upgraded *Element, notes Notes, err error) {
 		return given, notes, err
 	}
 	if root != given {
-		u.note("schema %s instead of %q", CurrentSchema, newerSchema)
+		u.note("the schema is now %s instead of %q", CurrentSchema, newerSchema)
 	}
 	next, first := root, from == schemaAncient || from == schemaNone
 	if first {
@@ -89,7 +89,7 @@ func newUpgrader(root *Element) (*upgrader, schema, error) {
 		from = schemaAncient
 	}
 	if from == schemaUnknown {
-		return nil, from, exit.Errorf(exit.Config, "validate-with=%q is not a schema this program knows", root.Get("validate-with"))
+		return nil, from, exit.Errorf(exit.Config, "validate-with=%q is not a known schema", root.Get("validate-with"))
 	}
 	return u, from, nil
 }

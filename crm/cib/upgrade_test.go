@@ -69,7 +69,7 @@ func TestUpgradeAncient(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	for _, p := range Errors(Validate(got)) {
-		if p.Msg != "<unknown> has no place in <resources>" {
+		if p.Msg != "<unknown> is not allowed in <resources>" {
 			t.Errorf("upgraded and not valid: %s", p)
 		}
 	}
@@ -116,13 +116,13 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 			[]string{`<primitive id="_10.0.0.1" class="lsb" type="x">`, `<op id="_1" `, `<op id="_1-1" `, `class="ocf" type="y" provider="heartbeat"`, `rsc="_10.0.0.1"><rule id="w.r" score="INFINITY"><expression attribute="#uname" operation="eq" value="n" id="w.r-expression"/>`}, ""},
 		{"two rules, of which one is enough", first, p("", `<instance_attributes id="i"><rule id="r" score="0"/><rule id="s" score="0"/><attributes><nvpair id="a" name="x" value="1"/></attributes></instance_attributes>`),
 			[]string{`<rule id="i-rule" boolean-op="or" score="0"><rule id="r" score="0"/><rule id="s" score="0"/></rule>`}, ""},
-		{"an attribute without a counterpart", first, p(` on_stopfail="block"`, ""), []string{`-stopfail`}, `on_stopfail="block" of <primitive id="p"> has no counterpart`},
+		{"an attribute without a counterpart", first, p(` on_stopfail="block"`, ""), []string{`-stopfail`}, `on_stopfail="block" of <primitive id="p"> has no equivalent`},
 		{"defaults under a rule, and what counted before them", second, `<crm_config><cluster_property_set id="cib-bootstrap-options"><nvpair id="a" name="default-resource-stickiness" value="1"/></cluster_property_set>
 			<cluster_property_set id="night" score="7"><rule id="r" score="0"/><nvpair id="b" name="default-resource-stickiness" value="2"/><nvpair id="c" name="batch-limit" value="3"/></cluster_property_set></crm_config>`,
 			[]string{`<rsc_defaults><meta_attributes id="rsc_defaults-options" score="INFINITY"><nvpair id="a" name="resource-stickiness" value="1"/></meta_attributes><meta_attributes id="night-meta" score="7"><rule id="r-1" score="0"/><nvpair id="b" `,
 				`<rule id="r" score="0"/><nvpair id="c" name="batch-limit" value="3"/>`}, ""},
 		{"later names of options", second, `<crm_config><cluster_property_set id="s"><nvpair id="a" name="crmd-transition-delay" value="2s"/><nvpair id="b" name="notification-agent" value="/x"/></cluster_property_set></crm_config>`,
-			[]string{`name="transition-delay" value="2s"`}, `notification-agent="/x" has no counterpart: configure an alert (crm configure alert)`},
+			[]string{`name="transition-delay" value="2s"`}, `notification-agent="/x" has no equivalent: configure an alert (crm configure alert)`},
 		{"fence parameters", second, `<resources><primitive id="f" class="stonith" type="fence_x"><instance_attributes id="i"><nvpair id="a" name="pcmk_arg_map" value="port:uuid"/><nvpair id="b" name="pcmk_off_cmd" value="cut"/></instance_attributes></primitive></resources>`,
 			[]string{`name="pcmk_host_argument" value="uuid"`, `name="pcmk_off_action" value="cut"`}, ""},
 		{"settings among the parameters of an operation", second, p("", `<operations><op id="o" name="monitor" interval="5"><meta_attributes id="m"><nvpair id="a" name="timeout" value="1"/></meta_attributes><instance_attributes id="i">
@@ -135,16 +135,16 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 			[]string{`</operations><meta_attributes id="p-meta_attributes"><nvpair id="a" name="requires" value="nothing"/>`, `-fencing`}, ""},
 		{"what a promotion requires", second, p("", `<operations><op id="y" name="promote" interval="0" requires="fencing"/></operations>`), []string{`name="requires" value="fencing"`}, ""},
 		{"what all operations require", second, `<op_defaults><meta_attributes id="m"><nvpair id="a" name="requires" value="nothing"/></meta_attributes></op_defaults>`,
-			[]string{`-requires`}, "requires in op_defaults has no counterpart: set it in rsc_defaults"},
+			[]string{`-requires`}, "requires in op_defaults has no equivalent: set it in rsc_defaults"},
 		{"no patience with failures", second, `<crm_config><cluster_property_set id="s"><nvpair id="b" name="default-resource-failure-stickiness" value="-INFINITY"/></cluster_property_set></crm_config>` +
 			p("", `<meta_attributes id="m"><nvpair id="a" name="resource-failure-stickiness" value="-INFINITY"/></meta_attributes>`),
 			[]string{`id="a" name="migration-threshold" value="1"`, `id="b" name="migration-threshold" value="1"`}, ""},
 		{"in a container", second, p("", `<meta_attributes id="m"><nvpair id="a" name="target-role" value="Started"/><nvpair id="b" name="isolation-wrapper" value="docker-wrapper"/></meta_attributes>`),
 			[]string{`<nvpair id="a" name="target-role" value="Stopped"/></meta_attributes>`},
-			`isolation of <primitive id="p"> has no counterpart, so it has target-role=Stopped: run the container with an agent such as ocf:heartbeat:docker`},
+			`isolation of <primitive id="p"> has no equivalent, so the resource was given target-role=Stopped: run the container with an agent such as ocf:heartbeat:docker`},
 		{"in no container", second, p("", `<meta_attributes id="m"><nvpair id="b" name="isolation" value="false"/></meta_attributes>`), []string{`-Stopped`}, ""},
 		{"a script of Heartbeat", second, `<resources><primitive id="w" class="heartbeat" type="httpd"/></resources>`, []string{`class="lsb"`}, ``},
-		{"one with arguments", second, `<resources><primitive id="w" class="heartbeat" type="own"><instance_attributes id="i"><nvpair id="n" name="1" value="x"/></instance_attributes></primitive></resources>`, nil, `"w" is the script own of /etc/ha.d/resource.d with arguments: choose an agent (crm ra list ocf)`},
+		{"one with arguments", second, `<resources><primitive id="w" class="heartbeat" type="own"><instance_attributes id="i"><nvpair id="n" name="1" value="x"/></instance_attributes></primitive></resources>`, nil, `"w" runs the script own from /etc/ha.d/resource.d with arguments: choose an agent instead (crm ra list ocf)`},
 		{"a fence plugin", second, `<resources><primitive id="f" class="stonith" type="external/ipmi"/></resources>`, nil, `fence device "f" uses the plugin external/ipmi, which is not supported: choose a fence_ agent (crm ra list stonith)`},
 	} {
 		got, notes, err := Upgrade(mustParse(t, `<cib`+c.schema+`><configuration>`+c.conf+`</configuration><status/></cib>`))

@@ -53,7 +53,7 @@ func Validate(root *Element) []Problem {
 	v := validator{vocabulary: vocabulary{}, root: root, schema: schemaOf(root)}
 	switch v.schema {
 	case schemaUnknown:
-		v.add(Error, nil, "validate-with=%q is not a schema this program knows: use %s or an older pacemaker-X.Y", root.Get("validate-with"), CurrentSchema)
+		v.add(Error, nil, "validate-with=%q is not a known schema: use %s or an older pacemaker-X.Y", root.Get("validate-with"), CurrentSchema)
 	case schemaAncient:
 		v.add(Warning, nil, "validate-with=%q is older than pacemaker-1.0: upgrade the CIB (cibadmin --upgrade --force)", root.Get("validate-with"))
 		return v.problems
@@ -128,14 +128,14 @@ func (v *validator) element(at Path, e *Element) {
 	rule := v.ruleOf(e.name)
 	v.attributes(at, e, rule)
 	if e.Text() != "" {
-		v.add(Warning, at, "<%s> holds the text %q, and no element of a CIB holds text: remove it", e.name, clip([]byte(e.Text())))
+		v.add(Warning, at, "<%s> contains the text %q, but CIB elements cannot contain text: remove it", e.name, clip([]byte(e.Text())))
 	}
 	for i, c := range e.children {
 		at := append(at, i)
 		switch old, known := rule.children[c.name]; {
 		case c.name == commentName || e.name == "cib" && c.name == "status":
 		case !known || old && v.schema == schemaCurrent:
-			v.add(Error, at, "<%s> has no place in <%s>", c.name, e.name)
+			v.add(Error, at, "<%s> is not allowed in <%s>", c.name, e.name)
 		default:
 			v.element(at, c)
 		}
@@ -152,7 +152,7 @@ func (v *validator) attributes(at Path, e *Element, rule *elementRule) {
 		r, known := rule.attrs[a.Name]
 		if !known || r.old && v.schema == schemaCurrent {
 			if !strings.HasPrefix(a.Name, "xml") { // xmlns, xml:id…
-				v.add(Error, at, "<%s> has no attribute %s: remove it", e.name, a.Name)
+				v.add(Error, at, "<%s> does not allow the attribute %s: remove it", e.name, a.Name)
 			}
 			continue
 		}

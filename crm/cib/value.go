@@ -16,7 +16,7 @@ import (
 var valueKinds = map[string]func(text string) string{
 	"id": func(text string) string {
 		if !IsName(text) || strings.Contains(text, ":") {
-			return "an id begins with a letter or _ and goes on with letters, digits, _ . -"
+			return "an id must begin with a letter or _ and contain only letters, digits, _ . -"
 		}
 		return ""
 	},
@@ -24,13 +24,13 @@ var valueKinds = map[string]func(text string) string{
 	"bool": oneOf("true", "false", "1", "0"),
 	"truth": func(text string) string {
 		if _, ok := ParseBool(text); !ok {
-			return "write true or false"
+			return "use true or false"
 		}
 		return ""
 	},
 	"devices": func(text string) string {
 		if strings.ContainsAny(text, " \t\n") || strings.Contains(","+text+",", ",,") {
-			return "write ids with a comma between, without blanks"
+			return "use a comma-separated list of ids, without spaces"
 		}
 		return ""
 	},
@@ -38,13 +38,13 @@ var valueKinds = map[string]func(text string) string{
 	"positive": wholeNumber(1, 1<<31),
 	"score": func(text string) string {
 		if n, err := score.Parse(text); err != nil || n.IsInfinite() && strings.ContainsAny(text, "infty") {
-			return "write an integer, INFINITY or -INFINITY"
+			return "use an integer, INFINITY or -INFINITY"
 		}
 		return ""
 	},
 	"interval": func(text string) string {
 		if _, err := isotime.ParseInterval(text); err != nil {
-			return "write a time such as 10s, 500ms, 5min or PT5M"
+			return "use a duration such as 10s, 500ms, 5min or PT5M"
 		}
 		return ""
 	},
@@ -68,7 +68,7 @@ func anyText(string) string { return "" }
 func wholeNumber(from, to int64) func(string) string {
 	return func(text string) string {
 		if n, err := strconv.ParseInt(text, 10, 64); err != nil || n < from || n > to {
-			return fmt.Sprintf("write a whole number from %d to %d", from, to)
+			return fmt.Sprintf("use a whole number from %d to %d", from, to)
 		}
 		return ""
 	}
@@ -77,7 +77,7 @@ func wholeNumber(from, to int64) func(string) string {
 func oneOf(words ...string) func(string) string {
 	return func(text string) string {
 		if !slices.Contains(words, text) {
-			return "write one of " + strings.Join(words, ", ")
+			return "use one of " + strings.Join(words, ", ")
 		}
 		return ""
 	}

@@ -58,7 +58,7 @@ func (x *XPath) find(root *Element, maxSteps int) (found []Path, err error) {
 			found = append(found, v.Current().(*navigator).path())
 		}
 	default:
-		return nil, exit.Errorf(exit.DataErr, "XPath %q gives a %s, not elements", clip([]byte(x.expr.String())), strings.TrimPrefix(fmt.Sprintf("%T", v), "*"))
+		return nil, exit.Errorf(exit.DataErr, "XPath %q returns a %s, not elements", clip([]byte(x.expr.String())), strings.TrimPrefix(fmt.Sprintf("%T", v), "*"))
 	}
 	sortPaths(found)
 	return slices.CompactFunc(found, func(a, b Path) bool { return slices.Equal(a, b) }), nil
@@ -99,7 +99,7 @@ const noAttr = -1
 // step counts one move, and ends an evaluation that makes too many; find recovers.
 func (n *navigator) step() {
 	if *n.left--; *n.left < 0 {
-		panic("it takes too many steps through the document: make it more specific")
+		panic("it is too expensive to evaluate: make it more specific")
 	}
 }
 

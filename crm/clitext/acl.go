@@ -124,7 +124,7 @@ func aclSpec(w word) (attribute, value string, _ error) {
 			return "xpath", x, nil
 		}
 	}
-	return "", "", errorAt(w, "a role cannot select this; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib, secrets)")
+	return "", "", errorAt(w, "not a valid selector for a role; use xpath:, type:, ref:, attribute:, or a shortcut (meta:RSC:ATTR, params:RSC:ATTR, utilization:RSC, location:RSC, property:NAME, node:NAME, nodeattr:NAME, nodeutil:NAME, status, cib, secrets)")
 }
 
 func printRole(p *printer, e *cib.Element) []string {
@@ -187,7 +187,7 @@ func (b *builder) roles(s *scan, tag string) (*cib.Element, error) {
 		w := s.next()
 		role := strings.TrimPrefix(w.text, "role:")
 		if !validID(role) {
-			return nil, errorAt(w, "this is not a valid id of a role")
+			return nil, errorAt(w, "not a valid role id")
 		}
 		e = e.Append(cib.New("role", "id", role))
 	}

@@ -32,7 +32,7 @@ func (b *builder) alert(s *scan) (*cib.Element, error) {
 		case fits(w, "to"):
 			part, err = b.recipient(s, id)
 		default:
-			err = errorAt(w, "not expected here; what may follow is attributes, meta, select or to")
+			err = errorAt(w, "not expected here; use attributes, meta, select or to")
 		}
 		if err != nil {
 			return nil, err
@@ -72,12 +72,12 @@ func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 	case at < 0:
 		e = e.Append(cib.New("select_attributes").Append(problems))
 	case len(e.Children()[at].Children()) == 0:
-		return nil, errorAt(s.peek(), "beside problems, attributes must be named; write attributes { NAME… }, or use a second alert")
+		return nil, errorAt(s.peek(), "when combined with problems, attributes needs a list of names; write attributes { NAME… }, or use a second alert")
 	default:
 		e = e.ReplaceChild(at, e.Children()[at].Append(problems))
 	}
 	if len(e.Children()) == 0 {
-		return nil, errorAt(s.peek(), "select needs a kind of event after it; write problems, nodes, fencing, resources or attributes { NAME… }")
+		return nil, errorAt(s.peek(), "select needs an event type after it; write problems, nodes, fencing, resources or attributes { NAME… }")
 	}
 	return e, nil
 }

@@ -99,7 +99,7 @@ func (b *builder) ident(s *scan, what string) (string, error) {
 		id = value
 	}
 	if !validID(id) {
-		return "", errorAt(w, "%q cannot be an id; begin with a letter or _ and use letters, digits, - _ and . only", id)
+		return "", errorAt(w, "%q is not a valid id; begin with a letter or _ and use only letters, digits, - _ and .", id)
 	}
 	return id, b.claim(w, id)
 }
@@ -138,7 +138,7 @@ func (b *builder) sections(s *scan, e *cib.Element, keywords ...string) (*cib.El
 	for s.more() {
 		w := s.next()
 		if w.quoted || !slices.Contains(keywords, w.text) {
-			return nil, errorAt(w, "not expected here; what may follow is %s", strings.Join(keywords, ", "))
+			return nil, errorAt(w, "not expected here; use one of %s", strings.Join(keywords, ", "))
 		}
 		set, err := b.nvset(s, setTags[w.text], e.ID(), keywords...)
 		if err != nil {

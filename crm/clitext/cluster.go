@@ -26,7 +26,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	}
 	uname, typ, typed := strings.Cut(w.text, ":")
 	if !validID(uname) {
-		return nil, errorAt(w, "not the name of a node; write NAME or NAME:TYPE")
+		return nil, errorAt(w, "not a valid node name; write NAME or NAME:TYPE")
 	}
 	if id == "" {
 		id = uname
@@ -38,7 +38,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	if typed {
 		canonical, ok := fold(typ, "normal", "member", "ping", "remote")
 		if !ok {
-			return nil, errorAt(w, "unknown type of node; use normal, member, ping or remote")
+			return nil, errorAt(w, "unknown node type; use normal, member, ping or remote")
 		}
 		e = e.With("type", canonical)
 	}
@@ -136,7 +136,7 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	id := b.draft.optionsID(s, keyword)
 	if !validID(id) {
-		return nil, errorAt(s.words[0], "%q cannot be the id of a set; use letters, digits, - _ and .", id)
+		return nil, errorAt(s.words[0], "%q is not a valid id for a set; use letters, digits, - _ and .", id)
 	}
 	e, err := b.nvsetBody(s, cib.New(tag, "id", id))
 	if err != nil {
@@ -161,7 +161,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 }
 
 func errValueLost(at word, name string) error {
-	return errorAt(at, "%s has no value here, and would lose its present one; write %[1]s=VALUE, or remove it with edit", name)
+	return errorAt(at, "%s has no value here, so its current value would be lost; write %[1]s=VALUE, or remove it with edit", name)
 }
 
 // sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.
@@ -245,7 +245,7 @@ func (b *builder) tag(s *scan) (*cib.Element, error) {
 	}
 	id := strings.TrimSuffix(w.text, ":")
 	if !validID(id) {
-		return nil, errorAt(w, "%q cannot be an id; use letters, digits, - _ and .", id)
+		return nil, errorAt(w, "%q is not a valid id; use letters, digits, - _ and .", id)
 	}
 	if err := b.claim(w, id); err != nil {
 		return nil, err
@@ -254,7 +254,7 @@ func (b *builder) tag(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if !validID(w.text) {
-			return nil, errorAt(w, "not an id; a tag names resources or constraints")
+			return nil, errorAt(w, "not an id; a tag lists resources or constraints")
 		}
 		e = e.Append(cib.New("obj_ref", "id", w.text))
 	}
@@ -296,7 +296,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {
-			return nil, errorAt(w, "a device is missing beside a comma; write devices of one level as a,b without blanks")
+			return nil, errorAt(w, "a device is missing next to a comma; write the devices of one level as a,b without spaces")
 		}
 		index++
 		for _, t := range targets {
@@ -304,7 +304,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 		}
 	}
 	if index == 0 {
-		return nil, errorAt(s.peek(), "no fencing device named; name at least one")
+		return nil, errorAt(s.peek(), "no fencing device given; specify at least one")
 	}
 	levels := slices.Clone(e.Children())
 	if len(targets) > 1 { // written level by level, kept node by node

@@ -31,10 +31,10 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		}
 		name, value := scoreAttr(text)
 		if name != "score" {
-			return nil, errorAt(w, "%q is not a valid score: write a number, inf or -inf; an attribute's value is a score only in a rule", text)
+			return nil, errorAt(w, "%q is not a valid score: use a number, inf or -inf; an attribute can be used as a score only in a rule", text)
 		}
 		e = locationOptions(s, e.With(name, value).With("node", node.text))
-		return e, s.done("a location constraint has one node; write another constraint for another node")
+		return e, s.done("a location constraint takes only one node; write a separate constraint for each node")
 	}
 	for s.accept("rule") {
 		r, err := b.rule(s, id)
@@ -84,7 +84,7 @@ func (b *builder) locationSubject(s *scan, e *cib.Element) (*cib.Element, error)
 	case len(w.text) > 2 && strings.HasPrefix(w.text, "/") && strings.HasSuffix(w.text, "/"):
 		return e.With("rsc-pattern", w.text[1:len(w.text)-1]), nil
 	case !validID(w.text):
-		return nil, errorAt(w, "expected a resource; write sets as { a b }, with blanks around the braces, and patterns as /regex/")
+		return nil, errorAt(w, "expected a resource; write sets as { a b }, with spaces around the braces, and patterns as /regex/")
 	}
 	return e.With("rsc", w.text), nil
 }
@@ -142,7 +142,7 @@ func (b *builder) colocation(s *scan) (*cib.Element, error) {
 	case r.sets != nil:
 		e = e.WithChildren(r.sets...)
 	case len(r.simple) != 2:
-		return nil, errorAt(s.peek(), "a colocation needs two resources: the dependent and the one it goes with")
+		return nil, errorAt(s.peek(), "a colocation needs two resources: the dependent one and the one it is placed with")
 	default:
 		e = withRef(e, "rsc", "rsc-role", r.simple[0])
 		e = withRef(e, "with-rsc", "with-rsc-role", r.simple[1])
@@ -164,7 +164,7 @@ func options(s *scan, e *cib.Element, allowed ...string) (*cib.Element, error) {
 		w := s.next()
 		name, value, ok := w.pair()
 		if !ok || !slices.Contains(allowed, name) {
-			return nil, errorAt(w, "not expected here; what may follow is %s=", strings.Join(allowed, "=, "))
+			return nil, errorAt(w, "not expected here; use %s=", strings.Join(allowed, "=, "))
 		}
 		if canonical, ok := truth(value); ok && name == "symmetrical" {
 			value = canonical
@@ -275,7 +275,7 @@ func (b *builder) ticket(s *scan) (*cib.Element, error) {
 	case r.sets != nil:
 		e = e.WithChildren(r.sets...)
 	case len(r.simple) != 1:
-		return nil, errorAt(s.peek(), "no resource named; name at least one")
+		return nil, errorAt(s.peek(), "no resource given; specify at least one")
 	default:
 		e = withRef(e, "rsc", "rsc-role", r.simple[0])
 	}

@@ -37,16 +37,16 @@ func (b *builder) container(s *scan, tag string, mayHold ...string) (*cib.Elemen
 			return nil, err
 		}
 		if has[m.ID()] {
-			return nil, errorAt(w, "%s is named twice in %s; name it once", m.ID(), id)
+			return nil, errorAt(w, "%s is listed twice in %s; list it only once", m.ID(), id)
 		}
 		has[m.ID()] = true
 		members = append(members, m)
 	}
 	switch {
 	case len(members) == 0:
-		return nil, errorAt(s.peek(), "%s %s has no resource; name one", tag, id)
+		return nil, errorAt(s.peek(), "%s %s has no resource; specify one", tag, id)
 	case len(members) > 1 && tag != "group":
-		return nil, errorAt(s.words[s.pos-1], "a %s holds one resource; put several into a group and name the group", tag)
+		return nil, errorAt(s.words[s.pos-1], "a %s can contain only one resource; put the resources in a group and use the group instead", tag)
 	}
 	e = description(s, e)
 	if e, err = b.sections(s, e, containerWords...); err != nil {
@@ -70,10 +70,10 @@ func (b *builder) member(w word, container string, mayHold []string) (*cib.Eleme
 		allowed = allowed || m.Name() == tag
 	}
 	if !allowed {
-		return nil, errorAt(w, "%s is a %s; only a %s may be put here", id, m.Name(), strings.Join(mayHold, " or "))
+		return nil, errorAt(w, "%s is a %s; only a %s is allowed here", id, m.Name(), strings.Join(mayHold, " or "))
 	}
 	if parent != nil && parent.ID() != container {
-		return nil, errorAt(w, "%s is already in %s %s; take it out first", id, parent.Name(), parent.ID())
+		return nil, errorAt(w, "%s is already in %s %s; remove it from there first", id, parent.Name(), parent.ID())
 	}
 	return m, nil
 }
@@ -137,7 +137,7 @@ func (b *builder) bundle(s *scan) (*cib.Element, error) {
 		case fits(w, "meta"):
 			part, err = b.nvset(s, "meta_attributes", id, bundleWords...)
 		default:
-			err = errorAt(w, "not expected here; what may follow is docker, podman, network, storage, primitive or meta")
+			err = errorAt(w, "not expected here; use docker, podman, network, storage, primitive or meta")
 		}
 		if err != nil {
 			return nil, err

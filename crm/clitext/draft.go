@@ -93,7 +93,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case "monitor":
 		return d.monitor(s, mode)
 	case "user":
-		return errorAt(s.words[0], "user is the old form of access control; define a role, and an acl_target that has it")
+		return errorAt(s.words[0], "user is the obsolete ACL syntax; define a role, and assign it with acl_target")
 	}
 	s, more, err := d.moveOldOptions(s, mode)
 	if !more {
@@ -121,7 +121,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case Equivalent(withoutComments(old.elem), withoutComments(e)):
 		return nil
 	default:
-		return errorAt(s.words[min(1, len(s.words)-1)], "%s %q exists already; change it with edit or load update, or choose another id", k.keyword, old.id())
+		return errorAt(s.words[min(1, len(s.words)-1)], "%s %q already exists; change it with edit or load update, or choose another id", k.keyword, old.id())
 	}
 	d.put(k, old.at, e)
 	return nil
@@ -141,7 +141,7 @@ func (d *Draft) replaced(k kind, s Statement) (object, error) {
 		if k.keyword == "node" || o.kind.keyword == "node" {
 			return object{}, nil // a node and a resource may share a name
 		}
-		return object{}, errorAt(s.words[min(1, len(s.words)-1)], "%q is a %s already; choose another id", id, o.kind.keyword)
+		return object{}, errorAt(s.words[min(1, len(s.words)-1)], "%q is already a %s; choose another id", id, o.kind.keyword)
 	}
 	return o, nil
 }
@@ -447,5 +447,5 @@ func nearest(word string, known []string) string {
 	if best := Nearest(word, known); best != "" {
 		return fmt.Sprintf("did you mean %s?", best)
 	}
-	return "see help configure for what there is"
+	return "see help configure for the valid keywords"
 }

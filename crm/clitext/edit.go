@@ -111,7 +111,7 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	case in != nil && in.ID() == group && standsAt(g.elem, id, where, member):
 		return nil
 	case in != nil:
-		return fmt.Errorf("%s is already in %s %s; take it out first", id, in.Name(), in.ID())
+		return fmt.Errorf("%s is already in %s %s; remove it from there first", id, in.Name(), in.ID())
 	}
 	children := slices.Clone(g.elem.Children())
 	at := len(children)

@@ -166,7 +166,7 @@ func statement(lines []string, first int) (Statement, error) {
 		}
 	}
 	if l.quote != 0 {
-		return Statement{}, &SyntaxError{Line: l.word.line, Msg: "the quotation is not closed; add " + string(l.quote)}
+		return Statement{}, &SyntaxError{Line: l.word.line, Msg: "the quote is not closed; add " + string(l.quote)}
 	}
 	l.end()
 	s.words = l.words

@@ -101,7 +101,7 @@ func (b *builder) nvpair(w word, setID string) (*cib.Element, error) {
 		}
 	}
 	if name == "" || !ok && !isWord(name) {
-		return nil, errorAt(w, "expected name=value; write it without blanks around =, and the value in quotation marks if it has blanks")
+		return nil, errorAt(w, "expected name=value, without spaces around =; quote the value if it contains spaces")
 	}
 	if id == "" {
 		id = b.fresh(setID + "-" + name)

@@ -197,7 +197,7 @@ func (d *Draft) defineXML(s Statement, mode Mode) error {
 			return d.placeXML(s, k.section, e, mode)
 		}
 	}
-	return errorAt(s.words[0], "<%s> is not an object of the configuration", e.Name())
+	return errorAt(s.words[0], "<%s> is not a configuration object", e.Name())
 }
 
 // parseXML reads the document of an xml statement.
@@ -228,7 +228,7 @@ func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode)
 		if Equivalent(o.elem, e) {
 			return nil
 		}
-		return errorAt(s.words[0], "%s %q exists already; use load update to change it", k.keyword, id)
+		return errorAt(s.words[0], "%s %q already exists; use load update to change it", k.keyword, id)
 	}
 	if !exists {
 		o = object{}

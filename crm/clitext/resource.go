@@ -91,7 +91,7 @@ func (b *builder) primitiveSections(s *scan, e *cib.Element) (*cib.Element, erro
 				e = e.Append(set)
 			}
 		default:
-			err = errorAt(w, "not expected here; what may follow is %s", strings.Join(primitiveWords, ", "))
+			err = errorAt(w, "not expected here; use one of %s", strings.Join(primitiveWords, ", "))
 		}
 		if err != nil {
 			return nil, err

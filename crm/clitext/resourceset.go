@@ -56,16 +56,16 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 			r.forms = true
 		case s.is("(", "["):
 			if r.open != "" {
-				return refs{}, errorAt(w, "resource sets cannot be nested; close the one before with %s", closing(r.open))
+				return refs{}, errorAt(w, "resource sets cannot be nested; close the previous set with %s", closing(r.open))
 			}
 			r.flush()
 			r.open, r.openAt, r.forms = w.text, w, true
 		case s.is(")", "]"):
 			if closing(r.open) != w.text {
-				return refs{}, errorAt(w, "this closing bracket has no opening bracket before it")
+				return refs{}, errorAt(w, "this closing bracket has no matching opening bracket")
 			}
 			if len(r.items) == 0 {
-				return refs{}, errorAt(w, "the set is empty; name a resource in it")
+				return refs{}, errorAt(w, "the set is empty; add a resource to it")
 			}
 			r.flush()
 			r.open = ""
@@ -82,7 +82,7 @@ func (b *builder) refs(s *scan, base, attr string, simpleMax int) (refs, error) 
 			}
 		case isPair:
 			if r.open != "" {
-				return refs{}, errorAt(w, "a set may have sequential= and require-all= only; write others after the closing bracket")
+				return refs{}, errorAt(w, "a set accepts only sequential= and require-all=; put other options after the closing bracket")
 			}
 			return r.finish(s, simpleMax)
 		default:
@@ -141,7 +141,7 @@ func (r *setReader) add(w word) error {
 		}
 	}
 	if !validID(id) {
-		return errorAt(w, "not the id of a resource; write brackets with blanks around them")
+		return errorAt(w, "not a resource id; put spaces around brackets")
 	}
 	if r.attr == "role" {
 		role = roleName(role)
@@ -196,7 +196,7 @@ func (r *setReader) finish(s *scan, simpleMax int) (refs, error) {
 	}
 	r.flush()
 	if len(r.sets) == 0 {
-		return refs{}, errorAt(s.peek(), "no resource named; name at least one")
+		return refs{}, errorAt(s.peek(), "no resource given; specify at least one")
 	}
 	return refs{sets: r.sets}, nil
 }

@@ -68,7 +68,7 @@ func (d *Draft) matcher(term string, base *Draft) (func(object) bool, error) {
 	case kindName == "type" && arg != "":
 		k, ok := objects[arg]
 		if !ok {
-			return nil, fmt.Errorf("%q is not a type of object: %s", arg, nearest(arg, Keywords()))
+			return nil, fmt.Errorf("%q is not an object type: %s", arg, nearest(arg, Keywords()))
 		}
 		return func(o object) bool { return o.kind.keyword == k.keyword }, nil
 	case kindName == "tag" && arg != "":

@@ -12,7 +12,7 @@ import (
 // tree is a configuration with an index of its objects.
 type tree struct {
 	root *branch
-	// byID has the objects by id, but for nodes: a resource may have the name of a node.
+	// byID has the objects by id, except for nodes: a resource may have the name of a node.
 	byID map[string]*branch
 	// several has ids that more than one object has had. These are looked for in the order of the document.
 	several map[string]bool

@@ -44,7 +44,7 @@ func apply(c *cib.CIB, e Entry) (next *cib.CIB, duplicates int, err error) {
 		status = e.Cleanup.apply(status)
 	case e.Ignorable:
 	default:
-		err = exit.Errorf(exit.DataErr, "entry of kind %q without its content", e.Kind)
+		err = exit.Errorf(exit.DataErr, "entry of kind %q has no content", e.Kind)
 	}
 	if err != nil || status == before || cib.Equal(status, before) {
 		return c, duplicates, err

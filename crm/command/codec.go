@@ -29,14 +29,14 @@ const (
 )
 
 // ErrTooLarge: the entry is larger than [MaxEntry], compressed.
-var ErrTooLarge = errors.New("the change is larger than 1 MiB even when compressed, the most that one entry of the log may hold: make it in smaller parts")
+var ErrTooLarge = errors.New("the change is larger than 1 MiB even when compressed, which is the limit for one log entry: split it into smaller changes")
 
 // UnknownError is an entry this program is too old for. Applying anything after
 // it would make the nodes differ, so the node must stop.
 type UnknownError struct{ What string }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("log entry of %s: this node's program is too old for it, upgrade it", e.What)
+	return fmt.Sprintf("log entry of %s: the software on this node is too old to read it; upgrade this node", e.What)
 }
 
 // Encode writes an entry for the log.
@@ -88,10 +88,10 @@ func unpack(b []byte) ([]byte, error) {
 	case versionPacked:
 		text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b[1:])), maxUnpacked+1))
 		if err != nil {
-			return nil, fmt.Errorf("log entry, compressed: %w", err)
+			return nil, fmt.Errorf("compressed log entry: %w", err)
 		}
 		if len(text) > maxUnpacked {
-			return nil, errors.New("log entry, compressed, is larger than 64 MiB")
+			return nil, errors.New("compressed log entry expands to more than 64 MiB")
 		}
 		return text, nil
 	}
@@ -115,7 +115,7 @@ func Decode(b []byte) (Entry, error) {
 		if err == io.EOF {
 			err = nil
 		} else {
-			err = errors.New("data after the entry")
+			err = errors.New("trailing data after the entry")
 		}
 	}
 	if err == nil && (e.Kind.known() || e.Ignorable) {

@@ -36,7 +36,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 		return e, false, err
 	}
 	if Lockspaces(c) != Lockspaces(next) && (e.User != daemonUser || e.Client != daemonClient) {
-		return e, false, exit.Errorf(exit.Unsafe, "the members of lockspaces are written by the cluster alone")
+		return e, false, exit.Errorf(exit.Unsafe, "lockspace membership can only be written by the cluster")
 	}
 	if e.Kind == KindCleanup {
 		return e, false, nil
@@ -46,7 +46,7 @@ func Live(c *cib.CIB, e Entry, members []string) (_ Entry, pin bool, _ error) {
 		return e, false, nil
 	}
 	if name := e.Change.deletes(c, next, members); name != "" {
-		return e, false, exit.Errorf(exit.Unsafe, "node %s is a member of this cluster: take it out with \"crm cluster remove %s\", or run \"crm cluster leave\" on it", name, name)
+		return e, false, exit.Errorf(exit.Unsafe, "node %s is a member of this cluster: remove it with \"crm cluster remove %s\", or run \"crm cluster leave\" on it", name, name)
 	}
 	change := *e.Change
 	change.Ops = append(slices.Clone(change.Ops), Op{Kind: cib.OpReplace, Section: "nodes", Data: nodes.String()})
@@ -93,7 +93,7 @@ func (ch *Change) sparingStatus(c *cib.CIB) (*Change, error) {
 	return &out, nil
 }
 
-// emptied is the CIB as an erase leaves it, but for the members; it has no status, so that the
+// emptied is the CIB as an erase leaves it, except for the members; it has no status, so that the
 // one there is stays.
 func emptied(c *cib.CIB) *cib.Element {
 	empty := cib.Empty().Configuration()
@@ -153,12 +153,12 @@ func keepsReports(c, next *cib.CIB) error {
 		switch {
 		case after == before:
 		case before.Get("crmd") != "online" && (after == nil || !cib.Equal(before.Child("lrm"), after.Child("lrm"))):
-			return exit.Errorf(exit.Unsafe, "node %s may still run %s: nobody has proved that it is silent, so what is known of it stays; look at the machine, and when it is off: stonith_admin --confirm %s",
+			return exit.Errorf(exit.Unsafe, "node %s may still be running %s: it has not been confirmed down, so its state is kept; check the machine, and once it is powered off, run stonith_admin --confirm %s",
 				name, strings.Join(lostHistories(before, after), ", "), name)
 		case after == nil || !sameWord(before, after):
-			return exit.Errorf(exit.Unsafe, "the state of node %s is written by the cluster alone", name)
+			return exit.Errorf(exit.Unsafe, "the state of node %s can only be written by the cluster", name)
 		case !onlyFewer(before.Path("lrm", "lrm_resources"), after.Path("lrm", "lrm_resources")):
-			return exit.Errorf(exit.Unsafe, "what runs on node %s is reported by the node alone; \"crm resource refresh\" has it found out again", name)
+			return exit.Errorf(exit.Unsafe, "only node %s itself can report what runs on it; use \"crm resource refresh\" to probe again", name)
 		}
 	}
 	return nil

@@ -49,16 +49,16 @@ func ParseDuration(text string) (Duration, error) {
 		}
 		field := d.field(rest[end], inTime)
 		if field == nil {
-			return fail(fmt.Sprintf("unit %q is not known there", rest[end]))
+			return fail(fmt.Sprintf("unit %q is not valid in that position", rest[end]))
 		}
 		if *field += n; *field > maxDurationField || *field < -maxDurationField {
-			return fail("the sum is too large")
+			return fail("the total is too large")
 		}
 		rest = rest[end+1:]
 		parts++
 	}
 	if parts == 0 {
-		return fail("it has no parts")
+		return fail("it has no components")
 	}
 	return d, nil
 }

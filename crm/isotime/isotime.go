@@ -153,7 +153,7 @@ func parseZone(text string) (clock string, zone *time.Location, err error) {
 		return "", nil, fmt.Errorf("the zone %q is not Z, ±HH, ±HHMM or ±HH:MM", text[i:])
 	}
 	if seconds > 24*3600 {
-		return "", nil, fmt.Errorf("the zone %q is more than a day", text[i:])
+		return "", nil, fmt.Errorf("the zone offset %q is more than a day", text[i:])
 	}
 	if text[i] == '-' {
 		seconds = -seconds
@@ -176,12 +176,12 @@ func parseClock(text string) (time.Duration, error) {
 	}
 	h, m, s := parts[0], parts[1], parts[2]
 	if h > 24 || m > 59 || s > 60 || h == 24 && (m > 0 || s > 0) {
-		return 0, fmt.Errorf("there is no time %02d:%02d:%02d", h, m, s)
+		return 0, fmt.Errorf("%02d:%02d:%02d is not a time of day", h, m, s)
 	}
 	d := time.Duration(h)*time.Hour + time.Duration(m)*time.Minute + time.Duration(s)*time.Second
 	if hasFraction {
 		if len(digits) != 6 || fraction == "" || len(fraction) > 9 || strings.Trim(fraction, "0123456789") != "" {
-			return 0, fmt.Errorf("the fraction %q of a second is not 1 to 9 digits", fraction)
+			return 0, fmt.Errorf("the fractional seconds %q must have 1 to 9 digits", fraction)
 		}
 		d += time.Duration(atoi((fraction + "00000000")[:9]))
 	}
@@ -221,7 +221,7 @@ func ParsePeriod(text string, now time.Time) (Period, error) {
 	case !both:
 		return Period{}, &SyntaxError{text, "period", "write START/END, START/DURATION or DURATION/END"}
 	case isDuration(first) && isDuration(second):
-		return Period{}, &SyntaxError{text, "period", "one end must be a date"}
+		return Period{}, &SyntaxError{text, "period", "the start or the end must be a date"}
 	case isDuration(first):
 		d, err := ParseDuration(first)
 		if err != nil {

@@ -12,7 +12,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if ago, ok := strings.CutPrefix(text, "-"); ok {
 		length, err := ParseInterval(ago)
 		if err != nil || ago == "" {
-			return time.Time{}, &SyntaxError{text, "time", "after the - comes a length such as 2h or 30min"}
+			return time.Time{}, &SyntaxError{text, "time", "expected a duration such as 2h or 30min after the -"}
 		}
 		return now.Add(-length), nil
 	}
@@ -53,7 +53,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		return midnight, nil
 	}
 	if len(clock) < 3 || clock[2] != ':' {
-		return time.Time{}, &SyntaxError{text, "time", "after the day comes a time such as 3:00"}
+		return time.Time{}, &SyntaxError{text, "time", "expected a time such as 3:00 after the day"}
 	}
 	t, err := Parse(clock, midnight)
 	return t, pastError(err, text)
@@ -64,5 +64,5 @@ func pastError(err error, text string) error {
 	if err == nil {
 		return nil
 	}
-	return &SyntaxError{text, "time", "write it like 3:00, \"yesterday 3:00\", -2h or 2026-03-09T04:05"}
+	return &SyntaxError{text, "time", "use a form such as 3:00, \"yesterday 3:00\", -2h or 2026-03-09T04:05"}
 }

@@ -170,7 +170,7 @@ func TestHistoryOfTheUnprovenStays(t *testing.T) {
 				if err != nil {
 					said = err.Error()
 				}
-				if !strings.Contains(said, "stonith_admin --confirm "+n.name) && !strings.Contains(said, "by the cluster alone") {
+				if !strings.Contains(said, "stonith_admin --confirm "+n.name) && !strings.Contains(said, "can only be written by the cluster") {
 					t.Errorf("it says %q", said)
 				}
 				time.Sleep(time.Minute)

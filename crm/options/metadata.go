@@ -22,10 +22,10 @@ const (
 
 // titles are the first lines of the documents.
 var titles = map[Daemon]string{
-	Controller: "Options of the controller",
-	Scheduler:  "Options of the scheduler",
-	Manager:    "Options of the configuration store",
-	Fencer:     "Parameters any fence device may have",
+	Controller: "Controller options",
+	Scheduler:  "Scheduler options",
+	Manager:    "Configuration store options",
+	Fencer:     "Parameters available for every fence device",
 }
 
 // Metadata is the document of one daemon: an OCF description of its options.

@@ -1,4 +1,4 @@
-// Package options says what can be set in a cluster, and what is set.
+// Package options describes the options of a cluster and reads their values.
 //
 // There is one table: cluster properties, the extra parameters of fence devices,
 // and the meta attributes of resources and operations. The daemons' metadata documents, the

@@ -60,7 +60,7 @@ func checkAttribute(e *cib.Element) error {
 	_, compares := comparisons[op]
 	switch {
 	case e.Get("attribute") == "":
-		return fmt.Errorf("no attribute is named")
+		return fmt.Errorf("no attribute is specified")
 	case !compares && op != "defined" && op != "not_defined":
 		return fmt.Errorf("operation %q is not valid: use lt, gt, lte, gte, eq, ne, defined or not_defined", op)
 	}
@@ -200,7 +200,7 @@ func evalOp(e *cib.Element, op *Op) (bool, error) {
 
 func opInterval(e *cib.Element) (time.Duration, error) {
 	if e.Get("name") == "" {
-		return 0, fmt.Errorf("no operation is named")
+		return 0, fmt.Errorf("no operation is specified")
 	}
 	text, ok := e.Lookup("interval")
 	if !ok {

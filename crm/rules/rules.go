@@ -123,7 +123,7 @@ func Check(rule *cib.Element) []error {
 		}
 	}
 	if op := rule.Get("boolean-op"); rule.Name() == "rule" && op != "" && op != "and" && op != "or" {
-		problems = append(problems, fmt.Errorf("rule %q: boolean-op %q is neither and nor or", rule.ID(), op))
+		problems = append(problems, fmt.Errorf("rule %q: boolean-op %q must be \"and\" or \"or\"", rule.ID(), op))
 	}
 	return problems
 }

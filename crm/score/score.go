@@ -75,7 +75,7 @@ func (s Score) String() string {
 type SyntaxError struct{ Text string }
 
 func (e *SyntaxError) Error() string {
-	return fmt.Sprintf("%q is not a score: write an integer, INFINITY or -INFINITY", e.Text)
+	return fmt.Sprintf("%q is not a score: use an integer, INFINITY or -INFINITY", e.Text)
 }
 
 // Parse reads INFINITY, +INFINITY, -INFINITY (in any letter case) or a decimal

@@ -73,7 +73,7 @@ func TestHistoryEvents(t *testing.T) {
 		{"history events -o json", 0, `"id": "4.0"`},
 		{"history events --around 3:00 --since 2:00", 64, "cannot be combined with --since"},
 		{"history events --since 2026-03-02 --until 2026-03-01", 64, "--until is before --since"},
-		{"history events --since three", 64, `--since: "three" is not a valid time: write it like 3:00`},
+		{"history events --since three", 64, `--since: "three" is not a valid time: use a form such as 3:00`},
 		{"history event", 64, "unexpected argument"},
 		{"help history events", 0, "--around"},
 		{"complete history e", 0, "events"},

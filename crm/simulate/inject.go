@@ -112,7 +112,7 @@ func (w *world) changeNode(c Change) ([]Note, error) {
 	}[c.Kind]
 	s := w.node(c.Value, "")
 	if s == nil {
-		return nil, exit.Errorf(exit.NoSuch, "node %s is neither configured nor in the status section; name one that is", c.Value)
+		return nil, exit.Errorf(exit.NoSuch, "node %s is neither configured nor in the status section; specify an existing node", c.Value)
 	}
 	switch c.Kind {
 	case NodeUp:
@@ -168,7 +168,7 @@ func (w *world) injectOperation(text string) ([]Note, error) {
 	}
 	s := w.node(spec.Node, "")
 	if s == nil {
-		return nil, exit.Errorf(exit.NoSuch, "operation %q: node %s is not known; name one that is", text, spec.Node)
+		return nil, exit.Errorf(exit.NoSuch, "operation %q: node %s is not known; specify an existing node", text, spec.Node)
 	}
 	v := effective.Read(w.root, w.now)
 	rsc, ok := v.Resource(baseName(spec.Resource))

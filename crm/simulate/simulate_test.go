@@ -137,8 +137,8 @@ func TestParseOpSpec(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":                   "want RESOURCE_TASK_INTERVALMS@NODE=RC",
-		"db_start_0@n1":      "want RESOURCE_TASK_INTERVALMS@NODE=RC",
+		"":                   "expected RESOURCE_TASK_INTERVALMS@NODE=RC",
+		"db_start_0@n1":      "expected RESOURCE_TASK_INTERVALMS@NODE=RC",
 		"db_start@n1=0":      "is not RESOURCE_TASK_INTERVALMS",
 		"db_start_0@=0":      "the node's name is missing",
 		"db_start_0@n1=bad":  `"bad" is not a return code`,

@@ -29,7 +29,7 @@ func ParseOpSpec(text string) (OpSpec, error) {
 	at := strings.LastIndexByte(text, '@')
 	eq := strings.LastIndexByte(text, '=')
 	if at < 0 || eq < at {
-		return OpSpec{}, fmt.Errorf("operation %q: want RESOURCE_TASK_INTERVALMS@NODE=RC, like db_monitor_10000@node1=7", text)
+		return OpSpec{}, fmt.Errorf("operation %q: expected RESOURCE_TASK_INTERVALMS@NODE=RC, such as db_monitor_10000@node1=7", text)
 	}
 	resource, task, interval, ok := transition.SplitOpKey(text[:at])
 	if !ok {

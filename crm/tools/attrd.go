@@ -17,15 +17,15 @@ import (
 // AttrdUpdater is attrd_updater: transient attributes of nodes.
 var AttrdUpdater = call.Tool{
 	Name:  "attrd_updater",
-	About: "change and ask for transient attributes of nodes",
-	Notes: "\nExample: count a reachable host, writing no more often than every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
+	About: "query and update transient node attributes",
+	Notes: "\nExample: record the connectivity score, writing it at most once every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
 	Commands: []call.Command{
-		{Name: "update", Short: "U", Help: "set the `value`, written after the delay", Takes: "pattern node"},
+		{Name: "update", Short: "U", Help: "set the attribute to `value`; it is written after the delay", Takes: "pattern node"},
 		{Name: "update-both", Short: "B", Help: "set the `value` and, with -d, the delay", Takes: "pattern node"},
-		{Name: "update-delay", Short: "Y", Help: "set only the delay, to this `time` or that of -d", Bare: " ", Takes: "pattern node"},
+		{Name: "update-delay", Short: "Y", Help: "set only the delay, to this `time` or to the value of -d", Bare: " ", Takes: "pattern node"},
 		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all"},
 		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node"},
-		{Name: "refresh", Short: "R", Help: "accepted; the CIB has every value, or gets it after its delay", Takes: "node"},
+		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node"},
 	},
 	// Agents give the same options to every call.
 	Always:   "name delay set private section quiet wait lifetime",
@@ -34,16 +34,16 @@ var AttrdUpdater = call.Tool{
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attrdCall
 		fs.StringVarP(&a.Name, "name", "n", "", "name of the attribute")
-		fs.StringVarP(&a.pattern, "pattern", "P", "", "all attributes whose names match")
+		fs.StringVarP(&a.pattern, "pattern", "P", "", "act on all attributes whose names match this pattern")
 		fs.StringVarP(&a.delay, "delay", "d", "", "how long to wait for further changes before writing")
-		fs.StringVarP(&a.Node, "node", "N", "", "the node, by default this one")
-		fs.BoolVarP(&a.all, "all", "A", false, "of all nodes")
-		fs.BoolVarP(&a.Private, "private", "p", false, "never write it to the CIB")
-		fs.StringVarP(&a.Set, "set", "s", "", "id of the set")
-		fs.StringP("section", "S", "", "accepted; the attributes are in the status section")
-		fs.StringP("lifetime", "l", "", "accepted; the attributes last until the node restarts")
-		fs.StringP("wait", "W", "", "accepted; the call ends when the daemon has the value")
-		fs.BoolP("quiet", "q", false, "accepted; changes print nothing")
+		fs.StringVarP(&a.Node, "node", "N", "", "node to act on (default: the local node)")
+		fs.BoolVarP(&a.all, "all", "A", false, "query all nodes")
+		fs.BoolVarP(&a.Private, "private", "p", false, "never write the attribute to the CIB")
+		fs.StringVarP(&a.Set, "set", "s", "", "id of the attribute set")
+		fs.StringP("section", "S", "", "ignored; these attributes are always in the status section")
+		fs.StringP("lifetime", "l", "", "ignored; these attributes always last until the node restarts")
+		fs.StringP("wait", "W", "", "ignored; the command always waits until the daemon has the value")
+		fs.BoolP("quiet", "q", false, "ignored; updates never print anything")
 		call.Hide(fs, "set", "section", "lifetime", "wait", "quiet")
 		call.Alias(fs, "value", "v", "update")
 		fs.SetNormalizeFunc(renamed(map[string]string{"update-delay-only": "update-delay"}))
@@ -64,9 +64,9 @@ func (a *attrdCall) run(p *program) (err error) {
 		_, err := p.client()
 		return err
 	case a.Name == "" && a.pattern == "":
-		return exit.Errorf(exit.Usage, "name the attribute with -n, or several with -P PATTERN")
+		return exit.Errorf(exit.Usage, "specify an attribute with -n, or several with -P PATTERN")
 	case p.Command == "":
-		return exit.Errorf(exit.Usage, "say what to do: -U VALUE, -D or -Q")
+		return exit.Errorf(exit.Usage, "specify a command: -U VALUE, -D or -Q")
 	case !a.all && (a.Node == "" || a.Node == "localhost"):
 		if a.Node, err = p.localNode(); err != nil {
 			return err
@@ -83,7 +83,7 @@ func (a *attrdCall) run(p *program) (err error) {
 	if a.delay != "" || a.DampenOnly {
 		ms, ok := effective.Millis(a.delay)
 		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a time; write -d 5s or a number of seconds", a.delay)
+			return exit.Errorf(exit.Usage, "%q is not a duration; use a value such as -d 5s, or a number of seconds", a.delay)
 		}
 		a.Dampen = new(api.FromDuration(time.Duration(ms) * time.Millisecond))
 	}

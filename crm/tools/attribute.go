@@ -36,13 +36,13 @@ var CrmAttribute = crmAttribute.Run
 
 var crmAttribute = call.Tool{
 	Name:     "crm_attribute",
-	About:    "ask for and change cluster options and attributes of nodes",
-	Notes:    "\nExample: say where a node stands\n  crm_attribute --node a --name site --update north\n",
+	About:    "query and change cluster options and node attributes",
+	Notes:    "\nExample: record which site a node is in\n  crm_attribute --node a --name site --update north\n",
 	Optional: []string{"-p", "--promotion"},
 	Commands: []call.Command{
 		{Name: "query", Short: "G", Help: "print the value"},
 		{Name: "update", Short: "v", Help: "set the `value`"},
-		{Name: "delete", Short: "D", Help: "delete it"},
+		{Name: "delete", Short: "D", Help: "delete the attribute or option"},
 	},
 	Default:   "query",
 	Always:    "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
@@ -52,18 +52,18 @@ var crmAttribute = call.Tool{
 		var a attribute
 		fs.StringVarP(&a.name, "name", "n", "", "name of the attribute or option")
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
-		fs.StringVarP(&a.set, "set-name", "s", "", "id of the set")
-		fs.StringVarP(&a.pattern, "pattern", "P", "", "all attributes whose names match; only those of -l reboot can be changed so")
-		fs.StringVarP(&a.promotion, "promotion", "p", "", "the promotion score of a resource, by default of the one whose agent calls")
-		fs.StringVarP(&a.fallback, "default", "d", "", "value to print when there is none")
+		fs.StringVarP(&a.set, "set-name", "s", "", "id of the attribute set")
+		fs.StringVarP(&a.pattern, "pattern", "P", "", "act on all attributes whose names match this pattern; changes require -l reboot")
+		fs.StringVarP(&a.promotion, "promotion", "p", "", "act on the promotion score of a resource (default: the resource of the calling agent)")
+		fs.StringVarP(&a.fallback, "default", "d", "", "value to print if the attribute is not set")
 		a.lifetime(fs)
-		fs.StringVarP(&a.node, "node", "N", "", "attribute of a node")
+		fs.StringVarP(&a.node, "node", "N", "", "act on an attribute of this node")
 		fs.StringVarP(&a.typ, "type", "t", "", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets")
-		fs.BoolVarP(&a.utilization, "utilization", "z", false, "a utilization attribute of the node")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print the value alone")
+		fs.BoolVarP(&a.utilization, "utilization", "z", false, "act on a utilization attribute of the node")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
 		call.Alias(fs, "quiet-old", "Q", "quiet")
 		call.Alias(fs, "node-old", "U", "node")
-		fs.BoolP("inhibit-policy-engine", "!", false, "accepted; the cluster reacts to every change")
+		fs.BoolP("inhibit-policy-engine", "!", false, "ignored; the cluster reacts to every change")
 		call.Hide(fs, "inhibit-policy-engine")
 		fs.Lookup("promotion").NoOptDefVal = " "
 		fs.SetNormalizeFunc(renamed(map[string]string{
@@ -109,7 +109,7 @@ func (a *attribute) run(p *program) error {
 			rsc = p.Getenv("OCF_RESOURCE_INSTANCE")
 		}
 		if rsc == "" {
-			return exit.Errorf(exit.Usage, "name the resource after -p: only an agent may leave it out")
+			return exit.Errorf(exit.Usage, "specify the resource after -p; it can be omitted only when called from a resource agent")
 		}
 		a.name = "master-" + rsc
 		a.typ = cmp.Or(a.typ, "status")
@@ -150,17 +150,17 @@ func (a *attribute) place(p *program) error {
 	ofNode, changes := a.typ == "nodes" || a.typ == "status", a.hasValue || a.del
 	switch {
 	case a.node != "" && !ofNode:
-		return exit.Errorf(exit.Usage, "%s is for the whole cluster, not for node %s: leave out --node or --type", a.typ, a.node)
+		return exit.Errorf(exit.Usage, "%s applies to the whole cluster, not to node %s: omit --node or --type", a.typ, a.node)
 	case a.utilization && a.typ != "nodes":
-		return exit.Errorf(exit.Usage, "utilization is a permanent attribute of a node: leave out --type and --lifetime")
+		return exit.Errorf(exit.Usage, "utilization attributes are always permanent: omit --type and --lifetime")
 	case a.id != "" && a.name == "" && a.typ == "status":
-		return exit.Errorf(exit.Usage, "an attribute that lasts until the node restarts is known by its name, not by its id: give --name")
+		return exit.Errorf(exit.Usage, "transient attributes are identified by name, not by id: use --name")
 	case a.pattern != "" && changes && a.typ != "status":
-		return exit.Errorf(exit.Usage, "--pattern changes only attributes of --lifetime reboot; name others one by one with --name")
+		return exit.Errorf(exit.Usage, "--pattern can only change attributes with --lifetime reboot; change others one at a time with --name")
 	case a.pattern != "" && changes && a.set != "":
-		return exit.Errorf(exit.Usage, "--pattern changes the attributes of all sets: leave out --set-name, or name them one by one with --name")
+		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets: omit --set-name, or change them one at a time with --name")
 	case a.name == "" && a.id == "" && a.pattern == "" && changes:
-		return exit.Errorf(exit.Usage, "name the attribute with -n")
+		return exit.Errorf(exit.Usage, "specify the attribute with -n")
 	}
 	return nil
 }
@@ -298,7 +298,7 @@ func (a *attribute) update(p *program) error {
 		v := effective.Read(grown, p.now)
 		at = at.Aim(v, owner, a.on(v, owner))
 		if a.name == "" && len(change.Find(owner, at)) == 0 {
-			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to make one, name it with -n", a.id)
+			return nil, exit.Errorf(exit.NoSuch, "there is no attribute with the id %s; to create one, specify its name with -n", a.id)
 		}
 		changed, _, _ := change.Set(owner, at, counted(a.name, a.value, func() string {
 			if f := change.Find(owner, at); len(f) > 0 {
@@ -323,7 +323,7 @@ func (a *attribute) aimAtID(p *program) error {
 	case len(pairs) > 0:
 		a.set = pairs[0].Set.ID()
 	case a.id != cmp.Or(a.set, "status-"+state.ID())+"-"+cib.CleanID(a.name):
-		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and the cluster chooses the id of a new one: leave out --id", a.node, a.name, a.id)
+		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and the cluster assigns the ids of new attributes: omit --id", a.node, a.name, a.id)
 	}
 	return nil
 }

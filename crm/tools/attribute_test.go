@@ -37,10 +37,10 @@ func TestAttributeTypes(t *testing.T) {
 func TestAttributeArguments(t *testing.T) {
 	newStory(t).play(CrmAttribute,
 		step{"-t kitchen -n x -G", 64, `"kitchen" is not a section`},
-		step{"-v 1", 64, "name the attribute with -n"},
+		step{"-v 1", 64, "specify the attribute with -n"},
 		step{"-N nobody -n x -v 1", 105, "there is no node nobody"},
 		step{"--no-such-option", 64, "Unknown option --no-such-option"},
-		step{"-p -G", 64, "name the resource after -p"},
+		step{"-p -G", 64, "specify the resource after -p"},
 	)
 }
 
@@ -91,8 +91,8 @@ func TestFailcount(t *testing.T) {
 		step{"-G -q -r idle", 0, "0\n"},
 		step{"-G -r nothing", 105, "nothing"},
 		step{"-G -r web -N nobody", 105, "there is no node nobody"},
-		step{"-G", 64, "name the resource with -r"},
-		step{"-r web -v 5", 64, "a fail count can be set to 0 only"},
+		step{"-G", 64, "specify the resource with -r"},
+		step{"-r web -v 5", 64, "a fail count can only be set to 0"},
 	)
 }
 
@@ -115,7 +115,7 @@ func TestTransientAttributeBySetAndID(t *testing.T) {
 		step{x + "-q -s none", 105, ""},
 		step{"-l reboot -P . -q -s other", 0, "2\n"},
 		step{x + "-q -i none", 105, ""},
-		step{x + "-v 3 -i none", 105, "leave out --id"},
+		step{x + "-v 3 -i none", 105, "omit --id"},
 		step{x + "-v 3 -i other-x", 0, ""},
 		step{x + "-q -i other-x", 0, "3\n"},
 		step{x + "-D -i none", 0, ""},
@@ -131,7 +131,7 @@ func TestAttributeAsXML(t *testing.T) {
 		!strings.Contains(out, `<attribute name="stonith-enabled" value="false" scope="crm_config"/>`) || !strings.Contains(out, `<status code="0"`) {
 		t.Errorf("exit %d: %s", code, out)
 	}
-	s.play(CrmAttribute, step{"-n x -G --output-as=html", 64, "--output-as is text or xml"})
+	s.play(CrmAttribute, step{"-n x -G --output-as=html", 64, "--output-as must be text or xml"})
 }
 
 // A pattern means all transient attributes whose names match.

@@ -18,8 +18,8 @@ import (
 func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 	if i := slices.IndexFunc(args, func(a string) bool { return slices.Contains([]string{"--help", "--help-all", "-?"}, a) }); i >= 0 {
 		c := crmAttribute
-		c.Name, c.About = "crm_master", "ask for and change the promotion score of a resource"
-		c.Notes = "\nThe resource is the one whose agent calls, or that which -r names. The other options are those of crm_attribute.\n\nExample:\n  crm_master -r db -N a -v 100\n"
+		c.Name, c.About = "crm_master", "query and change the promotion score of a resource"
+		c.Notes = "\nActs on the resource given with -r, or else on the resource of the calling agent. The other options are the same as for crm_attribute.\n\nExample:\n  crm_master -r db -N a -v 100\n"
 		return c.Run(ctx, stdio, args[i:i+1])
 	}
 	var out []string
@@ -41,10 +41,10 @@ func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 // CrmStandby is crm_standby: whether a node may run resources.
 var CrmStandby = call.Tool{
 	Name:  "crm_standby",
-	About: "ask for and change a node's standby mode",
+	About: "query and change a node's standby mode",
 	Commands: []call.Command{
 		{Name: "query", Short: "G", Help: "print whether the node is in standby"},
-		{Name: "update", Short: "v", Help: "set it to a `value`, on or off"},
+		{Name: "update", Short: "v", Help: "set standby mode to `value` (on or off)"},
 		{Name: "delete", Short: "D", Help: "let the node run resources again"},
 	},
 	Default:   "query",
@@ -53,9 +53,9 @@ var CrmStandby = call.Tool{
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := attribute{name: "standby"}
 		a.lifetime(fs)
-		fs.StringVarP(&a.node, "node", "N", "", "the node, by default this one")
+		fs.StringVarP(&a.node, "node", "N", "", "node to act on (default: the local node)")
 		fs.StringVarP(&a.id, "id", "i", "", "id of the nvpair")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print the value alone")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
 		call.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node"}))
 		return onCluster(func(p *program, _ []string) error {

@@ -25,24 +25,24 @@ import (
 // Cibsecret is cibsecret: parameters whose values are not in the CIB.
 var Cibsecret = call.Tool{
 	Name:     "cibsecret",
-	About:    "keep parameters of resources out of the CIB",
+	About:    "keep sensitive resource parameters out of the CIB",
 	TextOnly: true,
 	Words:    true,
 	Notes: `
 Commands:
-  set RESOURCE PARAMETER [VALUE]   keep a value; without VALUE it is asked for, or read from standard input
+  set RESOURCE PARAMETER [VALUE]   store a secret; without VALUE, prompt for it or read it from standard input
   get RESOURCE PARAMETER           print the value
-  check RESOURCE PARAMETER         see that the CIB refers to a secret, and that it is known here
-  stash RESOURCE PARAMETER         make a secret of a value that stands in the CIB
+  check RESOURCE PARAMETER         check that the CIB refers to a secret and that this node has it
+  stash RESOURCE PARAMETER         move a value from the CIB into a secret
   unstash RESOURCE PARAMETER       put the value back into the CIB
-  delete RESOURCE PARAMETER        delete the secret, and the parameter
-  sync                             send all secrets to all nodes (they also do it by themselves)
+  delete RESOURCE PARAMETER        delete the secret and the parameter
+  sync                             send all secrets to all nodes (this also happens automatically)
 
 Example: give a database its password without leaving it in the shell's history
   cibsecret set db test_passwd < /root/password
 `,
 	Flags: func(fs *pflag.FlagSet) call.Work {
-		apart := fs.BoolP("no-cib", "C", false, "neither read nor write the CIB")
+		apart := fs.BoolP("no-cib", "C", false, "do not read or write the CIB")
 		return onCluster(func(p *program, args []string) error { return runSecret(p, args, *apart) })
 	},
 }.Run
@@ -57,7 +57,7 @@ type secretCall struct {
 
 func runSecret(p *program, args []string, apart bool) error {
 	if len(args) == 0 {
-		return exit.Errorf(exit.Usage, "say what to do: set, get, check, stash, unstash, delete or sync")
+		return exit.Errorf(exit.Usage, "specify a command: set, get, check, stash, unstash, delete or sync")
 	}
 	client, err := p.client()
 	if err != nil {
@@ -76,7 +76,7 @@ func runSecret(p *program, args []string, apart bool) error {
 		return exit.Errorf(exit.Usage, "%q is not a command: use set, get, check, stash, unstash, delete or sync", verb)
 	}
 	if len(args) < 2 || (len(args) > 2 && verb != "set") || len(args) > 3 {
-		return exit.Errorf(exit.Usage, "write %s RESOURCE PARAMETER", verb)
+		return exit.Errorf(exit.Usage, "usage: %s RESOURCE PARAMETER", verb)
 	}
 	if apart && (verb == "stash" || verb == "unstash") {
 		return exit.Errorf(exit.Usage, "%s moves a value between the CIB and the secrets: it cannot be used with -C", verb)
@@ -156,7 +156,7 @@ func (c *secretCall) replace(from, to string) error {
 			root = change.Put(root, changed, c.attr(), to, nil, c.now)
 		}
 		if left, _ := c.values(root); from != to && slices.Contains(left, from) {
-			return nil, exit.Errorf(exit.Unsafe, "%s of %s also comes from a template, a group or an id-ref: remove it there first", c.key.Parameter, c.key.Resource)
+			return nil, exit.Errorf(exit.Unsafe, "%s of %s is also inherited from a template, a group or an id-ref: remove it there first", c.key.Parameter, c.key.Resource)
 		}
 		return root, nil
 	})
@@ -183,7 +183,7 @@ func (c *secretCall) set(args []string) error {
 			return err
 		}
 		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
-			return exit.Errorf(exit.Exists, "the CIB has a value for %s of %s: use stash, or delete it there first", c.key.Parameter, c.key.Resource)
+			return exit.Errorf(exit.Exists, "the CIB already has a value for %s of %s: use stash, or delete it from the CIB first", c.key.Parameter, c.key.Resource)
 		}
 	}
 	value, err := c.value(args)
@@ -248,14 +248,14 @@ func (c *secretCall) stash([]string) error {
 	case len(values) == 0:
 		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %s of %s", c.key.Parameter, c.key.Resource)
 	case slices.Contains(values, secret.Reference):
-		return exit.Errorf(exit.Exists, "%s of %s is a secret already", c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.Exists, "%s of %s is already a secret", c.key.Parameter, c.key.Resource)
 	case len(values) > 1:
-		return exit.Errorf(exit.Config, "rules choose among %d values for %s of %s, and a secret has only one: remove the others first", len(values), c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.Config, "rules select one of %d values for %s of %s, but a secret can have only one: remove the others first", len(values), c.key.Parameter, c.key.Resource)
 	}
 	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err
 	}
-	c.IO.Errorf("the configuration's history still holds the value, as does any template, group or shared set that it came from: change it if others may read that")
+	c.IO.Errorf("the value is still in the configuration history, and in any template, group or shared set that it came from: change the value if other users can read those")
 	return nil
 }
 

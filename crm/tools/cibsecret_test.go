@@ -88,9 +88,9 @@ func (d *keeper) parameter(t *testing.T, rsc, name string) string {
 func TestSecretStory(t *testing.T) {
 	d, s := newKeeper(t)
 	s.play(Cibsecret,
-		step{"", 64, "say what to do"},
+		step{"", 64, "specify a command"},
 		step{"tell web p", 64, "not a command"},
-		step{"set web", 64, "write set RESOURCE PARAMETER"},
+		step{"set web", 64, "usage: set RESOURCE PARAMETER"},
 		step{"get web passwd", 105, "no secret passwd"},
 		step{"set nobody passwd x", 105, "'nobody' not found"},
 		step{"set web passwd", 64, "no value"}, // standard input is empty
@@ -120,7 +120,7 @@ func TestStash(t *testing.T) {
 		step{"-C stash web state", 64, "cannot be used with -C"},
 		step{"stash web nothing", 105, "no parameter nothing"},
 		step{"stash web state", 0, ""},
-		step{"stash web state", 108, "a secret already"},
+		step{"stash web state", 108, "already a secret"},
 		step{"get web state", 0, "/run/web\n"},
 	)
 	if got := d.parameter(t, "web", "state"); got != secret.Reference {
@@ -153,7 +153,7 @@ primitive ruled ocf:heartbeat:Dummy params 2: rule #uname eq a state=one params 
 		s.play(Cibsecret,
 			step{"-C set " + id + " state x", 0, ""},
 			step{"check " + id + " state", 0, ""},
-			step{"stash " + id + " state", 108, "a secret already"},
+			step{"stash " + id + " state", 108, "already a secret"},
 			step{"delete " + id + " state", 107, "remove it there first"},
 			step{"unstash " + id + " state", 0, ""},
 		)
@@ -162,7 +162,7 @@ primitive ruled ocf:heartbeat:Dummy params 2: rule #uname eq a state=one params 
 	s.play(Cibsecret,
 		step{"stash made fake", 0, ""}, step{"get made fake", 0, "plain\n"},
 		step{"stash scored state", 0, ""}, step{"get scored state", 0, "new\n"},
-		step{"stash ruled state", 78, "rules choose among 2 values"},
+		step{"stash ruled state", 78, "rules select one of 2 values"},
 	)
 	s.play(CrmResource, step{"-r made -g fake", 0, "lrm://\n"}, step{"-r scored -g state", 0, "lrm://\n"}, step{"-r owner -g state", 0, "lrm://\n"})
 }

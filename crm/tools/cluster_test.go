@@ -12,8 +12,8 @@ import (
 func TestTicketStory(t *testing.T) {
 	newStory(t).play(CrmTicket,
 		step{"-w", 0, ""},
-		step{"-g", 64, "name the ticket with -t"},
-		step{"-t T -g", 4, "T is not granted"},
+		step{"-g", 64, "specify the ticket with -t"},
+		step{"-t T -g", 4, "T was not granted"},
 		step{"-t T -g -f", 0, ""},
 		step{"-w", 0, "T\n"},
 		step{"-t T -G granted", 0, "true\n"},
@@ -26,31 +26,31 @@ func TestTicketAttributes(t *testing.T) {
 		step{"-t T -S owner -v north", 0, ""},
 		step{"-t T -G owner", 0, "north\n"},
 		step{"-t T -G colour -d red", 0, "red\n"},
-		step{"-t T -S owner", 64, "give the value with -v"},
-		step{"-t T -S granted -v true", 4, "T is not granted"},
+		step{"-t T -S owner", 64, "specify the value with -v"},
+		step{"-t T -S granted -v true", 4, "T was not granted"},
 		step{"-t T -D owner", 0, ""},
 		step{"-t T -G owner -d nobody", 0, "nobody\n"},
 		step{"-t T -s", 0, ""}, step{"-t T -G standby", 0, "true\n"},
 		step{"-t T -a", 0, ""}, step{"-t T -G standby", 0, "false\n"},
-		step{"-t T -g -f", 0, ""}, step{"-t T -C", 4, "T is not revoked"},
+		step{"-t T -g -f", 0, ""}, step{"-t T -C", 4, "T was not revoked"},
 		step{"-t T -r -f", 0, ""}, step{"-t T -C", 0, ""}, step{"-w", 0, ""},
 		step{"-t gone -l", 105, "there is no ticket gone"},
 		step{"-t gone -q", 105, "there is no ticket gone"},
-		step{"-c", 105, "no constraint needs that ticket"},
+		step{"-c", 105, "no constraint depends on that ticket"},
 	)
 }
 
 // On a file there is no membership to ask about, so what needs the daemon says so.
 func TestWithoutDaemon(t *testing.T) {
 	newStory(t).play(CrmNode,
-		step{"", 64, "say what to print"},
+		step{"", 64, "specify what to print"},
 		step{"-l", 0, "1 a member\n2 b member\n"}, // from the file, so that agents can be tried out
 		step{"-q", 102, "CIB_file"},
 		step{"-p", 102, "CIB_file"},
 		step{"-i", 102, "CIB_file"},
 	)
 	newStory(t).play(StonithAdmin,
-		step{"", 64, "say what to do"},
+		step{"", 64, "specify a command"},
 		step{"--reboot", 64, ""},
 		step{"--reboot a", 102, "Could not connect to fencer"},
 		step{"--confirm a", 102, "Could not connect to fencer"},

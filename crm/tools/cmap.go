@@ -32,7 +32,7 @@ func CorosyncCmapctl(ctx context.Context, stdio *cli.IO, args []string) int {
 			for _, name := range names {
 				i := slices.IndexFunc(keys, func(k cmapKey) bool { return k.name == name })
 				if i < 0 {
-					return exit.Errorf(exit.Error, "there is no key %s: corosync-cmapctl without arguments lists them", name)
+					return exit.Errorf(exit.Error, "there is no key %s: run corosync-cmapctl without arguments to list the keys", name)
 				}
 				stdio.Printf("%s\n", keys[i])
 			}

@@ -41,13 +41,13 @@ func only(args []string, letters string) bool {
 
 // refuseVotes answers -e and -v, which people type to let the last machine go on.
 func refuseVotes(st api.Status) error {
-	remedy := `if a majority is gone for ever, "crm cluster status" shows how to go on; "crm cluster remove" takes a node's vote away`
+	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover; "crm cluster remove" removes a node's vote`
 	switch p := st.Pair; {
 	case p == nil:
 	case p.State == pair.ShownAlone:
-		remedy = "there is no need, since this node goes on alone already"
+		remedy = "there is no need, because this node is already running on its own"
 	default:
-		remedy = fmt.Sprintf(`to go on without %s, make sure that it is off and run "stonith_admin --confirm %[1]s"`, p.Peer)
+		remedy = fmt.Sprintf(`to continue without %s, make sure that it is powered off and run "stonith_admin --confirm %[1]s"`, p.Peer)
 	}
 	return exit.Errorf(exit.Error, "votes cannot be set: %s", remedy)
 }
@@ -56,7 +56,7 @@ func refuseVotes(st api.Status) error {
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
 		if !only(args, "sb") {
-			return exit.Errorf(exit.Usage, `%q is not supported: -s prints the links; "crm cluster link" changes them, and "systemctl reload systoled" reads systole.conf again`, strings.Join(args, " "))
+			return exit.Errorf(exit.Usage, `%q is not supported: -s prints the links; "crm cluster link" changes them, and "systemctl reload systoled" reloads systole.conf`, strings.Join(args, " "))
 		}
 		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {
@@ -96,9 +96,9 @@ func printLink(stdio *cli.IO, st api.Status, id int, own string) {
 
 // corosyncHelp is what these tools say of themselves.
 var corosyncHelp = map[string]string{
-	"corosync-quorumtool": "corosync-quorumtool - who votes, and whether there is quorum\n\nOptions:\n  -s   print quorum and members (the default)\n  -l   print the members alone\n",
-	"corosync-cmapctl":    "corosync-cmapctl - the cluster's name and members as keys of Corosync, for pcs and fence_scsi\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
-	"corosync-cfgtool":    "corosync-cfgtool - the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
+	"corosync-quorumtool": "corosync-quorumtool - show the voting nodes and the quorum state\n\nOptions:\n  -s   print quorum and members (the default)\n  -l   print only the members\n",
+	"corosync-cmapctl":    "corosync-cmapctl - show the cluster's name and members as Corosync keys, for pcs and fence_scsi\n\nUsage: corosync-cmapctl [PREFIX...]\n\nOptions:\n  -g KEY   print one key\n",
+	"corosync-cfgtool":    "corosync-cfgtool - show the links between this node and the others\n\nOptions:\n  -s   print the state of each link (the default)\n",
 }
 
 // corosync runs one of them on the live cluster.

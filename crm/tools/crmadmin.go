@@ -16,20 +16,20 @@ import (
 // Crmadmin is crmadmin: the state of the controller.
 var Crmadmin = call.Tool{
 	Name:     "crmadmin",
-	About:    "the state of the cluster's controller",
+	About:    "show the state of the cluster controller",
 	Optional: []string{"-N", "--nodes"},
 	Commands: []call.Command{
 		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC"},
-		{Name: "status", Short: "S", Help: "print what the controller on a `node` is doing"},
-		{Name: "nodes", Short: "N", Help: "list the nodes of some `kinds`: all, or cluster, guest and remote with commas between them", Bare: "all", Takes: "bash-export"},
+		{Name: "status", Short: "S", Help: "print the state of the controller on a `node`"},
+		{Name: "nodes", Short: "N", Help: "list the nodes of these `kinds`: all, or a comma-separated list of cluster, guest and remote", Bare: "all", Takes: "bash-export"},
 		{Name: "pacemakerd", Short: "P", Help: "print the state of the daemon", Takes: "ipc-name"},
 	},
 	Always: "quiet timeout",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
-		quiet := fs.BoolP("quiet", "q", false, "print the essential part alone")
-		timeout := fs.StringP("timeout", "t", "", "how long to wait at most")
-		fs.StringP("ipc-name", "i", "", "accepted; the daemon knows its callers by their user")
+		quiet := fs.BoolP("quiet", "q", false, "print only the essential information")
+		timeout := fs.StringP("timeout", "t", "", "maximum time to wait")
+		fs.StringP("ipc-name", "i", "", "ignored; the daemon identifies callers by their user")
 		call.Hide(fs, "ipc-name")
 		return onCluster(func(p *program, _ []string) error {
 			limit, err := span(*timeout)
@@ -47,7 +47,7 @@ var Crmadmin = call.Tool{
 			case "nodes":
 				return p.clusterNodes(strings.Split(p.Value, ","), *bash, *quiet)
 			}
-			return exit.Errorf(exit.Usage, "say what to ask: -D, -S NODE, -N or -P")
+			return exit.Errorf(exit.Usage, "specify a query: -D, -S NODE, -N or -P")
 		})
 	},
 }.Run
@@ -124,7 +124,7 @@ func (p *program) clusterNodes(kinds []string, bash, quiet bool) error {
 	order := []string{"cluster", "guest", "remote"}
 	for _, kind := range kinds {
 		if kind != "all" && !slices.Contains(order, kind) {
-			return exit.Errorf(exit.Usage, "%q is not a kind of node; use all, cluster, guest or remote", kind)
+			return exit.Errorf(exit.Usage, "%q is not a node type; use all, cluster, guest or remote", kind)
 		}
 	}
 	_, s, err := p.state()

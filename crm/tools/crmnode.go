@@ -17,20 +17,20 @@ import (
 // CrmNode is crm_node: who is in the cluster.
 var CrmNode = call.Tool{
 	Name:  "crm_node",
-	About: "who is in the cluster",
+	About: "show cluster membership",
 	Commands: []call.Command{
 		{Name: "name", Short: "n", Help: "print this node's name"},
 		{Name: "cluster-id", Short: "i", Help: "print this node's id"},
 		{Name: "list", Short: "l", Help: "list all nodes: id, name, state"},
 		{Name: "partition", Short: "p", Help: "list the nodes of this partition", Takes: "list"}, // agents write -l -p
-		{Name: "quorum", Short: "q", Help: "print 1 with quorum, else 0"},
+		{Name: "quorum", Short: "q", Help: "print 1 if this partition has quorum, otherwise 0"},
 		{Name: "name-for-id", Short: "N", Help: "print the name of the node with this `id`"},
-		{Name: "remove", Short: "R", Help: "take a stopped `node` out of the cluster"},
+		{Name: "remove", Short: "R", Help: "remove a stopped `node` from the cluster"},
 	},
 	Always: "force corosync",
 	Flags: func(fs *pflag.FlagSet) call.Work {
-		force := fs.BoolP("force", "f", false, "do not ask")
-		fs.BoolP("corosync", "C", false, "accepted; there is one kind of cluster")
+		force := fs.BoolP("force", "f", false, "confirm the removal of a node")
+		fs.BoolP("corosync", "C", false, "ignored; there is only one cluster stack")
 		call.Hide(fs, "corosync")
 		return onCluster(func(p *program, _ []string) error {
 			switch p.Command {
@@ -39,7 +39,7 @@ var CrmNode = call.Tool{
 			case "name-for-id":
 				return nameFor(p, p.Value)
 			case "":
-				return exit.Errorf(exit.Usage, "say what to print: -n, -i, -l, -p or -q")
+				return exit.Errorf(exit.Usage, "specify what to print: -n, -i, -l, -p or -q")
 			}
 			return p.aboutNodes(p.Command)
 		})
@@ -133,7 +133,7 @@ func removeNode(p *program, name string, force bool) error {
 		return err
 	}
 	if !force {
-		return exit.Errorf(exit.Usage, "everything known of %s would be forgotten; repeat with --force if that is meant", name)
+		return exit.Errorf(exit.Usage, "this would delete all information about %s; repeat with --force to confirm", name)
 	}
 	_, err = cluster.Admin{API: client}.Remove(p.Ctx, cluster.RemoveRequest{Node: name})
 	return source.Coded(err)

@@ -27,7 +27,7 @@ func Pacemakerd(ctx context.Context, stdio *cli.IO, args []string) int {
 			return 0
 		}
 	}
-	fmt.Fprintf(stdio.Err, "pacemakerd: the daemon is systoled; start that (systemctl start systoled)\n")
+	fmt.Fprintf(stdio.Err, "pacemakerd: the cluster daemon is systoled; start it with systemctl start systoled\n")
 	return 64
 }
 
@@ -44,7 +44,7 @@ func daemon(d options.Daemon) cli.Program {
 				return 0
 			}
 		}
-		fmt.Fprintf(stdio.Err, "%s: this name answers to metadata and version only; the daemon is systoled\n", d)
+		fmt.Fprintf(stdio.Err, "%s: only the metadata and version commands are supported; the cluster daemon is systoled\n", d)
 		return 64
 	}
 }

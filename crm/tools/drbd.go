@@ -30,21 +30,21 @@ import (
 // Names and form of the constraint are those of DRBD's own handlers: both kinds may be used in one cluster.
 
 // DRBDFencePeer is drbd-fence-peer: it takes the hold.
-var DRBDFencePeer = drbdHandler("drbd-fence-peer", "keep the side of a mirror that is not seen from being promoted (DRBD's handler fence-peer)", mirror.fence, drbd.Tools{}).Run
+var DRBDFencePeer = drbdHandler("drbd-fence-peer", "prevent an unreachable DRBD peer from being promoted (DRBD's fence-peer handler)", mirror.fence, drbd.Tools{}).Run
 
 // DRBDUnfencePeer is drbd-unfence-peer: it gives the hold back.
-var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "let the side of a mirror that has caught up be promoted (DRBD's handler after-resync-target, or unfence-peer in DRBD 9)", afterwards(mirror.unfence, again), drbd.Tools{}).Run
+var DRBDUnfencePeer = drbdHandler("drbd-unfence-peer", "allow a DRBD peer to be promoted again once it is in sync (DRBD's after-resync-target handler, or unfence-peer in DRBD 9)", afterwards(mirror.unfence, again), drbd.Tools{}).Run
 
 func drbdHandler(name, about string, do func(mirror, *program) error, kernel drbd.Tools) call.Tool {
 	return call.Tool{
 		Name: name, About: about,
-		Notes: "\nDRBD names the resource in DRBD_RESOURCE; see the agent ocf:systole:drbd.\n",
+		Notes: "\nDRBD passes the resource name in DRBD_RESOURCE; see the agent ocf:systole:drbd.\n",
 		Flags: func(fs *pflag.FlagSet) call.Work {
 			wait := fs.Duration("timeout", 90*time.Second, "how long to wait for the cluster")
 			return onCluster(func(p *program, _ []string) error {
 				m := mirror{kernel: kernel, resource: p.Getenv("DRBD_RESOURCE"), peers: strings.Fields(p.Getenv("DRBD_PEERS") + " " + p.Getenv("DRBD_PEER"))}
 				if m.resource == "" {
-					return exit.Errorf(exit.Usage, "DRBD_RESOURCE is not set: this program is called by DRBD")
+					return exit.Errorf(exit.Usage, "DRBD_RESOURCE is not set: this program is meant to be called by DRBD")
 				}
 				ctx, cancel := context.WithTimeout(p.Ctx, *wait)
 				defer cancel()
@@ -105,7 +105,7 @@ func (m mirror) fence(p *program) error {
 		return err
 	}
 	if !disk.Current() {
-		return exit.Errorf(exit.Error, "%s: the data here may be old (%s), so the other side is not kept from being promoted", m.resource, disk.Disks())
+		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so promotion of the peer is not blocked", m.resource, disk.Disks())
 	}
 	for {
 		c, err := p.src.Read(p.Ctx)
@@ -136,7 +136,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 	}
 	for pl := range places(s, top) {
 		if n, _ := s.Node(pl.node); pl.promoted && pl.node != m.own && !entry.ReadRecord(n.State).Silent() {
-			return change, 0, exit.Errorf(exit.TempFail, "%s may be promoted on %s, and nobody has proved that it is silent", top.BaseID, pl.node)
+			return change, 0, exit.Errorf(exit.TempFail, "%s may be promoted on %s, and that node has not been confirmed down", top.BaseID, pl.node)
 		}
 	}
 	answer = peerFenced
@@ -156,7 +156,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 	case "":
 		change.Ops = []cib.Op{{Kind: cib.OpCreate, Section: "constraints", Data: m.constraint(top.BaseID)}}
 	default:
-		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s): this side is not to be promoted", m.resource, holder, m.id("", top.BaseID))
+		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s): this node must not be promoted", m.resource, holder, m.id("", top.BaseID))
 	}
 	return change, answer, nil
 }
@@ -170,7 +170,7 @@ func (m mirror) clone(s *status.Status) (*status.Resource, error) {
 			return &s.Resources[s.Top(r.Index)], nil
 		}
 	}
-	return nil, exit.Errorf(exit.NoSuch, "no resource of the cluster runs %s of DRBD", m.resource)
+	return nil, exit.Errorf(exit.NoSuch, "no cluster resource manages the DRBD resource %s", m.resource)
 }
 
 // id names the constraint ("") and its parts.
@@ -199,7 +199,7 @@ func (m mirror) holder(c *cib.CIB, clone string) string {
 }
 
 // unfence gives the hold back when the mirror is whole. The side that has it knows that by itself: before it writes alone it
-// takes the hold anew, so the hold is then not as it was read. The other side may have been lost again without knowing
+// takes the hold again, so the hold is then not as it was read. The other side may have been lost again without knowing
 // yet. So there time passes in which DRBD would notice, and then the mirror must still be whole.
 func (m mirror) unfence(p *program) error {
 	for {
@@ -227,7 +227,7 @@ func (m mirror) unfence(p *program) error {
 			return err
 		}
 		if !disk.Whole() {
-			return exit.Errorf(exit.TempFail, "%s is not whole: the hold stays", m.resource)
+			return exit.Errorf(exit.TempFail, "%s is not fully in sync: the fencing constraint stays in place", m.resource)
 		}
 		v := c.Version()
 		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is whole",

@@ -118,18 +118,18 @@ func TestHoldOfWhoTakesOver(t *testing.T) {
 func TestNoHoldForOldData(t *testing.T) {
 	for _, disk := range []string{"Consistent", "Outdated", "Inconsistent"} {
 		s := newSide(t, "b", strings.Replace(twoSides, aOnline, aSilent, 1), strings.Replace(diskAlone, "disk:UpToDate", "disk:"+disk, 1))
-		s.fence(1, "may be old")
+		s.fence(1, "may be outdated")
 		s.held("")
 	}
 	s := newSide(t, "b", strings.Replace(twoSides, `value="r0"`, `value="r1"`, 1), diskAlone)
-	s.fence(105, "no resource of the cluster runs r0")
+	s.fence(105, "no cluster resource manages the DRBD resource r0")
 }
 
 func TestHoldGivenBack(t *testing.T) {
 	s := newSide(t, "a", twoSides, diskAlone)
 	s.unfence(0, "") // there is none
 	s.fence(4, "")
-	s.unfence(75, "not whole")
+	s.unfence(75, "not fully in sync")
 	s.held("a")
 	s = newSide(t, "b", s.cib(), diskWhole)
 	s.unfence(0, "")
@@ -140,7 +140,7 @@ func TestHoldGivenBack(t *testing.T) {
 func TestHolderGivesBack(t *testing.T) {
 	s := newSide(t, "a", twoSides, diskAlone)
 	s.fence(4, "")
-	s.unfence(75, "not whole")
+	s.unfence(75, "not fully in sync")
 	s = newSide(t, "a", s.cib(), diskWhole)
 	disk := filepath.Join(filepath.Dir(s.kernel.Setup), "disk")
 	script := "#!/bin/sh\n[ $1 = events2 ] || exit 1\ncat " + disk + "\n" +
@@ -148,7 +148,7 @@ func TestHolderGivesBack(t *testing.T) {
 	if err := os.WriteFile(s.kernel.Setup, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s.unfence(75, "not whole") // taken anew after it was read
+	s.unfence(75, "not fully in sync") // taken again after it was read
 	s.held("a")
 	if err := os.WriteFile(disk, []byte(diskWhole), 0o700); err != nil {
 		t.Fatal(err)
@@ -157,7 +157,7 @@ func TestHolderGivesBack(t *testing.T) {
 	s.held("")
 }
 
-// The side that has the hold loses this one again, and takes it anew, while this one still believes that
+// The side that has the hold loses this one again, and takes it again, while this one still believes that
 // the mirror is whole: the hold stays.
 func TestHoldTakenAnewIsNotGivenBack(t *testing.T) {
 	s := newSide(t, "a", twoSides, diskAlone)
@@ -169,7 +169,7 @@ func TestHoldTakenAnewIsNotGivenBack(t *testing.T) {
 	if err := os.WriteFile(s.kernel.Setup, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s.unfence(75, "not whole")
+	s.unfence(75, "not fully in sync")
 	s.held("a")
 }
 

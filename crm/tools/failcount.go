@@ -15,29 +15,29 @@ import (
 // CrmFailcount is crm_failcount: how often a resource has failed on a node.
 var CrmFailcount = call.Tool{
 	Name:  "crm_failcount",
-	About: "ask for and clear a resource's fail count on a node",
+	About: "query and clear a resource's fail count on a node",
 	Commands: []call.Command{
 		{Name: "query", Short: "G", Help: "print the fail count"},
-		{Name: "delete", Short: "D", Help: "clear it, and the resource's history"},
-		{Name: "update", Short: "v", Help: "set it to a `value`: only 0, which clears it"},
+		{Name: "delete", Short: "D", Help: "clear the fail count and the resource's history"},
+		{Name: "update", Short: "v", Help: "set the fail count to `value`; only 0, which clears it, is supported"},
 	},
 	Default: "query",
 	Always:  "resource node operation interval quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a resourceCall
-		fs.StringVarP(&a.resource, "resource", "r", "", "the resource")
-		fs.StringVarP(&a.node, "node", "N", "", "the node, by default this one")
-		fs.StringVarP(&a.operation, "operation", "n", "", "only of this operation")
-		fs.StringVarP(&a.interval, "interval", "I", "", "only with this interval")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print the number alone")
+		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
+		fs.StringVarP(&a.node, "node", "N", "", "node to act on (default: the local node)")
+		fs.StringVarP(&a.operation, "operation", "n", "", "only failures of this operation")
+		fs.StringVarP(&a.interval, "interval", "I", "", "only failures of the operation with this interval")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the number")
 		call.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))
 		return onCluster(func(p *program, _ []string) (err error) {
 			switch a.resource = cmp.Or(a.resource, p.Getenv("OCF_RESOURCE_INSTANCE")); {
 			case a.resource == "":
-				return exit.Errorf(exit.Usage, "name the resource with -r")
+				return exit.Errorf(exit.Usage, "specify the resource with -r")
 			case p.Command == "update" && p.Value != "0":
-				return exit.Errorf(exit.Usage, "a fail count can be set to 0 only")
+				return exit.Errorf(exit.Usage, "a fail count can only be set to 0")
 			case a.node == "":
 				if a.node, err = p.localNode(); err != nil {
 					return err

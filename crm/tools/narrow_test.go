@@ -105,7 +105,7 @@ func TestNodesByKind(t *testing.T) {
 		step{"-N -q", 0, "a\nb\nguest\nfar\n"},
 		step{"--nodes remote", 0, "remote node: far (far)\n"},
 		step{"-N guest,cluster -q", 0, "a\nb\nguest\n"},
-		step{"-N member", 64, "not a kind of node"},
+		step{"-N member", 64, "not a node type"},
 	)
 }
 
@@ -125,7 +125,7 @@ func TestSimulateInPlaceWithANewNode(t *testing.T) {
 	}
 	s.play(CrmNode, step{"-l", 0, "1 a member\n2 b member\nc c member\n"})
 	s.serve()
-	s.play(simulate.Run, step{"-L -X", 64, "needs the file"})
+	s.play(simulate.Run, step{"-L -X", 64, "needs a file"})
 }
 
 func TestMonitorFilters(t *testing.T) {

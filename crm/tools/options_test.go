@@ -146,7 +146,7 @@ func (r *trial) options(u usage) map[string]string {
 		if words[m[1]] = "--" + m[1]; m[2] != "" && !strings.Contains(m[2], "[=") && m[2] != " count" {
 			words[m[1]] += "=x"
 		}
-		if strings.HasPrefix(m[3], "another name for") || slices.Contains([]string{"help", "help-all", "version"}, m[1]) {
+		if strings.HasPrefix(m[3], "alias for") || slices.Contains([]string{"help", "help-all", "version"}, m[1]) {
 			delete(words, m[1])
 		}
 	}
@@ -223,7 +223,7 @@ func TestStrayWords(t *testing.T) {
 			case plain.code == 64 || plain.code == 78:
 				t.Errorf("%s: %.400s", line, plain.all)
 			case stray.code == 64 && len(r.written()) == 0 && r.daemon.asked == nil:
-			case r.tool == "crm_mon" && strings.Contains(stray.all, `"b" belongs to no option`): // crmsh passes such words
+			case r.tool == "crm_mon" && strings.Contains(stray.all, `unexpected argument "b"`): // crmsh passes such words
 			case stray.code == 64 || stray.out == plain.out:
 				t.Errorf("%s b: status %d, %q", line, stray.code, stray.out)
 			}

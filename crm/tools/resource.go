@@ -36,48 +36,48 @@ const (
 
 var resourceCommands = []call.Command{
 	{Name: "list", Short: "L", Help: "list resources with their state", Takes: "resource"},
-	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, instance by instance"},
+	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, including each clone instance"},
 	{Name: "list-operations", Short: "O", Help: "list the operations since each resource last started or stopped", Takes: "resource node"},
 	{Name: "list-all-operations", Short: "o", Help: "list all operations", Takes: "resource node"},
-	{Name: "list-standards", Help: "list the classes of agents"},
+	{Name: "list-standards", Help: "list the agent classes"},
 	{Name: "list-ocf-providers", Help: "list the providers of OCF agents"},
 	{Name: "list-agents", Help: "list the agents of a `class[:provider]`"},
 	{Name: "list-ocf-alternatives", Help: "list the providers that have an OCF `agent`"},
 	{Name: "show-metadata", Help: "print the metadata of `class[:provider]:agent`"},
-	{Name: "query-xml", Short: "q", Help: "print the resource's XML, with its template put in", Takes: "resource"},
-	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as it is", Takes: "resource"},
+	{Name: "query-xml", Short: "q", Help: "print the resource's XML with its template expanded", Takes: "resource"},
+	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as configured", Takes: "resource"},
 	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute},
 	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's element", Takes: "resource"},
 	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's element, with -t and -v", Takes: "resource parameter-value"},
 	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node"},
 	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
-	{Name: "stack", Short: "A", Help: "the same, and of what it is placed with", Takes: "resource recursive"},
-	{Name: "why", Short: "Y", Help: "say why resources do not run", Takes: "resource node"},
-	{Name: "validate", Help: "ask the agent whether the configuration is good, as thoroughly as `level` says", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
-	{Name: "cleanup", Short: "C", Help: "forget failures", Takes: "resource node operation interval"},
-	{Name: "refresh", Short: "R", Help: "forget all history and look again", Takes: "resource node"},
+	{Name: "stack", Short: "A", Help: "print the constraints on the resource and on the resources colocated with it", Takes: "resource recursive"},
+	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node"},
+	{Name: "validate", Help: "have the agent validate the configuration, at check `level`", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
+	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval"},
+	{Name: "refresh", Short: "R", Help: "clear all history and probe again", Takes: "resource node"},
 	{Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v", Takes: ofAttribute + " parameter-value recursive"},
 	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: ofAttribute},
-	{Name: "move", Short: "M", Help: "make the resource go to a node", Takes: ofMove},
-	{Name: "ban", Short: "B", Help: "keep the resource off a node", Takes: ofMove},
-	{Name: "clear", Short: "U", Help: "take away what move and ban made", Takes: "resource node promoted expired"},
+	{Name: "move", Short: "M", Help: "move the resource to another node", Takes: ofMove},
+	{Name: "ban", Short: "B", Help: "ban the resource from a node", Takes: ofMove},
+	{Name: "clear", Short: "U", Help: "remove the constraints created by --move and --ban", Takes: "resource node promoted expired"},
 	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource"},
 	{Name: "fail", Short: "F", Help: "tell the cluster that the resource has failed", Takes: "resource node"},
-	{Name: "restart", Help: "stop and start the resource; with -N only on that node", Takes: "resource node timeout"},
-	{Name: "wait", Help: "wait until the cluster has nothing to do", Takes: "timeout resource node"},
-	{Name: "digests", Help: "print the fingerprints of the parameters", Takes: "resource node", Words: true},
-	{Name: "force-demote", Help: "demote the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-stop", Help: "stop the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-start", Help: "start the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-promote", Help: "promote the resource on this node, without asking the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-check", Help: "check the resource on this node, as thoroughly as `level` says", Bare: "0", Takes: ofAgent, Words: true},
+	{Name: "restart", Help: "restart the resource; with -N, only on that node", Takes: "resource node timeout"},
+	{Name: "wait", Help: "wait until the cluster is idle", Takes: "timeout resource node"},
+	{Name: "digests", Help: "print the parameter digests", Takes: "resource node", Words: true},
+	{Name: "force-demote", Help: "demote the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
+	{Name: "force-check", Help: "check the resource on this node, at check `level`", Bare: "0", Takes: ofAgent, Words: true},
 }
 
 // CrmResource is crm_resource: everything about resources.
 var CrmResource = call.Tool{
 	Name:  "crm_resource",
-	About: "everything about resources",
-	Notes: "\nAfter --validate, --digests and --force-ACTION, words of the form NAME=VALUE take the place of configured parameters.\n" +
+	About: "query and manage cluster resources",
+	Notes: "\nWith --validate, --digests and --force-ACTION, NAME=VALUE arguments override the configured parameters.\n" +
 		"\nExample: keep a resource off a node for five minutes\n  crm_resource --resource web --ban --node a --lifetime PT5M\n",
 	Optional:  []string{"--force-check", "--validate"},
 	Commands:  resourceCommands,
@@ -87,27 +87,27 @@ var CrmResource = call.Tool{
 	Narrowing: "resource node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &resourceCall{}
-		fs.StringVarP(&a.resource, "resource", "r", "", "the resource")
-		fs.StringVarP(&a.node, "node", "N", "", "the node")
-		fs.BoolVarP(&a.meta, "meta", "m", false, "a meta attribute")
-		fs.BoolVarP(&a.utilization, "utilization", "z", false, "a utilization attribute")
-		fs.StringVarP(&a.value, "parameter-value", "v", "", "the value")
-		fs.StringVarP(&a.set, "set-name", "s", "", "id of the set")
+		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
+		fs.StringVarP(&a.node, "node", "N", "", "node to act on")
+		fs.BoolVarP(&a.meta, "meta", "m", false, "act on a meta attribute")
+		fs.BoolVarP(&a.utilization, "utilization", "z", false, "act on a utilization attribute")
+		fs.StringVarP(&a.value, "parameter-value", "v", "", "value to set")
+		fs.StringVarP(&a.set, "set-name", "s", "", "id of the attribute set")
 		fs.StringVarP(&a.nvpair, "nvpair", "i", "", "id of the nvpair")
-		fs.BoolVar(&a.recursive, "recursive", false, "also for what is placed with it")
+		fs.BoolVar(&a.recursive, "recursive", false, "also apply to colocated resources")
 		fs.StringVarP(&a.operation, "operation", "n", "", "only this operation's failures")
-		fs.StringVarP(&a.interval, "interval", "I", "", "only those with this interval")
+		fs.StringVarP(&a.interval, "interval", "I", "", "only failures of the operation with this interval")
 		fs.StringVarP(&a.lifetime, "lifetime", "u", "", "how long the constraint lasts (ISO 8601 duration)")
 		fs.BoolVar(&a.promoted, "promoted", false, "only for the promoted role")
-		fs.BoolVarP(&a.expired, "expired", "e", false, "only constraints that have ended")
-		fs.StringVarP(&a.typ, "resource-type", "t", "", "tag of the resource to delete")
-		timeout := fs.StringP("timeout", "T", "", "how long to wait at most")
+		fs.BoolVarP(&a.expired, "expired", "e", false, "only expired constraints")
+		fs.StringVarP(&a.typ, "resource-type", "t", "", "XML tag of the resource to delete, such as primitive")
+		timeout := fs.StringP("timeout", "T", "", "maximum time to wait")
 		fs.StringVar(&a.class, "class", "", "class of the agent to validate")
 		fs.StringVar(&a.provider, "provider", "", "provider of the agent to validate")
 		fs.StringVar(&a.agent, "agent", "", "type of the agent to validate")
 		options := fs.StringArray("option", nil, "a parameter `NAME=VALUE` to validate")
-		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "say less")
-		fs.BoolVarP(&a.force, "force", "f", false, "do it where it would be refused, and to the named resource alone")
+		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "print less output")
+		fs.BoolVarP(&a.force, "force", "f", false, "override safety checks, and act only on the named resource")
 		file := fs.StringP("xml-file", "x", "", "work on the CIB in `file`")
 		call.Alias(fs, "master", "", "promoted")
 		call.Alias(fs, "host-uname", "H", "node")
@@ -140,10 +140,10 @@ var needsResource = map[string]bool{
 
 func (a *resourceCall) run(p *program, command, param string) error {
 	if needsResource[command] && a.resource == "" && !(command == "clear" && a.expired) {
-		return exit.Errorf(exit.Usage, "name the resource with -r")
+		return exit.Errorf(exit.Usage, "specify the resource with -r")
 	}
 	if param == "" && strings.HasSuffix(command, "-parameter") {
-		return exit.Errorf(exit.Usage, "name the parameter after --%s", command)
+		return exit.Errorf(exit.Usage, "specify the parameter name after --%s", command)
 	}
 	if a.node != "" && command != "wait" {
 		_, state, err := p.state()

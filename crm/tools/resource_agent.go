@@ -17,11 +17,11 @@ import (
 	"systole/resources"
 )
 
-// request is what the agent is asked, but for whose agent it is. level is the value of --validate or --force-check.
+// request is what the agent is asked, except for the resource and its agent. level is the value of --validate or --force-check.
 func (a *resourceCall) request(action, level string) (api.ForceRequest, error) {
 	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(level), "0"))
 	if err != nil || n < 0 {
-		return api.ForceRequest{}, exit.Errorf(exit.Usage, "%q is not a level of checking; write a number such as 10, and name a resource with -r", level)
+		return api.ForceRequest{}, exit.Errorf(exit.Usage, "%q is not a check level; use a number such as 10, and specify the resource with -r", level)
 	}
 	return api.ForceRequest{Resource: a.resource, Action: action, Params: a.overrides, Level: n, Timeout: api.FromDuration(a.timeout)}, nil
 }
@@ -61,7 +61,7 @@ func (a *resourceCall) validate(p *program, level string) error {
 	case a.resource != "" && p.src.Live():
 		return a.throughDaemon(p, "validate", req)
 	case a.resource == "" && (a.class == "" || a.agent == ""):
-		return exit.Errorf(exit.Usage, "name the resource with -r, or the agent with --class, --provider and --agent")
+		return exit.Errorf(exit.Usage, "specify the resource with -r, or the agent with --class, --provider and --agent")
 	}
 	agents := p.Agents(p.src.Live())
 	name := cmp.Or(a.resource, "validate")
@@ -75,7 +75,7 @@ func (a *resourceCall) validate(p *program, level string) error {
 		v := s.Evaluator().View
 		configured, ok := v.Resource(r.BaseID)
 		if !ok || configured.Kind != model.Primitive {
-			return exit.Errorf(exit.Unimplemented, "%s has no agent; name a primitive", a.resource)
+			return exit.Errorf(exit.Unimplemented, "%s has no agent; specify a primitive", a.resource)
 		}
 		op.Agent = configured.Agent()
 		maps.Copy(op.Params, v.Params(configured, a.where(s)))

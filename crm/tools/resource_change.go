@@ -23,9 +23,9 @@ func (a *resourceCall) edit(p *program, f func(root *cib.Element) (*cib.Element,
 func (a *resourceCall) setProperty(p *program, name string) error {
 	switch {
 	case a.typ == "":
-		return exit.Errorf(exit.NoSuch, "name the tag of the resource with -t, such as primitive")
+		return exit.Errorf(exit.NoSuch, "specify the resource's XML tag with -t, such as primitive")
 	case a.value == "":
-		return exit.Errorf(exit.NoSuch, "name the new value of %s with -v", name)
+		return exit.Errorf(exit.NoSuch, "specify the new value of %s with -v", name)
 	}
 	return a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		e, _ := change.Resource(root, a.resource)
@@ -62,12 +62,12 @@ func (a *resourceCall) relocate(p *program, command string) error {
 		fmt.Fprintf(p.Err, "%s: %s\n", p.Tool, o)
 	}
 	if done.Banned != "" && !a.quiet {
-		what := "does not run"
+		what := "will not run"
 		if done.Promoted {
-			what = "is not promoted"
+			what = "will not be promoted"
 		}
 		// crmsh knows this line by its first word, and keeps it to itself.
-		p.Printf("WARNING: %s %s on %s, even with no other node left, until %s is deleted: crm_resource --clear --resource %[1]s\n",
+		p.Printf("WARNING: %s %s on %s, even if no other node is left, until %s is deleted: crm_resource --clear --resource %[1]s\n",
 			done.Resource, what, done.Banned, done.BanID)
 	}
 	return nil
@@ -107,7 +107,7 @@ func (a *resourceCall) clear(p *program) error {
 			p.Printf(textCleared, id)
 		}
 		for _, id := range left {
-			fmt.Fprintf(p.Err, "%s: %s stays, because it is not about the promoted role alone; leave out --promoted to remove it\n", p.Tool, id)
+			fmt.Fprintf(p.Err, "%s: %s was not removed, because it is not limited to the promoted role; omit --promoted to remove it\n", p.Tool, id)
 		}
 	}
 	return err
@@ -115,7 +115,7 @@ func (a *resourceCall) clear(p *program) error {
 
 func (a *resourceCall) remove(p *program) error {
 	if a.typ == "" {
-		return exit.Errorf(exit.NoSuch, "name the tag of the resource with -t, such as primitive")
+		return exit.Errorf(exit.NoSuch, "specify the resource's XML tag with -t, such as primitive")
 	}
 	base, err := p.src.Read(p.Ctx)
 	if err != nil {
@@ -146,7 +146,7 @@ func (a *resourceCall) cleanup(p *program, refresh bool) error {
 			}
 			what = a.resource
 		}
-		fmt.Fprintf(p.Err, "%s on %s is not cleaned up: CIB_file is set, and a file has no daemon that could look\n", what, orAll(a.node))
+		fmt.Fprintf(p.Err, "%s on %s was not cleaned up: CIB_file is set, so there is no daemon to probe the resource\n", what, orAll(a.node))
 		return nil
 	}
 	client, err := p.client()
@@ -186,7 +186,7 @@ func orAll(node string) string {
 
 func (a *resourceCall) fail(p *program) error {
 	if a.node == "" {
-		return exit.Errorf(exit.Usage, "name the node with -N")
+		return exit.Errorf(exit.Usage, "specify the node with -N")
 	}
 	client, err := p.client()
 	if err != nil {

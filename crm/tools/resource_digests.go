@@ -24,9 +24,9 @@ func (a *resourceCall) digests(p *program) error {
 	node, ok := s.Node(a.node)
 	switch {
 	case !ok:
-		return exit.Errorf(exit.Usage, "name the node with -N")
+		return exit.Errorf(exit.Usage, "specify the node with -N")
 	case r.Kind != model.Primitive:
-		return exit.Errorf(exit.Unimplemented, "%s has no agent; name a primitive", a.resource)
+		return exit.Errorf(exit.Unimplemented, "%s has no agent; specify a primitive", a.resource)
 	}
 	ev := s.Evaluator()
 	op := digested(ev.History(node.Index, r.HistoryName()))

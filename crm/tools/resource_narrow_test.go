@@ -175,7 +175,7 @@ func TestClearPromotedNamesWhatStays(t *testing.T) {
 	s := newSite(t, "primitive db ocf:test:Toy\nclone dbs db meta promotable=true\n")
 	s.play(CrmResource, step{"-r dbs -B -N a --promoted -Q", 0, ""}, step{"-r dbs -B -N b -Q", 0, ""})
 	code, out, errs := s.call(CrmResource, "-r dbs -U --promoted")
-	if code != 0 || out != "Removing constraint: cli-ban-dbs-on-a\n" || !strings.Contains(errs, "cli-ban-dbs-on-b stays") {
+	if code != 0 || out != "Removing constraint: cli-ban-dbs-on-a\n" || !strings.Contains(errs, "cli-ban-dbs-on-b was not removed") {
 		t.Errorf("status %d\n%s%s", code, out, errs)
 	}
 }

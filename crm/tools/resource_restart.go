@@ -134,7 +134,7 @@ func (a *resourceCall) await(p *program, what string, behind func(*status.Status
 		return err
 	}
 	if id := behind(status.Unpack(c.Root(), p.now)); id != "" {
-		return exit.Errorf(exit.Error, "%s did not %s; crm explain %[1]s says why", id, what)
+		return exit.Errorf(exit.Error, "%s did not %s; run crm explain %[1]s to see why", id, what)
 	}
 	return nil
 }

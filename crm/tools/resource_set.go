@@ -42,13 +42,13 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 	alone := !a.meta || a.force
 	if alone || a.set != "" || a.nvpair != "" {
 		if len(members) > 0 && !a.utilization && !a.quiet {
-			fmt.Fprintf(p.Err, "%s: the value that %s has for %s goes on counting there\n", p.Tool, strings.Join(members, ", "), name)
+			fmt.Fprintf(p.Err, "%s: the value set on %s for %s still takes precedence there\n", p.Tool, strings.Join(members, ", "), name)
 		}
 		members = nil
 	}
 	if _, own := v.Origin(e, a.tag(), name, nil); !alone && own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
 		if !a.quiet {
-			p.Printf("%s belongs to the whole of %s; with --force it is for %s alone\n", name, in.ID(), id)
+			p.Printf("%s applies to all of %s; use --force to apply it only to %s\n", name, in.ID(), id)
 		}
 		e = in
 	}
@@ -95,10 +95,10 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 
 func (a *resourceCall) setParameter(p *program, name string) error {
 	if a.value == "" {
-		return exit.Errorf(exit.Usage, "give the new value with -v")
+		return exit.Errorf(exit.Usage, "specify the new value with -v")
 	}
 	if a.recursive && !a.meta {
-		fmt.Fprintf(p.Err, "%s: --recursive is for meta attributes, so %s is set for %s alone\n", p.Tool, name, a.resource)
+		fmt.Fprintf(p.Err, "%s: --recursive applies only to meta attributes, so %s is set only for %s\n", p.Tool, name, a.resource)
 	}
 	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
 		at = at.Aim(v, owner, on)

@@ -14,7 +14,7 @@ func TestResourceQueries(t *testing.T) {
 		step{"-a -r web", 0, "Resources colocated with web:\n  * idle (score=10, id=near)\n"},
 		step{"-A -r idle", 0, "Resources idle is colocated with:\n  * web (score=10, id=near)\n"},
 		step{"-W -r nothing", 105, "Resource 'nothing' not found"},
-		step{"-W", 64, "name the resource with -r"},
+		step{"-W", 64, "specify the resource with -r"},
 		step{"-r web -g colour", 0, ""}, // as Pacemaker 2.1.5: said on standard error only
 	)
 }
@@ -48,7 +48,7 @@ func TestResourceXML(t *testing.T) {
 func TestBanMoveClear(t *testing.T) {
 	s := newStory(t)
 	code, out, errs := s.call(CrmResource, "-B -r web")
-	if code != 0 || !strings.Contains(out, "web does not run on a, even with no other node left, until cli-ban-web-on-a is deleted") {
+	if code != 0 || !strings.Contains(out, "web will not run on a, even if no other node is left, until cli-ban-web-on-a is deleted") {
 		t.Fatalf("ban: exit %d: %s%s", code, out, errs)
 	}
 	s.play(CrmResource,
@@ -80,9 +80,9 @@ func TestResourceParameters(t *testing.T) {
 		step{"-r idle -m -p target-role -v Stopped -Q", 0, ""},
 		step{"-r idle -m -g target-role", 0, "Stopped\n"},
 		step{"-r idle -d colour", 0, "Deleted 'idle' option: id=idle-instance_attributes-colour name=colour\n"},
-		step{"-r idle -p colour", 64, "give the new value with -v"},
+		step{"-r idle -p colour", 64, "specify the new value with -v"},
 		step{"-r nothing -p colour -v red", 105, "Resource 'nothing' not found"},
-		step{"-r idle -D", 105, "name the tag of the resource with -t"},
+		step{"-r idle -D", 105, "specify the resource's XML tag with -t"},
 	)
 }
 
@@ -108,7 +108,7 @@ func TestRecursiveParameter(t *testing.T) {
 // What only a running cluster can do is refused on a file, with what to do about it.
 func TestResourceNeedsCluster(t *testing.T) {
 	newStory(t).play(CrmResource,
-		step{"-F -r web", 64, "name the node with -N"},
+		step{"-F -r web", 64, "specify the node with -N"},
 		step{"-F -r web -N a", 102, "unset it"},
 		step{"--force-stop -r web", 102, "unset it"},
 		step{"--restart -r web", 102, "unset it"},

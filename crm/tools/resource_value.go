@@ -76,7 +76,7 @@ func (a *resourceCall) answer(p *program, kind, name, value string, ok bool) err
 			return exit.Errorf(exit.OK, textNotFound, name, a.resource)
 		}
 		fmt.Fprintf(p.Err, textNotFound+"\n", name, a.resource)
-		return nil // Pacemaker 2.1.5 ends with 0 here
+		return nil // Pacemaker 2.1.5 exits with status 0 here
 	}
 	if p.XML != nil {
 		p.XML.List(kind, cib.Attr{Name: name, Value: value})

@@ -71,16 +71,16 @@ type hindrance struct{ attr, value, words string }
 func (a *resourceCall) hindrances(s *status.Status, r *status.Resource) (found []hindrance) {
 	switch role := effective.TargetRole(r.Meta); {
 	case role == status.RoleStopped:
-		found = append(found, hindrance{"remain_stopped", "true", "is to be stopped (target-role)"})
+		found = append(found, hindrance{"remain_stopped", "true", "is configured to stay stopped (target-role)"})
 	case role == status.RoleUnpromoted && r.Promotable:
-		found = append(found, hindrance{"promotable", "false", "is not to be promoted (target-role)"})
+		found = append(found, hindrance{"promotable", "false", "is configured not to be promoted (target-role)"})
 	}
 	if !r.Managed {
 		found = append(found, hindrance{"unmanaged", "true", "is not managed by the cluster (is-managed)"})
 	}
 	if r.Locked != status.NoNode {
 		node := s.Nodes[r.Locked].Name
-		found = append(found, hindrance{"locked-to", node, "waits for " + node + " to come back (shutdown-lock)"})
+		found = append(found, hindrance{"locked-to", node, "is waiting for " + node + " to come back (shutdown-lock)"})
 	}
 	healthy := func(n status.Node) bool { return (a.node == "" || n.Name == a.node) && !display.Unhealthy(s, &n) }
 	if len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, healthy) && !cib.True(r.Meta["allow-unhealthy-nodes"]) {

@@ -27,22 +27,22 @@ type stonithCall struct {
 // StonithAdmin is stonith_admin: fencing by hand, devices and history.
 var StonithAdmin = call.Tool{
 	Name:     "stonith_admin",
-	About:    "fencing by hand, fence devices, and what was fenced when",
-	Notes:    "\nExample: state that a node is down, having looked\n  stonith_admin --confirm a\n",
+	About:    "fence nodes manually, and show fence devices and fencing history",
+	Notes:    "\nExample: confirm that a node is powered off, after checking it yourself\n  stonith_admin --confirm a\n",
 	Optional: []string{"-H", "--history"},
 	Commands: []call.Command{
-		{Name: "reboot", Short: "B", Help: "fence a `node` and let it start again", Takes: "tolerance delay"},
+		{Name: "reboot", Short: "B", Help: "fence a `node` by rebooting it", Takes: "tolerance delay"},
 		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay"},
-		{Name: "unfence", Short: "U", Help: "let a `node` in again", Takes: "tolerance delay"},
-		{Name: "confirm", Short: "C", Help: "state that a `node` is down: I have looked"},
-		{Name: "history", Short: "H", Help: "list what was fenced (of a `node`)", Bare: "*", Takes: "cleanup broadcast"},
+		{Name: "unfence", Short: "U", Help: "unfence a `node`", Takes: "tolerance delay"},
+		{Name: "confirm", Short: "C", Help: "confirm that a `node` is powered off, after checking it yourself"},
+		{Name: "history", Short: "H", Help: "show the fencing history (of one `node`)", Bare: "*", Takes: "cleanup broadcast"},
 		{Name: "list", Short: "l", Help: "list the devices that can fence a `node`"},
 		{Name: "list-registered", Short: "L", Help: "list the devices"},
 		{Name: "list-installed", Short: "I", Help: "list the fence agents"},
 		{Name: "list-targets", Short: "s", Help: "list the nodes a `device` can fence"},
 		{Name: "metadata", Short: "M", Help: "print an agent's metadata, with -a", Takes: "agent"},
-		{Name: "validate", Short: "K", Help: "ask an agent whether options are good, with -a and -o", Takes: "agent option env-option"},
-		{Name: "query", Short: "Q", Help: "look whether a `device` is there"},
+		{Name: "validate", Short: "K", Help: "have an agent validate options, with -a and -o", Takes: "agent option env-option"},
+		{Name: "query", Short: "Q", Help: "check whether a `device` is available"},
 	},
 	Always: "timeout tag quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
@@ -50,13 +50,13 @@ var StonithAdmin = call.Tool{
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
 		options := fs.StringArrayP("option", "o", nil, "an option `NAME=VALUE`")
 		fromEnv := fs.StringArrayP("env-option", "e", nil, "an option whose value is in the variable OCF_RESKEY_`NAME`")
-		timeout := fs.StringP("timeout", "t", "", "how long it may take")
-		tolerance := fs.String("tolerance", "", "a fencing this recent will do")
-		delay := fs.StringP("delay", "y", "", "wait before fencing")
+		timeout := fs.StringP("timeout", "t", "", "timeout of the operation")
+		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was already fenced within this time")
+		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
 		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, forget")
-		fs.BoolP("broadcast", "b", false, "accepted with -H; all nodes have the same history")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without their count, and of the history the time of the last fencing")
-		fs.StringVarP(&a.tag, "tag", "T", "", "who asks, for the history")
+		fs.BoolP("broadcast", "b", false, "ignored with -H; all nodes have the same history")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without a count; with -H, print only the time of the last fencing")
+		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")
 		return onCluster(func(p *program, _ []string) error {
 			for _, name := range *fromEnv {
 				value := p.Getenv("OCF_RESKEY_" + name)
@@ -86,11 +86,11 @@ func (a *stonithCall) run(p *program, command, param string) error {
 		defer p.within(a.timeout)()
 	}
 	if a.agent == "" && (command == "metadata" || command == "validate") {
-		return exit.Errorf(exit.Usage, "name the fence agent with --agent")
+		return exit.Errorf(exit.Usage, "specify the fence agent with --agent")
 	}
 	switch command {
 	case "":
-		return exit.Errorf(exit.Usage, "say what to do; stonith_admin --help lists it")
+		return exit.Errorf(exit.Usage, "specify a command; stonith_admin --help lists the commands")
 	case "list-installed":
 		list, err := p.Agents(p.src.Live()).List(p.Ctx, "stonith", "")
 		if err != nil {

@@ -27,19 +27,19 @@ type ticketCall struct {
 // CrmTicket is crm_ticket: tickets that allow a site to run resources.
 var CrmTicket = call.Tool{
 	Name:  "crm_ticket",
-	About: "tickets that allow a site to run resources",
+	About: "manage the tickets that allow a site to run resources",
 	Commands: []call.Command{
 		{Name: "info", Short: "l", Help: "list tickets"},
 		{Name: "details", Short: "L", Help: "list tickets with all their attributes"},
 		{Name: "raw", Short: "w", Help: "list the ids of tickets"},
 		{Name: "query-xml", Short: "q", Help: "print the ticket's XML"},
-		{Name: "constraints", Short: "c", Help: "print constraints about tickets"},
+		{Name: "constraints", Short: "c", Help: "print the constraints that depend on tickets"},
 		{Name: "set-attr", Short: "S", Help: "set an `attribute`, with -v", Takes: "attr-value grant revoke standby activate"},
-		{Name: "grant", Short: "g", Help: "give the ticket to this site, with --force", Takes: "standby activate"},
-		{Name: "revoke", Short: "r", Help: "take the ticket away, with --force", Takes: "standby activate"},
-		{Name: "standby", Short: "s", Help: "let resources that need the ticket stop in order"},
-		{Name: "activate", Short: "a", Help: "end standby"},
-		{Name: "cleanup", Short: "C", Help: "forget the ticket"},
+		{Name: "grant", Short: "g", Help: "grant the ticket to this site (requires --force)", Takes: "standby activate"},
+		{Name: "revoke", Short: "r", Help: "revoke the ticket from this site (requires --force)", Takes: "standby activate"},
+		{Name: "standby", Short: "s", Help: "put the ticket in standby, cleanly stopping the resources that depend on it"},
+		{Name: "activate", Short: "a", Help: "take the ticket out of standby"},
+		{Name: "cleanup", Short: "C", Help: "delete the ticket's state"},
 		{Name: "get-attr", Short: "G", Help: "print an `attribute`", Takes: "default"},
 		{Name: "delete-attr", Short: "D", Help: "delete an `attribute`"},
 	},
@@ -48,17 +48,17 @@ var CrmTicket = call.Tool{
 	Rivals:  []string{"grant revoke", "standby activate"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &ticketCall{}
-		fs.StringVarP(&a.ticket, "ticket", "t", "", "the ticket")
-		fs.VarP(&a.values, "attr-value", "v", "the value; -S and -v may be repeated")
+		fs.StringVarP(&a.ticket, "ticket", "t", "", "ticket to act on")
+		fs.VarP(&a.values, "attr-value", "v", "value to set; -S and -v may be repeated")
 		fs.Lookup("set-attr").Value = &a.names
-		fs.StringVarP(&a.fallback, "default", "d", "", "value to print when there is none")
-		fs.BoolVarP(&a.force, "force", "f", false, "do it all the same")
-		fs.BoolP("quiet", "Q", false, "accepted; changes print nothing")
+		fs.StringVarP(&a.fallback, "default", "d", "", "value to print if the attribute is not set")
+		fs.BoolVarP(&a.force, "force", "f", false, "confirm a grant or revoke")
+		fs.BoolP("quiet", "Q", false, "ignored; changes never print anything")
 		call.Hide(fs, "quiet")
 		return onCluster(func(p *program, _ []string) error {
 			a.hasFallback = fs.Changed("default")
 			if len(a.names) != len(a.values) || slices.Contains(a.values, "") {
-				return exit.Errorf(exit.Usage, "give the value with -v, once for each -S")
+				return exit.Errorf(exit.Usage, "specify the value with -v, once for each -S")
 			}
 			for _, s := range []struct{ option, name, value string }{
 				{"grant", "granted", "true"}, {"revoke", "granted", "false"}, {"standby", "standby", "true"}, {"activate", "standby", "false"},
@@ -89,7 +89,7 @@ func (a *ticketCall) run(p *program, command, param string) error {
 		return a.constraints(p)
 	}
 	if a.ticket == "" {
-		return exit.Errorf(exit.Usage, "name the ticket with -t")
+		return exit.Errorf(exit.Usage, "specify the ticket with -t")
 	}
 	if slices.Contains(a.names, "id") || command == "delete-attr" && param == "id" {
 		return exit.Errorf(exit.Usage, "id is the name of the ticket, and cannot be changed")
@@ -111,9 +111,9 @@ func (a *ticketCall) run(p *program, command, param string) error {
 // refuse says what would come of it if a ticket were granted or revoked just so.
 func (a *ticketCall) refuse(command string) error {
 	if command == "grant" {
-		return exit.Errorf(exit.InsufficientPriv, "%s is not granted: if another site has it now, both run the same; look there, then repeat this with --force", a.ticket)
+		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds it, both sites would run the same resources; check the other sites, then repeat this with --force", a.ticket)
 	}
-	return exit.Errorf(exit.InsufficientPriv, "%s is not revoked: what needs it here would end as its loss-policy says; end it in good order (crm_ticket --standby --ticket %[1]s), "+
+	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked: its loss-policy would be applied to the resources that depend on it; stop them cleanly (crm_ticket --standby --ticket %[1]s), "+
 		"then repeat this with --force", a.ticket)
 }
 
@@ -220,7 +220,7 @@ func (a *ticketCall) constraints(p *program) error {
 		}
 	}
 	if !found {
-		return exit.Errorf(exit.NoSuch, "no constraint needs that ticket")
+		return exit.Errorf(exit.NoSuch, "no constraint depends on that ticket")
 	}
 	return nil
 }
@@ -251,7 +251,7 @@ func (a *ticketCall) set(p *program) error {
 	for i, name := range a.names {
 		switch {
 		case !cib.IsName(name):
-			return exit.Errorf(exit.Usage, "%q cannot be the name of an attribute; use letters, digits and hyphens", name)
+			return exit.Errorf(exit.Usage, "%q is not a valid attribute name; use letters, digits and hyphens", name)
 		case name == "granted" && !a.force:
 			return a.refuse(map[bool]string{true: "grant", false: "revoke"}[cib.True(a.values[i])])
 		}

@@ -12,7 +12,7 @@ import (
 func span(text string) (time.Duration, error) {
 	ms, ok := effective.Millis(text)
 	if !ok && text != "" {
-		return 0, exit.Errorf(exit.Usage, "%q is not a time; write 30s or a number of seconds", text)
+		return 0, exit.Errorf(exit.Usage, "%q is not a duration; use a value such as 30s, or a number of seconds", text)
 	}
 	return time.Duration(max(ms, 0)) * time.Millisecond, nil
 }
@@ -33,7 +33,7 @@ func assignments(words []string) (map[string]string, error) {
 // failures reads --operation and --interval, which choose among the failures of a resource.
 func failures(operation, interval string) (time.Duration, error) {
 	if operation == "" && interval != "" {
-		return 0, exit.Errorf(exit.Usage, "--interval is that of one operation: name it with --operation")
+		return 0, exit.Errorf(exit.Usage, "--interval applies to one operation: specify it with --operation")
 	}
 	return span(interval)
 }

@@ -150,7 +150,7 @@ type Options struct {
 	MigrationLimitText string // as configured; "" when it is not, and then the XML graph leaves it out
 }
 
-// Graph is a complete plan. Synapses stand in the order of the XML graph, which is also
+// Graph is a complete plan. Synapses are in the order of the XML graph, which is also
 // the order in which the progress machine looks at them.
 type Graph struct {
 	Options
@@ -172,14 +172,14 @@ func (g *Graph) Action(id ActionID) *Action {
 // Empty tells whether there is nothing to do.
 func (g *Graph) Empty() bool { return len(g.Synapses) == 0 }
 
-// Drawing is a plan as its picture shows it: also the actions that are wanted and
+// Drawing is a plan as its diagram shows it: also the actions that are wanted and
 // cannot be run, and the orderings between all of them.
 type Drawing struct {
 	Actions []DrawnAction
 	Edges   []DrawnEdge
 }
 
-// DrawnAction is one node of the picture. Name is [DrawnName] of its key and node.
+// DrawnAction is one node of the diagram. Name is [DrawnName] of its key and node.
 type DrawnAction struct {
 	Name     string
 	Executed bool // solid and green; otherwise dashed and red: wanted, cannot be run

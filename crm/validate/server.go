@@ -79,7 +79,7 @@ func (s *Server) everywhere(ctx context.Context, qs []Question) ([]Answer, error
 		go func() {
 			var there []Answer
 			if api.AskNode(ctx, s.o.Peers, node, PeerPrefix+pathAsk, api.MaxBody, again, &there) != nil {
-				there = nil // it is away, or of an older release
+				there = nil // it is down, or runs an older release
 			}
 			heard <- there
 		}()
@@ -107,7 +107,7 @@ func (s *Server) everywhere(ctx context.Context, qs []Question) ([]Answer, error
 }
 
 // ErrOld: the daemon is of a release that asks no agents.
-var ErrOld = errors.New("the running daemon is of an older release")
+var ErrOld = errors.New("the running daemon is from an older release")
 
 // Cluster asks through a running daemon.
 func Cluster(ctx context.Context, c *api.Client, qs []Question) (answers []Answer, err error) {

@@ -1,5 +1,5 @@
-// Package validate asks resource agents whether they take parameters, before the
-// cluster gets them: what no agent takes would fail on every node, and a stop that
+// Package validate asks resource agents to validate parameters before the
+// cluster gets them: parameters that the agent rejects would fail on every node, and a stop that
 // fails gets nodes fenced.
 //
 // The agent's own validate-all answers, on this node or, where the agent or what it
@@ -82,7 +82,7 @@ func (l Local) Ask(ctx context.Context, qs []Question) []Answer {
 func (l Local) one(ctx context.Context, q Question) Answer {
 	a := Answer{Resource: q.Resource, Node: l.Node}
 	if ctx.Err() != nil {
-		a.Reason = "there was no time to ask"
+		a.Reason = "there was no time left to run the validation"
 		return a
 	}
 	agent, err := l.Lookup(q.Agent)
@@ -111,7 +111,7 @@ func (l Local) one(ctx context.Context, q Question) Answer {
 		a.Verdict = Doubt
 	}
 	if a.Verdict != Fine && a.Reason == "" {
-		a.Reason = "it gives no reason"
+		a.Reason = "the agent gave no reason"
 	}
 	return a
 }

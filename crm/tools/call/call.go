@@ -1,5 +1,5 @@
 // Package call is how a Pacemaker-named tool is called: it reads options, answers --help and
-// --version, prints text or XML, and ends with an exit status. What is a tool's own is a [Tool].
+// --version, prints text or XML, and returns an exit status. A [Tool] holds what is specific to one tool.
 //
 // Options, output and exit statuses are those of Pacemaker 2.1.5; the words of the help are ours.
 package call
@@ -93,7 +93,7 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		Version(stdio)
 		return 0
 	case o.format != "text" && o.format != "xml":
-		return c.End(exit.Errorf(exit.Usage, "--output-as is text or xml, not %q", o.format))
+		return c.End(exit.Errorf(exit.Usage, "--output-as must be text or xml, not %q", o.format))
 	}
 	if o.to != "-" {
 		file, err := os.Create(o.to)
@@ -125,14 +125,14 @@ type commonOptions struct {
 
 func (t Tool) common(fs *pflag.FlagSet, c *Call) *commonOptions {
 	o := &commonOptions{format: "text", to: "-"}
-	fs.CountVarP(&c.Verbose, "verbose", "V", "say more")
+	fs.CountVarP(&c.Verbose, "verbose", "V", "increase verbosity")
 	fs.BoolVarP(&o.version, "version", "$", false, "print the version")
 	fs.BoolVarP(&o.help, "help", "?", false, "print this help")
-	fs.BoolVar(&o.helpAll, "help-all", false, "print it with the options that are rarely needed")
+	fs.BoolVar(&o.helpAll, "help-all", false, "print this help, including rarely used options")
 	if !t.TextOnly {
-		fs.StringVar(&o.format, "output-as", "text", "text or xml")
-		fs.StringVar(&o.to, "output-to", "-", "print into `file`")
-		fs.Bool("text-fancy", false, "accepted; text is always arranged")
+		fs.StringVar(&o.format, "output-as", "text", "output format: text or xml")
+		fs.StringVar(&o.to, "output-to", "-", "write output to `file`")
+		fs.Bool("text-fancy", false, "ignored; text output is always formatted")
 		Hide(fs, "text-fancy")
 	}
 	return o

@@ -40,7 +40,7 @@ const aliasOf = "alias"
 
 // Alias defines another name and letter for an option that is defined already. --help does not list it.
 func Alias(fs *pflag.FlagSet, name, short, of string) {
-	fs.FuncP(name, short, "another name for --"+of, func(v string) error { return fs.Set(of, v) })
+	fs.FuncP(name, short, "alias for --"+of, func(v string) error { return fs.Set(of, v) })
 	f := fs.Lookup(name)
 	f.Hidden, f.NoOptDefVal, f.Annotations = true, fs.Lookup(of).NoOptDefVal, map[string][]string{aliasOf: {of}}
 }
@@ -65,24 +65,24 @@ func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {
 			return !slices.ContainsFunc(given, func(other Command) bool { return !c.takes(other.Name) })
 		})
 		if i < 0 {
-			return chosen, exit.Errorf(exit.Usage, "%s are different commands: give one at a time", listed(given))
+			return chosen, exit.Errorf(exit.Usage, "%s are separate commands: use only one at a time", listed(given))
 		}
 		chosen = given[i]
 		for _, option := range own {
 			if fs.Changed(option) && !chosen.takes(option) && !slices.Contains(strings.Fields(t.Always), option) {
 				users := slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !c.takes(option) })
-				return chosen, exit.Errorf(exit.Usage, "--%s does not go with --%s, so nothing was done; it is for %s", option, chosen.Name, listed(users))
+				return chosen, exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; it applies to %s", option, chosen.Name, listed(users))
 			}
 		}
 	}
 	for _, rivals := range t.Rivals {
 		if both := slices.DeleteFunc(strings.Fields(rivals), func(name string) bool { return !fs.Changed(name) }); len(both) > 1 {
-			return chosen, exit.Errorf(exit.Usage, "--%s and --%s exclude each other: give one of them", both[0], both[1])
+			return chosen, exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive: use only one of them", both[0], both[1])
 		}
 	}
 	for option := range strings.FieldsSeq(t.Narrowing) {
 		if fs.Changed(option) && fs.Lookup(option).Value.String() == "" {
-			return chosen, exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value, or leave it out", option)
+			return chosen, exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value or omit it", option)
 		}
 	}
 	if len(words) > 0 && !chosen.Words {
@@ -93,7 +93,7 @@ func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {
 
 // Stray refuses a word that no option has taken.
 func Stray(tool, word string) error {
-	return exit.Errorf(exit.Usage, "%q belongs to no option, so nothing was done; put its option in front of it (%s --help lists them)", word, tool)
+	return exit.Errorf(exit.Usage, "unexpected argument %q, so nothing was done; put it after the option it belongs to (%s --help lists the options)", word, tool)
 }
 
 func listed(commands []Command) string {

@@ -26,9 +26,9 @@ func (a *admin) showAccess(r *call.Call) error {
 	name := cmp.Or(a.user, r.Getenv("CIB_user"))
 	switch {
 	case a.access != "auto" && a.access != "text" && a.access != "color":
-		return exit.Errorf(exit.Usage, "--show-access is text, color or auto, not %q", a.access)
+		return exit.Errorf(exit.Usage, "--show-access must be text, color or auto, not %q", a.access)
 	case name == "":
-		return exit.Errorf(exit.Usage, "--show-access shows the rights of one user: name that user with --user")
+		return exit.Errorf(exit.Usage, "--show-access shows the permissions of one user: specify the user with --user")
 	}
 	src := source.Open(r.Getenv).As("root")
 	c, err := src.Read(r.Ctx)

@@ -38,26 +38,26 @@ const (
 )
 
 var adminCommands = []call.Command{
-	{Name: "query", Short: "Q", Help: "print the CIB, a section of it, or what an XPath finds", Takes: "scope xpath node-path no-children show-access"},
-	{Name: "upgrade", Short: "u", Help: "bring the configuration to the current vocabulary"},
-	{Name: "erase", Short: "E", Help: "empty the whole CIB"},
-	{Name: "bump", Short: "B", Help: "raise epoch by 1"},
-	{Name: "create", Short: "C", Help: "add an element that is not there yet", Takes: withAll + " allow-create"},
-	{Name: "modify", Short: "M", Help: "merge into an element that is there", Takes: withAll + " allow-create"},
+	{Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath", Takes: "scope xpath node-path no-children show-access"},
+	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema"},
+	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB"},
+	{Name: "bump", Short: "B", Help: "increase the epoch by 1"},
+	{Name: "create", Short: "C", Help: "add an element that does not exist yet", Takes: withAll + " allow-create"},
+	{Name: "modify", Short: "M", Help: "merge changes into an existing element", Takes: withAll + " allow-create"},
 	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: withData},
-	{Name: "replace", Short: "R", Help: "put an element, a section or a CIB in the place of the one there", Takes: withAll},
+	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: withAll},
 	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: withAll},
-	{Name: "delete-all", Short: "d", Help: "delete every such element", Takes: withAll},
-	{Name: "empty", Short: "a", Help: "print an empty CIB, of a schema that may be named", Words: true},
-	{Name: "md5-sum", Short: "5", Help: "print the digest of a document as it is on disk", Takes: withData},
-	{Name: "md5-sum-versioned", Short: "6", Help: "print the digest of a document as it goes over the wire", Takes: withData},
-	{Name: "features", Short: "!", Help: "print what this build can do"},
+	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: withAll},
+	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", Words: true},
+	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: withData},
+	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: withData},
+	{Name: "features", Short: "!", Help: "print the features of this build"},
 }
 
 // Cibadmin is cibadmin: questions to and changes of the CIB as XML.
 var Cibadmin = call.Tool{
 	Name:  "cibadmin",
-	About: "ask for and change the CIB as XML",
+	About: "query and change the CIB as XML",
 	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
 	OnCIB:     true,
@@ -68,24 +68,24 @@ var Cibadmin = call.Tool{
 	Narrowing: "xpath",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a admin
-		fs.BoolVarP(&a.force, "force", "f", false, "do what may do harm")
+		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
 		fs.IntVarP(&a.timeout, "timeout", "t", 30, "seconds to wait for an answer")
-		fs.StringVarP(&a.user, "user", "U", "", "ask as this `user` (root and hacluster only)")
+		fs.StringVarP(&a.user, "user", "U", "", "run the request as this `user` (root and hacluster only)")
 		fs.BoolP("sync-call", "s", false, "wait for the answer (always done)")
-		fs.BoolVarP(&a.local, "local", "l", false, "ask this node, whose copy may be old")
-		fs.BoolVarP(&a.allowCreate, "allow-create", "c", false, "with --modify: create what is missing")
+		fs.BoolVarP(&a.local, "local", "l", false, "query the local node, whose copy may be out of date")
+		fs.BoolVarP(&a.allowCreate, "allow-create", "c", false, "with --modify: create the element if it does not exist")
 		fs.BoolVarP(&a.noChildren, "no-children", "n", false, "print elements without their children")
 		fs.StringVarP(&a.data.text, "xml-text", "X", "", "the XML to use")
-		fs.StringVarP(&a.data.file, "xml-file", "x", "", "file with the XML to use")
-		fs.BoolVarP(&a.data.pipe, "xml-pipe", "p", false, "the XML to use comes on standard input")
+		fs.StringVarP(&a.data.file, "xml-file", "x", "", "read the XML from this file")
+		fs.BoolVarP(&a.data.pipe, "xml-pipe", "p", false, "read the XML from standard input")
 		fs.StringVarP(&a.scope, "scope", "o", "", "section to work on: "+fmt.Sprint(cib.Sections()))
 		fs.StringVarP(&a.xpath, "xpath", "A", "", "XPath to work on instead of a section")
-		fs.BoolVarP(&a.paths, "node-path", "e", false, "with --xpath: print the paths of what is found")
+		fs.BoolVarP(&a.paths, "node-path", "e", false, "with --xpath: print the paths of the matches")
 		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark what that user may read and write, in `text` or color")
 		fs.Lookup("show-access").NoOptDefVal = "auto"
-		fs.StringP("node", "N", "", "accepted; all nodes have the same CIB")
+		fs.StringP("node", "N", "", "ignored; all nodes have the same CIB")
 		call.Alias(fs, "host", "h", "node")
-		fs.BoolP("no-bcast", "b", false, "accepted; a change always reaches all nodes")
+		fs.BoolP("no-bcast", "b", false, "ignored; a change always reaches all nodes")
 		call.Hide(fs, "features", "no-bcast")
 		fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 			if name == "obj_type" {
@@ -113,13 +113,13 @@ func (a *admin) run(r *call.Call, args []string) error {
 	command := r.Command
 	switch {
 	case command == "":
-		return exit.Errorf(exit.Usage, "say what to do, for example --query; --help lists the commands")
+		return exit.Errorf(exit.Usage, "specify a command, such as --query; --help lists the commands")
 	case len(args) > 1:
 		return call.Stray(r.Tool, args[1])
 	case a.paths && a.xpath == "":
-		return exit.Errorf(exit.Usage, "--node-path prints the paths of what an XPath finds: give one with --xpath")
+		return exit.Errorf(exit.Usage, "--node-path prints the paths of XPath matches: specify an XPath with --xpath")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
-		return call.Plain(exit.Unsafe, "this changes more than can be seen from it: repeat it with --force")
+		return call.Plain(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
 	}
 	ctx, cancel := context.WithTimeout(r.Ctx, time.Duration(max(a.timeout, 1))*time.Second)
 	defer cancel()
@@ -163,7 +163,7 @@ func (a *admin) query(ctx context.Context, r *call.Call) error {
 	}
 	e := c.Root()
 	if !knownScope(a.scope) { // scripts count on getting the whole
-		fmt.Fprintf(r.Err, "%s: there is no section %q, so this is the whole CIB\n", r.Tool, a.scope)
+		fmt.Fprintf(r.Err, "%s: there is no section %q; using the whole CIB", r.Tool, a.scope)
 	} else if slices.Contains(cib.Sections(), a.scope) {
 		if e = c.Section(a.scope); e == nil {
 			return a.failed(src, "query", exit.Errorf(exit.NoSuch, "there is no section %s", a.scope))
@@ -214,7 +214,7 @@ func (a *admin) find(src *source.Source, r *call.Call, c *cib.CIB) error {
 func (a *admin) change(ctx context.Context, r *call.Call, kind cib.OpKind) error {
 	src := source.Open(r.Getenv).As(a.user)
 	if !knownScope(a.scope) {
-		return a.failed(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; there are %s", a.scope, strings.Join(cib.Sections(), ", ")))
+		return a.failed(src, string(kind), exit.Errorf(exit.NoSuch, "there is no section %q; valid sections are %s", a.scope, strings.Join(cib.Sections(), ", ")))
 	}
 	if kind == cib.OpUpgrade {
 		_, _, notes, err := src.Upgrade(ctx, source.Change{Client: "cibadmin"})
@@ -282,7 +282,7 @@ func (a *admin) confined(ctx context.Context, src *source.Source) error {
 	}
 	found, _ := cib.Select(c.Root(), a.xpath) // the operation itself reports a wrong XPath
 	if i := slices.IndexFunc(found, func(e *cib.Element) bool { return !inside[e] }); i >= 0 {
-		return exit.Errorf(exit.Usage, "the XPath finds a <%s> outside %s, so nothing was done; narrow the XPath, or leave out --scope", found[i].Name(), a.scope)
+		return exit.Errorf(exit.Usage, "the XPath matches a <%s> outside %s, so nothing was done; narrow the XPath, or omit --scope", found[i].Name(), a.scope)
 	}
 	return nil
 }
@@ -335,7 +335,7 @@ func (a *admin) failed(src *source.Source, request string, err error) error {
 
 func (a *admin) digest(r *call.Call, versioned bool) error {
 	if !a.data.given() {
-		return call.Plain(exit.Usage, "give the XML with -X, -x or -p")
+		return call.Plain(exit.Usage, "provide the XML with -X, -x or -p")
 	}
 	e, err := a.data.parse(r)
 	if err != nil {

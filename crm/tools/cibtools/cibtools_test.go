@@ -201,11 +201,11 @@ var calls = []struct {
 	{`crm_shadow`, 64, "="},
 	{`crm_shadow -w`, 105, "="},
 	{`crm_shadow -F`, 105, "="},
-	{`crm_shadow -b -e t1`, 0, "An empty configuration of schema pacemaker-3.9\nThe shadow is made. To work on it:\n  CIB_shadow=t1 ; export CIB_shadow\n"},
-	{`crm_shadow -b -c t3`, 0, "The shadow is made. To work on it:\n  CIB_shadow=t3 ; export CIB_shadow\n"},
+	{`crm_shadow -b -e t1`, 0, "An empty configuration of schema pacemaker-3.9\nShadow created. To work on it:\n  CIB_shadow=t1 ; export CIB_shadow\n"},
+	{`crm_shadow -b -c t3`, 0, "Shadow created. To work on it:\n  CIB_shadow=t3 ; export CIB_shadow\n"},
 	{`crm_shadow -b -s zz`, 105, "="},
 	{`crm_shadow -b -D zz`, 64, "="},
-	{`crm_shadow -b -D zz --force`, 0, "If your shell still works on it:\n  unset CIB_shadow\n"},
+	{`crm_shadow -b -D zz --force`, 0, "If your shell is still using this shadow, run:\n  unset CIB_shadow\n"},
 }
 
 var tools = map[string]cli.Program{

@@ -18,20 +18,20 @@ type differ struct {
 // applied. It ends with 1 when the documents differ.
 var CrmDiff = call.Tool{
 	Name:     "crm_diff",
-	About:    "compare two configurations, or apply the difference",
+	About:    "compare two configurations, or apply a patch",
 	Notes:    "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
 	OnCIB:    true,
 	TextOnly: true,
 	Rivals:   []string{"original original-string", "new new-string patch"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d differ
-		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original, - for standard input")
-		fs.StringVarP(&d.original.text, "original-string", "O", "", "the original itself")
-		fs.StringVarP(&d.changed.file, "new", "n", "", "file with what it has become, - for standard input")
-		fs.StringVarP(&d.changed.text, "new-string", "N", "", "what it has become")
-		fs.StringVarP(&d.patch.file, "patch", "p", "", "file with a patch to apply, - for standard input")
-		fs.BoolVarP(&d.asCIB, "cib", "c", false, "versions and digest belong to the comparison")
-		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "versions take no part in the comparison or the patch")
+		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original XML, or - for standard input")
+		fs.StringVarP(&d.original.text, "original-string", "O", "", "the original XML, as a string")
+		fs.StringVarP(&d.changed.file, "new", "n", "", "file with the new XML, or - for standard input")
+		fs.StringVarP(&d.changed.text, "new-string", "N", "", "the new XML, as a string")
+		fs.StringVarP(&d.patch.file, "patch", "p", "", "file with a patch to apply, or - for standard input")
+		fs.BoolVarP(&d.asCIB, "cib", "c", false, "include versions and the digest in the comparison")
+		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "leave versions out of the comparison and the patch")
 		return func(r *call.Call, _ []string) error {
 			d.original.hasText, d.changed.hasText = fs.Changed("original-string"), fs.Changed("new-string")
 			return d.run(r)
@@ -86,7 +86,7 @@ func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 
 func (d *differ) read(r *call.Call, doc document, which string) (*cib.Element, error) {
 	if !doc.given() {
-		return nil, call.Plain(exit.DataErr, "there is no %s document: give a file or XML", which)
+		return nil, call.Plain(exit.DataErr, "no %s document was given: specify a file or an XML string", which)
 	}
 	e, err := doc.parse(r)
 	if err != nil {
@@ -109,7 +109,7 @@ func (d *differ) apply(r *call.Call, original *cib.Element) error {
 		return err
 	}
 	if digest := diff.Get("digest"); d.asCIB && digest != "" && digest != Digest(patched, true) {
-		return exit.Errorf(exit.Digest, "the patched document is not the one the patch was made for: its digest is %s, not %s", Digest(patched, true), digest)
+		return exit.Errorf(exit.Digest, "the patch did not produce the expected document: its digest is %s, not %s", Digest(patched, true), digest)
 	}
 	printXML(r.Out, d.versioned(patched, original))
 	return nil

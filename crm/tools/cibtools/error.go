@@ -16,16 +16,16 @@ import (
 // CrmError is crm_error: names and texts of statuses.
 var CrmError = call.Tool{
 	Name:   "crm_error",
-	About:  "print what a status means",
+	About:  "explain an exit status or error code",
 	Notes:  "\nExample:\n  crm_error --exit 105\n",
 	OnCIB:  true,
 	Words:  true,
 	Rivals: []string{"exit rc"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		names := fs.BoolP("name", "n", false, "print the symbolic name too")
-		list := fs.BoolP("list", "l", false, "print all that are known")
-		statuses := fs.BoolP("exit", "X", false, "the numbers are exit statuses, not errors of the system")
-		fs.BoolP("rc", "r", false, "the numbers are return codes: errors of the system below 1000")
+		list := fs.BoolP("list", "l", false, "list all known codes")
+		statuses := fs.BoolP("exit", "X", false, "treat the numbers as exit statuses, not system errors")
+		fs.BoolP("rc", "r", false, "treat the numbers as return codes; those below 1000 are system errors")
 		return func(r *call.Call, args []string) error {
 			explain := errno
 			if *statuses {

@@ -44,21 +44,21 @@ func (f timeForm) format(t time.Time) string {
 // ISO8601 is iso8601: dates, periods and durations read and written.
 var ISO8601 = call.Tool{
 	Name:     "iso8601",
-	About:    "read and write dates of ISO 8601",
+	About:    "parse and print ISO 8601 dates",
 	Notes:    "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
 	OnCIB:    true,
 	TextOnly: true,
 	Rivals:   []string{"now date", "seconds epoch ordinal week"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var f timeForm
-		now := fs.BoolP("now", "n", false, "print the time it is")
-		date := fs.StringP("date", "d", "", "read a date and time")
-		period := fs.StringP("period", "p", "", "read a period with start or end")
-		duration := fs.StringP("duration", "D", "", "read a duration; with a date print when it ends")
-		expected := fs.StringP("expected", "E", "", "end with 1 unless the result of -n or -d is this")
+		now := fs.BoolP("now", "n", false, "print the current time")
+		date := fs.StringP("date", "d", "", "parse a date and time")
+		period := fs.StringP("period", "p", "", "parse a period that has a start or an end")
+		duration := fs.StringP("duration", "D", "", "parse a duration; if a date is given, print when the duration ends")
+		expected := fs.StringP("expected", "E", "", "exit with status 1 unless the result of -n or -d equals this value")
 		fs.BoolVarP(&f.seconds, "seconds", "s", false, "print seconds since the year 0")
 		fs.BoolVarP(&f.epoch, "epoch", "S", false, "print seconds since 1970")
-		fs.BoolVarP(&f.local, "local", "L", false, "print in the zone given")
+		fs.BoolVarP(&f.local, "local", "L", false, "print the time in the time zone it was given in")
 		fs.BoolVarP(&f.ordinal, "ordinal", "O", false, "print the day of the year")
 		fs.BoolVarP(&f.week, "week", "W", false, "print week and weekday")
 		return func(r *call.Call, _ []string) error {

@@ -19,21 +19,21 @@ import (
 // CrmRule is crm_rule: whether a rule is in effect at a time.
 var CrmRule = call.Tool{
 	Name:  "crm_rule",
-	About: "tell whether a rule is in effect",
+	About: "check whether a rule is in effect",
 	Notes: "\nExample:\n  crm_rule --check --rule nightly --date '2024-01-31 23:00:00'\n",
 	OnCIB: true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
-		check := fs.BoolP("check", "c", false, "tell whether the rules are in effect")
-		fs.StringVarP(&d.text, "xml-text", "X", "", "the CIB, - for standard input")
-		date := fs.StringP("date", "d", "", "the time to ask about, by default now")
+		check := fs.BoolP("check", "c", false, "check whether the rules are in effect")
+		fs.StringVarP(&d.text, "xml-text", "X", "", "the CIB as XML, or - for standard input")
+		date := fs.StringP("date", "d", "", "time to evaluate the rules at (default: now)")
 		ids := fs.StringArrayP("rule", "r", nil, "id of a rule; may be given more than once")
 		return func(r *call.Call, _ []string) error {
 			switch {
 			case !*check:
-				return exit.Errorf(exit.Usage, "say what to do: --check")
+				return exit.Errorf(exit.Usage, "specify a command: --check")
 			case len(*ids) == 0:
-				return exit.Errorf(exit.Usage, "name the rule with --rule")
+				return exit.Errorf(exit.Usage, "specify the rule with --rule")
 			}
 			now := time.Now()
 			if fs.Changed("date") {
@@ -63,7 +63,7 @@ func ruleSource(r *call.Call, d document) (*cib.Element, error) {
 	}
 	root, err := d.parse(r)
 	if err != nil {
-		return nil, exit.Errorf(exit.DataErr, "the CIB given cannot be read: %w", err)
+		return nil, exit.Errorf(exit.DataErr, "cannot read the given CIB: %w", err)
 	}
 	return root, nil
 }
@@ -118,7 +118,7 @@ func checkRule(root *cib.Element, id string, now time.Time) (text string, code e
 	state := rules.Eval(dates[0], rules.Facts{Now: now}).State
 	if spec := dates[0].Child("date_spec"); spec != nil && dates[0].Get("operation") == "date_spec" {
 		if spec.Get("years") == "" || spec.Get("moon") != "" {
-			return "", exit.Unimplemented, errors.New("a date_spec can be checked if it has years and no moon")
+			return "", exit.Unimplemented, errors.New("a date_spec can be checked only if it has years= and no moon=")
 		}
 		return specState(id, dates[0], spec, state, now)
 	}

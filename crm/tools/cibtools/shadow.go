@@ -34,24 +34,24 @@ var CrmShadow = call.Tool{
 	OnCIB:    true,
 	TextOnly: true,
 	Commands: []call.Command{
-		{Name: "which", Short: "w", Help: "print the name of the shadow in use"},
-		{Name: "display", Short: "p", Help: "print it"},
-		{Name: "edit", Short: "E", Help: "edit it with $EDITOR"},
-		{Name: "diff", Short: "d", Help: "print how it differs from the cluster's configuration"},
-		{Name: "file", Short: "F", Help: "print where it is"},
-		{Name: "create", Short: "c", Help: "make a `shadow` of the cluster's configuration"},
-		{Name: "create-empty", Short: "e", Help: "make an empty `shadow`", Takes: "validate-with"},
-		{Name: "commit", Short: "C", Help: "make the `shadow` the cluster's configuration", Takes: "all"},
+		{Name: "which", Short: "w", Help: "print the name of the active shadow"},
+		{Name: "display", Short: "p", Help: "print the active shadow"},
+		{Name: "edit", Short: "E", Help: "edit the active shadow with $EDITOR"},
+		{Name: "diff", Short: "d", Help: "print the differences between the active shadow and the cluster's configuration"},
+		{Name: "file", Short: "F", Help: "print the path of the active shadow's file"},
+		{Name: "create", Short: "c", Help: "create a `shadow` copy of the cluster's configuration"},
+		{Name: "create-empty", Short: "e", Help: "create an empty `shadow`", Takes: "validate-with"},
+		{Name: "commit", Short: "C", Help: "replace the cluster's configuration with the `shadow`", Takes: "all"},
 		{Name: "delete", Short: "D", Help: "delete the `shadow`"},
-		{Name: "reset", Short: "r", Help: "make the `shadow` again from the cluster's configuration"},
-		{Name: "switch", Short: "s", Help: "use the `shadow`"},
+		{Name: "reset", Short: "r", Help: "recreate the `shadow` from the cluster's configuration"},
+		{Name: "switch", Short: "s", Help: "switch to the `shadow`"},
 	},
 	Always: "force batch",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var s shadow
-		fs.BoolVarP(&s.force, "force", "f", false, "do what may do harm")
-		fs.BoolVarP(&s.batch, "batch", "b", false, "start no shell")
-		fs.BoolVarP(&s.all, "all", "a", false, "with --commit: the status too")
+		fs.BoolVarP(&s.force, "force", "f", false, "allow potentially dangerous operations")
+		fs.BoolVarP(&s.batch, "batch", "b", false, "do not start a shell")
+		fs.BoolVarP(&s.all, "all", "a", false, "with --commit: commit the status section too")
 		fs.StringVarP(&s.schema, "validate-with", "v", "", "schema of an empty shadow")
 		return func(r *call.Call, _ []string) error {
 			s.command, s.name, s.environment = r.Command, r.Value, r.Getenv
@@ -63,7 +63,7 @@ var CrmShadow = call.Tool{
 func (s *shadow) run(r *call.Call) error {
 	switch s.command {
 	case "":
-		return exit.Errorf(exit.Usage, "say what to do, for example --create NAME; --help lists the commands")
+		return exit.Errorf(exit.Usage, "specify a command, such as --create NAME; --help lists the commands")
 	case "which", "display", "edit", "diff", "file":
 		if s.name = s.environment("CIB_shadow"); s.name == "" {
 			return call.Plain(exit.NoSuch, "no shadow is in use: CIB_shadow is not set")
@@ -208,11 +208,11 @@ func (s *shadow) change(r *call.Call) error {
 	switch s.command {
 	case "create", "create-empty":
 		if exists && !s.force {
-			return call.Plain(exit.CantCreate, "there is a shadow %s already: --force replaces it", s.name)
+			return call.Plain(exit.CantCreate, "shadow %s already exists: use --force to replace it", s.name)
 		}
 	case "commit", "delete":
 		if !s.force {
-			return call.Plain(exit.Usage, "what is replaced or deleted is not kept: repeat it with --force")
+			return call.Plain(exit.Usage, "this command discards the configuration that it replaces or deletes: repeat it with --force to confirm")
 		}
 	}
 	if !exists && (s.command == "commit" || s.command == "switch" || s.command == "reset") {
@@ -233,7 +233,7 @@ func (s *shadow) change(r *call.Call) error {
 		if err := os.Remove(s.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return exit.Errorf(exit.OSErr, "delete shadow %s: %w", s.name, err)
 		}
-		r.Printf("If your shell still works on it:\n  unset CIB_shadow\n")
+		r.Printf("If your shell is still using this shadow, run:\n  unset CIB_shadow\n")
 		return nil
 	}
 	return s.use(r, "To work on the shadow:")
@@ -254,7 +254,7 @@ func (s *shadow) createEmpty(r *call.Call) error {
 // put writes the shadow and takes it into use.
 func (s *shadow) put(r *call.Call, root *cib.Element) error {
 	if err := os.MkdirAll(filepath.Dir(s.path()), 0o750); err != nil {
-		return exit.Errorf(exit.CantCreate, "directory of shadows: %w", err)
+		return exit.Errorf(exit.CantCreate, "shadow directory: %w", err)
 	}
 	if err := source.WriteFile(s.path(), root.AppendXML(nil)); err != nil {
 		return err
@@ -262,7 +262,7 @@ func (s *shadow) put(r *call.Call, root *cib.Element) error {
 	if s.command == "reset" {
 		return nil
 	}
-	return s.use(r, "The shadow is made. To work on it:")
+	return s.use(r, "Shadow created. To work on it:")
 }
 
 // use tells how to use the shadow, or starts a shell that does.

@@ -24,11 +24,11 @@ var CrmVerify = call.Tool{
 	Rivals: []string{"live-check " + withData},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
-		live := fs.BoolP("live-check", "L", false, "check what the environment names: the running cluster, or CIB_file")
+		live := fs.BoolP("live-check", "L", false, "check the running cluster, or the file named by CIB_file")
 		fs.StringVarP(&d.file, "xml-file", "x", "", "file to check")
-		fs.BoolVarP(&d.pipe, "xml-pipe", "p", false, "check what comes on standard input")
+		fs.BoolVarP(&d.pipe, "xml-pipe", "p", false, "check the XML on standard input")
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the XML to check")
-		save := fs.StringP("save-xml", "S", "", "write what was checked to this file")
+		save := fs.StringP("save-xml", "S", "", "save the checked XML to this file")
 		return func(r *call.Call, _ []string) error {
 			// Agents are asked only when their advice is shown. Opening them may start the program again, so it comes before any input is read.
 			var agents cli.Agents
@@ -65,10 +65,10 @@ func toVerify(r *call.Call, live bool, d document) (root *cib.Element, name stri
 		}
 		root, name = c.Root(), "cib"
 	default:
-		return nil, "", exit.Errorf(exit.Error, "say what to check: -L, -x FILE, -X XML or -p")
+		return nil, "", exit.Errorf(exit.Error, "specify what to check: -L, -x FILE, -X XML or -p")
 	}
 	if root.Name() != "cib" {
-		return nil, "", exit.Errorf(exit.Protocol, "only a whole document can be checked, one that begins with <cib>")
+		return nil, "", exit.Errorf(exit.Protocol, "only a complete document, starting with <cib>, can be checked")
 	}
 	if d.given() && root.Name() == "cib" && cib.Outdated(root) {
 		if _, notes, err := cib.Upgrade(root); err == nil {

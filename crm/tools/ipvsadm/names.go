@@ -41,7 +41,7 @@ func (r *resolver) host(name string) (netip.Addr, error) {
 func (r *resolver) port(protocol, name string) (uint16, error) {
 	n, err := net.DefaultResolver.LookupPort(r.ctx, strings.Replace(protocol, "sctp", "tcp", 1), name)
 	if err != nil {
-		return 0, fmt.Errorf("%q is neither a port nor a service of /etc/services", name)
+		return 0, fmt.Errorf("%q is neither a port number nor a service listed in /etc/services", name)
 	}
 	return uint16(n), nil
 }

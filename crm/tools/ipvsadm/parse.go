@@ -64,7 +64,7 @@ func parse(args []string, names Names) (command, error) {
 		switch v := g.option.verb; {
 		case v == "":
 		case c.do != "" && c.do != v:
-			return c, fmt.Errorf("--%s and --%s are two commands: give one", c.do, v)
+			return c, fmt.Errorf("--%s and --%s are separate commands: use only one", c.do, v)
 		default:
 			c.do = v
 		}
@@ -75,7 +75,7 @@ func parse(args []string, names Names) (command, error) {
 	for _, g := range given {
 		name := g.option.long
 		if g.option.verb == "" && !slices.Contains(g.option.with, c.do) {
-			errs = append(errs, fmt.Errorf("--%s does not go with --%s", name, c.do))
+			errs = append(errs, fmt.Errorf("--%s cannot be used with --%s", name, c.do))
 		}
 		if was, twice := values[name]; twice && was != g.value {
 			errs = append(errs, fmt.Errorf("--%s is given twice, as %s and %s", name, was, g.value))
@@ -133,7 +133,7 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 			name, attached, has := strings.Cut(word[2:], "=")
 			o := byLong(name)
 			if o == nil {
-				return nil, nil, fmt.Errorf("--%s is not known", name)
+				return nil, nil, fmt.Errorf("unknown option --%s", name)
 			}
 			if err := value(o, attached, has); err != nil {
 				return nil, nil, err
@@ -142,7 +142,7 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 			for rest := word[1:]; rest != ""; {
 				o := byShort(rest[0])
 				if o == nil {
-					return nil, nil, fmt.Errorf("-%s is not known", rest[:1])
+					return nil, nil, fmt.Errorf("unknown option -%s", rest[:1])
 				}
 				attached, has := strings.TrimPrefix(rest[1:], "="), len(rest) > 1 && o.takes == one
 				if rest = rest[1:]; has {
@@ -167,7 +167,7 @@ func split(args []string) (given []givenOption, rest []string, err error) {
 
 func parseTimeouts(words []string) (t table.Timeouts, err error) {
 	if len(words) != 3 {
-		return t, errors.New("--set needs three numbers of seconds: TCP, TCP after FIN, UDP")
+		return t, errors.New("--set needs three timeouts in seconds: TCP, TCP after FIN, UDP")
 	}
 	for i, d := range []*time.Duration{&t.TCP, &t.TCPFin, &t.UDP} {
 		n, err := strconv.ParseUint(words[i], 10, 31)
@@ -207,7 +207,7 @@ func (c *command) fill(values map[string]string, names Names) error {
 		}
 		c.show.engine = c.show.what == "connection" && has("persistent-conn")
 		if c.keyed && slices.Contains([]string{"connection", "timeout", "daemon"}, c.show.what) {
-			return fmt.Errorf("--%s does not go with a virtual service", c.show.what)
+			return fmt.Errorf("--%s cannot be used with a virtual service", c.show.what)
 		}
 	}
 	return nil
@@ -224,7 +224,7 @@ func (c *command) key(values map[string]string, names Names) error {
 			continue
 		}
 		if c.keyed {
-			return errors.New("two virtual services are named: give one")
+			return errors.New("two virtual services were specified: use only one")
 		}
 		addr, port, err := names.endpoint(protocol.String(), text)
 		if err != nil {
@@ -234,17 +234,17 @@ func (c *command) key(values map[string]string, names Names) error {
 	}
 	text, ok := values["fwmark-service"]
 	if ok && c.keyed {
-		return errors.New("two virtual services are named: give one")
+		return errors.New("two virtual services were specified: use only one")
 	}
 	if !ok {
 		if v6 && !c.keyed {
-			return errors.New("-6 is only for a firewall mark: give -f")
+			return errors.New("-6 applies only to a firewall mark: add -f")
 		}
 		return nil
 	}
 	mark, err := strconv.ParseUint(text, 0, 32)
 	if err != nil || mark == 0 {
-		return fmt.Errorf("--fwmark-service %s: a mark is a number greater than 0", text)
+		return fmt.Errorf("--fwmark-service %s: the mark must be a number greater than 0", text)
 	}
 	family := table.IPv4
 	if v6 {
@@ -265,7 +265,7 @@ func (c *command) fillService(values map[string]string) (err error) {
 		if text != "" {
 			n, err := strconv.ParseUint(text, 10, 31)
 			if err != nil || n == 0 || time.Duration(n)*time.Second > table.MaxPersistent {
-				return fmt.Errorf("--persistent %s: give seconds from 1 to %d", text, table.MaxPersistent/time.Second)
+				return fmt.Errorf("--persistent %s: the timeout must be from 1 to %d seconds", text, table.MaxPersistent/time.Second)
 			}
 			s.Persistent = time.Duration(n) * time.Second
 		}
@@ -288,9 +288,9 @@ func (c *command) fillService(values map[string]string) (err error) {
 	}
 	switch {
 	case s.Persistent == 0 && !s.IsMark() && s.Addr.Port() == 0:
-		return errors.New("port 0 is every port, and only for a persistent service: give a port, or -p")
+		return errors.New("port 0 means all ports and requires a persistent service: specify a port, or add -p")
 	case s.Persistent == 0 && (s.Mask != 0 || s.Engine != ""):
-		return errors.New("-M and --pe are only for a persistent service: add -p")
+		return errors.New("-M and --pe require a persistent service: add -p")
 	case s.Flags&table.OnePacket != 0 && !s.IsMark() && s.Protocol != table.UDP:
 		return errors.New("-o is for UDP only")
 	}
@@ -321,7 +321,7 @@ func (c *command) fillServer(values map[string]string, names Names) error {
 		}
 	}
 	if n > 1 {
-		return errors.New("two of -g, -i and -m are given: give one")
+		return errors.New("-g, -i and -m are mutually exclusive: use only one")
 	}
 	// A server is reached at the port of the service but behind masquerading.
 	if _, named := values["real-server"]; named && (port == 0 || s.Forward != table.Masquerade && c.do != deleteServer) {
@@ -332,14 +332,14 @@ func (c *command) fillServer(values map[string]string, names Names) error {
 		if text, ok := values[option]; ok {
 			n, err := strconv.ParseUint(text, 10, 32)
 			if err != nil {
-				return fmt.Errorf("--%s %s: give a number of connections", option, text)
+				return fmt.Errorf("--%s %s: expected a number of connections", option, text)
 			}
 			*to = uint32(n)
 		}
 	}
 	if text, ok := values["weight"]; ok {
 		if s.Weight, err = strconv.Atoi(text); err != nil || s.Weight < 0 || s.Weight > maxWeight {
-			return fmt.Errorf("--weight %s: give a number from 0 to %d", text, maxWeight)
+			return fmt.Errorf("--weight %s: expected a number from 0 to %d", text, maxWeight)
 		}
 	}
 	return c.fillTunnel(values)
@@ -357,7 +357,7 @@ func (c *command) fillTunnel(values map[string]string) (err error) {
 		given = true
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
-			return fmt.Errorf("--tun-port %s: give a port from 1 to 65535", text)
+			return fmt.Errorf("--tun-port %s: expected a port from 1 to 65535", text)
 		}
 		s.Tunnel.Port = uint16(n)
 	}
@@ -369,7 +369,7 @@ func (c *command) fillTunnel(values map[string]string) (err error) {
 	}
 	switch {
 	case given && s.Forward != table.Tunneling:
-		return errors.New("the options of a tunnel are only for -i")
+		return errors.New("tunnel options require -i")
 	case s.Tunnel.Type == table.GUE && s.Tunnel.Port == 0:
 		return errors.New("a gue tunnel needs --tun-port")
 	case s.Tunnel.Type != table.GUE && s.Tunnel.Port != 0:
@@ -391,7 +391,7 @@ func (c *command) fillDaemon(values map[string]string) (err error) {
 		}
 		n, bad := strconv.Atoi(text)
 		if bad != nil || n < 0 || n > most {
-			err = fmt.Errorf("--%s %s: give a number from 0 to %d", option, text, most)
+			err = fmt.Errorf("--%s %s: expected a number from 0 to %d", option, text, most)
 			return
 		}
 		set(n)
@@ -405,7 +405,7 @@ func (c *command) fillDaemon(values map[string]string) (err error) {
 	}
 	if text, ok := values["mcast-group"]; ok {
 		if d.Group, err = netip.ParseAddr(text); err != nil || !d.Group.IsMulticast() {
-			return fmt.Errorf("--mcast-group %s: that is not a multicast address", text)
+			return fmt.Errorf("--mcast-group %s: not a multicast address", text)
 		}
 	}
 	return nil
@@ -418,11 +418,11 @@ func (n Names) endpoint(protocol, text string) (addr netip.Addr, port uint16, er
 	case strings.HasPrefix(text, "["):
 		end := strings.IndexByte(text, ']')
 		if end < 0 {
-			return addr, 0, errors.New("the bracket is not closed")
+			return addr, 0, errors.New("missing closing bracket")
 		}
 		host, portText = text[1:end], text[end+1:]
 		if portText != "" && portText[0] != ':' {
-			return addr, 0, errors.New("after the bracket comes a colon and the port")
+			return addr, 0, errors.New("expected a colon and a port after the closing bracket")
 		}
 		portText = strings.TrimPrefix(portText, ":")
 	case strings.Count(text, ":") == 1:
@@ -437,7 +437,7 @@ func (n Names) endpoint(protocol, text string) (addr netip.Addr, port uint16, er
 		}
 	}
 	if addr.Zone() != "" {
-		return addr, 0, errors.New("an address of a virtual service or server has no zone")
+		return addr, 0, errors.New("the address of a virtual service or real server cannot have a zone")
 	}
 	if portText == "" {
 		return addr.Unmap(), 0, nil

@@ -225,7 +225,7 @@ const maxTable = 16 << 20
 func (p Program) restore(stdio *cli.IO, k Kernel) error {
 	text, err := io.ReadAll(io.LimitReader(stdio.In, maxTable+1))
 	if err != nil || len(text) > maxTable {
-		return cmp.Or(err, fmt.Errorf("more than %d bytes: this is not a saved table", maxTable))
+		return cmp.Or(err, fmt.Errorf("the input is larger than %d bytes, too large for a saved table", maxTable))
 	}
 	n := 0
 	for line := range strings.Lines(string(plaintext.Read(text))) {
@@ -243,13 +243,13 @@ func (p Program) restore(stdio *cli.IO, k Kernel) error {
 		}
 		c, err := parse(words, p.Names)
 		if err == nil && (c.do == restore || c.do == help || c.do == version) {
-			err = fmt.Errorf("--%s is not a command for a table", c.do)
+			err = fmt.Errorf("--%s is not allowed in a saved table", c.do)
 		}
 		if err == nil {
 			err = p.carryOut(stdio.Out, k, c)
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w; the lines before it are in effect", n, err)
+			return fmt.Errorf("line %d: %w; the preceding lines have been applied", n, err)
 		}
 	}
 	return nil

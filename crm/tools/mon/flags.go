@@ -36,7 +36,7 @@ type request struct {
 
 const about = `Show the state of the cluster.
 
-Without -1 the picture is kept up to date until interrupted. The state comes from
+Without -1, the display is refreshed until interrupted. The state comes from
 the running cluster, or from the file that CIB_file names.
 
 Sections for --include and --exclude, which apply from left to right:
@@ -54,45 +54,45 @@ func parse(args []string) (request, error) {
 	f := pflag.NewFlagSet("crm_mon", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.StringVar(&r.format, "output-as", "console", "console, text, html or xml")
-	f.StringVar(&r.output, "output-to", "-", "print into `file`")
-	f.VarP(&s, "include", "I", "show also these `sections`")
+	f.StringVar(&r.output, "output-to", "-", "write output to `file`")
+	f.VarP(&s, "include", "I", "also show these `sections`")
 	f.VarP(s.excluder(), "exclude", "U", "do not show these `sections`")
 	f.StringVar(&r.options.Node, "node", "", "show only this `node`, or the nodes with this tag")
 	f.StringVar(&r.options.Resource, "resource", "", "show only this `resource`, or the resources with this tag")
-	f.BoolVarP(&r.options.GroupByNode, "group-by-node", "n", false, "arrange resources by node")
-	f.BoolVarP(&r.options.Inactive, "inactive", "r", false, "show also what is not active")
+	f.BoolVarP(&r.options.GroupByNode, "group-by-node", "n", false, "group resources by node")
+	f.BoolVarP(&r.options.Inactive, "inactive", "r", false, "also show inactive resources")
 	f.VarP(s.adder(display.ShowFailCounts), "failcounts", "f", "show fail counts")
-	f.VarP(s.adder(display.ShowOperations), "operations", "o", "show the history of operations")
-	timing := f.BoolP("timing-details", "t", false, "show it with times")
+	f.VarP(s.adder(display.ShowOperations), "operations", "o", "show the operation history")
+	timing := f.BoolP("timing-details", "t", false, "show the operation history with timings")
 	f.VarP(s.adder(display.ShowTickets), "tickets", "c", "show tickets")
-	f.VarP(s.fencer(), "fence-history", "m", "show fencing: `0` nothing, 1 failed and pending, 2 all, 3 every event")
-	f.VarP(s.banner(), "neg-locations", "L", "show bans, only those whose id begins with `prefix`")
+	f.VarP(s.fencer(), "fence-history", "m", "show fencing history: `0` none, 1 failed and pending, 2 all, 3 every event")
+	f.VarP(s.banner(), "neg-locations", "L", "show bans, optionally only those whose id begins with `prefix`")
 	f.VarP(s.adder(display.ShowAttributes), "show-node-attributes", "A", "show node attributes")
-	f.VarP(s.hider(), "hide-headers", "D", "leave out the summary")
-	f.BoolVarP(&r.options.Detail, "show-detail", "R", false, "show more of everything")
-	f.BoolVarP(&r.options.Brief, "brief", "b", false, "count resources instead of naming them")
-	f.BoolVarP(&r.simple, "simple-status", "s", false, "one line for monitoring programs")
-	interval := f.StringP("interval", "i", "5s", "how often to look for changes")
-	f.BoolVarP(&r.once, "one-shot", "1", false, "show the state once and end")
-	f.BoolVarP(&r.detach, "daemonize", "d", false, "go to the background (with --output-to or --external-agent)")
-	f.StringVarP(&r.pidFile, "pid-file", "p", "", "write the number of the background process into `file`")
-	f.StringVarP(&r.agent, "external-agent", "E", "", "run `program` for every result of an operation")
-	f.StringVarP(&r.receiver, "external-recipient", "e", "", "hand `text` to the program")
-	f.BoolP("watch-fencing", "W", false, "accepted; fencing is always watched")
-	html := f.StringP("as-html", "h", "", "write HTML into `file`")
-	f.BoolVarP(&r.oldXML, "as-xml", "X", false, "XML with the old root element, once")
+	f.VarP(s.hider(), "hide-headers", "D", "omit the summary")
+	f.BoolVarP(&r.options.Detail, "show-detail", "R", false, "show more detail")
+	f.BoolVarP(&r.options.Brief, "brief", "b", false, "show resource counts instead of individual resources")
+	f.BoolVarP(&r.simple, "simple-status", "s", false, "print a one-line status for monitoring tools")
+	interval := f.StringP("interval", "i", "5s", "how often to check for changes")
+	f.BoolVarP(&r.once, "one-shot", "1", false, "show the status once and exit")
+	f.BoolVarP(&r.detach, "daemonize", "d", false, "run in the background (requires --output-to or --external-agent)")
+	f.StringVarP(&r.pidFile, "pid-file", "p", "", "write the PID of the background process to `file`")
+	f.StringVarP(&r.agent, "external-agent", "E", "", "run `program` for every operation result")
+	f.StringVarP(&r.receiver, "external-recipient", "e", "", "pass `text` to the external program")
+	f.BoolP("watch-fencing", "W", false, "ignored; fencing is always watched")
+	html := f.StringP("as-html", "h", "", "write HTML to `file`")
+	f.BoolVarP(&r.oldXML, "as-xml", "X", false, "print XML with the legacy root element and exit")
 	plain := f.BoolP("disable-ncurses", "N", false, "print plain text")
-	f.BoolVarP(&r.cgi, "web-cgi", "w", false, "answer a web server")
-	f.BoolVar(&r.cgi, "html-cgi", false, "answer a web server")
-	f.StringVar(&r.title, "html-title", "", "title of the page")
+	f.BoolVarP(&r.cgi, "web-cgi", "w", false, "produce CGI output for a web server")
+	f.BoolVar(&r.cgi, "html-cgi", false, "produce CGI output for a web server")
+	f.StringVar(&r.title, "html-title", "", "title of the HTML page")
 	f.StringVar(&r.style, "html-stylesheet", "", "link to a style sheet")
-	f.Bool("text-fancy", false, "accepted; text is always arranged")
-	f.CountP("verbose", "V", "accepted")
-	f.BoolP("quiet", "Q", false, "accepted")
-	f.BoolP("pending", "j", true, "accepted; operations in progress are always shown")
+	f.Bool("text-fancy", false, "ignored; text output is always formatted")
+	f.CountP("verbose", "V", "ignored")
+	f.BoolP("quiet", "Q", false, "ignored")
+	f.BoolP("pending", "j", true, "ignored; pending operations are always shown")
 	f.BoolVarP(&r.version, "version", "$", false, "show the version")
 	help := f.BoolP("help", "?", false, "show this help")
-	all := f.Bool("help-all", false, "show it with the options that are rarely needed")
+	all := f.Bool("help-all", false, "show this help, including rarely used options")
 	for _, hidden := range []string{"text-fancy", "pending", "quiet", "verbose", "help-all", "watch-fencing"} {
 		_ = f.MarkHidden(hidden)
 	}
@@ -125,7 +125,7 @@ func parse(args []string) (request, error) {
 	}
 	ms, ok := effective.Millis(*interval)
 	if !ok || ms <= 0 {
-		return r, exit.Errorf(exit.Usage, "--interval %q is not a length of time; try 5s", *interval)
+		return r, exit.Errorf(exit.Usage, "--interval %q is not a duration; use a value such as 5s", *interval)
 	}
 	r.interval = time.Duration(ms) * time.Millisecond
 	return r, r.complete(&s)
@@ -157,16 +157,16 @@ func (r *request) complete(s *sections) error {
 		r.once = r.once || r.output == "-"
 	case "text", "console":
 	default:
-		return exit.Errorf(exit.Usage, "output format %q: want console, text, html or xml", r.format)
+		return exit.Errorf(exit.Usage, "unknown output format %q: use console, text, html or xml", r.format)
 	}
 	if r.simple {
 		r.once = true
 	}
 	if r.detach && r.output == "-" && r.agent == "" {
-		return exit.Errorf(exit.Usage, "--daemonize needs --output-to or --external-agent, else nobody would see anything")
+		return exit.Errorf(exit.Usage, "--daemonize needs --output-to or --external-agent; otherwise its output would go nowhere")
 	}
 	if r.simple && r.format != "console" && r.format != "text" {
-		return exit.Errorf(exit.Usage, "--simple-status is a line of text, and cannot be had as %s", r.format)
+		return exit.Errorf(exit.Usage, "--simple-status prints one line of text and is not available as %s", r.format)
 	}
 	r.options.Show = s.apply(defaults)
 	r.options.BansPrefix, r.options.FencingFull = s.bans, s.full

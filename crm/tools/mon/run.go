@@ -27,7 +27,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
 	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
-		fmt.Fprintf(stdio.Err, "crm_mon: %q belongs to no option and is ignored\n", word)
+		fmt.Fprintf(stdio.Err, "crm_mon: ignoring unexpected argument %q\n", word)
 	}
 	switch {
 	case err != nil:

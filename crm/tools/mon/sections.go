@@ -114,7 +114,7 @@ func (s *sections) fencer() value {
 			s.steps = append(s.steps, add(display.ShowFencing))
 			s.full = level == "3"
 		default:
-			return exit.Errorf(exit.Usage, "fencing history level %q: want 0, 1, 2 or 3", level)
+			return exit.Errorf(exit.Usage, "invalid fencing history level %q: use 0, 1, 2 or 3", level)
 		}
 		return nil
 	}, "level"}

@@ -48,23 +48,23 @@ var kinds = []struct {
 	long, short string
 	help        string
 }{
-	{simulate.Quorum, "quorum", "q", "pretend that the partition has quorum (1) or not (0)"},
-	{simulate.Watchdog, "watchdog", "w", "pretend that a watchdog is active (1) or not (0)"},
-	{simulate.NodeUp, "node-up", "u", "pretend that `node` comes online"},
-	{simulate.NodeDown, "node-down", "d", "pretend that `node` leaves in good order"},
-	{simulate.NodeFail, "node-fail", "f", "pretend that `node` is lost"},
-	{simulate.TicketGrant, "ticket-grant", "g", "pretend that `ticket` is granted"},
-	{simulate.TicketRevoke, "ticket-revoke", "r", "pretend that `ticket` is revoked"},
-	{simulate.TicketStandby, "ticket-standby", "b", "pretend that `ticket` goes to standby"},
-	{simulate.TicketActivate, "ticket-activate", "e", "pretend that `ticket` is active again"},
-	{simulate.Operation, "op-inject", "i", "pretend the result `RSC_TASK_INTERVALMS@NODE=RC` of an operation"},
+	{simulate.Quorum, "quorum", "q", "simulate that the partition has quorum (1) or not (0)"},
+	{simulate.Watchdog, "watchdog", "w", "simulate that a watchdog is active (1) or not (0)"},
+	{simulate.NodeUp, "node-up", "u", "simulate `node` coming online"},
+	{simulate.NodeDown, "node-down", "d", "simulate `node` shutting down cleanly"},
+	{simulate.NodeFail, "node-fail", "f", "simulate `node` failing"},
+	{simulate.TicketGrant, "ticket-grant", "g", "simulate granting `ticket`"},
+	{simulate.TicketRevoke, "ticket-revoke", "r", "simulate revoking `ticket`"},
+	{simulate.TicketStandby, "ticket-standby", "b", "simulate putting `ticket` in standby"},
+	{simulate.TicketActivate, "ticket-activate", "e", "simulate activating `ticket`"},
+	{simulate.Operation, "op-inject", "i", "inject the operation result `RSC_TASK_INTERVALMS@NODE=RC`"},
 }
 
-const about = `Simulate how the cluster reacts to its present state or to pretended events.
+const about = `Simulate how the cluster reacts to its current state or to injected events.
 
 The CIB comes from a file (-x, "-" for standard input; bzip2 and gzip are
 unpacked), from standard input (-p), or from the cluster (-L, the default; or
-what CIB_file names). Nothing outside is changed except by -X, -I, -O, -G, -D.
+what CIB_file names). Nothing is written unless -X, -I, -O, -G or -D is given.
 
 Example: what happens if node1 is lost and the address cannot start on node2:
   crm_simulate -L -S -f node1 -F vip_start_0@node2=1`
@@ -78,36 +78,36 @@ func parse(args []string) (request, error) {
 	f.StringVarP(&r.file, "xml-file", "x", "", "use the CIB in `file`")
 	f.BoolVarP(&r.pipe, "xml-pipe", "p", false, "use the CIB on standard input")
 	f.BoolVarP(&r.run, "run", "R", false, "show what the cluster would do")
-	f.BoolVarP(&r.execute, "simulate", "S", false, "show also the execution and the state after it")
-	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and store the CIB after it back into the file or shadow that it came from")
+	f.BoolVarP(&r.execute, "simulate", "S", false, "also simulate the execution and show the resulting state")
+	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and write the resulting CIB back to the input file or shadow")
 	f.StringVarP(&r.at, "set-datetime", "t", "", "plan for this `time` (ISO 8601)")
 	values := make([]*[]string, len(kinds))
 	for i, k := range kinds {
 		values[i] = f.StringArrayP(k.long, k.short, nil, k.help)
 	}
-	fail := f.StringArrayP("op-fail", "F", nil, "let the operation `RSC_TASK_INTERVALMS@NODE=RC` fail when it comes to it")
+	fail := f.StringArrayP("op-fail", "F", nil, "make the operation `RSC_TASK_INTERVALMS@NODE=RC` fail when it is executed")
 	f.BoolVarP(&r.scores, "show-scores", "s", false, "show scores")
 	f.BoolVarP(&r.capacity, "show-utilization", "U", false, "show utilization")
 	f.BoolVarP(&r.attrs, "show-attrs", "A", false, "show node attributes")
 	f.BoolVarP(&r.fails, "show-failcounts", "c", false, "show fail counts")
-	f.BoolVarP(&r.quiet, "quiet", "Q", false, "show only what was asked for expressly")
-	f.StringVarP(&r.saveInput, "save-input", "I", "", "save the CIB that is planned for, with the pretended events, in `file`")
-	f.StringVarP(&r.saveOut, "save-output", "O", "", "save the CIB after all that was simulated in `file`")
-	f.StringVarP(&r.graph, "save-graph", "G", "", "save the transition graph as XML in `file`")
-	f.StringVarP(&r.dot, "save-dotfile", "D", "", "save the transition graph for graphviz in `file`")
-	f.BoolVarP(&r.all, "all-actions", "a", false, "draw also the actions that nothing needs (-D)")
-	f.StringVarP(&r.profile, "profile", "P", "", "plan for every XML file in `directory` and show the time it took")
-	f.IntVarP(&r.repeat, "repeat", "N", 1, "with -P: so many times")
+	f.BoolVarP(&r.quiet, "quiet", "Q", false, "show only the output that was explicitly requested")
+	f.StringVarP(&r.saveInput, "save-input", "I", "", "save the input CIB, including the simulated events, to `file`")
+	f.StringVarP(&r.saveOut, "save-output", "O", "", "save the CIB that results from the simulation to `file`")
+	f.StringVarP(&r.graph, "save-graph", "G", "", "save the transition graph as XML to `file`")
+	f.StringVarP(&r.dot, "save-dotfile", "D", "", "save the transition graph in Graphviz format to `file`")
+	f.BoolVarP(&r.all, "all-actions", "a", false, "with -D: also draw actions that are not needed")
+	f.StringVarP(&r.profile, "profile", "P", "", "plan for every XML file in `directory` and show how long each took")
+	f.IntVarP(&r.repeat, "repeat", "N", 1, "with -P: number of repetitions")
 	f.StringVar(&r.format, "output-as", "text", "print text or xml")
-	f.StringVar(&r.output, "output-to", "-", "print into `file`")
-	f.Bool("text-fancy", false, "accepted; text is always arranged")
-	f.BoolP("pending", "j", false, "accepted; operations in progress are always shown")
-	f.CountP("verbose", "V", "accepted")
+	f.StringVar(&r.output, "output-to", "-", "write output to `file`")
+	f.Bool("text-fancy", false, "ignored; text output is always formatted")
+	f.BoolP("pending", "j", false, "ignored; pending operations are always shown")
+	f.CountP("verbose", "V", "ignored")
 	f.BoolVarP(&r.version, "version", "$", false, "show the version")
 	_ = f.MarkHidden("pending")
 	_ = f.MarkHidden("text-fancy")
 	help := f.BoolP("help", "h", false, "show this help")
-	all := f.Bool("help-all", false, "show it with the options that are rarely needed")
+	all := f.Bool("help-all", false, "show this help, including rarely used options")
 	_ = f.MarkHidden("help-all")
 	if err := f.Parse(args); err != nil {
 		return r, exit.Errorf(exit.Usage, "%v; see crm_simulate --help", err)
@@ -136,24 +136,24 @@ func parse(args []string) (request, error) {
 // complete derives what options imply and refuses what cannot be.
 func (r *request) complete() error {
 	if r.format != "text" && r.format != "xml" {
-		return exit.Errorf(exit.Usage, "output format %q: want text or xml", r.format)
+		return exit.Errorf(exit.Usage, "unknown output format %q: use text or xml", r.format)
 	}
 	if r.pipe && r.file != "" && r.file != "-" {
-		return exit.Errorf(exit.Usage, "--xml-file and --xml-pipe exclude each other: give one of them")
+		return exit.Errorf(exit.Usage, "--xml-file and --xml-pipe are mutually exclusive: use only one of them")
 	}
 	if r.pipe {
 		r.file = "-"
 	}
 	if r.profile != "" && r.format == "xml" {
-		return exit.Errorf(exit.Usage, "--profile prints text: leave out --output-as")
+		return exit.Errorf(exit.Usage, "--profile prints only text: omit --output-as")
 	}
 	if r.repeat < 1 {
-		return exit.Errorf(exit.Usage, "--repeat %d: want at least 1", r.repeat)
+		return exit.Errorf(exit.Usage, "--repeat %d: must be at least 1", r.repeat)
 	}
 	r.execute = r.execute || r.inPlace || len(r.fail) > 0
 	r.run = r.run || r.execute || r.scores || r.capacity || r.graph != "" || r.dot != "" || len(r.changes) > 0
 	if r.format == "xml" && r.output == "-" && slices.Contains([]string{r.saveInput, r.saveOut, r.graph, r.dot}, "-") {
-		return exit.Errorf(exit.Usage, "standard output is taken by the answer in XML: save into a file instead of -")
+		return exit.Errorf(exit.Usage, "standard output is already used for the XML result: save to a file instead of -")
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (r *request) home(env func(string) string) (string, error) {
 	case r.file == "" && place.Kind != source.Live:
 		return place.Path, nil
 	case r.file == "" || r.file == "-":
-		return "", exit.Errorf(exit.Usage, "--in-place needs the file to store into: give it with --xml-file, or work on a shadow")
+		return "", exit.Errorf(exit.Usage, "--in-place needs a file to write to: specify it with --xml-file, or use a shadow")
 	}
 	return r.file, nil
 }

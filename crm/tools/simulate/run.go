@@ -148,7 +148,7 @@ func stuck(plan *scheduler.Result, done *simulate.Execution) error {
 	}
 	for _, c := range plan.Plan.Changes {
 		if c.Awaits != "" {
-			return exit.Errorf(exit.Error, "%s does not start: it comes after %s, which has failed and is not managed; repair %[2]s, then crm resource cleanup %[2]s",
+			return exit.Errorf(exit.Error, "%s cannot start: it is ordered after %s, which has failed and is unmanaged; repair %[2]s, then run crm resource cleanup %[2]s",
 				c.Subject, c.Awaits)
 		}
 	}
@@ -167,7 +167,7 @@ func stuck(plan *scheduler.Result, done *simulate.Execution) error {
 	if n := len(names) - waitingShown; n > 0 {
 		names, more = names[:waitingShown], fmt.Sprintf(" and %d more", n)
 	}
-	return exit.Errorf(exit.Error, "the plan is stuck: each of these actions waits for another: %s%s; look for orders that contradict each other", strings.Join(names, ", "), more)
+	return exit.Errorf(exit.Error, "the plan is stuck: each of these actions waits for another: %s%s; look for conflicting order constraints", strings.Join(names, ", "), more)
 }
 
 // read is the CIB to plan for.
@@ -188,7 +188,7 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 		return nil, exit.Errorf(exit.NoInput, "read the CIB from %s: %w", r.file, err)
 	}
 	if root.Name() != "cib" {
-		return nil, exit.Errorf(exit.NoInput, "read the CIB from %s: the outermost element is %s, not cib", r.file, root.Name())
+		return nil, exit.Errorf(exit.NoInput, "read the CIB from %s: the root element is %s, not cib", r.file, root.Name())
 	}
 	root, _, err = cib.Present(root)
 	return root, err
@@ -239,7 +239,7 @@ func check(root *cib.Element, messages io.Writer) error {
 		fmt.Fprintln(messages, p)
 	}
 	if len(problems) > 0 {
-		return exit.Errorf(exit.Config, "the configuration is not valid, so there is nothing to plan; correct the above")
+		return exit.Errorf(exit.Config, "the configuration is not valid, so there is nothing to plan; fix the errors above")
 	}
 	return nil
 }
