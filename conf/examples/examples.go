@@ -1,5 +1,5 @@
-// Package examples holds the example sites as they stand. It is data: what
-// crm template makes of them for another site is said in crm/template.
+// Package examples holds the example sites as embedded files. It is only data:
+// crm/template defines how they are adapted to another site.
 package examples
 
 import "embed"

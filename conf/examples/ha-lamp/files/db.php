@@ -1,7 +1,7 @@
 <?php
-// How WordPress reaches its database, on every web server: /srv/wordpress/wp-content/db.php
-// A database that moves is back in seconds: visitors wait for it and see no error. Each attempt is
-// short, since one that began while the address was away would notice its return late.
+// How WordPress connects to its database, on every web server: /srv/wordpress/wp-content/db.php
+// A database failover takes seconds, so visitors wait instead of seeing an error. Each attempt is
+// short, because one that began while the address was down would be slow to notice its return.
 $wpdb = new class(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST) extends wpdb {
 	public function db_connect($allow_bail = true) {
 		$usual = ini_set('default_socket_timeout', 1);

@@ -1,12 +1,12 @@
-# DRBD of the site, on both storage machines: /etc/drbd.d/site.res
+# DRBD for the site, on both storage machines: /etc/drbd.d/site.res
 resource site {
     protocol C;
     device /dev/drbd0;
     disk /dev/ubdb;
     meta-disk internal;
-    # A side that has lost the other writes nothing until the cluster knows that the other is
-    # not promoted before it has caught up. So one that was cut off never holds data that the
-    # other does not know.
+    # A node that has lost its peer suspends writes until the cluster has recorded that the peer
+    # must not be promoted before it has caught up. A node that is cut off therefore never holds
+    # data that its peer lacks.
     # For DRBD 9, move the line "fencing" from disk to net, and write these handlers instead:
     #     fence-peer "/usr/lib/drbd/crm-fence-peer.9.sh";
     #     unfence-peer "/usr/lib/drbd/crm-unfence-peer.9.sh";
@@ -17,14 +17,15 @@ resource site {
     }
     disk {
         fencing resource-and-stonith;
-        # A side that returns is made whole soon; until then there is one copy.
+        # Resynchronize a returning node quickly; until then, there is only one copy.
         c-plan-ahead 0;
         resync-rate 8M;
         c-min-rate 8M;
     }
-    # DRBD promotes nothing while it believes that the other lives: it sees within 1.5 s that it does not,
-    # before the cluster has fenced it. A disk that is busy may take ko-count times timeout, 11 s, for a write.
-    # Data that differ all the same are never thrown away without you (README.md).
+    # DRBD refuses to promote while it believes that the peer is alive. It detects a dead peer
+    # within 1.5 s, before the cluster has fenced it. A busy disk may take 11 s for a write
+    # (ko-count times timeout). After a split brain, data is never discarded automatically (see
+    # README.md).
     net {
         ping-int 1;
         ping-timeout 5;
