@@ -24,7 +24,7 @@ func Port(s string) (uint16, error) {
 	}
 	n, err := strconv.ParseUint(s, 10, 16)
 	if err != nil {
-		return 0, fmt.Errorf("%q is neither a port nor the name of a well-known service: write its number", s)
+		return 0, fmt.Errorf("%q is neither a port nor a well-known service name: use the port number", s)
 	}
 	return uint16(n), nil
 }
@@ -39,12 +39,12 @@ func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 	case err == nil && a.Zone() == "":
 		return a.Unmap(), nil
 	case s == "" || r.Names == nil || strings.ContainsAny(s, "[]:%"):
-		return netip.Addr{}, fmt.Errorf("%q is not an address: write the address", s)
+		return netip.Addr{}, fmt.Errorf("%q is not an address: use an IP address", s)
 	}
 	if a, err = r.Names(s); err != nil {
-		return a, fmt.Errorf("%q is not an address, and nobody here knows the name: write the address", s)
+		return a, fmt.Errorf("%q is not an address, and the name cannot be resolved here: use an IP address", s)
 	}
-	r.Changed(at, "%s is %s now, and that is written: the cluster looks no names up", s, a)
+	r.Changed(at, "%s currently resolves to %s, which is used instead: the cluster does not resolve names", s, a)
 	return a.Unmap(), nil
 }
 

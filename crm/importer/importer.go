@@ -41,7 +41,7 @@ type Result struct {
 	Config Config
 	Report *Report
 	// Err are places where the source breaks its own syntax; what could be
-	// read is in Config all the same.
+	// read is still in Config.
 	Err error
 }
 

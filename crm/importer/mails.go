@@ -40,7 +40,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 		if len(own) == 0 {
 			continue
 		}
-		r.Changed(own[0].At, "the cluster mails what happens to real servers, and to nodes and resources too")
+		r.Changed(own[0].At, "the cluster sends email about real servers, and also about nodes and resources")
 		for _, a := range own {
 			i, twice := known[a.Text]
 			if !twice {
@@ -51,7 +51,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 			a.as(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "a mail that cannot be delivered is tried again for %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "an email that cannot be delivered is retried for %ds", max(usual, n))
 			timeout = max(timeout, n)
 		}
 	}
@@ -84,7 +84,7 @@ func (a mailed) as(r *Report, first mailed) {
 		if slices.ContainsFunc(first.how, func(f Word) bool { return f.Text == o.Text }) {
 			r.Taken(o.At)
 		} else {
-			r.Changed(o.At, "%s gets mails as %s has it", a.Text, first.At)
+			r.Changed(o.At, "%s receives email as configured in %s", a.Text, first.At)
 		}
 	}
 }
@@ -111,11 +111,11 @@ func (m Mails) wanted(r *Report) bool {
 	for _, w := range m.Wanted {
 		switch {
 		case !on:
-			r.Changed(w.At, "addresses that get no mails otherwise are there with enabled=false")
+			r.Changed(w.At, "recipients that would receive no other email are added with enabled=false")
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:
-			r.Changed(w.At, "mails are wanted otherwise, and the cluster mails what happens to all resources")
+			r.Changed(w.At, "email is enabled elsewhere in the file, and the cluster sends email about all resources")
 		}
 	}
 	return on
@@ -136,7 +136,7 @@ func (m Mails) attributes(r *Report) (out Statement) {
 		}
 		out = append(out, Word{At: o.At, Text: Set(o.name, o.Text)})
 		if o.name == "server" {
-			r.Changed(o.At, "mails go there without TLS (tls=no), as they did")
+			r.Changed(o.At, "email is sent to this server without TLS (tls=no), as before")
 			out = append(out, Word{At: o.At, Text: "tls=no"})
 		}
 	}
@@ -152,7 +152,7 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 	for _, a := range all {
 		if !strings.Contains(a, "@") {
 			a += "@localhost"
-			r.Changed(w.At, "%s is written, since an address has an @", a)
+			r.Changed(w.At, "%s is used, because an email address needs an @", a)
 		}
 		if err := refusedMail(a, "from", "root@localhost"); err != nil {
 			r.Unsupported(w.At, "it is left out: %v", err)

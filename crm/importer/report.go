@@ -81,7 +81,7 @@ func (r *Report) Add(f File, marks string) File {
 		l := Line{Place: Place{f.Name, i + 1}, Text: masked(plaintext.Comment(code) + comment)}
 		text = plaintext.Typed(code)
 		if strings.Contains(text, "\u00a0") {
-			l.Notes = []string{"a no-break space stands between quotation marks, as in text from a web page: it stays"}
+			l.Notes = []string{"a no-break space appears inside quotes, as in text copied from a web page: it is kept"}
 		}
 		text += comment
 		lines[i] = text
@@ -162,7 +162,7 @@ func (r *Report) Changed(at Place, format string, args ...any) {
 // Opened tells at the line that names a file if it is only a guess that this is the file.
 func (r *Report) Opened(at Place, f File) {
 	if f.Guessed {
-		r.Changed(at, "%s was read for it, since its path ends alike: check that it is the right copy", f.Name)
+		r.Changed(at, "%s was read instead, because its path has the same ending: check that it is the right copy", f.Name)
 	}
 }
 
@@ -204,7 +204,7 @@ func (r *Report) Like(at, other Place) {
 	}
 }
 
-// Hide masks a secret that stands in a line, wherever the report shows it.
+// Hide masks a secret that appears in a line, wherever the report shows it.
 func (r *Report) Hide(at Place, secret string) {
 	if i, ok := r.index[at]; ok && secret != "" {
 		r.lines[i].Text = strings.ReplaceAll(r.lines[i].Text, secret, "******")

@@ -49,7 +49,7 @@ func (s *Service) onceEach(r *Report) {
 			continue
 		}
 		if at, twice := first[l[1].Text]; twice {
-			r.Changed(l[0].At, "%s is a server of %s already (%s): the first one counts", l[1].Text, s.Name(), at)
+			r.Changed(l[0].At, "%s is already a server of %s (%s): the first definition is used", l[1].Text, s.Name(), at)
 			s.Lines = slices.Delete(s.Lines, i, s.end(i))
 			i--
 			continue
@@ -67,7 +67,7 @@ func (s *Service) meaningful(r *Report) {
 		}
 	}
 	if s.Lines[0].Option("persistent") < 0 {
-		idle("netmask", "a mask of clients says something with persistence only")
+		idle("netmask", "a client netmask applies only with persistence")
 	}
 	if strings.HasPrefix(s.Name(), "tcp") || strings.HasPrefix(s.Name(), "sctp") {
 		idle("ops", "one-packet scheduling is for UDP only")
@@ -154,7 +154,7 @@ func (s Service) goes(r *Report) {
 	for _, l := range s.Lines {
 		for _, w := range l {
 			if w.At != s.At {
-				r.Unsupported(w.At, "goes with %s", s.Name())
+				r.Unsupported(w.At, "belongs to %s", s.Name())
 			}
 		}
 	}

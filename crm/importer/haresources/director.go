@@ -16,9 +16,9 @@ func (p *pack) ldirectord(args []string) {
 	if len(args) > 0 && args[0] != "" {
 		name = strings.Join(args, "::")
 	}
-	remedy := "run crm import ldirectord on it and put the primitive into the group, before the address"
+	remedy := "run crm import ldirectord on that file and add the primitive to the group, before the address"
 	if p.src.Open == nil {
-		p.lost("%s is not read from here: %s", name, remedy)
+		p.lost("%s is not read by this import: %s", name, remedy)
 		return
 	}
 	files, err := p.src.Open(p.src.Resources.Name, name)
@@ -31,7 +31,7 @@ func (p *pack) ldirectord(args []string) {
 		d := p.directors.Director(f)
 		p.director.Services = append(p.director.Services, d.Services...)
 	}
-	p.changed("ldirectord is the IPVS director, with the services of %s; it starts before the addresses, so that no packet comes to a host without a table", name)
+	p.changed("ldirectord becomes the IPVS director, with the services of %s; it starts before the addresses, so that no packet reaches a host without an IPVS table", name)
 }
 
 // syncDaemon is LVSSyncDaemonSwap::master[::id].
@@ -45,7 +45,7 @@ func (p *pack) syncDaemon(args []string) {
 		}
 		p.director.Sync.ID = n
 	}
-	p.changed("the sync daemons belong to the director, on device %s: master where it is active, backup elsewhere", defaultSyncOn)
+	p.changed("the director runs the sync daemons, on interface %s: master on the active node, backup on the others", defaultSyncOn)
 }
 
 // finishDirector puts the director at the front of the line, or beside it where
@@ -53,7 +53,7 @@ func (p *pack) syncDaemon(args []string) {
 func (p *pack) finishDirector() {
 	if len(p.director.Services) == 0 {
 		if p.director.Sync.Interface != "" {
-			p.lost("LVSSyncDaemonSwap without an ldirectord in its line synchronises nothing")
+			p.lost("LVSSyncDaemonSwap has no effect without an ldirectord on the same line")
 		}
 		return
 	}

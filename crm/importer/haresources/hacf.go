@@ -14,20 +14,20 @@ var directives = map[string]string{
 	"keepalive": timing, "warntime": timing, "deadtime": timing, "initdead": timing, "deadping": timing,
 	"bcast": network, "mcast": network, "mcast6": network, "ucast": network, "ucast6": network, "udpport": network, "serial": network, "baud": network, "hopfudge": network, "msgfmt": network,
 	"autojoin":    "nodes join with a token (crm cluster join)",
-	"watchdog":    "name the device in systole.conf (watchdog)",
+	"watchdog":    "set the device in systole.conf (watchdog)",
 	"logfile":     logging,
 	"debugfile":   logging,
 	"logfacility": logging, "use_logd": logging, "debug": logging, "conn_logd_time": logging,
-	"apiauth":     "the tools are open to root and the group haclient; finer rights are ACLs",
+	"apiauth":     "root and the group haclient can use the tools; use ACLs for finer-grained permissions",
 	"compression": nothing, "compression_threshold": nothing, "traditional_compression": nothing, "realtime": nothing, "rtprio": nothing,
 	"uuidfrom": nothing, "coredumps": nothing, "hbgenmethod": nothing, "crm_daemon_dir": nothing, "crmd_spawns_pengine": nothing, "quorum": nothing, "quorum_server": nothing, "memreserve": nothing, "cluster": "crm cluster init --name names the cluster",
 }
 
 const (
-	timing  = "detect-within in systole.conf rules all times, 350ms by default"
+	timing  = "all timings derive from detect-within in systole.conf, 350ms by default"
 	network = "nodes reach each other over TCP and UDP port 7737 at the addresses given when they joined"
 	logging = "the log goes to the journal"
-	nothing = "without meaning here"
+	nothing = "does not apply to Systole"
 )
 
 // setting is a line of ha.cf whose result depends on others.
@@ -57,15 +57,15 @@ func (t *translator) directive(at importer.Place, words []string) {
 	switch name := words[0]; name {
 	case "node":
 		t.nodes = append(t.nodes, args...)
-		t.report.Changed(at, "nodes come by joining; the names must be the same (crm cluster join)")
+		t.report.Changed(at, "nodes are added with crm cluster join; they must keep the same names")
 	case "auto_failback":
 		t.failback = setting{at, strings.Join(args, " ")}
 	case "crm", "pacemaker":
 		if len(args) > 0 && args[0] != "off" && args[0] != "no" && args[0] != "false" {
-			t.report.Unsupported(at, "with the CRM on, haresources was not in force: bring its CIB instead (crm configure load xml replace FILE)")
+			t.report.Unsupported(at, "with the CRM enabled, haresources was not in use: load the CIB instead (crm configure load xml replace FILE)")
 			return
 		}
-		t.report.Changed(at, "the CRM is what runs here")
+		t.report.Changed(at, "Systole always runs a CRM")
 	case "ping":
 		t.pingNodes(at, args)
 	case "ping_group":
@@ -77,7 +77,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 		t.stonith(at, args)
 	case "stonith":
 		t.hadStonith = true
-		t.report.Unsupported(at, "its parameters are in a file of the plug-in: write a stonith primitive with them (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
+		t.report.Unsupported(at, "its parameters are in the plugin's own file: create a stonith primitive with them (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
 	case "hbaping":
 		t.report.Unsupported(at, "fibre channel adapters are not pinged: monitor the path with an agent")
 	default:
@@ -101,7 +101,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 // pingNodes notes hosts for the ping resource. They are the tie-breaker too, which takes only addresses.
 func (t *translator) pingNodes(at importer.Place, hosts []string) {
 	t.ping = append(t.ping, hosts...)
-	t.report.Changed(at, "a clone of ocf:pacemaker:ping asks them and keeps the node attribute pingd")
+	t.report.Changed(at, "a clone of ocf:pacemaker:ping pings these hosts and maintains the node attribute pingd")
 	for _, host := range hosts {
 		addr, err := netip.ParseAddr(host)
 		if err != nil && t.src.Names != nil {
@@ -119,10 +119,10 @@ func (t *translator) pingNodes(at importer.Place, hosts []string) {
 func (t *translator) respawn(at importer.Place, args []string) {
 	if len(args) > 1 && strings.HasSuffix(args[1], "/ipfail") {
 		t.ipfail = true
-		t.report.Changed(at, "location rules move everything to the node that reaches more of the pinged ones")
+		t.report.Changed(at, "location rules move all resources to the node that can reach the most ping hosts")
 		return
 	}
-	t.report.Unsupported(at, "no program is started beside the cluster: make it a systemd unit, or a resource")
+	t.report.Unsupported(at, "the cluster does not start helper programs: make this one a systemd unit or a resource")
 }
 
 // fenceAgents do what the plugins of stonith_host did, with their parameters in the order of the
@@ -138,7 +138,7 @@ var fenceAgents = map[string]struct{ agent, names string }{
 // stonith reads HOST TYPE PARAMETERS…: a device at HOST, or everywhere for *.
 func (t *translator) stonith(at importer.Place, args []string) {
 	if len(args) < 2 {
-		t.report.Unsupported(at, "want stonith_host HOST TYPE PARAMETERS")
+		t.report.Unsupported(at, "expected stonith_host HOST TYPE PARAMETERS")
 		return
 	}
 	host, kind, values := args[0], args[1], args[2:]
@@ -161,14 +161,14 @@ func (t *translator) stonith(at importer.Place, args []string) {
 		switch name {
 		case "password", "community":
 			t.report.Hide(at, value)
-			t.report.Changed(at, "the %s is in the CIB now, where members of haclient can read it: move it out (crm resource secret)", name)
+			t.report.Changed(at, "the %s is now in the CIB, where members of haclient can read it: store it as a secret instead (crm resource secret)", name)
 		case "lanplus":
 			value = map[bool]string{true: "1", false: "0"}[value == "lanplus"]
 		}
 		words = append(words, importer.Set(name, value))
 	}
 	if !strings.Contains(a.names, "pcmk_host_list") {
-		t.report.Changed(at, "the outlets of the switch must have the names of the nodes, or set pcmk_host_map")
+		t.report.Changed(at, "name the PDU's outlets after the nodes, or set pcmk_host_map")
 	}
 	words = append(words, importer.Break, "op monitor", "interval=5s", "timeout=20s")
 	t.fencing = true
@@ -179,7 +179,7 @@ func (t *translator) stonith(at importer.Place, args []string) {
 	} else {
 		t.config.Define(importer.Object{Kind: "location", ID: "rsc_location_" + id, Words: []string{id, "rule", "$id=" + importer.Quote("preferred_location_"+id), "100:", "#uname", "eq", importer.Quote(host)}})
 	}
-	t.report.Changed(at, "%s does it by %s; stonith-enabled is true now", id, a.agent)
+	t.report.Changed(at, "%s handles this with %s; stonith-enabled is now true", id, a.agent)
 }
 
 // With ipfail, one ping node more outweighs what keeps resources where they are, and that

@@ -40,7 +40,7 @@ func Import(src Source) importer.Result {
 	t.resources()
 	var err error
 	if len(t.config.Objects()) == before {
-		err = fmt.Errorf("%s: no resource could be made of it", src.Resources.Name)
+		err = fmt.Errorf("%s: no resource could be imported from this file", src.Resources.Name)
 	}
 	t.pings()
 	t.config.DefineMails(t.report, t.directors.Mails)
@@ -148,7 +148,7 @@ func (t *translator) line(l logical) {
 	p.finishDirector()
 	if len(p.members) == 0 {
 		if len(p.clones) == 0 {
-			t.report.Unsupported(l.at[0], "nothing of this line has a counterpart")
+			t.report.Unsupported(l.at[0], "nothing on this line has an equivalent")
 		}
 		return
 	}
@@ -226,7 +226,7 @@ func (t *translator) constraint(l logical) {
 			t.config.Define(importer.Object{Kind: "colocation", ID: "rsc_colocation_" + w[1] + "_" + w[2], Words: []string{score.String() + ":", w[1], w[2]}})
 		}
 	default:
-		t.unsupported(l, "want #rsc_order FROM start|stop before|after TO, or #rsc_colocation FROM TO SCORE")
+		t.unsupported(l, "expected #rsc_order FROM start|stop before|after TO, or #rsc_colocation FROM TO SCORE")
 	}
 }
 

@@ -155,10 +155,10 @@ func (p *pack) script(kind string, args []string) {
 		p.lost("%q is not the name of a script", kind)
 		return
 	case !known && len(args) > 0:
-		p.lost("%s with arguments is a script of /etc/ha.d/resource.d: write an OCF agent for it, or have a systemd unit call it", kind)
+		p.lost("%s with arguments is a script in /etc/ha.d/resource.d: write an OCF agent for it, or call it from a systemd unit", kind)
 		return
 	case !known:
-		p.changed("%s is run as lsb:%s: its init script must be in /etc/init.d and tell a status; write systemd:%s where a unit replaced it", kind, kind, kind)
+		p.changed("%s is run as lsb:%s: its init script must be in /etc/init.d and support the status action; use systemd:%s if a unit has replaced it", kind, kind, kind)
 		p.members = append(p.members, resource{id: p.nextID(kind), agent: "lsb:" + kind, interval: "120s", timeout: "60s"})
 		return
 	}
@@ -178,13 +178,13 @@ func (p *pack) script(kind string, args []string) {
 	switch kind {
 	case "LVM":
 		r.params = append(r.params, param{"vg_access_mode", "system_id"})
-		p.changed("LVM is activated by system id (LVM-activate): give the volume group one")
+		p.changed("LVM is activated by system ID (LVM-activate): assign one to the volume group")
 	case "Raid1":
 		if len(r.params) < 2 {
-			p.lost("Raid1 without a device: name it, Raid1::/etc/mdadm.conf::/dev/md0")
+			p.lost("Raid1 has no device: specify one, as in Raid1::/etc/mdadm.conf::/dev/md0")
 			return
 		}
-		p.changed("Raid1 is the agent mdraid now")
+		p.changed("Raid1 is replaced by the agent mdraid")
 	}
 	p.members = append(p.members, r)
 }
@@ -208,5 +208,5 @@ func (p *pack) drbd(disk string) {
 	clone := p.config.Define(importer.Object{Kind: "clone", ID: "ms_" + prim, Words: []string{prim,
 		"meta", "promotable=true", "notify=true", "clone-max=2", "clone-node-max=1", "promoted-max=1"}})
 	p.clones = append(p.clones, clone)
-	p.changed("drbddisk::%s is the promotable clone %s; the rest of the line runs where it is promoted", disk, clone)
+	p.changed("drbddisk::%s becomes the promotable clone %s; the other resources on the line run where it is promoted", disk, clone)
 }

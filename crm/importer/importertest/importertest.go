@@ -20,7 +20,7 @@ import (
 	"systole/resources/plaintext"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 // File reads a source from testdata.
 func File(t *testing.T, name string) importer.File {

@@ -37,12 +37,12 @@ func Import(f importer.File, names importer.Names) importer.Result {
 	}
 	d.Sound(t.report)
 	for _, s := range d.Services {
-		t.report.Changed(s.At, "its servers are not checked, as before: add a check line to each, such as check tcp")
+		t.report.Changed(s.At, "as before, the real servers have no health checks: add a check line to each service, such as check tcp")
 	}
 	if len(d.Services) > 0 {
 		d.Define(&r.Config, t.report, "director")
 	} else {
-		r.Err = fmt.Errorf("%s: there is no virtual service in it", f.Name)
+		r.Err = fmt.Errorf("%s: the file contains no virtual service", f.Name)
 	}
 	r.Config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false"}})
 	t.report.Settle()
@@ -114,7 +114,7 @@ func parse(words []string) (command, error) {
 		}
 		o, ok := find(word)
 		if !ok && !strings.HasPrefix(word, "-") {
-			return c, fmt.Errorf("%q is not an option of ipvsadm: where a script made the table, bring what ipvsadm -S -n prints", word)
+			return c, fmt.Errorf("%q is not an option of ipvsadm: if a script builds the table, import the output of ipvsadm -S -n instead", word)
 		}
 		if !ok {
 			return c, fmt.Errorf("%q is not an option of ipvsadm", word)
@@ -127,7 +127,7 @@ func parse(words []string) (command, error) {
 			values, words = append(values, words[0]), words[1:]
 		}
 		if len(values) < o.values && o.standard == "" {
-			return c, fmt.Errorf("%s wants %d values, not %d", word, o.values, len(values))
+			return c, fmt.Errorf("%s takes %d values, not %d", word, o.values, len(values))
 		}
 		switch {
 		case o.verb && c.verb != "":
@@ -139,7 +139,7 @@ func parse(words []string) (command, error) {
 		}
 	}
 	if c.verb == "" {
-		return c, fmt.Errorf("no command: want -A, -a or the like")
+		return c, fmt.Errorf("no command: expected -A, -a or similar")
 	}
 	return c, nil
 }
@@ -177,7 +177,7 @@ func (t *translator) do(at importer.Place, c command) error {
 	case "start-daemon":
 		return t.daemon(at, c)
 	case "zero", "list", "save", "restore", "help", "stop-daemon":
-		t.report.Needless(at, "it leaves nothing in a table")
+		t.report.Needless(at, "this command adds nothing to the table")
 		return nil
 	}
 	key, addr, err := t.serviceKey(at, c)
@@ -189,7 +189,7 @@ func (t *translator) do(at importer.Place, c command) error {
 	case i < 0 && c.verb != "add-service":
 		return fmt.Errorf("there is no service %s above", key)
 	case i >= 0 && c.verb == "add-service":
-		return fmt.Errorf("service %s is added twice; the first one, of %s, is taken", key, t.services[i].at)
+		return fmt.Errorf("service %s is added twice; the first one, at %s, is used", key, t.services[i].at)
 	}
 	switch c.verb {
 	case "add-service":
@@ -215,7 +215,7 @@ func (t *translator) serviceKey(at importer.Place, c command) (key string, addr 
 	}
 	mark, ok := c.opt["fwmark-service"]
 	if n, err := strconv.ParseUint(mark, 0, 32); !ok || err != nil || n == 0 {
-		return "", addr, fmt.Errorf("no service: want -t, -u, --sctp-service or -f")
+		return "", addr, fmt.Errorf("no service: expected -t, -u, --sctp-service or -f")
 	}
 	key = "fwmark " + mark
 	if _, six := c.opt["ipv6"]; six {
@@ -247,7 +247,7 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	s.local = slices.DeleteFunc(s.local, func(w importer.Word) bool { return w.Text == addr.Addr().String() })
 	if c.verb == "add-laddr" {
 		s.local = append(s.local, importer.Word{At: at, Text: addr.Addr().String()})
-		t.report.Changed(at, "add the addresses of the other director to local=: each uses those that it has")
+		t.report.Changed(at, "add the addresses of the other director to local=: each director uses only the addresses that it holds")
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (t *translator) change(s *service, at importer.Place, c command) error {
 	case i < 0 && c.verb != "add-server":
 		return fmt.Errorf("%s has no server %s above", s.key, addr)
 	case i >= 0 && c.verb == "add-server":
-		return fmt.Errorf("server %s of %s is added twice; the first one is taken", addr, s.key)
+		return fmt.Errorf("server %s of %s is added twice; the first one is used", addr, s.key)
 	}
 	switch c.verb {
 	case "add-server":
@@ -306,7 +306,7 @@ func serverOptions(at importer.Place, c command) importer.Statement {
 
 // daemon takes a sync daemon over; which of the two runs is the director's affair.
 func (t *translator) daemon(at importer.Place, c command) error {
-	t.report.Changed(at, "the sync daemons belong to the director: master where it is active, backup elsewhere")
+	t.report.Changed(at, "the director runs the sync daemons: master on the active node, backup on the others")
 	t.sync.At, t.sync.Interface = at, cmp.Or(c.opt["mcast-interface"], "eth0") // the program's own default
 	for _, n := range []struct {
 		name string
@@ -329,7 +329,7 @@ func (t *translator) daemon(at importer.Place, c command) error {
 	}
 	for name, standard := range map[string]string{"mcast-port": "8848", "mcast-ttl": "1"} {
 		if v, ok := c.opt[name]; ok && v != standard {
-			return fmt.Errorf("--%s is the kernel's, %s", name, standard)
+			return fmt.Errorf("--%s cannot be set; the kernel's default is used, %s", name, standard)
 		}
 	}
 	return nil

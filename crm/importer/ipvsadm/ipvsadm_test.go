@@ -58,7 +58,7 @@ func TestMeaning(t *testing.T) {
 		"IPv6 mark":                    {"-A -f 3 -6\n-a -f 3 -6 -r [2001:db8::1] -g\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"IPv6 mark by servers":         {"-A -f 3\n-a -f 3 -r [2001:db8::1] -g\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"netmask alone":                {"-A -t 192.0.2.1:80 -M 255.255.255.0\n", []string{"virtual tcp 192.0.2.1:80 scheduler=wlc panic=off"}},
-		"listing":                      {"-A -t 192.0.2.1:80\nTCP  192.168.0.10:80 wlc\n", []string{`not supported +TCP`, "bring what ipvsadm -S -n prints"}},
+		"listing":                      {"-A -t 192.0.2.1:80\nTCP  192.168.0.10:80 wlc\n", []string{`not supported +TCP`, "import the output of ipvsadm -S -n"}},
 		"comment after a command":      {"-A -t 192.0.2.1:80 -s rr # the shop\n", []string{"scheduler=rr", "0 not supported"}},
 	} {
 		t.Run(name, func(t *testing.T) {

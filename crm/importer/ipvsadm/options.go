@@ -10,7 +10,7 @@ type option struct {
 	standard    string // the value where it may be left out
 }
 
-// options are all that may stand in a line. The time of -p is the program's own
+// options are all that may appear in a line. The time of -p is the program's own
 // default; its manual says 300.
 var options = []option{
 	{long: "add-service", short: "-A", verb: true},

@@ -37,7 +37,7 @@ const retry = "failure-timeout=30s"
 func (p *plan) balance(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
-	where := "it runs on one node of the cluster; give the files as NODE=FILE to have it on each of theirs"
+	where := "it runs on only one node of the cluster; pass the files as NODE=FILE to run it on each of those nodes"
 	if p.nodes != nil {
 		names := map[string]bool{}
 		for _, v := range d.Services {
@@ -53,7 +53,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 		where = "it runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
-		p.report.Changed(v.At, "no instance has its address, which must reach the director by other means: %s", where)
+		p.report.Changed(v.At, "no instance has this service's address, so its traffic must reach the director by other means: %s", where)
 	}
 }
 
@@ -118,7 +118,7 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 			}
 			b := all[k]
 			if _, twice := b.on[i.node]; twice && b.at != a.at && p.nodes != nil {
-				p.report.Changed(a.at, "%s is there already (%s): the first one counts", a.ip, b.at)
+				p.report.Changed(a.at, "%s is already defined (%s): the first definition is used", a.ip, b.at)
 				continue
 			}
 			b.on[i.node], b.by.of = cmp.Or(a.device, i.device.text), append(b.by.of, i)
@@ -127,13 +127,13 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 				p.report.Taken(i.device.at)
 			}
 			if a.bits != b.bits || a.label != b.label || a.broadcast != b.broadcast || a.preferred != b.preferred {
-				p.report.Unsupported(a.at, "%s has the address with other options: those are taken", b.at)
+				p.report.Unsupported(a.at, "%s has this address with different options, which are used instead", b.at)
 			}
 		}
 	}
 	for _, a := range all {
 		if at, taken := p.held[a.ip]; taken {
-			p.report.Unsupported(a.at, "%s has %s already: an address cannot be in two places", at, a.ip)
+			p.report.Unsupported(a.at, "%s already has %s: an address cannot be in two places", at, a.ip)
 			continue
 		}
 		p.held[a.ip] = a.at
@@ -165,7 +165,7 @@ func (p *plan) covers(m *member, u *unit) bool {
 func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
-		p.report.Changed(at, "not every file has it, but it follows the other addresses to every node; give the files as NODE=FILE to keep it on its own")
+		p.report.Changed(at, "not every file has this address, but it follows the other addresses to every node; pass the files as NODE=FILE to keep it on its own node")
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "the device has another name in %s: the address goes to that of its network", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "the device has another name in %s: the address goes to that of its network", i.at)
+			p.report.Changed(i.device.at, "the interface has a different name in %s: the address is added to the interface in its subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "the interface has a different name in %s: the address is added to the interface in its subnet", i.at)
 			return nil
 		}
 	}
@@ -190,7 +190,7 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	switch {
 	case !same:
 		for _, i := range m.of {
-			p.report.Changed(i.device.at, "the directors name it differently: each node has its own")
+			p.report.Changed(i.device.at, "the name differs between the directors: each node uses its own")
 		}
 		return importer.PerNode("nic", on)
 	case first == "":
@@ -257,14 +257,14 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 	}
 	for _, m := range u.members {
 		for _, i := range m.of {
-			p.report.Needless(i.state.at, "which node is active follows from the priorities")
+			p.report.Needless(i.state.at, "the priorities determine which node is active")
 			if i.node == "" {
-				p.report.Changed(i.at, "no node is preferred, since it is not known whose file this is; give the files as NODE=FILE")
+				p.report.Changed(i.at, "no node is preferred, because it is not known which node this file is from; pass the files as NODE=FILE")
 				continue
 			}
 			p.report.Changed(i.at, "a location constraint gives %s its score on node %s", group, i.node)
 			if len(p.sites) == 1 {
-				p.report.Changed(i.at, "every node of the cluster may become active; with the files of all directors only those may")
+				p.report.Changed(i.at, "any node of the cluster can become active; import the files of all directors to restrict this to them")
 			}
 			first := slices.IndexFunc(of, func(f *instance) bool { return f.node == i.node })
 			switch {
@@ -272,7 +272,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 				c.Define(importer.Object{Kind: "location", ID: group + "-on-" + i.node, Words: []string{group, fmt.Sprintf("%d:", lift+factor*i.score), importer.Quote(i.node)}})
 				fallthrough
 			case first >= 0 && of[first].score == i.score:
-				p.report.Changed(i.priority.at, "it is the score of a location constraint%s", times(factor))
+				p.report.Changed(i.priority.at, "it becomes the score of a location constraint%s", times(factor))
 			default:
 				p.report.Changed(i.priority.at, "the group has the priority of %s", u.members[0].name)
 			}
@@ -284,7 +284,7 @@ func times(factor int) string {
 	if factor == 1 {
 		return ""
 	}
-	return fmt.Sprintf(", times %d since priorities are close", factor)
+	return fmt.Sprintf(", multiplied by %d because the priorities are close together", factor)
 }
 
 // confine keeps a resource on the directors that have it, where the files of more than one are known.

@@ -66,7 +66,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 			if n == 0 {
 				params[name] = value.text
 			} else if name != "excluded" && !sameWords(value.text, params[name]) {
-				p.report.Unsupported(cmp.Or(value.at, i.at), "%s has another %s for VRRP, so the two do not hear each other: make them agree", m.of[0].at, name)
+				p.report.Unsupported(cmp.Or(value.at, i.at), "%s uses a different %s for VRRP, so the two routers ignore each other: make them match", m.of[0].at, name)
 			}
 		}
 		if v.common["password"].text != "" {
@@ -76,7 +76,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 		own["nic"][i.node], own["source"][i.node] = i.device.text, v.source.text
 		peers = append(peers, v.peers...)
 		if v.source.text != "" && p.nodes == nil {
-			p.report.Changed(v.source.at, "left out, since it is not known whose file this is: give the files as NODE=FILE")
+			p.report.Changed(v.source.at, "left out, because it is not known which node this file is from: pass the files as NODE=FILE")
 		}
 	}
 	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.of[0].device.text
@@ -84,10 +84,10 @@ func (p *plan) speak(c *importer.Config, m *member) {
 	group := holder(c, params["addresses"])
 	err := vrrp.Check(params)
 	if err == nil && group == "" {
-		err = errors.New("its first address is another instance's")
+		err = errors.New("its first address belongs to another instance")
 	}
 	if err != nil {
-		p.report.Unsupported(m.of[0].at, "the cluster cannot speak VRRP for it, so stop keepalived everywhere before it starts: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance, so stop keepalived everywhere before starting it: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 		return
 	}
 
@@ -111,7 +111,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 	c.Define(importer.Object{Kind: "location", ID: m.name + "-by-vrrp", Words: []string{group, "rule -inf:", unless(params["attribute"], "ready")}})
 	c.Define(importer.Object{Kind: "order", ID: m.name + "-after-vrrp", Words: []string{"Mandatory:", clone, group}})
 	for _, at := range password {
-		p.report.Changed(at, "it is not copied; after loading, enter it with: crm resource secret set %s password", id)
+		p.report.Changed(at, "the password is not copied; after loading, enter it with: crm resource secret set %s password", id)
 	}
 }
 
@@ -130,11 +130,11 @@ func (p *plan) rank(m *member, params map[string]string) {
 		at := cmp.Or(i.priority.at, i.at)
 		switch {
 		case len(m.of) == 1:
-			p.report.Changed(at, "the cluster advertises priority %d, without weights; no other router may have the same", priority)
+			p.report.Changed(at, "the cluster advertises priority %d, without weights; no other router may use the same priority", priority)
 		case i.score == highest:
-			p.report.Unsupported(at, "the cluster advertises this priority, and needs it for itself: give keepalived a lower one first")
+			p.report.Unsupported(at, "the cluster advertises this priority, which must be unique: lower keepalived's priority first")
 		case i.score == maxPriority:
-			p.report.Unsupported(at, "with this priority keepalived takes the addresses whenever it starts, without waiting for the cluster: give it one below %d first", highest)
+			p.report.Unsupported(at, "with this priority keepalived takes the addresses whenever it starts, without waiting for the cluster: set its priority below %d first", highest)
 		default:
 			p.report.Changed(at, "the cluster advertises priority %d, and so takes over from keepalived", priority)
 		}
@@ -196,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	for _, line := range own.blocks("virtual_ipaddress") {
 		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
-			p.report.Unsupported(line.at, "if keepalived advertises it, the lists differ and the cluster stays back: remove it on all routers first")
+			p.report.Unsupported(line.at, "if keepalived advertises this address, the address lists differ and the cluster does not take over: remove it on all routers first")
 		}
 	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"
@@ -221,10 +221,10 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		v.peers = []string{take(cmp.Or(own.last("mcast_dst_ip"), global.last(group))).text}
 	}
 	if s := own.last("old_unicast_checksum"); s != nil && s.arg(0) != "never" {
-		p.report.Unsupported(s.at, "the cluster does not know this checksum: remove the line on all routers first")
+		p.report.Unsupported(s.at, "the cluster does not support this checksum: remove the line on all routers first")
 	}
 	if s := own.last("vrf"); s != nil {
-		p.report.Unsupported(s.at, "the cluster advertises on the instance's interface, by the routes of that")
+		p.report.Unsupported(s.at, "the cluster advertises on the instance's interface, using that interface's routes")
 	}
 
 	auth := own.blocks("authentication")
@@ -236,7 +236,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		take(kind)
 		v.common["password"] = said{take(pass).at, redact.Reference}
 	case kind.arg(0) == "AH":
-		p.report.Unsupported(kind.at, "the cluster knows only auth_type PASS, and would stay back: change that on all routers first")
+		p.report.Unsupported(kind.at, "the cluster supports only auth_type PASS, and would not take over: change auth_type on all routers first")
 	}
 	return v
 }

@@ -32,11 +32,11 @@ func TestBeside(t *testing.T) {
 		{name: "excluded", a: "virtual_ipaddress_excluded {\n192.0.2.11\n}", b: "virtual_ipaddress_excluded {\n2001:db8::1\n}", want: []string{
 			`addresses=192.0.2.10 excluded="192.0.2.11 2001:db8::1"`,
 		}},
-		{name: "the files disagree", b: "virtual_router_id 52", want: []string{`a:\d+ has another router_id`}},
-		{name: "an address that is lost", a: "virtual_ipaddress {\n192.0.2.12 peer 192.0.2.13\n}", b: "-", want: []string{`the lists differ`}},
+		{name: "the files disagree", b: "virtual_router_id 52", want: []string{`a:\d+ uses a different router_id`}},
+		{name: "an address that is lost", a: "virtual_ipaddress {\n192.0.2.12 peer 192.0.2.13\n}", b: "-", want: []string{`the address lists differ`}},
 		{name: "AH", a: "authentication {\nauth_type AH\nauth_pass x\n}", b: "-", want: []string{`only auth_type PASS`}},
-		{name: "the cluster's priority", a: "priority 254", want: []string{`needs it for itself`}},
-		{name: "no valid id", a: "virtual_router_id 0", b: "-", want: []string{`cannot speak VRRP for it.*router_id`, `!ocf:systole:vrrp`}},
+		{name: "the cluster's priority", a: "priority 254", want: []string{`which must be unique`}},
+		{name: "no valid id", a: "virtual_router_id 0", b: "-", want: []string{`cannot run VRRP for this instance.*router_id`, `!ocf:systole:vrrp`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var sources []keepalived.Source

@@ -42,7 +42,7 @@ var checkers = map[string]struct{ kind, retry string }{
 func (t *translator) checker(s *statement, r *real) {
 	c := &checker{at: s.at, kind: checkers[s.keyword()].kind}
 	if c.kind == "" {
-		t.lost(s, "BFD sessions are not watched: check what the server offers, with TCP_CHECK or HTTP_GET")
+		t.lost(s, "BFD sessions are not monitored: check the service itself, with TCP_CHECK or HTTP_GET")
 		return
 	}
 	t.heard(s)
@@ -53,7 +53,7 @@ func (t *translator) checker(s *statement, r *real) {
 	case c.kind == "dns":
 		c.options = append(c.options, importer.Word{At: s.at, Text: "empty=yes"}) // keepalived looks at the code of the answer alone
 	case c.kind == "script" && c.program == nil:
-		t.lost(s, "it names no program (misc_path)")
+		t.lost(s, "no program is specified (misc_path)")
 		return
 	case c.kind == "script":
 		words, ok := t.program(c.program, c.program.rest(), c.user)
@@ -78,7 +78,7 @@ func timing(to *settings) keywords {
 }
 
 func routing(to *importer.Statement) keywords {
-	k := keywords{"bind_port": idle("the source port of checks is the kernel's choice")}
+	k := keywords{"bind_port": idle("the kernel chooses the source port of checks")}
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
 		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.said().option(option)) })
 	}
@@ -95,14 +95,14 @@ func checkerKeywords(c *checker) keywords {
 	case "http", "https":
 		k["url"] = func(t *translator, s *statement) { t.url(s, c) }
 		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.said() })
-		k["http_protocol"] = note("HTTP/1.1 is spoken, with a Host header")
-		k["fast_recovery"] = idle("one success brings a server back in any case (rise=1)")
+		k["http_protocol"] = note("checks use HTTP/1.1, with a Host header")
+		k["fast_recovery"] = idle("a single successful check always brings a server back (rise=1)")
 		k["enable_sni"] = keep(func(t *translator, s *statement) {
 			if c.sni = (said{}); t.on(s) {
 				c.sni = said{s.at, "yes"}
 			}
 		})
-		k["tls_compliant"] = idle("a connection that ends without TLS's own goodbye is accepted")
+		k["tls_compliant"] = idle("a connection that closes without a TLS close_notify is accepted")
 	case "smtp":
 		k["helo_name"] = option("helo")
 		k["host"] = func(t *translator, s *statement) {
@@ -168,7 +168,7 @@ func bytes(groups []string) string {
 func replyLength(standard string) handler {
 	return keep(func(t *translator, s *statement) {
 		if s.arg(0) != standard {
-			t.lost(s, "the length of an answer is not looked at: use require_reply with the bytes that matter")
+			t.lost(s, "the length of the reply is not checked: use require_reply with the bytes that matter")
 		}
 	})
 }
@@ -203,15 +203,15 @@ func (t *translator) url(s *statement, c *checker) {
 			for _, o := range s.args() {
 				flag, ok := map[string]string{"caseless": "i", "multiline": "m", "dotall": "s", "utf": "", "ungreedy": "U"}[o]
 				if !ok {
-					t.report.Unsupported(s.at, "the option %s is not known to RE2 expressions", o)
+					t.report.Unsupported(s.at, "RE2 regular expressions do not support the option %s", o)
 				}
 				modifiers += flag
 			}
 			part = append(part, importer.Word{At: s.at, Silent: true})
 		}),
-		"regex_min_offset": idle("the expression is looked for in all of the page"),
-		"regex_max_offset": drop("the expression is looked for in all of the page"),
-		"regex_stack":      idle("expressions need no stack"),
+		"regex_min_offset": idle("the regular expression is matched against the whole page"),
+		"regex_max_offset": drop("the regular expression is matched against the whole page"),
+		"regex_stack":      idle("regular expressions need no stack setting"),
 	})
 	if regex != nil {
 		part = append(part, t.expression(regex, modifiers, not)...)
@@ -230,7 +230,7 @@ func (t *translator) expression(s *statement, modifiers string, not said) import
 		regex = "(?" + modifiers + ")" + regex
 	}
 	if _, err := regexp.Compile(regex); err != nil {
-		t.report.Unsupported(s.at, "expressions are RE2 here (no look-around, no back-references): %v", err)
+		t.report.Unsupported(s.at, "regular expressions use RE2 syntax (no look-around, no back-references): %v", err)
 		return nil
 	}
 	name := "regex"

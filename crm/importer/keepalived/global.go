@@ -41,9 +41,9 @@ func init() { // the handlers refer to root through translator.each
 	collected := func(*translator, *statement) {}
 	root = keywords{
 		"global_defs":        func(t *translator, s *statement) { t.within(s, global()) },
-		"static_routes":      drop("routes that stay are the system's: set them where it sets its network up"),
-		"static_rules":       drop("policy routing rules that stay are the system's: set them where it sets its network up"),
-		"static_ipaddress":   drop("addresses that stay are the system's: set them where it sets its network up"),
+		"static_routes":      drop("the cluster does not manage static routes: set them in the system's network configuration"),
+		"static_rules":       drop("the cluster does not manage static routing rules: set them in the system's network configuration"),
+		"static_ipaddress":   drop("the cluster does not manage static addresses: set them in the system's network configuration"),
 		"vrrp_instance":      func(t *translator, s *statement) { t.instance(s) },
 		"vrrp_sync_group":    func(t *translator, s *statement) { t.syncGroup(s) },
 		"vrrp_script":        collected,
@@ -51,20 +51,20 @@ func init() { // the handlers refer to root through translator.each
 		"track_file":         collected,
 		"vrrp_track_file":    collected,
 		"track_group":        idle("it only matters for static addresses"),
-		"bfd_instance":       drop("BFD sessions are not kept: detect-within in systole.conf says how fast a dead node is noticed"),
-		"garp_group":         idle("the address agent announces by itself"),
+		"bfd_instance":       drop("BFD is not supported: detect-within in systole.conf sets how quickly a dead node is detected"),
+		"garp_group":         idle("the address agent sends its own announcements"),
 		"virtual_server":     func(t *translator, s *statement) { t.virtual(s) },
 		"virtual_server_group": func(t *translator, s *statement) {
 			t.report.Comment(s.at)
 			t.inside(s, func(at importer.Place) { t.report.Needless(at, "") })
 		},
-		"SSL":           drop("client certificates for checks: serve the checked page without one, or check by a program (MISC_CHECK)"),
+		"SSL":           drop("checks cannot use client certificates: serve the checked page without one, or use a check script (MISC_CHECK)"),
 		"net_namespace": drop("the daemon runs in the machine's own network namespace"),
-		"config_id":     idle("the name given as NODE=FILE decides which @ lines count"),
+		"config_id":     idle("the name given as NODE=FILE determines which @ lines apply"),
 	}
 	root["local_address_group"] = root["virtual_server_group"]
-	root.alias(idle("without meaning here"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
-	root.alias(idle("links are watched by the kernel's own state"), "linkbeat_interfaces")
+	root.alias(idle("does not apply to Systole"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
+	root.alias(idle("link state is read directly from the kernel"), "linkbeat_interfaces")
 	root["interface_up_down_delays"] = (*translator).linkDelays
 }
 
@@ -73,7 +73,7 @@ func (t *translator) linkDelays(s *statement) {
 	t.heard(s)
 	for _, line := range s.block {
 		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
-			t.lost(line, "a link counts as soon as it changes; to ride out short losses, set rise and fall of its ocf:systole:track, and link_check=false on the addresses")
+			t.lost(line, "a link change takes effect immediately; to ride out short outages, set rise and fall on the link's ocf:systole:track resource, and link_check=false on the addresses")
 		} else {
 			t.needless(line, noEffect)
 		}
@@ -84,30 +84,30 @@ func global() keywords {
 	k := keywords{
 		"lvs_sync_daemon":    func(t *translator, s *statement) { t.syncDaemon(s) },
 		"lvs_timeouts":       func(t *translator, s *statement) { t.timeouts(s) },
-		"lvs_flush":          idle("the kernel's table is made what the configuration says; foreign services stay"),
-		"lvs_flush_on_stop":  idle("a director that stops takes its own services out"),
-		"router_id":          idle("nodes have names, also in mails"),
+		"lvs_flush":          idle("the kernel's table is kept in line with the configuration; unrelated services are left alone"),
+		"lvs_flush_on_stop":  idle("a director removes its own services when it stops"),
+		"router_id":          idle("nodes are identified by name, in email too"),
 		"script_user":        keep(func(*translator, *statement) {}),
 		"startup_script":     drop("have systemd run it before systoled"),
 		"shutdown_script":    drop("have systemd run it after systoled"),
 		"net_namespace":      drop("the daemon runs in the machine's own network namespace"),
 		"net_namespace_ipvs": drop("IPVS is programmed in the machine's own network namespace"),
 	}
-	k.alias(note("each address of a group is a service of its own, without a firewall mark; clients keep their server for one address, not for all"), "nftables_ipvs")
-	k.alias(drop("no program gets events through a pipe: notify, notify_up, quorum_up and their like are called"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
-	k.alias(idle("programs run by their whole path and without a shell"), "enable_script_security")
+	k.alias(note("each address of a group becomes a separate service, without a firewall mark; persistence applies per address, not across the group"), "nftables_ipvs")
+	k.alias(drop("events are not written to a FIFO: notify, notify_up, quorum_up and similar scripts are called instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
+	k.alias(idle("programs are run by absolute path, without a shell"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(idle(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
 	k["vrrp_strict"] = strictMode
 	k["vrrp_notify_priority_changes"] = priorityChanges
 	k["vrrp_startup_delay"] = unlessZero(note("a node may take addresses as soon as it has joined and its tracked links are up; to wait longer, delay the start of systoled in its unit"))
-	k["dynamic_interfaces"] = idle("devices may always come and go: a node without one is not chosen, and is chosen again when it has it")
+	k["dynamic_interfaces"] = idle("interfaces can always be added and removed: a node is not eligible while the interface is missing")
 	k.alias(idle("the daemon's own priority is set by its unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")
-	k.alias(idle("the metrics tell what SNMP and DBus told"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
-	k.alias(idle("every server's last failure and its reason are in crm lvs status"), "checker_log_all_failures")
-	k.alias(idle("without meaning here"), "lvs_id", "rs_init_notifies", "use_pid_dir", "instance", "umask", "reload_time_file", "reload_repeat", "reload_check_config", "reload_file", "config_save_dir", "tmp_config_directory", "data_use_instance", "json_version", "max_open_files", "random_seed", "include_check", "fifo_write_vrrp_states_on_reload", "startup_script_timeout", "shutdown_script_timeout", "plugin_dir",
+	k.alias(idle("metrics replace SNMP and D-Bus"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
+	k.alias(idle("crm lvs status shows each server's last failure and its reason"), "checker_log_all_failures")
+	k.alias(idle("does not apply to Systole"), "lvs_id", "rs_init_notifies", "use_pid_dir", "instance", "umask", "reload_time_file", "reload_repeat", "reload_check_config", "reload_file", "config_save_dir", "tmp_config_directory", "data_use_instance", "json_version", "max_open_files", "random_seed", "include_check", "fifo_write_vrrp_states_on_reload", "startup_script_timeout", "shutdown_script_timeout", "plugin_dir",
 		"lvs_netlink_cmd_rcv_bufs", "lvs_netlink_cmd_rcv_bufs_force", "lvs_netlink_monitor_rcv_bufs", "lvs_netlink_monitor_rcv_bufs_force",
 		"vrrp_netlink_cmd_rcv_bufs", "vrrp_netlink_cmd_rcv_bufs_force", "vrrp_netlink_monitor_rcv_bufs", "vrrp_netlink_monitor_rcv_bufs_force",
 		"process_monitor_rcv_bufs", "process_monitor_rcv_bufs_force")
@@ -140,20 +140,20 @@ func (t *translator) syncDaemon(s *statement) {
 			d.MaxLen = n
 		case name == "port" && value == "8848", name == "ttl" && value == "1": // the kernel's own
 		case name == "port", name == "ttl":
-			t.report.Changed(s.at, "%s of the sync daemon is the kernel's (port 8848, ttl 1)", name)
+			t.report.Changed(s.at, "%s of the sync daemon cannot be set; the kernel's defaults are used (port 8848, ttl 1)", name)
 		case name == "group":
 			if d.Group, err = netip.ParseAddr(value); err != nil {
-				t.report.Unsupported(s.at, "%q is not an address: the kernel's group is taken", value)
+				t.report.Unsupported(s.at, "%q is not an address: the kernel's default multicast group is used", value)
 			}
 		case value != "":
-			t.report.Unsupported(s.at, "%q is not known for the sync daemon", name+" "+value)
+			t.report.Unsupported(s.at, "%q is not a known option of the sync daemon", name+" "+value)
 		case isNumber(name) && !d.numbered:
 			d.ID, _ = strconv.Atoi(name)
 			d.numbered = true
 		case d.instance == "":
 			d.instance = name
 		default:
-			t.report.Unsupported(s.at, "%q is not known for the sync daemon", name)
+			t.report.Unsupported(s.at, "%q is not a known option of the sync daemon", name)
 		}
 	}
 	t.site.sync = append(t.site.sync, d)
@@ -173,7 +173,7 @@ func (t *translator) timeouts(s *statement) {
 		out = append(out, importer.Word{At: s.at, Text: words[0] + "=" + words[1]})
 	}
 	if len(words) > 0 {
-		t.lost(s, "%q is not a time-out: write tcp, tcpfin or udp and seconds", strings.Join(words, " "))
+		t.lost(s, "%q is not a timeout: use tcp, tcpfin or udp, followed by seconds", strings.Join(words, " "))
 	}
 	if len(out) > 1 {
 		t.site.timeouts = out

@@ -21,17 +21,17 @@ func (t *translator) runnable(s *statement, command string) {
 	switch {
 	case name == "":
 	case !found:
-		t.report.Changed(s.at, "%s was not found beside the file, so it was not read: check that it runs on every director, and without keepalived; %s", name, ignored)
+		t.report.Changed(s.at, "%s was not found next to the file, so it was not inspected: check that it runs on every director, and without keepalived; %s", name, ignored)
 	case f.NotExecutable && strings.HasPrefix(strings.TrimLeft(command, " '"), name):
-		t.report.Changed(s.at, "%s is not executable: make it so on every director, or do not track it; %s", f.Name, ignored)
+		t.report.Changed(s.at, "%s is not executable: make it executable on every director, or do not track it; %s", f.Name, ignored)
 	}
 }
 
 // independent warns of a command that needs keepalived, or whose script does.
 func (t *translator) independent(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
-		t.report.Changed(s.at, "it seems to depend on keepalived, which will not run: stopping keepalived moves nothing, and a check that needs it fails on every node; "+
-			"remove that part, and let a tracked script exit with 1 to hand over")
+		t.report.Changed(s.at, "this seems to depend on keepalived, which will no longer run: stopping keepalived triggers no failover, and a check that needs it fails on every node; "+
+			"remove that part; to trigger a failover, have a tracked script exit with status 1")
 	}
 }
 

@@ -77,7 +77,7 @@ func read(src Source, ids []string, report *importer.Report) (*site, error) {
 		err = p.err
 	}
 	if err == nil && len(statements) == 0 {
-		err = fmt.Errorf("%s: there is no configuration in it", src.File.Name)
+		err = fmt.Errorf("%s: the file contains no configuration", src.File.Name)
 	}
 	t := &translator{report: report, site: &site{node: src.Node, file: src.File.Name, scripts: map[string]*script{}, files: map[string]trackFile{}}, defined: p.defined, open: src.Open}
 	t.site.statements = statements
@@ -130,7 +130,7 @@ func (t *translator) each(block []*statement, k keywords) {
 		if do, ok := k[s.keyword()]; ok {
 			do(t, s)
 			if i := slices.IndexFunc(s.words[1:], func(w word) bool { return !w.quoted && k[w.text] != nil }); i >= 0 {
-				t.report.Changed(s.at, "keepalived reads one keyword a line: %q and what follows had no effect; if they are meant, give each its line", s.words[i+1].text)
+				t.report.Changed(s.at, "keepalived reads one keyword per line, so %q and the rest of the line had no effect; if you want them, put each on its own line", s.words[i+1].text)
 			}
 			continue
 		}
@@ -159,19 +159,19 @@ func (t *translator) within(s *statement, k keywords) {
 // changed marks a statement with all that is in its block.
 func (t *translator) changed(s *statement, format string, args ...any) {
 	t.report.Changed(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Changed(at, "goes with %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Changed(at, "belongs to %s above", s.keyword()) })
 }
 
 // needless marks a statement with all that is in its block as not needed.
 func (t *translator) needless(s *statement, format string, args ...any) {
 	t.report.Needless(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Needless(at, "goes with %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Needless(at, "belongs to %s above", s.keyword()) })
 }
 
 // lost marks a statement with all that is in its block as not supported.
 func (t *translator) lost(s *statement, format string, args ...any) {
 	t.report.Unsupported(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "goes with %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "belongs to %s above", s.keyword()) })
 }
 
 // inside calls mark for every line of the statement's block but its first and its braces.
@@ -266,6 +266,6 @@ func (t *translator) on(s *statement) bool {
 	case "off", "false", "no":
 		return false
 	}
-	t.report.Changed(s.at, "%q is neither on nor off: the keyword counts, as if it stood alone", s.arg(0))
+	t.report.Changed(s.at, "%q is neither on nor off: the keyword is treated as if it had no value", s.arg(0))
 	return true
 }

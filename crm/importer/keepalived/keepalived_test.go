@@ -37,8 +37,8 @@ func TestBroken(t *testing.T) {
 		{"global_defs {\n", "conf:1: the block of global_defs has no }"},
 		{"}\n", "conf:1: a } without a {"},
 		{"\n{\n}\n", "conf:2: a { without a keyword before it"},
-		{"", "conf: there is no configuration in it"},
-		{"# nothing\n", "conf: there is no configuration in it"},
+		{"", "conf: the file contains no configuration"},
+		{"# nothing\n", "conf: the file contains no configuration"},
 	} {
 		f := importer.File{Name: "conf", Text: c.text}
 		r := keepalived.Import(keepalived.Source{File: f})
@@ -72,13 +72,13 @@ func TestMeaning(t *testing.T) {
 		"sync daemon with inst":      {"global_defs {\n lvs_sync_daemon eth1 inst VI_1 id 7 maxlen 1400\n}\n" + director("") + service("", ""), []string{"sync_interface=eth1 sync_id=7 sync_maxlen=1400"}},
 		"sync daemon without a name": {"global_defs {\n lvs_sync_daemon eth1 maxlen 1400\n}\n" + director("") + service("", ""), []string{"sync_interface=eth1 sync_id=0 sync_maxlen=1400"}},
 		"sync id of the instance":    {"global_defs {\n lvs_sync_daemon eth1 VI_1\n}\n" + director("virtual_router_id 51") + service("", ""), []string{"sync_interface=eth1 sync_id=51"}},
-		"quorum above the weights":   {service("quorum 10", "weight 2"), []string{" quorum=2 panic=off", "come to 2, so that is the quorum"}},
+		"quorum above the weights":   {service("quorum 10", "weight 2"), []string{" quorum=2 panic=off", "add up to only 2, so that is used as the quorum"}},
 		"flag of another scheduler":  {service("lvs_sched mh\n sh-fallback", ""), []string{"flags=mh-fallback", "real 10.0.0.11:80"}},
 		"flag without a scheduler":   {service("lvs_sched rr\n sh-port", ""), []string{"!flags=", "real 10.0.0.11:80", "the scheduler rr has no such flag"}},
 		"server twice":               {service("", "") + "", []string{"real 10.0.0.11:80"}},
 		"flag with a number":         {service("alpha 1", "TCP_CHECK {\n}"), []string{"!initial=up", `"1" is neither on nor off`}},
 		"nat_mask of old tutorials":  {service("nat_mask 255.255.255.0", ""), []string{"not needed +nat_mask", "0 not supported"}},
-		"names of RFC 2338":          {director("state MASTER\n nopreempt"), []string{"resource-stickiness=0", "with state MASTER it says nothing"}},
+		"names of RFC 2338":          {director("state MASTER\n nopreempt"), []string{"resource-stickiness=0", "keepalived ignores this with state MASTER"}},
 		"IPv6 mark":                  {"virtual_server fwmark 3 {\n lvs_method TUN\n protocol TCP\n real_server 2001:db8::1 {\n}\n}\n", []string{"virtual fwmark 3 family=ipv6"}},
 		"whole net":                  {"virtual_server_group G {\n 198.51.100.8/30 80\n}\nvirtual_server group G {\n protocol TCP\n real_server 10.0.0.1 80 {\n}\n}\n", []string{"tcp 198.51.100.8:80", "tcp 198.51.100.11:80", "!tcp 198.51.100.12:80"}},
 		"DNS_CHECK":                  {service("", "DNS_CHECK {\n name example.org\n}"), []string{"check dns name=example.org empty=yes"}},
@@ -98,7 +98,7 @@ func TestMeaning(t *testing.T) {
 		"weight below zero":               {"vrrp_script up {\n script /bin/up\n weight -200\n}\n" + director("track_script {\n up\n}"), []string{"location VI_1-on-a VI_1 201: a"}},
 		"processes":                       {"vrrp_track_process px {\n process /usr/sbin/haproxy\n}\n" + director("track_process {\n px\n}"), []string{`check="/usr/bin/pgrep -x haproxy"`, "rule -inf: px eq 0"}},
 		"process with a delay":            {"vrrp_track_process px {\n process php-fpm8.2 -F\n terminate_delay 2.5\n weight -9\n}\n" + director("track_process {\n px\n}"), []string{"fall=4", "!rise", `php-fpm8\\+\.2`, "rule -9: px eq 0", "1 not supported"}},
-		"device of a virtual MAC":         {director("virtual_router_id 5\n use_vmac\n virtual_routes {\n 10.3.0.0/16 dev vrrp.5\n}"), []string{"device=eth0", "!link-vrrp", "only keepalived makes"}},
+		"device of a virtual MAC":         {director("virtual_router_id 5\n use_vmac\n virtual_routes {\n 10.3.0.0/16 dev vrrp.5\n}"), []string{"device=eth0", "!link-vrrp", "exists only while keepalived runs"}},
 		"virtual MAC of another instance": {director("track_interface {\n out\n}\n virtual_ipaddress {\n 10.1.0.1 dev out\n}") + "vrrp_instance O {\n interface eth1\n use_vmac out\n}\n", []string{"nic=eth1", "-inf: link-eth1", "!link-out"}},
 		"routes need only the addresses":  {director("virtual_routes {\n 10.3.0.0/16 dev eth0\n default via 10.3.0.1\n}"), []string{"group VI_1 VI_1-vip meta", "inf: VI_1-route-2 VI_1$", "Mandatory: VI_1 VI_1-route-2", "Optional: VI_1-route VI_1-route-2"}},
 		"routes alone":                    {"vrrp_instance R {\n interface eth0\n virtual_routes {\n default via 10.3.0.1\n}\n}\n", []string{"group R R-here meta", "inf: R-route R$"}},
@@ -153,9 +153,9 @@ func TestMeaning(t *testing.T) {
 		"switch without mails":            {director("smtp_alert"), []string{"!alert mails", "not needed +smtp_alert", "0 not supported"}},
 		"mails to a user":                 {"global_defs {\n notification_email {\n root\n Ops <ops@example.org>\n [email protected]\n }\n}\n", []string{`to "root@localhost"`, `to "Ops <ops@example.org>"`, "!protected@", "1 not supported"}},
 		"default route":                   {director("virtual_routes {\n default via 192.0.2.1\n}"), []string{"destination=default gateway=192.0.2.1", "0 not supported"}},
-		"two keywords on a line":          {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `"TCP_CHECK" and what follows had no effect`}},
+		"two keywords on a line":          {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `"TCP_CHECK" and the rest of the line had no effect`}},
 		"comment in Latin-1":              {director("priority 7 # B\xfcro"), []string{"VI_1 7: a", "# Büro", "0 not supported"}},
-		"line break in a value":           {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "becomes a blank"}},
+		"line break in a value":           {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "is replaced by a space"}},
 		"typographic quotation marks":     {director("notify_master “/bin/up web”"), []string{`master="/bin/up web"`}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestDirectorsDiffer(t *testing.T) {
 		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "not every file has it"}},
 		"instance":                       {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
 		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
-		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "configures it otherwise"}},
+		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "has different settings"}},
 		"nopreempt":                      {director("priority 150"), director("nopreempt"), []string{"resource-stickiness=0"}},
 		"nopreempt that counts":          {director("priority 150\n nopreempt"), director(""), []string{"resource-stickiness=10000"}},
 		"script":                         {script("/bin/a") + director("track_script {\n up\n}"), script("/bin/b") + director("track_script {\n up\n}"), []string{"#uname eq a check=/bin/a", "#uname eq b check=/bin/b"}},
@@ -194,7 +194,7 @@ func TestDirectorsDiffer(t *testing.T) {
 		"server":                         {director("") + service("", ""), director("") + strings.Replace(service("", ""), "10.0.0.11", "10.0.0.12", 1), []string{"real 10.0.0.11:80", "b.conf:8 has no such server", "not supported +real_server 10.0.0.12"}},
 		"sync daemon":                    {"global_defs {\n lvs_sync_daemon eth1 VI_1\n}\n" + director("") + service("", ""), "global_defs {\n lvs_sync_daemon eth2 VI_1\n}\n" + director("") + service("", ""), []string{"#uname eq b sync_interface=eth2"}},
 		"recipient of mails":             {mailing(""), strings.ReplaceAll(mailing(""), "sysadmin", "ops"), []string{`to "sysadmin@firewall.loc"`, `to "ops@firewall.loc"$`, "0 not supported"}},
-		"mail server":                    {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc gets mails as a.conf:3 has it", "0 not supported"}},
+		"mail server":                    {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc receives email as configured in a.conf:3", "0 not supported"}},
 		"notification":                   {director("notify_master /bin/a"), director("notify_master /bin/b"), []string{"#uname eq b master=/bin/b"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -68,7 +68,7 @@ func (p *preprocessor) file(f importer.File, dir string) {
 	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
 		if p.read++; p.read > maxRead {
-			p.err = fmt.Errorf("%s: the files of one machine may have %d lines together; import them in parts", at, maxRead)
+			p.err = fmt.Errorf("%s: the files of one machine are limited to %d lines in total; import them in parts", at, maxRead)
 			return
 		}
 		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
@@ -120,13 +120,13 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 	}
 	switch {
 	case depth > maxNesting:
-		p.report.Unsupported(at[0], "the definitions here expand without end")
+		p.report.Unsupported(at[0], "these definitions expand without end")
 		return
 	case len(text) > maxLine:
-		p.report.Unsupported(at[0], "a line may have %d bytes, with its definitions put in", maxLine)
+		p.report.Unsupported(at[0], "a line is limited to %d bytes after its definitions are expanded", maxLine)
 		return
 	case depth > 0 && (p.made > maxLines || p.size > maxExpanded):
-		p.report.Unsupported(at[0], "definitions, conditions and repetitions may make %d lines or %d MiB together", maxLines, maxExpanded>>20)
+		p.report.Unsupported(at[0], "definitions, conditions and repetitions may expand to at most %d lines or %d MiB in total", maxLines, maxExpanded>>20)
 		return
 	}
 	text = strings.TrimSpace(text)
@@ -151,7 +151,7 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 		return
 	}
 	if name, ok := included(text); ok {
-		p.report.Unsupported(at[0], "keepalived follows an include only where nothing is to be put in and no condition stands before it: if %s was in force, include it so", name)
+		p.report.Unsupported(at[0], "keepalived follows an include only if the line has no substitution and no condition: if %s was in use, include it with a plain include line", name)
 		return
 	}
 	p.lines = append(p.lines, line{at[0], text})
@@ -277,7 +277,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 	case "_BANG":
 		return "!", true
 	case "_PWD":
-		p.report.Changed(at, "${_PWD} is the directory of the file on its machine: %s is taken", p.dir)
+		p.report.Changed(at, "${_PWD} is the file's directory on its original machine: %s is used", p.dir)
 		return p.dir, true
 	case "_INSTANCE":
 		return p.configID, p.configID != ""
@@ -286,7 +286,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 		if from == "" {
 			from = "0"
 		}
-		p.report.Changed(at, "${%s} was drawn anew at each start: %s is taken for good", name, from)
+		p.report.Changed(at, "${%s} had a new random value at each start: it is now fixed at %s", name, from)
 		return from, true
 	}
 	return "", false
@@ -301,7 +301,7 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 	}
 	args := elements(p.substitute(at[0], inner))
 	if !closed || len(args) < 2 {
-		p.report.Unsupported(at[0], "~%s wants a name and values in parentheses", kind)
+		p.report.Unsupported(at[0], "~%s needs a name and values in parentheses", kind)
 		return true
 	}
 	names, rows := args[0], args[1:]
@@ -373,10 +373,10 @@ func sequence(args []string, hex bool) ([][]string, error) {
 		n = []int{n[0], sign(n[1] >= n[0]), n[1]}
 	case 3:
 	default:
-		return nil, fmt.Errorf("%d numbers, want start, step and end", len(n))
+		return nil, fmt.Errorf("got %d numbers, expected start, step and end", len(n))
 	}
 	if n[1] == 0 || (n[2]-n[0])/n[1] < 0 || (n[2]-n[0])/n[1] > maxLines/10 {
-		return nil, fmt.Errorf("the numbers from %d by %d do not reach %d", n[0], n[1], n[2])
+		return nil, fmt.Errorf("counting from %d in steps of %d never reaches %d", n[0], n[1], n[2])
 	}
 	format := "%d"
 	if hex {
@@ -392,7 +392,7 @@ func sequence(args []string, hex bool) ([][]string, error) {
 // include reads the files that a pattern names, here.
 func (p *preprocessor) include(from importer.File, at importer.Place, pattern string) {
 	if p.open == nil || len(p.seen) > maxNesting {
-		p.report.Unsupported(at, "%s is not read from here; give it as a file of its own", pattern)
+		p.report.Unsupported(at, "%s is not read by this import; pass it as a separate file", pattern)
 		return
 	}
 	files, err := p.open(from.Name, pattern)
@@ -401,11 +401,11 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		return
 	}
 	if p.matched += len(files); p.matched > maxFiles {
-		p.err = fmt.Errorf("%s: the include lines of one machine may match %d files together; see whether files include each other", at, maxFiles)
+		p.err = fmt.Errorf("%s: the include lines of one machine may match at most %d files in total; check whether files include each other", at, maxFiles)
 		return
 	}
 	if len(files) == 0 {
-		p.report.Needless(at, "no file is there for it")
+		p.report.Needless(at, "no matching file was found")
 	}
 	dir := path.Dir(pattern)
 	if !path.IsAbs(dir) {

@@ -45,17 +45,17 @@ func mails() keywords {
 		"smtp_connect_timeout": keep(func(t *translator, s *statement) {
 			n := seconds(s.arg(0), 0)
 			if n == 0 {
-				t.lost(s, "%q is not a time: write seconds", s.arg(0))
+				t.lost(s, "%q is not a duration: use a number of seconds", s.arg(0))
 			}
 			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(int(math.Ceil(n.Seconds())))}
 		}),
-		"smtp_helo_name":     note("the mail server is told the name of the node that sends"),
+		"smtp_helo_name":     note("the sending node identifies itself to the mail server by its own name"),
 		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.truth(t) }),
 		"no_checker_emails":  keep(func(t *translator, s *statement) { t.site.checkerMails = said{s.at, "no"} }),
 		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.truth(t) },
 		"smtp_alert_vrrp":    mailSwitch,
 	}
-	return k.alias(note("the alert has failures too"), "smtp_alert_fault", "email_faults", "no_email_faults")
+	return k.alias(note("the alert also reports failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
 }
 
 // mailSwitch is smtp_alert for what the cluster mails too: that addresses move.

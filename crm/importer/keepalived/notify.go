@@ -53,11 +53,11 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 					call.command += " " + kind + " " + quoted(i.name)
 					priorities[i.node] = strconv.Itoa(i.score)
 					if kind == "INSTANCE" && slices.ContainsFunc(i.tracks, func(t track) bool { return t.weight != 0 }) {
-						p.report.Changed(call.at, "its last argument is always %d, whatever weights add to the priority", i.score)
+						p.report.Changed(call.at, "the script's last argument is always %d, regardless of any weights added to the priority", i.score)
 					}
 				}
 				if first, twice := commands[i.node]; twice && first != call.command {
-					p.report.Changed(call.at, "%s is run instead; if this is another machine's file, give the files as NODE=FILE", first)
+					p.report.Changed(call.at, "%s is run instead; if this is another machine's file, pass the files as NODE=FILE", first)
 					continue
 				}
 				p.report.Taken(call.at)

@@ -105,7 +105,7 @@ func (p *plan) join(s *site, i *instance) {
 		name := i.name
 		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
 			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
-			p.report.Changed(i.at, "%s has this name for another virtual router, with another id and other addresses: this one is called %s", p.members[k].of[0].at, name)
+			p.report.Changed(i.at, "%s uses this name for another virtual router, with a different id and addresses: this one is renamed %s", p.members[k].of[0].at, name)
 		}
 		p.members = append(p.members, &member{name, []*instance{i}})
 		return
@@ -147,7 +147,7 @@ func (p *plan) group() {
 				}
 			}
 			u.groups = append(u.groups, g)
-			p.report.Changed(g.at, "its instances are one group of resources")
+			p.report.Changed(g.at, "its instances become one resource group")
 		}
 	}
 	for _, m := range p.members {
@@ -226,7 +226,7 @@ func (p *plan) distribute() (rest importer.Director) {
 		case i < 0 && len(p.units) == 1:
 			i = 0
 		case i < 0 && len(p.units) > 1 && !v.Addr.IsValid():
-			p.report.Changed(v.At, "it is served where %s is active; move it if its mark is for another group's addresses", p.units[0].name)
+			p.report.Changed(v.At, "this service runs where %s is active; move it if its firewall mark matches another group's addresses", p.units[0].name)
 			i = 0
 		case i < 0:
 			rest.Services = append(rest.Services, v)
@@ -249,7 +249,7 @@ func (p *plan) timeouts() (found importer.Statement) {
 		case found == nil:
 			found = s.timeouts
 		case s.timeouts != nil && s.timeouts.String() != found.String():
-			p.report.Unsupported(s.timeouts[0].At, "%s says otherwise: that is taken", found[0].At)
+			p.report.Unsupported(s.timeouts[0].At, "%s has a different setting, which is used instead", found[0].At)
 		case s.timeouts != nil:
 			p.report.Taken(s.timeouts[0].At)
 		}
@@ -277,11 +277,11 @@ func (p *plan) sync(u *unit) importer.Sync {
 		devices[s.node] = d.Interface
 		switch same := d.ID == found.ID && d.Group == found.Group && d.MaxLen == found.MaxLen; {
 		case !same:
-			p.report.Unsupported(d.At, "%s says otherwise: that is taken", found.At)
+			p.report.Unsupported(d.At, "%s has a different setting, which is used instead", found.At)
 		case p.nodes == nil && d.Interface != found.Interface:
-			p.report.Unsupported(d.At, "%s has %s: that is taken; give the files as NODE=FILE to keep both", found.At, found.Interface)
+			p.report.Unsupported(d.At, "%s has %s, which is used instead; pass the files as NODE=FILE to keep both", found.At, found.Interface)
 		default:
-			p.report.Changed(d.At, "the sync daemons belong to the director: master where it is active, backup elsewhere")
+			p.report.Changed(d.At, "the director runs the sync daemons: master on the active node, backup on the others")
 		}
 	}
 	for _, device := range devices {

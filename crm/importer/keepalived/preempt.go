@@ -67,11 +67,11 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 		for _, i := range m.of {
 			switch rival := slices.ContainsFunc(rivals, func(j *instance) bool { return j.node == i.node }); {
 			case r.stays && rival:
-				p.report.Changed(i.noPreempt.at, "stickiness %d: more than any priority, so a node that returns takes nothing back", sticky)
+				p.report.Changed(i.noPreempt.at, "stickiness %d is higher than any priority, so resources do not fail back to a node that returns", sticky)
 			case rival:
 				p.report.Taken(i.noPreempt.at)
 			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
-				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "whether it takes the addresses from a lower priority goes by %s, which has the highest", rivals[0].at)
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "preemption is determined by %s, which has the highest priority", rivals[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)
@@ -107,7 +107,7 @@ func (p *plan) preempt(c *importer.Config, u *unit, group string, r preemption, 
 }
 
 // late defines a watcher whose score follows a weight after the delay: a node's own when it gains, that of its quickest
-// rival when it loses. It begins anew when the track has been unknown or faulty. late returns its attribute.
+// rival when it loses. It starts over when the track has been unknown or faulty. late returns its attribute.
 func (p *plan) late(c *importer.Config, u *unit, w watcher, nodes []string, r preemption, h health) string {
 	rise, fall := map[string]string{}, map[string]string{}
 	for node, own := range r.delays {

@@ -45,7 +45,7 @@ func (t *translator) script(s *statement) {
 		"init_fail": idle("a node is never chosen before its scripts have a result"),
 	}))
 	if p.program == nil {
-		t.lost(s, "it names no script")
+		t.lost(s, "no script is specified")
 		return
 	}
 	if words, ok := t.program(p.program, p.command, user); ok {
@@ -58,7 +58,7 @@ func (t *translator) script(s *statement) {
 // process makes a script of a vrrp_track_process, which asks for processes by their whole name.
 func (t *translator) process(s *statement) {
 	t.heard(s)
-	const byName = "one process of the name is enough: let a vrrp_script count them or look for parameters"
+	const byName = "one process with this name is enough: use a vrrp_script to count processes or match their parameters"
 	p := &script{at: s.at} // keepalived.conf(5) says that the default weight is 1, but keepalived 2.2.7 takes 0
 	// The check runs every second, so a delay is a number of checks after the first.
 	delay := func(counts ...*said) handler {
@@ -81,7 +81,7 @@ func (t *translator) process(s *statement) {
 	k.alias(drop(byName), "quorum", "quorum_max", "param_match", "full_command")
 	t.each(s.block, k)
 	if p.program == nil {
-		t.lost(s, "it names no process")
+		t.lost(s, "no process is specified")
 		return
 	}
 	t.site.scripts[s.arg(0)] = p
@@ -111,7 +111,7 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 		case w == "reverse":
 			reverse = true
 		case w != "noreverse" && w != "no_reverse":
-			t.report.Unsupported(s.at, "%q is not known after a weight", w)
+			t.report.Unsupported(s.at, "%q is not valid after a weight", w)
 		}
 	}
 	return n, reverse
@@ -120,7 +120,7 @@ func (t *translator) weight(s *statement, words []string) (n int, reverse bool) 
 // notice reads `notify_master "COMMAND ARG…" [USER [GROUP]]`, and the like.
 func (t *translator) notice(s *statement) (words []string, ok bool) {
 	if strings.TrimSpace(s.arg(0)) == "" {
-		t.needless(s, "it names no command")
+		t.needless(s, "no command is specified")
 		return nil, false
 	}
 	return t.program(s, s.arg(0), s.args()[1:])
@@ -147,7 +147,7 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	t.independent(s, command)
 	switch {
 	case slices.ContainsFunc(words, operator.MatchString):
-		t.report.Changed(s.at, "bash runs it, since it has words that only a shell understands")
+		t.report.Changed(s.at, "the command is run by bash, because it uses shell syntax")
 		words = []string{"/bin/bash", "-c", command}
 	case !strings.HasPrefix(words[0], "/"):
 		words = append([]string{"/usr/bin/env"}, words...)
@@ -159,7 +159,7 @@ func (t *translator) program(s *statement, command string, user []string) (words
 	if len(user) == 0 || user[0] == "root" {
 		return words, true
 	}
-	t.report.Changed(s.at, "it is run as %s, who must exist on every director", user[0])
+	t.report.Changed(s.at, "the command is run as user %s, which must exist on every director", user[0])
 	as := []string{"/usr/sbin/runuser", "-u", user[0]}
 	if len(user) > 1 {
 		as = append(as, "-g", user[1])
@@ -172,7 +172,7 @@ func (t *translator) commandLine(s *statement, words []string) string {
 	written := make([]string, len(words))
 	for i, w := range words {
 		if strings.Contains(w, "'") && strings.Contains(w, `"`) {
-			t.report.Unsupported(s.at, "an argument with both kinds of quotation marks loses the double ones: write a script that has it")
+			t.report.Unsupported(s.at, "an argument with both single and double quotes loses the double quotes: use a wrapper script")
 		}
 		written[i] = quoted(w)
 	}
@@ -195,7 +195,7 @@ func (t *translator) hook(s *statement, option string) (importer.Word, bool) {
 	words, ok := t.notice(s)
 	for _, w := range words {
 		if w == "" || strings.ContainsAny(w, " \t") {
-			t.lost(s, "the director hands over no argument with a blank in it (%q): write a script that has it", w)
+			t.lost(s, "the director cannot pass an argument that contains a space (%q): use a wrapper script", w)
 			return importer.Word{}, false
 		}
 	}

@@ -50,7 +50,7 @@ func (t *translator) route(s *statement) (r route, problem string) {
 		name := words[0]
 		switch words = words[1:]; {
 		case slices.Contains(otherRoutes, name):
-			return r, "the agent Route has no routes with " + name + ": set it where the system sets its network up"
+			return r, "the Route agent does not support routes with " + name + ": set the route in the system's network configuration"
 		case name == "onlink":
 			r.onlink = "true"
 		case name == "no_track":
@@ -65,7 +65,7 @@ func (t *translator) route(s *statement) (r route, problem string) {
 			for len(words) > 0 && values[words[0]] == nil && !slices.Contains(slices.Concat(flags, otherRoutes), words[0]) && (r.destination != "" || !isDestination(words[0])) {
 				name, words = name+" "+words[0], words[1:]
 			}
-			t.report.Unsupported(s.at, "the route is there without %q, which the agent Route does not have", name)
+			t.report.Unsupported(s.at, "the route is added without %q, which the Route agent does not support", name)
 		}
 	}
 	if r.destination == "default6" {
@@ -83,11 +83,11 @@ func (r route) problem() string {
 	case r.gateway == "" && r.device == "":
 		return "the route has neither via nor dev"
 	case r.gateway != "" && !isAddress(r.gateway), r.source != "" && !isAddress(r.source):
-		return "via and src are addresses"
+		return "via and src must be addresses"
 	case !isCount(r.table) && !slices.Contains([]string{"main", "local", "default"}, r.table):
-		return "write the number of the table, as /etc/iproute2/rt_tables has it"
+		return "use the table's number, as listed in /etc/iproute2/rt_tables"
 	case !isCount(r.metric):
-		return "a metric is a number"
+		return "the metric must be a number"
 	case r.onlink != "" && (r.gateway == "" || r.device == ""):
 		return "onlink needs via and dev"
 	}
@@ -120,7 +120,7 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 			first, twice := all[k][i.node]
 			if same := first; twice {
 				if same.at = r.at; same != r {
-					p.report.Changed(r.at, "%s is taken instead; give the files as NODE=FILE to keep both", first.at)
+					p.report.Changed(r.at, "%s is used instead; pass the files as NODE=FILE to keep both", first.at)
 				}
 			} else {
 				all[k][i.node] = r

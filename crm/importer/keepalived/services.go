@@ -56,7 +56,7 @@ func (p *plan) compare(first, other importer.Service) {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
 		case firsts[key] == nil:
-			p.report.Unsupported(head[0].At, "%s has no such line for %s: what it has is taken", first.At, first.Name())
+			p.report.Unsupported(head[0].At, "%s has no such line for %s: that file's settings are used", first.At, first.Name())
 		default:
 			p.comparePart(firsts[key], others[key])
 		}
@@ -89,7 +89,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 			if i := sameWord(like, w); i >= 0 {
 				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
 			} else if partKey(l) != noCheck {
-				p.report.Unsupported(w.At, "%s configures it otherwise, and that is taken: make the files agree", first[0][0].At)
+				p.report.Unsupported(w.At, "%s has different settings, which are used instead: make the files agree", first[0][0].At)
 			}
 		}
 	}

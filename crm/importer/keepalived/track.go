@@ -53,7 +53,7 @@ func tracking(i *instance) keywords {
 	of := func(kind subject) handler { return func(t *translator, s *statement) { t.tracks(s, i, kind) } }
 	return keywords{
 		"track_interface": of(aLink), "track_script": of(aScript), "track_process": of(aScript), "track_file": of(aFile),
-		"track_bfd": drop("BFD sessions are not kept: let a vrrp_script ask the neighbour"),
+		"track_bfd": drop("BFD is not supported: use a vrrp_script to check the neighbour"),
 	}
 }
 
@@ -70,7 +70,7 @@ func (t *translator) tracks(s *statement, i *instance, kind subject) {
 		case kind == aScript:
 			tr.weight, tr.weightAt, tr.reverse = p.weight, p.weightAt, p.reverse
 		case kind == aFile && (f.path.text == "" || f.path.text[0] != '/'):
-			t.lost(line, "there is no track_file %s that names its file by the whole path", tr.name)
+			t.lost(line, "there is no track_file %s with an absolute file path", tr.name)
 			continue
 		case kind == aFile:
 			tr.weight, _ = strconv.Atoi(cmp.Or(f.weight.text, "1"))
@@ -95,7 +95,7 @@ func (i *instance) trackOwnLinks(report *importer.Report) {
 	i.tracks = slices.DeleteFunc(i.tracks, func(t track) bool {
 		own := t.kind == aLink && t.name == i.device.text
 		if own {
-			report.Needless(t.at, "keepalived ignores it: only dont_track_primary says whether an instance follows its own interface")
+			report.Needless(t.at, "keepalived ignores this: only dont_track_primary controls whether an instance tracks its own interface")
 		}
 		return own
 	})

@@ -58,7 +58,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 		var s *statement // what this line has begun
 		for _, w := range words(l.text) {
 			if strings.ContainsFunc(w.text, control) {
-				report.Changed(l.at, "a line break or control character becomes a blank: crm configure and the CIB have none")
+				report.Changed(l.at, "a line break or control character is replaced by a space: crm configure and the CIB do not allow them")
 				w.text = strings.Map(func(r rune) rune {
 					if control(r) {
 						return ' '
@@ -172,7 +172,7 @@ func bare(w word) []word {
 var escapes = map[byte]byte{'a': '\a', 'b': '\b', 'E': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
 // unescaped resolves backslashes: \n and the like, \101, \x41, \cA; before other
-// characters they go. Those of a regular expression stay but for \\ and quotation marks.
+// characters they go. Those of a regular expression stay, except for \\ and quotation marks.
 func unescaped(s string, pattern bool) string {
 	if strings.IndexByte(s, '\\') < 0 {
 		return s

@@ -67,7 +67,7 @@ func (t *translator) virtual(s *statement) {
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
 	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
-		t.lost(s, "one machine may have %d services and real servers together, each counted once for every address: use a firewall mark for many addresses", maxEntries)
+		t.lost(s, "one machine is limited to %d services and real servers in total, each counted once per address: use a firewall mark for many addresses", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -94,7 +94,7 @@ func (t *translator) guessProtocol(v *virtual) {
 			}
 		}
 	}
-	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s: %s is taken, by the checks", said, v.protocol.text)
+	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s: %s is used, based on the checks", said, v.protocol.text)
 }
 
 // key is how a virtual service is named in the director's text.
@@ -248,14 +248,14 @@ func virtualKeywords(v *virtual) keywords {
 	k["omega"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "omega=yes"})
 	})
-	k["ha_suspend"] = idle("the director runs, and checks, only where its address is")
+	k["ha_suspend"] = idle("the director and its health checks run only on the node that has the address")
 	k["sorry_server"] = keep(func(_ *translator, s *statement) { v.sorry = s })
 	k["sorry_server_inhibit"] = idle("the sorry server is in the table only while it is needed")
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
 	k["smtp_alert"] = told(&v.options)
-	k["snmp_name"] = idle("names for SNMP; the metrics name services by their address")
+	k["snmp_name"] = idle("these names are only for SNMP; metrics identify services by address")
 	k["laddr_group_name"] = keep(func(t *translator, s *statement) { t.localAddresses(s, v) })
-	k["syn_proxy"] = drop("IPVS of mainline kernels has no SYN proxy: against floods, use the firewall")
+	k["syn_proxy"] = drop("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
 	k["real_server"] = func(t *translator, s *statement) { t.real(s, v) }
 	return k
 }
@@ -275,7 +275,7 @@ func inherited(to *settings) keywords {
 		"delay_before_retry": value(&to.delayRetry), "connect_timeout": value(&to.connectTimeout), "delay_loop": value(&to.delayLoop),
 		"warmup": value(&to.warmup), "weight": value(&to.weight), "virtualhost": value(&to.virtualhost),
 		"lvs_method": method, "lb_kind": method,
-		"log_all_failures": idle("every server's last failure and its reason are in crm lvs status"),
+		"log_all_failures": idle("crm lvs status shows each server's last failure and its reason"),
 	}
 }
 
@@ -291,7 +291,7 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 	}
 	forward, ok := map[string]string{"NAT": "masq", "DR": "dr", "TUN": "tun", "FNAT": "fullnat", "FULLNAT": "fullnat"}[strings.ToUpper(words[0])]
 	if !ok {
-		t.lost(s, "forwarding is NAT, DR, TUN or FNAT, not %q", words[0])
+		t.lost(s, "the forwarding method must be NAT, DR, TUN or FNAT, not %q", words[0])
 		return nil
 	}
 	add("forward", forward)
@@ -304,7 +304,7 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 		case "nocsum", "csum", "remcsum":
 			add("tunnel-checksum", w)
 		default:
-			t.report.Unsupported(s.at, "%q is not known after the forwarding method", w)
+			t.report.Unsupported(s.at, "%q is not valid after the forwarding method", w)
 		}
 	}
 	return out
@@ -339,7 +339,7 @@ func realKeywords(r *real) keywords {
 	k["notify_up"] = hook("notify-up")
 	k["notify_down"] = hook("notify-down")
 	k["smtp_alert"] = told(&r.options)
-	k["snmp_name"] = idle("names for SNMP; the metrics name servers by their address")
+	k["snmp_name"] = idle("these names are only for SNMP; metrics identify servers by address")
 	for name := range checkers {
 		k[name] = func(t *translator, s *statement) { t.checker(s, r) }
 	}
@@ -397,7 +397,7 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 				continue
 			}
 			if name != f.text {
-				t.report.Changed(f.at, "it is %s of the scheduler %s", name, v.scheduler.text)
+				t.report.Changed(f.at, "this is %s of the scheduler %s", name, v.scheduler.text)
 			}
 		}
 		if !slices.Contains(flags, name) {
@@ -419,7 +419,7 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 		}
 		n, err := strconv.Atoi(s.text)
 		if err != nil || n < standard {
-			t.report.Unsupported(s.at, "%q is not a number of %d or more: %d is taken", s.text, standard, standard)
+			t.report.Unsupported(s.at, "%q is not a number of %d or more: %d is used", s.text, standard, standard)
 			return standard
 		}
 		return n
@@ -434,11 +434,11 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 		}
 	}
 	if total = max(total, 1); quorum > total {
-		t.report.Changed(v.quorum.at, "the weights of all servers come to %d, so that is the quorum", total)
+		t.report.Changed(v.quorum.at, "the weights of all servers add up to only %d, so that is used as the quorum", total)
 		quorum = total
 	}
 	if hysteresis >= quorum {
-		t.report.Changed(v.hysteresis.at, "it must be below the quorum: %d is taken", quorum-1)
+		t.report.Changed(v.hysteresis.at, "the value must be below the quorum: %d is used", quorum-1)
 		hysteresis = quorum - 1
 	}
 	return importer.Statement{
@@ -460,7 +460,7 @@ func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 		method = v.sorryOpt
 	}
 	if own := cmp.Or(k.port, "0"); !changesPort(method) && port != own {
-		t.report.Changed(v.sorry.at, "only NAT changes the port: %s is taken", own)
+		t.report.Changed(v.sorry.at, "only NAT changes the port: %s is used", own)
 		port = own
 	}
 	return append(importer.Statement{{At: v.sorry.at, Text: "sorry"}, {At: v.sorry.at, Text: hostPort(addr.Unmap(), port)}}, v.sorryOpt...)

@@ -38,7 +38,7 @@ func (s *site) bases() map[string]string {
 func (i *instance) rebase(bases map[string]string, report *importer.Report) {
 	replace := func(at importer.Place, device *string) {
 		if base := bases[*device]; base != "" {
-			report.Changed(at, "only keepalived makes the device %s, so %s is used instead", *device, base)
+			report.Changed(at, "the interface %s exists only while keepalived runs, so %s is used instead", *device, base)
 		}
 		*device = cmp.Or(bases[*device], *device)
 	}

@@ -59,32 +59,32 @@ func (t *translator) instance(s *statement) {
 	}
 	t.each(s.block, instanceKeywords(i))
 	if i.noPreempt != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Changed(i.noPreempt.at, "with state MASTER it says nothing to keepalived, so neither here: the node takes its addresses back; to stop that: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
+		t.report.Changed(i.noPreempt.at, "keepalived ignores this with state MASTER, and so does the import: the node takes its addresses back; to prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
 		i.noPreempt = said{}
 	}
 	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Needless(i.delay.at, "with state MASTER it says nothing to keepalived, so neither here")
+		t.report.Needless(i.delay.at, "keepalived ignores this with state MASTER, and so does the import")
 		i.delay = said{}
 	}
 	if len(i.addresses) == 0 && len(i.routes) == 0 {
-		t.report.Unsupported(i.at, "an instance without addresses moves nothing")
+		t.report.Unsupported(i.at, "an instance without addresses has nothing to fail over")
 	}
 	t.site.instances = append(t.site.instances, i)
 }
 
 // What there is in the place of VRRP's own words.
 const (
-	announced = "the address agent announces when it starts and refreshes (arp_count, arp_interval, announce_refresh)"
+	announced = "the address agent sends announcements at start and at each refresh (arp_count, arp_interval, announce_refresh)"
 	reached   = "nodes reach each other at the addresses given when they joined"
 	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
-	neverText = "there is no such event here"
+	neverText = "Systole has no such event"
 	accepting = "the node accepts packets for its virtual addresses: if it must not, drop them in the firewall"
 )
 
 // Switches that global_defs and instances have alike.
 var (
 	strictMode      = unlessOff(note("strict mode implies no_accept, but here " + accepting))
-	priorityChanges = unlessOff(note("no program is told when a priority changes: crm_mon -A shows the tracked results that change it"))
+	priorityChanges = unlessOff(note("no program is notified when a priority changes: crm_mon -A shows the tracked results that affect it"))
 )
 
 func instanceKeywords(i *instance) keywords {
@@ -94,7 +94,7 @@ func instanceKeywords(i *instance) keywords {
 		"priority": keep(func(t *translator, s *statement) {
 			n, err := strconv.Atoi(s.arg(0))
 			if err != nil || n < minPriority || n > maxPriority {
-				t.lost(s, "a priority is a number from %d to %d", minPriority, maxPriority)
+				t.lost(s, "the priority must be a number from %d to %d", minPriority, maxPriority)
 				return
 			}
 			i.priority, i.score = s.said(), n
@@ -112,7 +112,7 @@ func instanceKeywords(i *instance) keywords {
 		"virtual_ipaddress":          func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_ipaddress_excluded": func(t *translator, s *statement) { t.addressBlock(s, i) },
 		"virtual_routes":             func(t *translator, s *statement) { t.routes(s, i) },
-		"virtual_rules":              drop("policy routing rules: write an agent for them, or set them for good on all directors"),
+		"virtual_rules":              drop("policy routing rules are not supported: write an agent for them, or set them permanently on all directors"),
 		"virtual_router_id": func(t *translator, s *statement) {
 			t.needless(s, noVRRP)
 			i.routerID, _ = strconv.Atoi(s.arg(0))
@@ -120,16 +120,16 @@ func instanceKeywords(i *instance) keywords {
 		"preempt_delay": keep(func(t *translator, s *statement) {
 			switch d, err := strconv.ParseFloat(s.arg(0), 64); {
 			case err != nil || !(d >= 0 && d <= maxDelay):
-				t.lost(s, "a delay is a number of seconds from 0 to %d", maxDelay)
+				t.lost(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
 			case d == 0:
-				t.report.Needless(s.at, "no delay is the default")
+				t.report.Needless(s.at, "there is no delay by default")
 				i.delay = said{}
 			default:
 				i.delay = s.said()
 			}
 		}),
 		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
-		"advert_int":         note("how fast a dead node is noticed is detect-within in systole.conf, 350ms by default"),
+		"advert_int":         note("detect-within in systole.conf sets how quickly a dead node is detected, 350ms by default"),
 		"unicast_peer":       idle("nodes know each other's addresses from joining the cluster"),
 		"authentication": func(t *translator, s *statement) {
 			t.needless(s, "nodes authenticate with certificates over TLS")
@@ -143,7 +143,7 @@ func instanceKeywords(i *instance) keywords {
 		},
 	}
 	k.alias(func(t *translator, s *statement) {
-		t.needless(s, "the address is on the interface itself, and moves by ARP and neighbour advertisements")
+		t.needless(s, "the address is added to the interface itself, and a failover is announced by ARP and neighbour advertisements")
 		i.vmac = said{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
@@ -153,11 +153,11 @@ func instanceKeywords(i *instance) keywords {
 	k.alias(idle(reached), "unicast_src_ip", "mcast_src_ip", "mcast_dst_ip", "unicast_ttl", "unicast_fault_no_peer", "check_unicast_src", "vrf")
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
 	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
-	k.alias(idle("without meaning here"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
-	k["accept"] = idle("an address accepts packets, as services on it need")
+	k.alias(idle("does not apply to Systole"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
+	k["accept"] = idle("a virtual address always accepts packets, because the services on it need them")
 	k["no_accept"] = drop(accepting)
 	k["strict_mode"] = strictMode
-	k.alias(idle("an address of ours never depends on a primary one of its subnet: it is added as it stands"), "promote_secondaries")
+	k.alias(idle("a virtual address never depends on a primary address in its subnet: it is added as specified"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
 	return k.with(tracking(i))
 }
@@ -213,19 +213,19 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			}
 		case "scope":
 			if value != "global" {
-				t.report.Changed(s.at, "the scope of the address is chosen by its kind")
+				t.report.Changed(s.at, "the scope is derived from the type of the address")
 			}
 		case "preferred_lft":
 			switch _, err := strconv.ParseUint(value, 10, 32); {
 			case err != nil && value != "forever":
-				t.report.Unsupported(s.at, "%q is not a valid preferred lifetime, so it is left out: write seconds or forever", value)
+				t.report.Unsupported(s.at, "%q is not a valid preferred lifetime, so it is left out: use a number of seconds, or forever", value)
 			case a.ip.Is4():
-				t.report.Changed(s.at, "preferred_lft means something for IPv6 only")
+				t.report.Changed(s.at, "preferred_lft applies only to IPv6")
 			default:
 				a.preferred = strings.TrimSuffix(value, "forever")
 			}
 		case "peer":
-			return a, "an address with a peer is not supported: the agent has addresses of networks"
+			return a, "an address with a peer is not supported: the agent handles only subnet addresses"
 		case "track_group":
 			t.report.Changed(s.at, "%s is left to the address agent", words[i])
 		case "no_track":
@@ -235,7 +235,7 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			t.report.Changed(s.at, "%s is left to the address agent", words[i])
 			continue
 		default:
-			t.report.Unsupported(s.at, "the option %q of the address is not known and left out", words[i])
+			t.report.Unsupported(s.at, "the address option %q is unknown and is left out", words[i])
 			continue
 		}
 		i++

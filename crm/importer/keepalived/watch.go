@@ -46,7 +46,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 					continue // whose device it is, is not known; the address still notices its own
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:
-					p.report.Changed(t.at, "in a sync group keepalived takes weight 0: any number but 0 moves the group away")
+					p.report.Changed(t.at, "in a sync group keepalived uses weight 0: any value other than 0 makes the group fail over")
 					t.weight = 0
 				case u.grouped(i.node):
 					p.report.Needless(t.at, "in a sync group keepalived ignores it, since it has a weight; without one, its failure would move the group")
@@ -284,7 +284,7 @@ func (p *plan) scriptSource(name string) watcher {
 		}
 		for _, v := range [][2]said{{def.interval, first.interval}, {def.timeout, first.timeout}, {def.rise, first.rise}, {def.fall, first.fall}} {
 			if v[0].text != v[1].text {
-				p.report.Changed(cmp.Or(v[0].at, def.at), "%s says otherwise, and that is taken", first.at)
+				p.report.Changed(cmp.Or(v[0].at, def.at), "%s has a different setting, which is used instead", first.at)
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:
 		if kind.value != "negotiate" {
-			t.report.Changed(kind.at, "every check is a whole one (negotiate)")
+			t.report.Changed(kind.at, "every check is a full check (negotiate)")
 		}
 		timeout = "negotiatetimeout"
 		check = t.negotiate(v, q)
@@ -110,7 +110,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
-		t.report.Needless(interval.at, "without fork=yes ldirectord looks at the global one only")
+		t.report.Needless(interval.at, "without fork=yes, ldirectord uses only the global setting")
 		if interval = (setting{value: "10"}); ok {
 			interval = global
 		}
@@ -132,7 +132,7 @@ func (t *translator) connect(v *section, q question) importer.Statement {
 		return words(q.at, "ping")
 	}
 	if q.real.Port() == 0 && t.get(v, "checkport", "").value == "" {
-		t.report.Changed(q.at, "the server has no port to connect to: it is pinged; a checkport would be better")
+		t.report.Changed(q.at, "the server has no port to connect to, so it is pinged; consider setting checkport")
 		return words(q.at, "ping")
 	}
 	return words(q.at, "tcp")
@@ -156,7 +156,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 			return nil
 		}
 		if _, err := regexp.Compile(receive.value); err != nil {
-			t.report.Unsupported(receive.at, "expressions are RE2 here (no look-around, no back-references), so the answer is not compared: %v", err)
+			t.report.Unsupported(receive.at, "regular expressions use RE2 syntax (no look-around, no back-references), so the reply is not compared: %v", err)
 			return nil
 		}
 		return importer.Statement{receive.option(name)}
@@ -186,8 +186,8 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		}
 		return begin("smtp")
 	case "ftp":
-		lost(request, "the check logs in and gets no file")
-		lost(receive, "the check logs in and compares no file")
+		lost(request, "the check logs in, but does not fetch a file")
+		lost(receive, "the check logs in, but does not compare a file")
 		return t.login(v, begin("ftp"))
 	case "imap", "imaps":
 		return t.login(v, begin("imap", secure("imap", service, q)...))
@@ -198,7 +198,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		if request.value != "" {
 			check = append(check, request.option("base"))
 		}
-		lost(receive, "the entry must be there; its text is not compared")
+		lost(receive, "the entry must exist; its text is not compared")
 		return t.login(v, check)
 	case "mysql", "pgsql":
 		check := begin(service.value)
@@ -226,7 +226,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 	if at == (importer.Place{}) {
 		at = q.at
 	}
-	t.report.Unsupported(at, "the protocol %s is not spoken by the checks: only a connection is tried (UDP: a ping); a check by script can do more", service.value)
+	t.report.Unsupported(at, "checks do not support the protocol %s: only a connection is tried (a ping for UDP); a check script can do more", service.value)
 	return t.connect(v, q)
 }
 
@@ -243,7 +243,7 @@ func (t *translator) page(v *section, request setting) importer.Statement {
 		if addr, err := netip.ParseAddr(u.Hostname()); err == nil {
 			out = append(out, setting{request.at, addr.String()}.option("connect-to"))
 		} else {
-			t.report.Changed(request.at, "the page is asked of the real server, with %s as its Host", u.Host)
+			t.report.Changed(request.at, "the page is requested from the real server, with %s as the Host header", u.Host)
 		}
 		if u.Port() != "" {
 			out = append(out, setting{request.at, u.Port()}.option("port"))
@@ -274,7 +274,7 @@ func secure(kind string, service setting, q question) (out importer.Statement) {
 func (t *translator) login(v *section, check importer.Statement) importer.Statement {
 	user, password := t.get(v, "login", ""), t.get(v, "passwd", "")
 	if user.value == "" {
-		t.report.Needless(password.at, "without login nobody logs in")
+		t.report.Needless(password.at, "without login, the check does not log in")
 		return check
 	}
 	check = append(check, user.option("user"))

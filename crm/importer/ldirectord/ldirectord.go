@@ -33,7 +33,7 @@ func Import(src Source) importer.Result {
 		d.Define(&r.Config, report, "director")
 		r.Config.DefineMails(report, reader.Mails)
 	} else {
-		r.Err = fmt.Errorf("%s: there is no virtual service in it", f.Name)
+		r.Err = fmt.Errorf("%s: the file contains no virtual service", f.Name)
 	}
 	r.Config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: []string{"stonith-enabled=false"}})
 	report.Settle()
@@ -76,7 +76,7 @@ func (r *Reader) services(f importer.File) []importer.Service {
 // execute reads a file for which ldirectord started another process.
 func (t *translator) execute(s setting) {
 	if t.Open == nil {
-		t.report.Unsupported(s.at, "%s is not read from here: import it too and give its services to the same director", s.value)
+		t.report.Unsupported(s.at, "%s is not read by this import: import it separately and add its services to the same director", s.value)
 		return
 	}
 	files, err := t.Open(s.at.File, s.value)
@@ -85,7 +85,7 @@ func (t *translator) execute(s setting) {
 	}
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
-			t.report.Changed(s.at, "the same director has its services")
+			t.report.Changed(s.at, "its services are added to the same director")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}
@@ -142,27 +142,27 @@ var keys = map[string]struct {
 	"checktimeout": {kind: anywhere}, "negotiatetimeout": {kind: anywhere}, "checkinterval": {kind: anywhere}, "failurecount": {kind: anywhere},
 	"checkcount": {kind: anywhere},
 	"fallback":   {kind: anywhere}, "fallback6": {kind: anywhere}, "fallbackcommand": {kind: anywhere}, "quiescent": {kind: anywhere},
-	"cleanstop":      {kind: anywhere, note: "a director that stops takes its services out; a restart of the daemon does not stop it"},
-	"readdquiescent": {kind: anywhere, note: "the kernel's table is always made what the configuration says; use crm lvs drain for maintenance"},
-	"connecttimeout": {kind: globally, note: "checktimeout decides, as in ldirectord since 1.5"},
-	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change is in force at once on all directors"},
+	"cleanstop":      {kind: anywhere, note: "a director removes its services when it stops; restarting the daemon does not stop the director"},
+	"readdquiescent": {kind: anywhere, note: "the kernel's table is always kept in line with the configuration; use crm lvs drain for maintenance"},
+	"connecttimeout": {kind: globally, note: "checktimeout applies, as in ldirectord since 1.5"},
+	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
 	"callback":       {kind: globally, note: "the configuration is in the CIB and needs no copying to other machines"},
 	"logfile":        {kind: globally, note: "the log goes to the journal"},
 	"supervised":     {kind: globally, note: "the cluster supervises the director"},
-	"fork":           {kind: globally, note: "all checks run at their own time in one process"},
-	"maintenancedir": {kind: globally, note: "instead of a file, crm lvs drain NODE and crm lvs undrain NODE"},
+	"fork":           {kind: globally, note: "all checks run independently in one process"},
+	"maintenancedir": {kind: globally, note: "instead of a file, use crm lvs drain NODE and crm lvs undrain NODE"},
 	"execute":        {kind: globally},
 	"emailalert":     {kind: anywhere}, "emailalertfrom": {kind: anywhere}, "emailalertstatus": {kind: anywhere}, "smtp": {kind: anywhere},
-	"emailalertfreq": {kind: anywhere, note: "an event is mailed once; crm status shows what still fails"},
+	"emailalertfreq": {kind: anywhere, note: "each event is emailed once; crm status shows what is still failing"},
 	"checktype":      {kind: virtually}, "service": {kind: virtually}, "checkcommand": {kind: virtually}, "checkport": {kind: virtually},
 	"request": {kind: virtually}, "receive": {kind: virtually}, "httpmethod": {kind: virtually}, "virtualhost": {kind: virtually},
 	"login": {kind: virtually}, "passwd": {kind: virtually}, "database": {kind: virtually}, "scheduler": {kind: virtually},
 	"schedflags": {kind: virtually}, "persistent": {kind: virtually}, "netmask": {kind: virtually}, "protocol": {kind: virtually}, "ops": {kind: virtually},
-	"secret":      {kind: virtually, lost: true, note: "RADIUS is not spoken by the checks"},
-	"load":        {kind: virtually, lost: true, note: "a weight that follows a load: let a check by script (dynamic) tell it"},
-	"monitorfile": {kind: virtually, note: "every server's last failure and its reason are in crm lvs status and in the journal"},
-	"servicename": {kind: virtually, note: "services are named by their addresses"},
-	"comment":     {kind: virtually, note: "comments belong into the description of the resource"},
+	"secret":      {kind: virtually, lost: true, note: "checks do not support RADIUS"},
+	"load":        {kind: virtually, lost: true, note: "for a weight that follows the load, use a check script (dynamic) that reports the weight"},
+	"monitorfile": {kind: virtually, note: "each server's last failure and its reason are shown by crm lvs status and logged in the journal"},
+	"servicename": {kind: virtually, note: "services are identified by their addresses"},
+	"comment":     {kind: virtually, note: "put comments in the description of the resource"},
 }
 
 // read sorts the lines into the global section and those of virtual services.
@@ -180,7 +180,7 @@ func (t *translator) read(f importer.File) {
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		if k := keys[key].kind; !indented && margin != "" && current != &t.global && (k == virtually || k == anywhere || strings.HasPrefix(key, "real")) {
-			t.report.Changed(at, "it belongs to the service above, as its indentation was meant")
+			t.report.Changed(at, "treated as part of the service above, as its indentation suggests")
 			indented = true
 		}
 		if !indented {
@@ -190,7 +190,7 @@ func (t *translator) read(f importer.File) {
 		case !ok || value == "":
 			t.report.Unsupported(at, "want KEY = VALUE")
 		case indented && current == &t.global:
-			t.report.Unsupported(at, "an indented line belongs to a virtual service, and none is above")
+			t.report.Unsupported(at, "an indented line must follow a virtual service, but there is none above")
 		case key == "virtual" || key == "virtual6":
 			t.report.Needless(at, "")
 			current = &section{setting: setting{at, value}, six: key == "virtual6", values: map[string]setting{}}
@@ -227,7 +227,7 @@ func (t *translator) key(current *section, key string, s setting) {
 		t.report.Unsupported(s.at, "%s belongs to a virtual service: indent it", key)
 		return
 	case !isGlobal && k.kind == globally:
-		t.report.Unsupported(s.at, "%s stands before the virtual services, not in one", key)
+		t.report.Unsupported(s.at, "%s belongs before the virtual services, not inside one", key)
 		return
 	case k.lost:
 		t.report.Unsupported(s.at, "%s", k.note)
@@ -281,7 +281,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 		s.Addr, port = ap.Addr(), ap.Port()
 		if protocol.value != "tcp" && protocol.value != "udp" {
 			if protocol.value != "" {
-				t.report.Changed(protocol.at, "an address has tcp or udp")
+				t.report.Changed(protocol.at, "a service with an address must use tcp or udp")
 			}
 			protocol.value = "tcp"
 			if port == 53 {
@@ -301,7 +301,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	}
 	quiescent := t.get(v, "quiescent", "")
 	if quiescent.value == "" {
-		t.report.Changed(v.at, "quiescent is not set: a dead server is taken out, as the program does (its manual says weight 0)")
+		t.report.Changed(v.at, "quiescent is not set: a dead server is removed, which is what ldirectord does (although its manual says weight 0)")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
 	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {
@@ -326,7 +326,7 @@ func (t *translator) mails(v *section) importer.Mails {
 	case "none":
 		wanted.Text = "no"
 	default:
-		t.report.Changed(wanted.At, "mails come in every state")
+		t.report.Changed(wanted.At, "email is sent in every state")
 		fallthrough
 	case "", "all":
 		wanted.Text = "yes"
@@ -377,7 +377,7 @@ func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	}
 	if !has || forward != "masq" {
 		if has && port != 0 && ap.Port() != port {
-			t.report.Changed(fallback.at, "only with masq can the port differ from the service's, so that is taken")
+			t.report.Changed(fallback.at, "the port can differ from the service's port only with masq, so the service's port is used")
 		}
 		ap = netip.AddrPortFrom(ap.Addr(), port)
 	}
@@ -402,10 +402,10 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 		return nil
 	}
 	if len(words) == 0 {
-		return lost("want ADDRESS:PORT and gate, masq or ipip")
+		return lost("expected ADDRESS:PORT followed by gate, masq or ipip")
 	}
 	if len(words) == 1 {
-		t.report.Changed(r.at, "it does not say how packets go: gate is taken")
+		t.report.Changed(r.at, "no forwarding method is given: gate is used")
 		words = append(words, "gate")
 	}
 	from, to, isRange := strings.Cut(doubled.ReplaceAllString(words[0], "$1:$2"), "->")
@@ -422,7 +422,7 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 	port := first.Port()
 	if forward := words[1]; forward != "masq" && port != vport {
 		if has && vport != 0 {
-			t.report.Changed(r.at, "only masq changes the port: %d is taken, the service's", vport)
+			t.report.Changed(r.at, "only masq changes the port: the service's port, %d, is used", vport)
 		}
 		port = vport
 	} else if !has {
@@ -471,7 +471,7 @@ func (t *translator) serverOptions(r setting, words []string) (options importer.
 		case len(pair) < 2:
 			pair = append(pair, w)
 		default:
-			t.report.Unsupported(r.at, "%q is not known after the server", w)
+			t.report.Unsupported(r.at, "%q is not valid after the server", w)
 		}
 	}
 	return options, pair

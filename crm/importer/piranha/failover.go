@@ -42,19 +42,19 @@ func (t *translator) service(b *block) error {
 	name := systemService(start.text, "start")
 	system := name != "" && name == systemService(stop.text, "stop")
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
-		return errors.New("it needs a start_cmd and a stop_cmd that can be run")
+		return errors.New("the service needs a start_cmd and a stop_cmd that can be run")
 	}
-	t.report.Changed(b.at, "its failure moves all services, as before; it starts on the other machine without proof that the first is off, unless you configure a fence device")
+	t.report.Changed(b.at, "as before, a failure of this service moves all services; unless you configure a fence device, it starts on the other machine without proof that the first is off")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=60s")
-		t.report.Changed(start.at, "the cluster starts, stops and monitors the system's service %s: it must not start at boot", name)
+		t.report.Changed(start.at, "the cluster starts, stops and monitors the system service %s, so it must not start at boot", name)
 		t.report.Like(stop.at, start.at)
 	} else {
 		t.member(cmp.Or(b.name, "service"), "ocf:systole:script", importer.Break, "params", importer.Set("start", start.text), importer.Set("stop", stop.text),
 			importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s")
 		t.report.Taken(start.at)
-		t.report.Changed(stop.at, "the cluster believes that this stops the service; one that must never run twice needs a systemd unit or an agent")
+		t.report.Changed(stop.at, "the cluster assumes that this command stops the service; a service that must never run twice needs a systemd unit or an agent")
 	}
 	every := t.number(get["timeout"], defaultTimeout, 1, maxSeconds)
 	t.report.Taken(get["timeout"].at)
@@ -100,7 +100,7 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 	} else if t.report.Taken(get["port"].at); get["send_program"].set() {
 		args[2], want = "", "" // the answer was that of the program
 	} else {
-		t.report.Changed(get["send"].at, "the active node asks its own service")
+		t.report.Changed(get["send"].at, "the active node checks its own service")
 	}
 	switch {
 	case want == "":

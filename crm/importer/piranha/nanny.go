@@ -31,7 +31,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 	timeout, reentry := b.values["timeout"], b.values["reentry"]
 	every := t.number(timeout, defaultTimeout, 1, maxSeconds)
 	rise := min(max((t.number(reentry, defaultReentry, 0, maxSeconds)+every-1)/every, 1), maxRise)
-	t.report.Changed(reentry.at, "a server that failed is back when it has passed its checks for that long: rise=%d", rise)
+	t.report.Changed(reentry.at, "a failed server returns after passing its checks for this long: rise=%d", rise)
 	rest := importer.Statement{
 		{At: timeout.at, Text: fmt.Sprintf("interval=%ds", every)}, {At: timeout.at, Text: fmt.Sprintf("timeout=%ds", every)},
 		{At: reentry.at, Text: fmt.Sprintf("rise=%d", rise)}, {At: b.at, Text: "fall=1"},
@@ -60,13 +60,13 @@ func (t *translator) question(b *block, protocol string) (words importer.Stateme
 		for _, a := range argv[1:] {
 			add(program, "arg", a)
 		}
-		t.report.Changed(program.at, "it must be on every director, and must also exit with status 0")
+		t.report.Changed(program.at, "the program must be installed on every director, and must also exit with status 0")
 	} else if program.set() {
 		return importer.Statement{{At: b.at, Text: protocol}}
 	} else if m := plainRequest.FindStringSubmatch(unescaped(send.text)); m != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP") {
 		words = importer.Statement{{At: send.at, Text: "http"}, {At: expect.at, Text: "status=100-599"}}
 		add(send, "path", m[1])
-		t.report.Changed(expect.at, "every status counts as healthy, as before; remove status=100-599 to take out a server that answers with errors")
+		t.report.Changed(expect.at, "as before, every HTTP status counts as healthy; delete status=100-599 to remove a server that returns errors")
 		return words
 	} else if words = (importer.Statement{{At: b.at, Text: protocol}}); send.text != "" {
 		add(send, "send", "hex:"+hex.EncodeToString([]byte(unescaped(send.text))))
@@ -136,7 +136,7 @@ func (t *translator) program(v value) []string {
 		return nil
 	}
 	if len(argv) == 0 || !path.IsAbs(argv[0]) {
-		t.report.Unsupported(v.at, "name the program by its whole path")
+		t.report.Unsupported(v.at, "specify the program by its absolute path")
 		return nil
 	}
 	return argv

@@ -73,7 +73,7 @@ func parse(f importer.File, report *importer.Report) (*block, error) {
 			b := &block{kind: head[0], name: strings.Join(head[1:], " "), at: at, values: map[string]value{}}
 			in.blocks, open = append(in.blocks, b), append(open, b)
 		default:
-			broken(at, "this is neither KEY = VALUE nor a block that may begin or end here: look at the braces above")
+			broken(at, "this is neither KEY = VALUE nor a block that may begin or end here: check the braces above")
 		}
 	}
 	for _, b := range open[1:] {
@@ -93,7 +93,7 @@ func (b *block) take(report *importer.Report, key string, v value) {
 		return
 	}
 	report.Needless(v.at, "")
-	report.Needless(b.values[key].at, "line %d says it again, and counts", v.at.Line)
+	report.Needless(b.values[key].at, "overridden by line %d", v.at.Line)
 	b.values[key] = v
 }
 
@@ -108,10 +108,10 @@ func unquoted(s string) string {
 func (b *block) leave(mark func(importer.Place, string, ...any), why string) {
 	mark(b.at, "%s", why)
 	for _, v := range b.values {
-		mark(v.at, "goes with %s %s above", b.kind, b.name)
+		mark(v.at, "belongs to %s %s above", b.kind, b.name)
 	}
 	for _, sub := range b.blocks {
-		sub.leave(mark, fmt.Sprintf("goes with %s %s above", b.kind, b.name))
+		sub.leave(mark, fmt.Sprintf("belongs to %s %s above", b.kind, b.name))
 	}
 }
 
@@ -122,7 +122,7 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 		case b.kind != kind:
 			b.leave(t.report.Needless, "with this value of service, Piranha did not run it either")
 		case t.number(b.values["active"], 1, 0, 1) == 0:
-			b.leave(t.report.Needless, "it is switched off; set active = 1 to bring it over")
+			b.leave(t.report.Needless, "it is disabled; set active = 1 to import it")
 		default:
 			t.report.Taken(b.values["active"].at)
 			on = append(on, b)
@@ -138,7 +138,7 @@ func (t *translator) number(v value, standard, least, most int) int {
 	}
 	n, err := strconv.Atoi(v.text)
 	if err != nil || n < least || n > most {
-		t.report.Unsupported(v.at, "%q is not a number from %d to %d: %d is taken", v.text, least, most, standard)
+		t.report.Unsupported(v.at, "%q is not a number from %d to %d: %d is used", v.text, least, most, standard)
 		return standard
 	}
 	return n

@@ -44,11 +44,11 @@ func Import(src Source) importer.Result {
 	case "fos":
 		t.failOver()
 	default:
-		t.report.Unsupported(mode.at, "%q is not a kind of service: write lvs or fos", mode.text)
+		t.report.Unsupported(mode.at, "%q is not a service type: use lvs or fos", mode.text)
 	}
 	t.pulse()
 	if t.config.Empty() && err == nil {
-		err = fmt.Errorf("%s: there is no active virtual server or failover service in it", src.File.Name)
+		err = fmt.Errorf("%s: the file contains no active virtual server or failover service", src.File.Name)
 	}
 	t.report.Settle()
 	return importer.Result{Config: t.config, Report: t.report, Err: err}
@@ -110,22 +110,22 @@ func (t *translator) confine(rsc string) {
 func (t *translator) pulse() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
-		t.report.Changed(at("primary"), "it is the node %s, which is preferred at the first start; a node that returns takes nothing back, as before", t.src.Primary)
+		t.report.Changed(at("primary"), "this is node %s, which is preferred at the first start; as before, resources do not fail back to a node that returns", t.src.Primary)
 	}
 	if t.src.Backup != "" {
-		t.report.Changed(at("backup"), "it is the node %s", t.src.Backup)
+		t.report.Changed(at("backup"), "this is node %s", t.src.Backup)
 		if t.top.values["backup_active"].text == "0" {
 			t.report.Changed(at("backup_active"), "%s may become active, because --backup names it", t.src.Backup)
 		}
 	}
 	if t.machines() == nil {
-		t.report.Changed(cmp.Or(at("primary"), at("backup")), "every node of the cluster may become active; name the two with --primary and --backup to keep others out")
+		t.report.Changed(cmp.Or(at("primary"), at("backup")), "any node of the cluster can become active; use --primary and --backup to restrict this to two nodes")
 	}
 	for _, key := range []string{"primary_private", "backup_private", "heartbeat_port"} {
 		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses given when they joined")
 	}
 	for _, key := range []string{"keepalive", "deadtime"} {
-		t.report.Changed(at(key), "how fast a dead node is noticed is detect-within in systole.conf, 350ms by default")
+		t.report.Changed(at(key), "detect-within in systole.conf sets how quickly a dead node is detected, 350ms by default")
 	}
 	t.report.Needless(at("heartbeat"), "the nodes of a cluster always watch each other")
 	t.report.Needless(at("serial_no"), "the cluster keeps the history of its configuration")
@@ -133,14 +133,14 @@ func (t *translator) pulse() {
 	t.report.Needless(at("debug_level"), "the log goes to the journal")
 	t.report.Needless(at("reservation_conflict_action"), "no disk is reserved; a site with a shared disk needs a fence device")
 	t.report.Needless(at("hard_shutdown"), "a director that stops always removes its services from the kernel")
-	t.report.Changed(at("monitor_links"), "an address always moves when its device loses the link")
+	t.report.Changed(at("monitor_links"), "an address always fails over when its interface loses the link")
 }
 
 // hold adds an address of the form "192.0.2.1 eth0:1" to the group, once.
 func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
 	if first, twice := t.held[ip]; twice {
 		t.report.Taken(address.at)
-		t.report.Needless(mask.at, "the address has its device and netmask from %s", first)
+		t.report.Needless(mask.at, "the address gets its interface and netmask from %s", first)
 		return
 	}
 	t.held[ip] = address.at
@@ -175,7 +175,7 @@ func (t *translator) address(v value) (netip.Addr, error) {
 	}
 	a, hasPort, err := t.report.AddrPort(v.at, strings.Fields(v.text)[0])
 	if err == nil && hasPort {
-		err = fmt.Errorf("%q is not an address: the port has a line of its own", v.text)
+		err = fmt.Errorf("%q is not an address: put the port on its own line", v.text)
 	}
 	return a.Addr(), err
 }
@@ -185,7 +185,7 @@ func (t *translator) commands() {
 	var params []string
 	for _, c := range []struct{ key, param string }{{"active_cmd", "start"}, {"inactive_cmd", "stop"}} {
 		if v := t.top.values[c.key]; v.set() && t.program(v) != nil {
-			t.report.Changed(v.at, "it is run at the %s of the group on a node", c.param)
+			t.report.Changed(v.at, "the command is run at each %s of the group on a node", c.param)
 			params = append(params, importer.Set(c.param, v.text))
 		}
 	}

@@ -23,7 +23,7 @@ func (t *translator) balance() {
 	var all []*virtual
 	for _, b := range t.active(t.top, "virtual") {
 		if !known {
-			b.leave(t.report.Unsupported, "it is not known how its servers are reached: correct network above")
+			b.leave(t.report.Unsupported, "the forwarding method is unknown: correct the network setting above")
 		} else if v, err := t.virtual(b, forward); err != nil {
 			b.leave(t.report.Unsupported, err.Error())
 		} else if all = append(all, v); !t.bundle(&d, v) {
@@ -55,7 +55,7 @@ func (t *translator) forward() (w importer.Word, known bool) {
 	v := t.top.values["network"]
 	method, known := map[string]string{"": "masq", "nat": "masq", "direct": "dr", "tunnel": "tun"}[strings.ToLower(v.text)]
 	if !known {
-		t.report.Unsupported(v.at, "%q is not a kind of network: write nat, direct or tunnel", v.text)
+		t.report.Unsupported(v.at, "%q is not a network type: use nat, direct or tunnel", v.text)
 	}
 	return importer.Word{At: v.at, Text: "forward=" + method}, known
 }
@@ -64,7 +64,7 @@ func (t *translator) forward() (w importer.Word, known bool) {
 func (t *translator) router(forward importer.Word) {
 	v := t.top.values["nat_router"]
 	if !v.set() || forward.Text != "forward=masq" {
-		t.report.Needless(v.at, "it counts only with an address and with network = nat")
+		t.report.Needless(v.at, "this applies only with an address and with network = nat")
 		return
 	}
 	if ip, err := t.address(v); err != nil {
@@ -94,7 +94,7 @@ func (t *translator) sync() importer.Sync {
 		return importer.Sync{}
 	}
 	s := importer.Sync{At: on.at, Interface: cmp.Or(device.text, "eth0"), ID: t.number(id, 0, 0, 255)}
-	t.report.Changed(on.at, "the sync daemons belong to the director, on device %s: master where it is active, backup elsewhere", s.Interface)
+	t.report.Changed(on.at, "the director runs the sync daemons, on interface %s: master on the active node, backup on the others", s.Interface)
 	t.report.Taken(device.at)
 	t.report.Taken(id.at)
 	return s
@@ -131,12 +131,12 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 		if v.vip.Is6() {
 			key.Text += " family=ipv6"
 		}
-		t.report.Changed(key.At, "the firewall of each director must go on setting this mark: lvs.cf does not have those rules")
+		t.report.Changed(key.At, "the firewall on each director must continue to set this mark: those rules are not in lvs.cf")
 	} else {
 		v.Addr = v.vip
 	}
 	if forward.At == (importer.Place{}) {
-		t.report.Changed(b.at, "the file has no line network: NAT is taken")
+		t.report.Changed(b.at, "the file has no network setting: NAT is used")
 	}
 	head := importer.Statement{{At: b.at, Text: "virtual"}, key, {At: b.at, Text: forward.Text}, silent(get["port"]), silent(get["protocol"])}
 	v.Lines = []importer.Statement{append(head, t.options(b)...)}
@@ -172,10 +172,10 @@ func (t *translator) options(b *block) (words importer.Statement) {
 	}
 	if quiesce := get["quiesce_server"]; t.on(quiesce) {
 		add(quiesce, "on-failure", "inhibit")
-		t.report.Changed(quiesce.at, "a server that fails stays in the table with weight 0; add slow-start=30s to the check if one that returns gets too much at once")
+		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a returning server gets too many connections at once")
 	}
 	if load := get["load_monitor"]; load.set() && load.text != "none" {
-		t.report.Unsupported(load.at, "weights do not follow the servers' load: add a line check script dynamic=yes with a program that reports a weight")
+		t.report.Unsupported(load.at, "weights do not follow the servers' load: add check script dynamic=yes, with a program that reports a weight")
 	}
 	// nanny takes the last server out too when its check fails.
 	return append(words, importer.Word{At: b.at, Text: "panic=off"})
@@ -204,7 +204,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	port := checked
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "only NAT without a firewall mark changes the port: connections keep theirs, checks go to %d", checked)
+		t.report.Changed(get["port"].at, "only NAT without a firewall mark changes the port: connections keep their port, and checks go to %d", checked)
 	}
 	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{
@@ -222,13 +222,13 @@ func (t *translator) bundle(d *importer.Director, v *virtual) bool {
 		return false
 	}
 	first := &d.Services[i]
-	t.report.Changed(v.At, "it has the mark of %s, so they are one service; a server must pass the checks of both", first.At)
+	t.report.Changed(v.At, "it has the same firewall mark as %s, so they become one service; a server must pass the checks of both", first.At)
 	same := func(l, kept importer.Statement) {
 		for _, w := range l {
 			if w.Silent || slices.ContainsFunc(kept, func(k importer.Word) bool { return k.Text == w.Text }) {
 				t.report.Taken(w.At)
 			} else {
-				t.report.Changed(w.At, "%s is left out: what %s says counts", w.Text, kept[0].At)
+				t.report.Changed(w.At, "%s is left out: the setting in %s is used", w.Text, kept[0].At)
 			}
 		}
 	}
