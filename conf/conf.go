@@ -43,7 +43,7 @@ type Config struct {
 	Inputs       int            // scheduler inputs kept
 }
 
-// Default is the configuration of an empty file, but for the node name, which
+// Default is the configuration of an empty file, except for the node name, which
 // [Load] takes from the host.
 func Default() Config {
 	var c Config
@@ -65,7 +65,7 @@ func Load(path string) (Config, error) {
 	if c.NodeName == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return c, fmt.Errorf("%s: this machine's name is not known (%w): set node-name", path, err)
+			return c, fmt.Errorf("%s: cannot determine this machine's name (%w): set node-name", path, err)
 		}
 		c.NodeName, _, _ = strings.Cut(host, ".")
 	}
@@ -96,7 +96,7 @@ func Parse(name string, r io.Reader) (Config, error) {
 		return Config{}, fmt.Errorf("%s: %w", name, err)
 	}
 	if len(text) > maxFile {
-		return Config{}, fmt.Errorf("%s: more than %d bytes: this is not a configuration of systoled", name, maxFile)
+		return Config{}, fmt.Errorf("%s: more than %d bytes: this is not a systoled configuration file", name, maxFile)
 	}
 	c := Default()
 	var errs []error
@@ -116,7 +116,7 @@ func Parse(name string, r io.Reader) (Config, error) {
 }
 
 // splitLine takes a line apart; ok is false for an empty one. A comment begins
-// with "#" at the start of the line or after a blank. A value may stand in quotation marks.
+// with "#" at the start of the line or after a blank. A value may be quoted.
 func splitLine(line string) (key, value string, ok bool, err error) {
 	line = plaintext.Typed(line)
 	for i := range len(line) {
@@ -153,7 +153,7 @@ func (c *Config) assign(key, value string, line int, first map[string]int) error
 		return unknown(key)
 	}
 	if before := first[key]; before != 0 {
-		return fmt.Errorf("%s was set in line %d already: remove one of the two", key, before)
+		return fmt.Errorf("%s is already set in line %d: remove one of the two", key, before)
 	}
 	first[key] = line
 	if err := o.set(c, value); err != nil {

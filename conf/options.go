@@ -26,7 +26,7 @@ type Option struct {
 // options is the table of all keys, in the order of the sample file.
 var options = []Option{
 	{"node-name", "NAME", "",
-		"How \"crm cluster init\" and \"crm cluster join\" call this node. Empty means the host's name without its domain. A node that is in a cluster keeps the name it has there.",
+		"The name that \"crm cluster init\" and \"crm cluster join\" give this node. If empty, the host name without its domain is used. A node that is already in a cluster keeps its name.",
 		func(c *Config, v string) error {
 			c.NodeName = v
 			if v == "" {
@@ -35,10 +35,10 @@ var options = []Option{
 			return cluster.CheckName(v)
 		}},
 	{"bind", "IP:PORT", fmt.Sprintf("[::]:%d", cluster.DefaultPort),
-		"Where to listen for other nodes, with TCP and with UDP. [::] is every address of this machine, IPv4 too. Firewalls must let both protocols through between the nodes.",
+		"The address on which to listen for other nodes, over TCP and UDP. [::] means every address of this machine, including IPv4. Firewalls must allow both protocols between the nodes.",
 		func(c *Config, v string) (err error) { c.Bind, err = addrPort(v); return err }},
 	{"advertise", "IP[:PORT]", "",
-		"How other nodes reach this one, when the address given at init or join has changed. Empty means that address.",
+		"The address at which other nodes reach this one. Set it if the address given at init or join has changed; if empty, that address is used.",
 		func(c *Config, v string) (err error) {
 			c.Advertise = netip.AddrPort{}
 			if v == "" {
@@ -48,21 +48,21 @@ var options = []Option{
 				v = netip.AddrPortFrom(ip, cluster.DefaultPort).String()
 			}
 			if c.Advertise, err = addrPort(v); err == nil && (c.Advertise.Addr().IsUnspecified() || c.Advertise.Port() == 0) {
-				err = errors.New("other nodes cannot dial that: name this machine's own address and a port")
+				err = errors.New("other nodes cannot connect to that address: use this machine's own address and a port")
 			}
 			return err
 		}},
 	{"cluster-dir", "PATH", "/var/lib/systole",
-		"Certificates, keys, identity and the replicated log. It must be on a local disk that keeps what fsync promised, and belong to root with mode 0700.",
+		"The directory for certificates, keys, the node's identity and the replicated log. It must be on a local disk that honors fsync, and be owned by root with mode 0700.",
 		func(c *Config, v string) error { c.ClusterDir = v; return absolute(v) }},
 	{"run-dir", "PATH", "/run/systole",
-		"The local socket, and what must survive a restart of the daemon but not of the machine. It must be on a tmpfs.",
+		"The directory for the local socket, and for state that must survive a daemon restart but not a reboot. It must be on a tmpfs.",
 		func(c *Config, v string) error { c.RunDir = v; return absolute(v) }},
 	{"log-level", "debug|info|warn|error", "info",
 		"How much to log. At info, a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"text is a line in words for people, json a document for programs, which also has facts that people are told as events. With auto the journal and a terminal get text, and a file gets json. In the journal both have priorities: \"journalctl -u systoled -p 4\" shows what somebody must know.",
+		"The format of log messages. text is for people; json is for programs, and also includes details that are otherwise reported as events. auto uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
 				return errors.New("use auto, text or json")
@@ -71,7 +71,7 @@ var options = []Option{
 			return nil
 		}},
 	{"detect-within", "DURATION", lease.DefaultDetectWithin.String(),
-		fmt.Sprintf("The longest time from a node's last beat to the moment it counts as lost, from %v to %v. All other times of the protocol follow from it; \"crm cluster timing\" shows them and the smallest value this machine allows. Give all nodes the same; it may be changed while the cluster runs, node by node and in any order: \"systemctl reload systoled\" on each.", lease.MinDetectWithin, lease.MaxDetectWithin),
+		fmt.Sprintf("The maximum time from a node's last heartbeat until it is considered lost, from %v to %v. All other protocol timings derive from it; \"crm cluster timing\" shows them, and the smallest value that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
 				return errors.New("use a number and a unit, such as 500ms or 1s")
@@ -80,7 +80,7 @@ var options = []Option{
 			return err
 		}},
 	{"voters", "N", "5",
-		"How many nodes vote: the first N. More nodes replicate without a vote, and take the place of a voter that leaves or stays away. Odd numbers serve best; five survive the loss of two.",
+		"The number of voting nodes; the first N nodes vote. Additional nodes replicate the log without voting, and replace a voter that leaves or stays down. Odd numbers work best; five voters survive the loss of two.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 1 || n > maxVoters {
@@ -90,10 +90,10 @@ var options = []Option{
 			return nil
 		}},
 	{"witness", "yes|no", "no",
-		"A witness votes and runs no resources: a small third machine that lets two others outvote each other's loss.",
+		"Whether this node is a witness, which votes but runs no resources. A small third machine as a witness lets a two-node cluster keep quorum when either node fails.",
 		func(c *Config, v string) error { return boolean(&c.Witness, v) }},
 	{"watchdog", "DEVICE", "",
-		"A watchdog device, such as /dev/watchdog, that resets this machine when the daemon no longer feeds it. Empty means none. See the cluster option stonith-watchdog-timeout.",
+		"A watchdog device, such as /dev/watchdog, that resets this machine if the daemon stops feeding it. If empty, no watchdog is used. See the cluster option stonith-watchdog-timeout.",
 		func(c *Config, v string) error {
 			c.Watchdog = v
 			if v == "" {
@@ -102,10 +102,10 @@ var options = []Option{
 			return absolute(v)
 		}},
 	{"realtime", "yes|no", "yes",
-		"Run the daemon's threads with real-time priority and its memory locked, where the system permits; resources are started without either.",
+		"Run the daemon with real-time priority and locked memory, if the system permits. Resources inherit neither.",
 		func(c *Config, v string) error { return boolean(&c.Realtime, v) }},
 	{"metrics", "IP:PORT", "",
-		"Where to serve Prometheus metrics over plain HTTP, such as 127.0.0.1:9664. Empty means only on the local socket.",
+		"The address on which to serve Prometheus metrics over plain HTTP, such as 127.0.0.1:9664. If empty, metrics are available only on the local socket.",
 		func(c *Config, v string) (err error) {
 			c.Metrics = netip.AddrPort{}
 			if v == "" {
@@ -115,7 +115,7 @@ var options = []Option{
 			return err
 		}},
 	{"console", "IP:PORT", "",
-		"Where to serve the web console by TLS, such as [::]:7738. Empty means nowhere. Sign in with an account of \"crm console passwd\".",
+		"The address on which to serve the web console over TLS, such as [::]:7738. If empty, the console is disabled. Create an account with \"crm console passwd\" to sign in.",
 		func(c *Config, v string) (err error) {
 			c.Console = netip.AddrPort{}
 			if v == "" {
@@ -125,10 +125,10 @@ var options = []Option{
 			return err
 		}},
 	{"group", "NAME", "haclient",
-		"Members of this group may use the cluster's tools as root may, but for forming, joining and rekeying the cluster, for secrets, backups and reports, and for \"crm lvs doctor\". Empty means root only.",
+		"Members of this group can use the cluster's tools as root can, except for creating, joining and rekeying the cluster, secrets, backups, reports and \"crm lvs doctor\". If empty, only root can use the tools.",
 		func(c *Config, v string) error { c.Group = v; return oneWord(v) }},
 	{"inputs", "N", "100",
-		"How many inputs of the scheduler to keep, compressed, for \"crm simulate\".",
+		"The number of scheduler inputs to keep, compressed, for \"crm simulate\".",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 0 || n > maxInputs {

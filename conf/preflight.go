@@ -28,14 +28,14 @@ func Preflight(c Config) error {
 // directory makes or checks a directory, and tries to write into it.
 func directory(key, path string, mode os.FileMode) error {
 	if err := os.MkdirAll(path, mode); err != nil {
-		return fmt.Errorf("%s %s cannot be made: %w: make it by hand, or set %s to another place", key, path, err, key)
+		return fmt.Errorf("%s %s cannot be created: %w: create it manually, or set %s to another directory", key, path, err, key)
 	}
 	probe, err := os.CreateTemp(path, ".probe-*")
 	switch {
 	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%s %s: no permission to write: run systoled as root, or chown it", key, path)
 	case errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("%s %s is on a read-only file system: remount it, or set %s to another place", key, path, key)
+		return fmt.Errorf("%s %s is on a read-only file system: remount it, or set %s to another directory", key, path, key)
 	case errors.Is(err, syscall.ENOSPC):
 		return nil // room says it with figures
 	case err != nil:
@@ -53,7 +53,7 @@ func room(key, path string) error {
 	}
 	free := st.Bavail * uint64(st.Bsize)
 	if free < minFree {
-		return fmt.Errorf("%s %s: only %d MiB are free on its file system, %d are needed: make room there", key, filepath.Clean(path), free>>20, minFree>>20)
+		return fmt.Errorf("%s %s: only %d MiB are free on its file system, %d are needed: free some space", key, filepath.Clean(path), free>>20, minFree>>20)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func device(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("watchdog %s is not there: load its module (modprobe softdog for the kernel's own), or leave watchdog empty", path)
+		return fmt.Errorf("watchdog %s does not exist: load its driver (modprobe softdog for the software watchdog), or leave watchdog empty", path)
 	case err != nil:
 		return fmt.Errorf("watchdog: %w", err)
 	case info.Mode()&os.ModeCharDevice == 0:

@@ -10,7 +10,7 @@ import (
 // Sample is the commented sample file: every key with its default, commented out.
 func Sample() string {
 	var b strings.Builder
-	b.WriteString("# Configuration of systoled. Every value is optional; what is commented out here\n# is the default. What all nodes share is not here but in the CIB (crm configure).\n")
+	b.WriteString("# Configuration of systoled. Every setting is optional; the commented-out values\n# are the defaults. Cluster-wide settings are stored in the CIB (crm configure).\n")
 	for _, o := range options {
 		b.WriteString("\n")
 		for _, line := range wrap(o.Help, 78) {
@@ -32,9 +32,9 @@ systole.conf \- configuration of the cluster daemon systoled
 .SH DESCRIPTION
 Lines of the form
 .IR key " = " value .
-Empty lines are skipped; a comment begins with # at the start of a line or after a blank.
-Every value is optional, each key may come once, and the file itself may be missing.
-It is read when systoled starts. What all nodes share is not in it but in the CIB.
+Empty lines are ignored. A comment begins with # at the start of a line or after a space.
+Every setting is optional, each key may appear only once, and the file itself may be missing.
+The file is read when systoled starts. Cluster-wide settings are stored in the CIB, not in this file.
 .SH KEYS
 `)
 	for _, o := range options {

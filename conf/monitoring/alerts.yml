@@ -1,12 +1,12 @@
 # Alert rules for Prometheus. Load them with rule_files; see docs/operating/monitoring.md.
-# "critical" needs somebody now, "warning" somebody today.
+# "critical" needs attention now, and "warning" needs attention today.
 #
-# Every node shows the whole cluster, so the rules take the worst that any node of a cluster says. The name of the
+# Every node reports on the whole cluster, so the rules combine the reports of all its nodes. The name of the
 # cluster comes from systole_info, which keeps several clusters in one Prometheus apart.
 groups:
   - name: systole
     rules:
-      # One alert for each problem that "crm health" lists. What the cluster is working on gets time to pass.
+      # One alert for each problem that "crm health" lists. A recovery in progress gets time to finish.
       - alert: ClusterProblem
         expr: max by (cluster, id, kind, severity) (systole_problem{handling=~"retrying|needs-person"} * on (instance) group_left (cluster) systole_info)
         for: 15s
@@ -39,7 +39,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not in the cluster: one failure less can be survived"
+          summary: "Node {{ $labels.node }} is not in the cluster: the cluster can tolerate one fewer failure"
           remedy: "crm history events --node {{ $labels.node }} shows what happened."
 
       - alert: ClusterNodeUnclean
@@ -47,8 +47,8 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Nobody knows whether {{ $labels.node }} is off, so its resources start nowhere else"
-          remedy: "Check that fencing works. If the machine is off for certain: stonith_admin --confirm {{ $labels.node }}"
+          summary: "Node {{ $labels.node }} is not known to be off, so its resources cannot fail over"
+          remedy: "Check that fencing works. If you are sure that the machine is off, run: stonith_admin --confirm {{ $labels.node }}"
 
       - alert: ClusterResourceFailed
         expr: max by (cluster, resource, node) (ha_cluster_pacemaker_resources{status=~"failed|blocked"} * on (instance) group_left (cluster) systole_info) == 1
@@ -56,9 +56,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Resource {{ $labels.resource }} has failed on {{ $labels.node }} and does not recover by itself"
-          remedy: "crm explain {{ $labels.resource }} says why and what to do."
+          remedy: "crm explain {{ $labels.resource }} shows why, and what to do."
 
-      # A fail count that is infinite says that the cluster has stopped trying, which ClusterProblem reports.
+      # An infinite fail count means that the cluster has stopped trying, which ClusterProblem reports.
       - alert: ClusterResourceKeepsFailing
         expr: >-
           max by (cluster, resource, node) (
@@ -67,7 +67,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Resource {{ $labels.resource }} keeps failing on {{ $labels.node }}"
-          remedy: "crm history events --resource {{ $labels.resource }} shows how."
+          remedy: "crm history events --resource {{ $labels.resource }} shows the failures."
 
       - alert: ClusterWithoutFencing
         expr: max by (cluster) (ha_cluster_pacemaker_stonith_enabled * on (instance) group_left (cluster) systole_info) == 0
@@ -81,7 +81,7 @@ groups:
         for: 4h
         labels: {severity: warning}
         annotations:
-          summary: "The cluster has been in maintenance for four hours: it recovers nothing"
+          summary: "The cluster has been in maintenance for four hours: failures are not recovered"
 
       - alert: RealServerDown
         expr: systole_real_server_up == 0 and on (instance, resource) systole_director_active == 1
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Real server {{ $labels.server }} of {{ $labels.service }} fails its checks"
-          remedy: "crm lvs status says what the check saw."
+          remedy: "crm lvs status shows why the check failed."
 
       - alert: VirtualServiceWithoutQuorum
         expr: systole_virtual_service_quorum == 0 and on (instance, resource) systole_director_active == 1
@@ -103,14 +103,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The disk below /var/lib/systole on {{ $labels.instance }} is slow: the DC may lose its lease"
-          remedy: "crm cluster timing says which detect-within this machine can keep."
+          summary: "The disk that holds /var/lib/systole on {{ $labels.instance }} is slow: the DC may lose its lease"
+          remedy: "crm cluster timing shows the smallest detect-within that this machine supports."
 
       - alert: ClusterCertificateEnds
         expr: min by (cluster, node) (systole_certificate_end_timestamp_seconds * on (instance) group_left (cluster) systole_info) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.node }} ends within two weeks"
+          summary: "The certificate of {{ $labels.node }} expires within two weeks"
 
       - alert: ClusterDaemonDown
         expr: up{job="systole"} == 0

@@ -58,7 +58,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	case r.Reason == "":
 		return nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return fmt.Errorf("not done within %v: %s", cmp.Or(c.Timeout, DefaultTimeout), r.Reason)
+		return fmt.Errorf("not finished within %v: %s", cmp.Or(c.Timeout, DefaultTimeout), r.Reason)
 	}
 	if b, ok := errors.AsType[busyError](failed); ok {
 		return busyError{errors.New(r.Reason), b.wait}
@@ -89,7 +89,7 @@ func run(ctx context.Context, c Call) error {
 	case err != nil:
 		return err
 	case exit.Killed:
-		return errors.New("the program was ended")
+		return errors.New("the program was terminated")
 	case exit.Code != 0:
 		return fmt.Errorf("exit status %d: %s", exit.Code, cmp.Or(OneLine(exit.Text()), "no output"))
 	}
@@ -108,7 +108,7 @@ type way struct {
 var ready = map[string]way{
 	"mail":    {[]string{"from", "helo", "password", "server", "tls", "user"}, "an address", validMail, sendMail},
 	"webhook": {[]string{"authorization", "template"}, "a URL", validWebhook, post},
-	"snmp":    {[]string{"community", "inform", "oid"}, "a host that takes notifications", validSNMP, notify},
+	"snmp":    {[]string{"community", "inform", "oid"}, "a host that receives notifications", validSNMP, notify},
 	"file":    {nil, "the path of a file", validFile, appendLine},
 }
 

@@ -101,14 +101,14 @@ func Between(before, after *cib.CIB, now time.Time) []Event {
 	})
 	events := append(nodes, attributes...)
 	for i, op := range ops {
-		if i == 0 || !op.same(ops[i-1]) { // a failure stands in the history twice
+		if i == 0 || !op.same(ops[i-1]) { // a failure appears in the history twice
 			events = append(events, op.event)
 		}
 	}
 	return events
 }
 
-// membership tells of a node that takes orders now, or no longer.
+// membership reports a node that takes orders now, or no longer.
 func membership(e Event, old, state command.NodeRecord) []Event {
 	if old.Online == state.Online {
 		return nil
@@ -123,7 +123,7 @@ func membership(e Event, old, state command.NodeRecord) []Event {
 	return []Event{e}
 }
 
-// attributeChanges tells of transient attributes that were set, changed or deleted.
+// attributeChanges reports transient attributes that were set, changed or deleted.
 func attributeChanges(of Event, old, state command.NodeRecord) (events []Event) {
 	of.Kind = Attribute
 	if old.SameAttributes(state) {
@@ -200,7 +200,7 @@ func result(of Event, rsc string, op command.Operation) operation {
 // By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
-// fenced tells of a fencing that the log has.
+// fenced reports a fencing that is recorded in the log.
 func fenced(e Event, old, state command.NodeRecord) []Event {
 	is := state.Fenced
 	if is.At.IsZero() || is == old.Fenced {

@@ -11,7 +11,7 @@ import (
 
 func validFile(t Target) error {
 	if !filepath.IsAbs(t.Recipient) {
-		return fmt.Errorf("%q is not the full path of a file; write it from the root, like /var/log/cluster-events.log", t.Recipient)
+		return fmt.Errorf("%q is not an absolute file path; use one such as /var/log/cluster-events.log", t.Recipient)
 	}
 	return nil
 }

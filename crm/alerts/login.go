@@ -58,7 +58,7 @@ func login(s *smtp.Client, ehlo string, local bool, user, password string) error
 		return errors.New("the password is not sent over an unencrypted connection: use a port with TLS (587 or 465), without tls=no")
 	}
 	_, list := extension(s, ehlo, "AUTH")
-	err := fmt.Errorf("it offers %s, and PLAIN, LOGIN or CRAM-MD5 is needed; for a server that needs no login, leave out user", cmp.Or(OneLine(list), "no authentication"))
+	err := fmt.Errorf("the server offers %s, but PLAIN, LOGIN or CRAM-MD5 is required; if the server needs no login, omit user", cmp.Or(OneLine(list), "no authentication"))
 	for _, a := range []smtp.Auth{
 		&answers{"PLAIN", []byte("\x00" + user + "\x00" + password), nil},
 		&answers{"LOGIN", nil, []string{user, password}},
@@ -88,7 +88,7 @@ func exchange(s *smtp.Client, a smtp.Auth, line string) error {
 		}
 		challenge, err := base64.StdEncoding.DecodeString(text)
 		if err != nil {
-			return fmt.Errorf("its challenge cannot be read: %w", err)
+			return fmt.Errorf("cannot read the server's challenge: %w", err)
 		}
 		answer, err := a.Next(challenge, true)
 		if err != nil {
@@ -109,7 +109,7 @@ func (a *answers) Start(*smtp.ServerInfo) (string, []byte, error) { return a.mec
 
 func (a *answers) Next(_ []byte, _ bool) ([]byte, error) {
 	if len(a.later) == 0 {
-		return nil, errors.New("it asks for more than a user and a password")
+		return nil, errors.New("the server asks for more than a user name and a password")
 	}
 	answer := a.later[0]
 	a.later = a.later[1:]

@@ -87,7 +87,7 @@ func TestLogin(t *testing.T) {
 	if heard, err := loginAt(t, "AUTH PLAIN LOGIN", true, "535 wrong"); err == nil || !strings.Contains(err.Error(), "535") || strings.Contains(heard, "LOGIN") {
 		t.Errorf("a wrong password: %v, heard %q", err, heard)
 	}
-	for offers, want := range map[string]string{"AUTH GSSAPI NTLM": "it offers GSSAPI NTLM", "SIZE 1": "it offers no authentication"} {
+	for offers, want := range map[string]string{"AUTH GSSAPI NTLM": "the server offers GSSAPI NTLM", "SIZE 1": "the server offers no authentication"} {
 		if heard, err := loginAt(t, offers, true); err == nil || !strings.Contains(err.Error(), want) || heard != "" {
 			t.Errorf("%s: %v, heard %q", offers, err, heard)
 		}

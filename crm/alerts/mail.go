@@ -18,14 +18,14 @@ import (
 // validMail checks what people write: addresses and the server.
 func validMail(t Target) error {
 	if name := t.Params["helo"]; name != "" && !domain.MatchString(name) {
-		return fmt.Errorf("helo=%q is not a host name; write it like node1.example.org", name)
+		return fmt.Errorf("helo=%q is not a host name; use one such as node1.example.org", name)
 	}
 	_, _, err := addresses(t, "localhost")
 	if err == nil {
 		_, _, err = server(t)
 	}
 	if said := t.Params["tls"]; err == nil && said != "" && said != "no" {
-		err = fmt.Errorf("tls=%s: only tls=no can be said; without it TLS is used where the server has it", said)
+		err = fmt.Errorf("tls=%s: the only valid value is no; by default, TLS is used if the server supports it", said)
 	}
 	return err
 }
@@ -125,7 +125,7 @@ func sendMail(ctx context.Context, c Call) error {
 	}
 	if !plain {
 		if err := startTLS(s, ehlo, secure); err != nil {
-			return fmt.Errorf("TLS with %s: %w; tls=no does without", host, err)
+			return fmt.Errorf("TLS with %s: %w; set tls=no to send without TLS", host, err)
 		}
 	}
 	if name := c.Params["user"]; name != "" {

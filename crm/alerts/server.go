@@ -15,7 +15,7 @@ const ServersPath = AdminPrefix + "servers"
 // MaxReport is how many changes a report may have: as many as wait in a director.
 const MaxReport = 1000
 
-// Report is what a director on this node has to tell of its real servers.
+// Report is what a director on this node reports about its real servers.
 type Report struct {
 	Resource string            `json:"resource"`
 	Changes  []director.Change `json:"changes"`
@@ -54,7 +54,7 @@ type Servers struct {
 func (s Servers) Handler() http.Handler {
 	return api.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
 		if len(r.Changes) > MaxReport {
-			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%d changes: at most %d are told at once", len(r.Changes), MaxReport)}
+			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%d changes: at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}
 		for _, c := range r.Changes {
 			s.Tell(ofServer(s.Node, r.Resource, c))

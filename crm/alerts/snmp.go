@@ -54,7 +54,7 @@ func receiver(t Target) (host string, port uint16, err error) {
 		port = uint16(n)
 	}
 	if err != nil || host == "" || port == 0 || strings.ContainsAny(host, " /") {
-		return "", 0, fmt.Errorf("%q is neither a host nor HOST:PORT; write it like 192.0.2.9", t.Recipient)
+		return "", 0, fmt.Errorf("%q is neither a host nor HOST:PORT; use an address such as 192.0.2.9", t.Recipient)
 	}
 	return host, port, nil
 }
@@ -69,7 +69,7 @@ func base(t Target) (string, error) {
 		valid = valid && err == nil && (i > 0 || n <= 2) && (i != 1 || n < 40)
 	}
 	if !valid {
-		return "", fmt.Errorf("oid=%q is not a valid object identifier; write it like %s", given, ownUse)
+		return "", fmt.Errorf("oid=%q is not a valid object identifier; use one such as %s", given, ownUse)
 	}
 	return strings.Join(parts, "."), nil
 }
@@ -82,7 +82,7 @@ func inform(t Target) (bool, error) {
 	}
 	on, valid := cib.ParseBool(said)
 	if !valid {
-		return false, fmt.Errorf("inform=%s: say yes to ask for an answer, or no", said)
+		return false, fmt.Errorf("inform=%s: use yes to request an acknowledgment, or no", said)
 	}
 	return on, nil
 }

@@ -201,13 +201,13 @@ func (c Call) Environment() []string {
 // Check says what is wrong with an alert before anything happens.
 func (t Target) Check() error {
 	if d, err := isotime.ParseInterval(t.timeout); t.timeout != "" && (err != nil || d <= 0) {
-		return fmt.Errorf("timeout=%s is not a time; write it like 30s", t.timeout)
+		return fmt.Errorf("timeout=%s is not a duration; use one such as 30s", t.timeout)
 	}
 	if w, ok := ready[t.Path]; ok {
 		return w.check(t)
 	}
 	if !filepath.IsAbs(t.Path) {
-		return fmt.Errorf("%q is neither the path of a program from the root nor one of %s", t.Path, strings.Join(slices.Sorted(maps.Keys(ready)), ", "))
+		return fmt.Errorf("%q is neither the absolute path of a program nor one of %s", t.Path, strings.Join(slices.Sorted(maps.Keys(ready)), ", "))
 	}
 	return nil
 }

@@ -263,7 +263,7 @@ func (t *Teller) work(ctx context.Context, l *line) {
 		urgent := l.urgent
 		l.mu.Unlock()
 		if dropped > 0 {
-			t.Log.Warn("alerts dropped: too many wait", "alert", c.Alert, "recipient", c.ID, "count", dropped)
+			t.Log.Warn("alerts dropped: the queue is full", "alert", c.Alert, "recipient", c.ID, "count", dropped)
 		}
 		if err := t.deliver(ctx, c); err != nil && ctx.Err() == nil {
 			t.Log.Warn("alert not delivered", "alert", c.Alert, "recipient", c.ID, "event", c.Text(), "err", err)

@@ -58,7 +58,7 @@ func (t Trial) run(ctx context.Context, alert string) ([]Outcome, error) {
 		}
 	}
 	if len(calls) == 0 && alert != "" {
-		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + alert + " that is switched on"}
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + alert + " that is enabled"}
 	}
 	var wait sync.WaitGroup
 	for i, call := range calls {
@@ -78,7 +78,7 @@ func (t Trial) run(ctx context.Context, alert string) ([]Outcome, error) {
 func Test(ctx context.Context, c *api.Client, alert string) (outcomes []Outcome, err error) {
 	err = c.Do(ctx, http.MethodPost, pathTest, alert, &outcomes)
 	if e, refused := errors.AsType[*api.Error](err); refused && e.Code == api.CodeSoftware {
-		return nil, exit.Errorf(exit.Unavailable, "the running daemon is of an older release, which calls no alerts")
+		return nil, exit.Errorf(exit.Unavailable, "the running daemon is from an older release, which does not send alerts")
 	}
 	return outcomes, err
 }

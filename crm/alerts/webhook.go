@@ -84,7 +84,7 @@ func document(c Call) ([]byte, error) {
 	return json.Marshal(facts(c))
 }
 
-// facts are all there is to tell of an event, by name.
+// facts are all the details of an event, by name.
 func facts(c Call) map[string]string {
 	facts := map[string]string{"text": c.Text(), "cluster": c.Cluster}
 	for _, f := range c.fields() {
@@ -101,7 +101,7 @@ func fill(template string, facts map[string]string) ([]byte, error) {
 	}
 	var doc any
 	if err := json.Unmarshal([]byte(template), &doc); err != nil {
-		return nil, fmt.Errorf(`the template is not valid JSON (%w); write it like {"text": "{text}"}`, err)
+		return nil, fmt.Errorf(`the template is not valid JSON (%w); use one such as {"text": "{text}"}`, err)
 	}
 	var pairs []string
 	for name, value := range facts {

@@ -12,7 +12,7 @@ import (
 	"systole/crm/status"
 )
 
-// Parts are alike when the document says the same of them but for names, parameters of agents, timeouts, and when something went well: then the
+// Parts are alike when the document says the same of them except for names, parameters of agents, timeouts, and when something went well: then the
 // same becomes of them. That is told by comparing what describes them.
 //
 // What it says of each node is described apart, as the node's standing with the part. So parts of one kind that have other nodes in the same

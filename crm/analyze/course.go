@@ -69,7 +69,7 @@ type state struct {
 	*seating
 }
 
-// turn goes on to the end of a turn that begins with the sum of two loads. What the turn has gained stands in the moment before.
+// turn goes on to the end of a turn that begins with the sum of two loads. What the turn has gained is recorded in the moment before.
 func (s state) turn(before, shift load) (end state, depends dependence, err error) {
 	v := view{room: s.of.parts.room, seating: s.seating, before: before, shift: shift}
 	for {

@@ -84,7 +84,7 @@ func (d *detour) goTo(end int) error {
 	}
 }
 
-// take takes a step anew, for one of the changed parts or (-1) for one on the line.
+// take takes a step again, for one of the changed parts or (-1) for one on the line.
 func (d *detour) take(s *step, changed int) (err error) {
 	if changed != 0 { // the part with the failure has turns of its own
 		f := fate{s.part, -1, s.start}

@@ -112,7 +112,7 @@ func (d *divider) manages(r status.ResID) bool {
 	return d.s.Resources[r].Managed && !slices.ContainsFunc(d.s.Resources[r].Children, func(c status.ResID) bool { return !d.manages(c) })
 }
 
-// apart tells of a constraint that means each of its resources alone.
+// apart reports whether a constraint applies to each of its resources separately.
 func apart(c *cib.Element) bool { return c.Name() == "rsc_location" || c.Name() == "rsc_ticket" }
 
 // references are the attributes that name resources.

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Bounds of signing in. Who has mistyped a password ten times needs another one; a botnet gets a
+// Bounds of signing in. Anyone who has mistyped a password ten times needs another one; a botnet gets a
 // hundred guesses at one account in ten minutes.
 const (
 	attemptsWithin   = 10 * time.Minute

@@ -74,13 +74,13 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("certificate of the console: %w; correct %s and %s, or remove both to have them made", err, cert, key)
+		err = fmt.Errorf("console certificate: %w; fix %s and %s, or remove both to have them regenerated", err, cert, key)
 		if c.now == nil {
 			return nil, err
 		}
 		if c.refused != stamps {
 			c.refused = stamps
-			c.log.Error("the console goes on with the certificate it had", "err", err)
+			c.log.Error("the console continues to use its previous certificate", "err", err)
 		}
 		return c.now, nil
 	}

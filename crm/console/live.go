@@ -135,7 +135,7 @@ func event(name string, data any) string {
 	return "event: " + name + "\ndata: " + string(text) + "\n\n"
 }
 
-// changes tells of commits on this node. It ends with ctx; without it the pictures still come, by the clock.
+// changes reports commits on this node. It ends with ctx; without it the pictures still come, by the clock.
 func (s *Server) changes(ctx context.Context) <-chan struct{} {
 	c := make(chan struct{}, 1)
 	go func() {

@@ -9,7 +9,7 @@ import (
 )
 
 // CleanupStep is the client of the entries that make up one cleanup, an entry for each resource and node. They have no events
-// of their own: [Cleaned] tells of all of them.
+// of their own: [Cleaned] reports all of them.
 const CleanupStep = "cleanup"
 
 // Cleaned is the event of a cleanup. The entry is what was asked for, done is where it took place.

@@ -29,7 +29,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 	s := story{at: a.Entry.Time.UTC(), cib: a.After}
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the log has no words here: %v", a.Index, mistake)
+			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Log entry %d cannot be described: %v", a.Index, mistake)
 		}
 		for i := range s.out {
 			switch {
@@ -101,7 +101,7 @@ func (s *story) dc(before, after *cib.CIB) {
 	}
 }
 
-// states tells of proofs that a lost node is silent. A fencing tells so itself.
+// states reports proofs that a lost node is silent. A fencing has its own event.
 func (s *story) states(before, after *cib.CIB) {
 	for was, is := range command.ChangedRecords(before, after) {
 		if !is.Exists() || !was.Unproven || is.Unproven || is.Online || was.Fenced != is.Fenced {
@@ -164,7 +164,7 @@ func inner(attribute string) bool {
 // done are operations that went well, in words.
 var done = map[resources.Action]string{
 	resources.ActionStart: "started on", resources.ActionStop: "stopped on", resources.ActionPromote: "was promoted on",
-	resources.ActionDemote: "was demoted on", resources.ActionMigrateTo: "leaves, while it runs,", resources.ActionMigrateFrom: "has arrived, while it runs, on",
+	resources.ActionDemote: "was demoted on", resources.ActionMigrateTo: "is live-migrating from", resources.ActionMigrateFrom: "was live-migrated to",
 }
 
 // operation is the result of one, "" for what is as it was.

@@ -117,7 +117,7 @@ func TestNoParameterIsTold(t *testing.T) {
 // What cannot be read is an event, and no end of the node.
 func TestMistakeIsToldOnce(t *testing.T) {
 	got := Of(Applied{Index: 7, After: start(t)})
-	if len(got) != 1 || got[0].ID != "7.0" || !strings.Contains(got[0].Text, "has no words") {
+	if len(got) != 1 || got[0].ID != "7.0" || !strings.Contains(got[0].Text, "cannot be described") {
 		t.Errorf("told %+v", got)
 	}
 }

@@ -55,7 +55,7 @@ func (f File) Append(events []api.HistoryEvent) error {
 	return errors.Join(err, w.Close())
 }
 
-// Replace writes the file anew, and syncs it.
+// Replace rewrites the file, and syncs it.
 func (f File) Replace(events []api.HistoryEvent) error {
 	if err := os.MkdirAll(filepath.Dir(string(f)), 0o700); err != nil {
 		return err

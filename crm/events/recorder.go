@@ -38,7 +38,7 @@ type Recorder struct {
 	began  time.Time // what is older was logged before
 	last   *cib.CIB  // after the entry that was looked at last
 	missed chan string
-	grown  int  // bytes appended since the file was written anew
+	grown  int  // bytes appended since the file was rewritten
 	failed bool // the last write has failed, and the log says so
 }
 
@@ -58,7 +58,7 @@ func NewRecorder(keep Storage, log *slog.Logger) *Recorder {
 	}
 	old, err := keep.Load()
 	if err != nil {
-		log.Warn("old events are lost on this node; it asks the others", "err", err)
+		log.Warn("old events are lost on this node; fetching them from the other nodes", "err", err)
 	}
 	r.add(old)
 	return r

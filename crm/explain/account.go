@@ -279,7 +279,7 @@ func (t *teller) restraints(id status.ResID) []string {
 	return out
 }
 
-// blockedActions tell of starts and stops that are needed and cannot run.
+// blockedActions reports starts and stops that are needed and cannot run.
 func (t *teller) blockedActions(subject []status.ResID) []string {
 	s := t.result.Status
 	var out []string

@@ -129,7 +129,7 @@ func (m *maker) cluster() {
 		m.add(undo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
 	}
 	if m.s.Options.Fencing && !m.s.HaveFencing {
-		m.add(dangerous, withProperty("stonith-enabled", "false"), "do without fencing (to configure a fence device is better: without one, data may be damaged)", "crm configure property stonith-enabled=false")
+		m.add(dangerous, withProperty("stonith-enabled", "false"), "disable fencing (configuring a fence device is better: without one, data may be corrupted)", "crm configure property stonith-enabled=false")
 	}
 }
 
@@ -203,7 +203,7 @@ func (m *maker) ofResource(name string) {
 	if c := r.Clone; c != nil && slices.Contains(m.names, name) {
 		if usable := len(m.s.Nodes); c.Max < usable {
 			to := fmt.Sprint(c.Max + 1)
-			m.add(resize, withMeta(name, "clone-max", to), "allow an instance more of "+name, "crm resource meta "+name+" set clone-max "+to)
+			m.add(resize, withMeta(name, "clone-max", to), "allow one more instance of "+name, "crm resource meta "+name+" set clone-max "+to)
 		}
 	}
 }
@@ -270,7 +270,7 @@ func (m *maker) ofConstraints(node string) {
 			}
 			m.add(undo, withTicket(c.Ticket), "grant ticket "+c.Ticket, "crm -F site ticket grant "+c.Ticket)
 		}
-		m.add(cost, withoutConstraint(id), "do without constraint "+id, "crm configure delete "+id)
+		m.add(cost, withoutConstraint(id), "delete constraint "+id, "crm configure delete "+id)
 	}
 }
 

@@ -219,7 +219,7 @@ func (t *teller) named(name string, id status.ResID) bool {
 	return slices.Contains(primitives(t.result.Status, find(t.result.Status, name)), id)
 }
 
-// spare tells of an instance of a clone that has no place and had none.
+// spare detects an instance of a clone that has no place and had none.
 func (t *teller) spare(id status.ResID) bool {
 	s := t.result.Status
 	return s.Resources[s.Top(id)].Kind == model.Clone && !s.Resources[id].IsActive() && t.result.Placement.Node[id] == status.NoNode && !s.IsDisabled(id)

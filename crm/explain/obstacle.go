@@ -255,7 +255,7 @@ func (t *teller) everywhere(id status.ResID, only ...obstacleKind) []string {
 	return all.sentences()
 }
 
-// told is an obstacle in words, with what ties the resource to its cause. Who asks about all of them at once knows the ties.
+// told is an obstacle in words, with what ties the resource to its cause. A caller that asks about all of them at once knows the ties.
 func (t *teller) told(id status.ResID, o obstacle) string {
 	if len(o.ties) == 0 || slices.Contains(t.subject, o.of) {
 		return o.text

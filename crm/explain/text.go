@@ -74,11 +74,11 @@ func (a Answer) remedies(b *strings.Builder) {
 	for _, n := range a.Unsolved {
 		switch {
 		case n == "" && a.Incomplete:
-			write(b, "", "No single change among those tried starts it; not all were.")
+			write(b, "", "None of the changes tried would start it, but not all possible changes were tried.")
 		case n == "":
 			write(b, "", "No single change starts it.")
 		case a.Incomplete:
-			write(b, "", "No single change among those tried brings it to "+n+"; not all were.")
+			write(b, "", "None of the changes tried would move it to "+n+", but not all possible changes were tried.")
 		default:
 			write(b, "", "No single change brings it to "+n+".")
 		}

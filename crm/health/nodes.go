@@ -147,7 +147,7 @@ func (c *cluster) offline(n *status.Node) {
 	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
 		Remedy: "Start it again; %s shows what happened to it."}
-	why, left := "", "The cluster can survive one failure less"
+	why, left := "", "The cluster can tolerate one fewer failure"
 	switch r := command.ReadRecord(n.State); {
 	case !r.Seen || n.Pending:
 		p.Handling, why = problem.Recovering, "It has not joined the cluster yet"

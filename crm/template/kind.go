@@ -25,7 +25,7 @@ type value struct {
 	text string // in its usual spelling
 	// parts are what forms may name besides the whole.
 	parts map[string]string
-	// fields of each node of a list: its name, its address, its management board.
+	// fields of each node of a list: its name, its address, its BMC.
 	nodes [][]string
 	// addresses no other machine may have; the first of each node is where it is reached.
 	addresses []netip.Addr
@@ -58,7 +58,7 @@ var (
 		}
 		return value{text: strconv.FormatUint(n, 10)}, nil
 	}}
-	scheduler = kind{"a scheduler of IPVS", func(s string) (value, error) {
+	scheduler = kind{"an IPVS scheduler", func(s string) (value, error) {
 		k, err := table.ParseScheduler(s)
 		return value{text: string(k)}, err
 	}}
@@ -75,12 +75,12 @@ var (
 	size    = matching("a size with its unit", `^[1-9][0-9]{0,5}[KMG]$`, "512M")
 	title   = matching("a title", `^[\p{L}\p{N}][\p{L}\p{N} .,:!?-]{0,79}$`, "Our site")
 	mail    = matching("a mail address", `^[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+$`, "admin@example.org")
-	webPath = matching("a path of a URL", `^/[A-Za-z0-9._~/+-]*$`, "/health")
+	webPath = matching("a URL path", `^/[A-Za-z0-9._~/+-]*$`, "/health")
 	webHost = matching("a host name or an address", `^([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-f:]+\])$`, "www.example.org")
-	webSite = matching("a URL without a slash at the end", `^https?://[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~+-]+)*$`, "https://www.example.org")
+	webSite = matching("a URL without a trailing slash", `^https?://[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?(:[1-9][0-9]{0,4})?(/[A-Za-z0-9._~+-]+)*$`, "https://www.example.org")
 
 	unit         = matching("a systemd unit", `^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`, "haproxy")
-	healthCheck  = matching("a path of a URL, or tcp", `^(tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
+	healthCheck  = matching("a URL path, or tcp", `^(tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
 	mountOptions = matching("a list of mount options", `^[a-z][a-z0-9_=.,]*$`, "vers=4.2,hard")
 	parameters   = matching("a list of NAME=VALUE", `^[a-z_]+=[A-Za-z0-9._-]+( [a-z_]+=[A-Za-z0-9._-]+)*$`, `"lanplus=1 cipher=17"`)
 	mailOrNone   = matching("a mail address, or none", `^(none|[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+)$`, "admin@example.org")
@@ -133,7 +133,7 @@ func addresses(many int) kind { return listOf(many, "addresses", anyAddress) }
 
 // listOf is exactly so many items with commas between them, or any number for 0. Its parts are 1, 2 and so on.
 func listOf(many int, items string, item kind) kind {
-	what := items + ", with commas between"
+	what := items + ", separated by commas"
 	if many > 0 {
 		what = strconv.Itoa(many) + " " + what
 	}
@@ -172,13 +172,13 @@ func parseAddress(s string, family func(netip.Addr) bool) (value, error) {
 	a, err := netip.ParseAddr(s)
 	switch {
 	case err != nil && strings.Contains(s, "/"):
-		return value{}, fmt.Errorf("%q is not a valid address: write it without the length of its network", s)
+		return value{}, fmt.Errorf("%q is not a valid address: omit the prefix length", s)
 	case err != nil || a.Zone() != "" || a.Is4In6():
 		return value{}, fmt.Errorf("%q is not a valid address", s)
 	case !family(a):
-		return value{}, fmt.Errorf("%s is of the other address family: this template has one only", a)
+		return value{}, fmt.Errorf("%s is in the wrong address family: this template supports only one", a)
 	case !a.IsGlobalUnicast():
-		return value{}, fmt.Errorf("%s cannot be a machine's address in a network", a)
+		return value{}, fmt.Errorf("%s cannot be used as a host address", a)
 	}
 	return value{text: a.String(), addresses: []netip.Addr{a}, parts: map[string]string{"next": a.Next().String(), "host": host(a.String())}}, nil
 }
@@ -189,9 +189,9 @@ func parseNetwork(s string) (value, error) {
 	case err != nil || !p.Addr().Is4():
 		return value{}, fmt.Errorf("%q is not an IPv4 network: write one such as 192.0.2.0/24", s)
 	case p != p.Masked():
-		return value{}, fmt.Errorf("%s is an address in a network: the network is %s", p, p.Masked())
+		return value{}, fmt.Errorf("%s is a host address, not a network: the network is %s", p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 30:
-		return value{}, fmt.Errorf("a network of /%d holds no site: write /8 to /30", p.Bits())
+		return value{}, fmt.Errorf("a /%d network is not usable for a site: use /8 to /30", p.Bits())
 	}
 	mask := ^uint32(0) << (32 - p.Bits())
 	return value{text: p.String(), network: p, parts: map[string]string{
@@ -200,7 +200,7 @@ func parseNetwork(s string) (value, error) {
 	}}, nil
 }
 
-// nodes is a list of machines, each NODE, NODE/ADDRESS or NODE/ADDRESS/BOARD.
+// nodes is a list of machines, each NODE, NODE/ADDRESS or NODE/ADDRESS/BMC.
 func nodes(many int, shape string, address kind) kind {
 	return listOf(many, strings.TrimSuffix("nodes, each "+shape, ", each NODE"), kind{shape, func(s string) (value, error) {
 		node := strings.Split(s, "/")

@@ -82,7 +82,7 @@ var pairs = []*Template{
 			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never},
 			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail},
 			Variable{Name: "web", Meaning: "the web server: Apache with mod_php, or nginx with php-fpm", Default: "apache", kind: oneOf("apache", "nginx"), asked: always, find: findWeb},
-			Variable{Name: "web-user", Meaning: "the user of PHP", Default: "www-data", kind: user, asked: never, find: findWebUser},
+			Variable{Name: "web-user", Meaning: "the user that PHP runs as", Default: "www-data", kind: user, asked: never, find: findWebUser},
 			Variable{Name: "database", Meaning: "the database server's program: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
 			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never}),
 	},
@@ -95,16 +95,16 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
 		{Name: "interface", Meaning: "the NIC for the virtual IP; auto is the one in its network", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
 	}, own, []Variable{
-		{Name: "fencing", Meaning: "what makes sure that a silent machine is off: the machines' BMCs, the devices that the cluster has, a watchdog (needs a third voter), or nothing",
+		{Name: "fencing", Meaning: "how to make sure that an unresponsive machine is off: the machines' BMCs, the cluster's existing fence devices, a watchdog (needs a third voter), or not at all",
 			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},
 		{Name: "bmc", Meaning: "the BMCs of the two machines", Default: "10.77.9.11,10.77.9.12", kind: addresses(2), asked: always, when: "fencing=ipmi"},
-		{Name: "bmc-user", Meaning: "the user of the BMCs who may switch the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
-		{Name: "bmc-options", Meaning: "more parameters of fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
+		{Name: "bmc-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
+		{Name: "bmc-options", Meaning: "additional parameters for fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
 		{Name: "watchdog", Meaning: "the watchdog device; where it is missing, the kernel's softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
-		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that hears neither it nor its peer takes nothing over", Default: "none",
+		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that can reach neither this host nor its peer does not take over", Default: "none",
 			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
-		{Name: "notify", Meaning: "the mail address that is told of problems", Default: "none", kind: mailOrNone, asked: never},
-		{Name: "mail-server", Meaning: "the server that takes these mails", Default: "localhost", kind: mailServer, asked: never},
+		{Name: "notify", Meaning: "the mail address to notify of problems", Default: "none", kind: mailOrNone, asked: never},
+		{Name: "mail-server", Meaning: "the mail server for these notifications", Default: "localhost", kind: mailServer, asked: never},
 	})
 }
 

@@ -147,7 +147,7 @@ func (p *planner) sameUsers() {
 	b, _ := p.cluster.machine(p.Nodes[1])
 	for _, name := range p.needs.users {
 		if x, y := a.Users[name], b.Users[name]; x != y && x != "" && y != "" {
-			p.refuse("the user %s has the number %s on %s and %s on %s, but must own the same files on both; give it one number with usermod -u", name, x, a.Node, y, b.Node)
+			p.refuse("the user %s has UID %s on %s and %s on %s, but must own the same files on both; make the UIDs match with usermod -u", name, x, a.Node, y, b.Node)
 		}
 	}
 }

@@ -326,7 +326,7 @@ func TestRefusals(t *testing.T) {
 			delete(b.Files, "/usr/bin/php")
 		}, "b lacks packages; on Debian: apt install php-cli drbd-utils"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel of b has no module drbd"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has the number 104 on a and 107 on b"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a and 107 on b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy listens on port 80 of b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "apache2 listens on port 80 of b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")} }, "b sees another machine answer for 192.0.2.10"},
@@ -340,7 +340,7 @@ func TestRefusals(t *testing.T) {
 		{"vip address=192.0.2.10", func(c *Cluster, _ *inspect.Machine) { c.Runs = true }, "crm configure property two-node-takeover=addresses"},
 		{"vip address=192.0.2.10 bmc=10.9.0.1,10.9.0.2", func(c *Cluster, _ *inspect.Machine) { c.Options = optionsOf("stonith-enabled=no") }, "crm configure property stonith-enabled=true"},
 		{"vip address=192.0.2.10 tiebreaker=192.0.2.12", nil, "the tie-breaker is b itself"},
-		{"vip address=192.0.2.10/24", nil, "without the length of its network"},
+		{"vip address=192.0.2.10/24", nil, "omit the prefix length"},
 		{"vip address=192.0.2.12", nil, "b has the address 192.0.2.12 already"},
 		{"vip address=192.0.2.255", nil, "the first or last address"},
 		{"vip address=198.51.100.1", nil, "interface is missing"},

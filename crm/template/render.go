@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// literal is a text of the example and what stands in its place.
+// literal is a text of the example and its replacement.
 type literal struct {
 	text  string
 	value string
@@ -122,7 +122,7 @@ func render(f File, literals []literal) (string, error) {
 				}))
 			}
 		default:
-			return "", fmt.Errorf("%s:%d names several nodes of a list, not all in turn: it cannot be made for another number of them", f.Path, number)
+			return "", fmt.Errorf("%s:%d names several nodes of a list, but not all of them in order, so it cannot be adapted to a different number of nodes", f.Path, number)
 		}
 	}
 	return b.String(), nil

@@ -54,7 +54,7 @@ func run(w io.Writer) error {
 	return nil
 }
 
-// linked lists the modules, but for this one, that the packages are built of.
+// linked lists the modules, except for this one, that the packages are built of.
 func linked(packages string) ([]module, error) {
 	cmd := exec.Command("go", "list", "-deps", "-json=Module", packages)
 	cmd.Stderr = os.Stderr

@@ -44,7 +44,7 @@ tests:
         eval_time: 2m
         exp_alerts:
           - exp_labels: {cluster: shop, node: a, severity: warning}
-            exp_annotations: {summary: "Node a is not in the cluster: one failure less can be survived", remedy: crm history events --node a shows what happened.}
+            exp_annotations: {summary: "Node a is not in the cluster: the cluster can tolerate one fewer failure", remedy: crm history events --node a shows what happened.}
       - alertname: ClusterWithoutFencing
         eval_time: 61m
         exp_alerts:
@@ -59,7 +59,7 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {cluster: wiki, node: a, resource: db, severity: warning}
-            exp_annotations: {summary: Resource db keeps failing on a, remedy: crm history events --resource db shows how.}
+            exp_annotations: {summary: Resource db keeps failing on a, remedy: crm history events --resource db shows the failures.}
       - {alertname: ClusterResourceKeepsFailing, eval_time: 12m}
       - {alertname: ClusterChangeForgotten, eval_time: 3h}
       - alertname: ClusterChangeForgotten

@@ -1,4 +1,4 @@
-// Package account is who may sign in to the console: a name, and the hash of a
+// Package account defines who may sign in to the console: a name, and the hash of a
 // password that is kept with the cluster's secrets, never in the CIB. What somebody may
 // do is not decided here but by the access lists (crm/acl).
 package account
@@ -48,7 +48,7 @@ const (
 	hashLen = 32
 )
 
-// form is the PHC string of a hash, but for salt and hash.
+// form is the PHC string of a hash, without the salt and hash.
 var form = fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=%d$", argon2.Version, kibi, passes, threads)
 
 var encoding = base64.RawStdEncoding
@@ -56,7 +56,7 @@ var encoding = base64.RawStdEncoding
 // Hash is what is kept of a password.
 func Hash(password []byte) (cluster.Secret, error) {
 	if len(password) < shortest || len(password) > longest {
-		return nil, exit.Errorf(exit.Usage, "a password has %d to %d characters; some words that you invent together are easy to remember", shortest, longest)
+		return nil, exit.Errorf(exit.Usage, "a password must have %d to %d characters; a passphrase of several random words is easy to remember", shortest, longest)
 	}
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails

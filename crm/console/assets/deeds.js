@@ -42,7 +42,7 @@ function confirm(wish) {
   typed.addEventListener("input", () => { yes.disabled = typed.value.trim() !== name; });
   open(`Is ${name} really off?`,
     (p) => p.nodes.find((n) => n.name === name)?.online && box("bad", el("b", {}, `${name} still answers the cluster, so it is not off.`)),
-    box("bad", el("p", {}, el("b", {}, `If ${name} is still running, this can destroy data.`), ` The cluster will take your word for it, and at once start elsewhere what ${name} ran. ` +
+    box("bad", el("p", {}, el("b", {}, `If ${name} is still running, this can destroy data.`), ` The cluster will take your word for it, and immediately start the resources of ${name} elsewhere. ` +
       "Two machines may then write to the same disk or database.")),
     el("p", {}, "Confirm only if you have switched the machine off yourself, or have seen at its BMC or PDU that it is off. A machine that does not answer may only be cut off from the network."),
     area("Command", ask("POST", "/preview", wish), (answer) => el("pre", {}, answer.command)),

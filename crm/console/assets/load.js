@@ -15,7 +15,7 @@ const service = (node, v) => [
 
 // What there is to say of the directors beside the services of the active ones.
 const remarks = (n) => [
-  n.error && [sign("warn"), ` What directors on ${n.node} say is not known: ${n.error}`],
+  n.error && [sign("warn"), ` The status of the directors on ${n.node} is unknown: ${n.error}`],
   ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} does not answer: ${d.why}`]),
   ...n.directors.filter((d) => d.problem).map((d) => [sign("bad"), ` ${d.resource} on ${n.node}: ${d.problem}`]),
   ...n.directors.filter((d) => d.role !== "active").map((d) => `${d.resource} stands by on ${n.node}.`),
@@ -27,7 +27,7 @@ export const load = {
     return { weights, nodes: Array.isArray(nodes) ? nodes : [], problem: nodes.message };
   },
   version: () => Math.floor(Date.now() / 3000), // checks and connections change without the cluster's log
-  draw: (got) => [title("Load balancing", "What the directors say of their real servers."),
+  draw: (got) => [title("Load balancing", "The state of the real servers, as reported by the directors."),
     got.problem && el("p", { class: "box warn" }, got.problem),
     got.nodes.map((n) => n.directors.filter((d) => d.role === "active").map((d) => (d.services ?? []).map((v) => service(n.node, v)))),
     el("ul", {}, got.nodes.flatMap(remarks).map((r) => el("li", {}, r))),

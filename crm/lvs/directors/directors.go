@@ -1,4 +1,4 @@
-// Package directors says what all IPVS directors of a cluster think of their real servers:
+// Package directors reports the state of the real servers, as seen by all IPVS directors of a cluster:
 // each node asks its own directors' processes, and a daemon asks the other nodes.
 //
 // It only asks, and never makes a director do anything. Who may see the answer is decided by
@@ -37,7 +37,7 @@ func Look(ctx context.Context, dir string) (answer api.NodeDirectors) {
 	var wait sync.WaitGroup
 	for i, name := range names {
 		if i >= maxProcesses {
-			errs[i] = fmt.Errorf("it was not asked: more than %d directors are on this node", maxProcesses)
+			errs[i] = fmt.Errorf("not queried: this node has more than %d directors", maxProcesses)
 			continue
 		}
 		wait.Go(func() {
@@ -108,7 +108,7 @@ func enter(ctx context.Context, places chan struct{}) (leave func(), err error) 
 	case places <- struct{}{}:
 		return func() { <-places }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("too many ask for the directors at once: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("too many concurrent requests for the directors' status: %w", context.Cause(ctx))
 	}
 }
 

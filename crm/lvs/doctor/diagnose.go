@@ -55,12 +55,12 @@ func Diagnose(s Site) []Finding {
 	d := diagnosis{Site: s}
 	for _, n := range s.Nodes {
 		if n.Error != "" {
-			d.find(NodeUnknown, n.Node, "it could not be looked at: "+n.Error, "crm lvs doctor --local on "+n.Node+" says more")
+			d.find(NodeUnknown, n.Node, "the node could not be examined: "+n.Error, "crm lvs doctor --local on "+n.Node+" shows details")
 		}
 	}
 	for _, name := range s.Directors {
 		if n := d.node(name); n != nil && n.Modules["ip_vs"] == "missing" {
-			d.find(ModuleMissing, name, "the kernel of this director has no IPVS", "install the kernel's module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
+			d.find(ModuleMissing, name, "the kernel of this director has no IPVS", "install the kernel module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
 		}
 	}
 	for i := range s.Nodes {
@@ -147,10 +147,10 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 			}
 			seen[c.Hardware] = true
 			if n := d.station(c.Hardware); n != nil {
-				d.find(AnswersARP, n.Node, fmt.Sprintf("it says on the link that it has %v (from %s); the director is %s", vip, c.Hardware, director.Node),
-					"run ocf:systole:realserver there, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address on lo alone; then clear the caches of routers")
+				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers on the local network for %v (from %s), but the director is %s", vip, c.Hardware, director.Node),
+					"run ocf:systole:realserver there, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
 			} else {
-				d.find(AnswersARP, "", fmt.Sprintf("a machine with the hardware address %s that is not a node of this cluster says that it has %v", c.Hardware, vip), "find it by the tables of your switches, and take the address from it")
+				d.find(AnswersARP, "", fmt.Sprintf("a machine with the MAC address %s, which is not a node of this cluster, answers for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the address from it")
 			}
 		}
 	}
@@ -171,11 +171,11 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 		return
 	}
 	if len(n.devices(vip)) == 0 {
-		d.find(VIPMissing, n.Node, fmt.Sprintf("it is a real server of %v and does not have the address: it drops what the director sends", vip),
+		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server of %v but does not have the address, so it drops the packets that the director forwards", vip),
 			fmt.Sprintf("run ocf:systole:realserver there with vip=%v, or ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
 	}
 	if vip.Is6() {
-		return // neighbour solicitations are answered only on the card that has the address
+		return // neighbour solicitations are answered only on the NIC that has the address
 	}
 	var wrong []string
 	for _, l := range n.Links {
@@ -190,8 +190,8 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 		}
 	}
 	if len(wrong) > 0 {
-		d.find(ARPSettings, n.Node, "it would speak for a virtual address: "+strings.Join(wrong, ", "),
-			"run ocf:systole:realserver there, or sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a larger value of one device stands above all)")
+		d.find(ARPSettings, n.Node, "this node would answer ARP requests for a virtual address: "+strings.Join(wrong, ", "),
+			"run ocf:systole:realserver there, or sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
 	}
 }
 
@@ -217,7 +217,7 @@ func tunnelOf(r RealServer, v4 bool) (device, module string, overhead int) {
 func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 	device, module, overhead := tunnelOf(r, vip.Is4() || !vip.IsValid())
 	if n.Modules[module] == "missing" {
-		d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and the kernel has no module %s", module), "install the kernel's module "+module+" (modprobe "+module+" must work)")
+		d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and the kernel has no module %s", module), "install the kernel module "+module+" (modprobe "+module+" must work)")
 		return
 	}
 	d.holdsVIP(n, vip, cmp.Or(device, "lo"))
@@ -225,12 +225,12 @@ func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 		i := slices.IndexFunc(n.Links, func(l survey.Link) bool { return l.Name == device })
 		switch {
 		case i < 0:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and there is no device %s to take it: the module %s is not loaded", device, module), "modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and there is no device %s to receive the packets: the module %s is not loaded", device, module), "modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		case !n.Links[i].Up:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which takes what the director sends through the tunnel, is down", device), "ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
 		if v := n.effective("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
-			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1: what comes out of the tunnel is dropped, since the way back is another card", device),
+			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1: packets from the tunnel are dropped, because the return route uses another interface", device),
 				"run ocf:systole:realserver with mode=tun, or sysctl -w net.ipv4.conf."+device+".rp_filter=2")
 		}
 	}
@@ -264,10 +264,10 @@ func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1; ocf:systole:ipvs sets it"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
-		remedy = "ocf:systole:ipvs sets it; by hand, set accept_ra=2 first on the device whose default route comes from a router's advertisement, or it is lost"
+		remedy = "ocf:systole:ipvs sets it; if you set it manually, first set accept_ra=2 on the interface that gets its default route from router advertisements, or that route is lost"
 	}
 	if director.Settings[key] == "0" {
-		d.find(IPForward, director.Node, fmt.Sprintf("it masquerades %s and does not forward packets: %s is 0", s.Service, key), remedy)
+		d.find(IPForward, director.Node, fmt.Sprintf("this node masquerades %s but does not forward packets: %s is 0", s.Service, key), remedy)
 	}
 }
 
@@ -287,8 +287,8 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 	if outside.Gateway.IsValid() {
 		gateway = outside.Gateway.String()
 	}
-	d.find(NATGateway, n.Node, fmt.Sprintf("its replies for %s must pass the director %s, and its gateway is %s", s.Service, director.Node, gateway),
-		"run ocf:systole:realserver there with mode=nat, ports= and gateway= an address that moves with the director")
+	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but its gateway is %s", s.Service, director.Node, gateway),
+		"run ocf:systole:realserver there with mode=nat and ports=, and set gateway= to an address that moves with the director")
 }
 
 // path looks at connections that were tried where nothing explains a failure.
@@ -304,7 +304,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 		for _, t := range n.Tried {
 			if t.To == s.Addr && t.Failed > 0 {
 				d.find(PathDead, director.Node, fmt.Sprintf("of %d connections from %s to %s %d failed (%s), though the table has servers that passed their checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
-					"look on the real servers for a firewall, a service that does not listen on the virtual address, or a route to clients that does not exist (ss -ltn, ip route get); crm lvs list -c on the director shows which server does not answer")
+					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); crm lvs list -c on the director shows which server does not answer")
 			}
 		}
 	}
@@ -331,7 +331,7 @@ func (d *diagnosis) besides(n *Facts, s Service) bool {
 }
 
 // speaksFor tells whether the node is the active director of a service: it has
-// the address on a card, and not on lo as a real server or a standby has it.
+// the address on a NIC, and not on lo as a real server or a standby has it.
 func (f *Facts) speaksFor(s Service) bool {
 	if !s.Addr.IsValid() {
 		return true

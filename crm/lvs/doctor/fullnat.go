@@ -96,7 +96,7 @@ func (s Service) translates(r RealServer) bool {
 // fullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
 // whether the servers are nodes.
 func (d *diagnosis) fullNAT(director *Facts, s Service) {
-	const repairs = "the director repairs it within seconds; if it stays, crm lvs status says why, or something undoes it again and again"
+	const repairs = "the director repairs this within seconds; if the problem persists, either crm lvs status shows why, or something keeps undoing the repair"
 	d.forwards(director, s, s.family() == table.IPv4)
 	for _, server := range s.FullNAT.Missing {
 		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no rule that translates the source of %s for %v", s.Service, server), repairs)
@@ -111,14 +111,14 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	}
 	for _, local := range s.FullNAT.Local {
 		if len(director.devices(local)) == 0 {
-			d.find(FullNATLocal, director.Node, fmt.Sprintf("it sends connections of %s from %v, and does not have this address: replies do not come back", s.Service, local),
-				"give each director an address of the pool local=, or put an ocf:systole:IPaddr2 for it into the group of the virtual address")
+			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections of %s from %v, but does not have that address, so replies do not come back", s.Service, local),
+				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 for it to the group of the virtual address")
 			continue
 		}
 		for _, server := range s.FullNAT.Servers {
 			if n := d.owner(server.Addr()); n != nil {
 				if way, asked := n.route(local); asked && way.Device == "" {
-					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections of %s come from %v, and it has no route to that address", s.Service, local),
+					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections of %s come from %v, but this node has no route to that address", s.Service, local),
 						"add a route there, or choose addresses for local= from a network that the real servers reach")
 				}
 			}

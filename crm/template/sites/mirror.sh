@@ -1,5 +1,5 @@
 {{define "format" -}}
-# The plan may be old, and an existing file of DRBD is not overwritten.
+# The plan may be out of date, and an existing DRBD resource file is not overwritten.
 if [ "$(drbdadm sh-ll-dev site)" != {{.disk}} ]; then
 	echo "/etc/drbd.d/systole-site.res does not name {{.disk}} for this machine; correct it there" >&2
 	exit 1

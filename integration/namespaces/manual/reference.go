@@ -83,7 +83,7 @@ func confPage() string {
 		rows = append(rows, []string{code(o.Key + " = " + o.Value), code(o.Default), o.Help})
 	}
 	return "# systole.conf\n\nThe daemon reads " + code(conf.Path) + " when it starts. The file may be missing, and so may every key. " +
-		"What all nodes share is not here but among the [cluster options](options.md).\n\n" + table(rows...) +
+		"Cluster-wide settings are listed under [cluster options](options.md).\n\n" + table(rows...) +
 		"\nAfter a change: `systemctl reload systoled`.\n"
 }
 
