@@ -25,7 +25,10 @@ const (
 )
 
 // Blotter takes values out of texts, in each of their spellings and in one pass. Of two that fit, it takes the longer.
-func Blotter(values ...string) *strings.Replacer {
+func Blotter(values ...string) *strings.Replacer { return Replacer(Blotted, values...) }
+
+// Replacer is a [Blotter] that writes another placeholder.
+func Replacer(placeholder string, values ...string) *strings.Replacer {
 	var all, pairs []string
 	for _, v := range values {
 		if len(v) >= shortest {
@@ -37,7 +40,7 @@ func Blotter(values ...string) *strings.Replacer {
 	}
 	slices.SortFunc(all, func(a, b string) int { return cmp.Or(len(b)-len(a), strings.Compare(a, b)) })
 	for _, v := range all {
-		pairs = append(pairs, v, Blotted)
+		pairs = append(pairs, v, placeholder)
 	}
 	return strings.NewReplacer(pairs...)
 }

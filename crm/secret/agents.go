@@ -115,18 +115,17 @@ func base(resource string) string {
 	return id
 }
 
-// blot takes secret values out of what an agent said. Values too short to be
-// recognized safely are only taken out as whole words would be: not at all.
-const shortest = 4
-
+// blot takes secret values out of what an agent said.
 func blot(res resources.Result, configured, resolved map[string]string) resources.Result {
+	var values []string
 	for name, v := range configured {
-		if secret := resolved[name]; v == Reference && len(secret) >= shortest {
-			hidden := fmt.Sprint(cluster.Secret(nil))
-			res.Reason = strings.ReplaceAll(res.Reason, secret, hidden)
-			res.Output = strings.ReplaceAll(res.Output, secret, hidden)
-			res.Stdout = []byte(strings.ReplaceAll(string(res.Stdout), secret, hidden))
+		if v == Reference {
+			values = append(values, resolved[name])
 		}
+	}
+	if len(values) > 0 {
+		b := redact.Replacer(fmt.Sprint(cluster.Secret(nil)), values...)
+		res.Reason, res.Output, res.Stdout = b.Replace(res.Reason), b.Replace(res.Output), []byte(b.Replace(string(res.Stdout)))
 	}
 	return res
 }

@@ -361,6 +361,16 @@ func TestLentSecretsDoNotComeBack(t *testing.T) {
 	}
 }
 
+// A stored secret is hidden by the same rules as a password in the CIB.
+func TestBlot(t *testing.T) {
+	for value, said := range map[string]string{"x7q": "x7q", "it's mine": `it'\''s mine`, "a b&c": "a+b%26c"} {
+		res := blot(resources.Result{Reason: "used " + said}, map[string]string{"key": Reference}, map[string]string{"key": value})
+		if res.Reason != "used (secret)" {
+			t.Errorf("%q: the agent says %q", value, res.Reason)
+		}
+	}
+}
+
 func TestNothingPrintsAValue(t *testing.T) {
 	e := Entry{Key: db, Value: []byte("tell no one")}
 	for _, s := range []string{fmt.Sprint(e), fmt.Sprintf("%+v %#v %s", e, e, e.Value)} {
