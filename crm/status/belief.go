@@ -105,7 +105,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		return
 	}
 	due := h.ev.OpMeta(r, string(e.task), e.interval, false).OnFail
-	if e.task == resources.ActionStop && hopelessness(e) == here && !h.CanFence(n) {
+	if e.task == resources.ActionStop && reachOf(e) == here && !h.CanFence(n) {
 		due = OnFailBlock // nobody can tell whether it still runs
 	}
 	if due == OnFailIgnore && !missing {
@@ -120,7 +120,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		return
 	}
 	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
-	if reach := hopelessness(e); reach != passes && !withContainer {
+	if reach := reachOf(e); reach != passes && !withContainer {
 		where, why := n, "operation failed in a way that will not pass here"
 		if reach == everywhere {
 			where = NoNode

@@ -7,9 +7,9 @@ import (
 	"systole/resources"
 )
 
-// forgive notes the failures that have expired. The first old entry answers whether one blocks: where that is another than the
+// expireFailures notes the failures that have expired. The first old entry answers whether one blocks: where that is another than the
 // failure, clearing is asked for in vain, as the resource is blocked.
-func (h *historian) forgive(r ResID, n NodeID, entries []entry) {
+func (h *historian) expireFailures(r ResID, n NodeID, entries []entry) {
 	rsc := &h.Resources[r]
 	i := slices.IndexFunc(entries, func(e entry) bool { return h.old(rsc, &e) })
 	if i < 0 {

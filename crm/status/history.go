@@ -111,7 +111,7 @@ func (h *historian) node(n NodeID) {
 // resourceOn draws the conclusions from what a node remembers of one resource.
 func (h *historian) resourceOn(n NodeID, e *cib.Element) {
 	entries, r := h.ev.remembered(e), h.find(n, e)
-	h.forgive(r, n, entries)
+	h.expireFailures(r, n, entries)
 	hidden, managed := h.Nodes[n].Unclean, h.Resources[r].Managed
 	var b belief
 	for i := range entries {

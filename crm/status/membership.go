@@ -61,7 +61,7 @@ type testimony struct {
 	since                              time.Time // when it became a member; zero if that is not told
 }
 
-func testify(e *cib.Element) testimony {
+func readTestimony(e *cib.Element) testimony {
 	since, _ := strconv.ParseInt(e.Get("in_ccm"), 10, 64)
 	controller, _ := strconv.ParseInt(e.Get("crmd"), 10, 64)
 	t := testimony{member: never, controller: yesNo(e.Get("crmd") == "online" || controller > 0),
@@ -94,7 +94,7 @@ func (m *maker) membership() {
 			n.Unseen, n.Unclean = true, n.Kind != Ping && m.Options.StartupFencing
 			n.Standby, n.Maintenance = false, false // these are modes of a node that the cluster has seen
 		case n.Kind == Member:
-			m.judge(n, testify(n.State))
+			m.judge(n, readTestimony(n.State))
 		}
 	}
 }

@@ -65,8 +65,8 @@ var hopeless = map[resources.Code]struct {
 	resources.ErrConfigured:    {reach: everywhere},
 }
 
-// hopelessness says how far a failure matters beyond its moment.
-func hopelessness(e *entry) reach {
+// reachOf says how far a failure matters beyond its moment.
+func reachOf(e *entry) reach {
 	task := e.task
 	if e.probe() {
 		task = probe

@@ -111,7 +111,7 @@ func (w *world) mayShare(t thing) bool {
 	return w.misled || w.takeover == pair.Everything || w.takeover == pair.Addresses && t.kind == address
 }
 
-func (w *world) mislead(on bool) {
+func (w *world) permitSharing(on bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.misled = on

@@ -201,7 +201,7 @@ func twoClaimants(withDC, boots, meet bool) story {
 
 // falseConfirmations is the story of an administrator who tells each machine that the other one is off. One of them gives up its log.
 func falseConfirmations(c *cluster, ctx context.Context) {
-	c.world.mislead(true)
+	c.world.permitSharing(true)
 	c.net.Isolate(c.machines[c.names()[0]].addr())
 	for _, n := range c.names() {
 		time.Sleep(time.Second)
@@ -212,5 +212,5 @@ func falseConfirmations(c *cluster, ctx context.Context) {
 	c.heal(ctx)
 	c.reunite()
 	c.converge(ctx)
-	c.world.mislead(false)
+	c.world.permitSharing(false)
 }
