@@ -187,3 +187,18 @@ func TestChangeElements(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadingReplacesTheLineAboutPacemakerd(t *testing.T) {
+	v := view(t, "well.xml")
+	v.Daemon = "Pacemaker is running"
+	for heading, want := range map[string]string{
+		"":                         "Status of pacemakerd: 'Pacemaker is running' (last updated ",
+		"Systole 1.2.3 is running": "Systole 1.2.3 is running\n",
+	} {
+		v.Heading = heading
+		var b strings.Builder
+		if err := v.Text(&b); err != nil || !strings.HasPrefix(b.String(), want) || strings.Count(b.String(), "is running") != 1 {
+			t.Errorf("heading %q: %v\n%s", heading, err, &b)
+		}
+	}
+}

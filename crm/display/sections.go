@@ -16,11 +16,15 @@ import (
 
 // Text writes the view as crm_mon does on a terminal.
 func (v *View) Text(w io.Writer) error {
-	if v.Daemon != "" {
-		_, err := fmt.Fprintf(w, "Status of pacemakerd: '%s' (last updated %s)\n", v.Daemon, v.isotime(v.Updated))
-		if err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case v.Heading != "":
+		_, err = fmt.Fprintln(w, v.Heading)
+	case v.Daemon != "":
+		_, err = fmt.Fprintf(w, "Status of pacemakerd: '%s' (last updated %s)\n", v.Daemon, v.isotime(v.Updated))
+	}
+	if err != nil {
+		return err
 	}
 	return writeSections(w, 0, v.sections()...)
 }

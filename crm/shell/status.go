@@ -31,7 +31,7 @@ func showStatus(ctx context.Context, c *call) error {
 		}
 		args = append(args, words...)
 	}
-	if err := c.tool(ctx, "crm_mon", mon.Run, args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
+	if err := c.tool(ctx, "crm_mon", mon.RunAsSystole, args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
 		return err
 	}
 	st, _ := c.daemonStatus(ctx) // the status itself has been shown

@@ -24,6 +24,15 @@ import (
 
 // Run is the program; see [cli.Program].
 func Run(ctx context.Context, stdio *cli.IO, args []string) int {
+	return execute(ctx, stdio, args, false)
+}
+
+// RunAsSystole is [Run] for crm status: the text begins with Systole's name and version instead of the line about pacemakerd.
+func RunAsSystole(ctx context.Context, stdio *cli.IO, args []string) int {
+	return execute(ctx, stdio, args, true)
+}
+
+func execute(ctx context.Context, stdio *cli.IO, args []string, asSystole bool) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
 	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
@@ -40,7 +49,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	case r.detach:
 		err = r.background(stdio, args)
 	default:
-		m := &monitor{request: r, stdio: stdio, source: source.Open(stdio.Getenv), command: command}
+		m := &monitor{request: r, stdio: stdio, source: source.Open(stdio.Getenv), command: command, asSystole: asSystole}
 		err = m.run(ctx)
 	}
 	if err == nil {
@@ -60,6 +69,8 @@ type monitor struct {
 	source  *source.Source
 	command string
 	seen    history // what the external agent was told
+
+	asSystole bool // see RunAsSystole
 }
 
 func (m *monitor) run(ctx context.Context) error {
@@ -132,15 +143,20 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	v, err := Look(ctx, m.source, m.options)
 	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
-	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 {
+	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 && !m.asSystole {
 		return v, err
 	}
 	client, err := m.source.Client()
 	if err != nil {
 		return nil, err
 	}
-	if st, err := client.Status(ctx); err == nil && st.Pair != nil {
+	st, err := client.Status(ctx)
+	if err == nil && st.Pair != nil && len(v.Status.Nodes) <= 2 {
 		v.Pair = st.Pair.String()
+	}
+	if m.asSystole {
+		// The daemon's version, which differs from this program's between an upgrade and the reload.
+		v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
 	}
 	return v, nil
 }
