@@ -1,11 +1,12 @@
-// Command notices prints the licences of everything that is linked into the
-// programs, as their authors ask: go run ./conf/internal/notices > conf/packaging/NOTICES.md
+// Command notices prints what Systole is compatible with, and the licences of everything that is linked into the
+// programs, as their authors require: go run ./conf/internal/notices > conf/packaging/NOTICES.md
 package main
 
 import (
 	"bufio"
 	"bytes"
 	"cmp"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,9 @@ import (
 	"slices"
 	"strings"
 )
+
+//go:embed preface.txt
+var preface string
 
 func main() {
 	out := bufio.NewWriter(os.Stdout)
@@ -38,7 +42,7 @@ func run(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(w, "# Third-party notices\n\nLinked into the programs of this project. Made by conf/internal/notices.\n\n| module | version | licence |\n|---|---|---|\n")
+	fmt.Fprint(w, preface, "\n| module | version | licence |\n|---|---|---|\n")
 	texts := map[string][]string{} // licence file → modules under it
 	for _, m := range modules {
 		text, err := licence(m.Dir)
