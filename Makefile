@@ -6,8 +6,8 @@ SHELL       := /bin/bash
 
 export CGO_ENABLED = 0
 
-# All programs and the package say this release. Git's stamp is there where Git is.
-VERSION ?= $(shell conf/packaging/version)
+# The version of the programs, packages and manual pages. In a Git checkout, Go also records the commit.
+VERSION ?= $(shell cat conf/release/VERSION)
 VERSION := $(VERSION)
 VCS     := $(shell git rev-parse HEAD >/dev/null 2>&1 && echo -buildvcs=true || echo -buildvcs=false)
 BUILD   := go build -trimpath $(VCS) -ldflags='-s -X systole/conf/release.version=$(VERSION)'
@@ -47,16 +47,27 @@ STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+# Programs for another architecture (GOARCH=arm64) are built below build/, never into bin/.
+TARGET_ARCH = $(or $(GOARCH),$(shell go env GOARCH))
+CROSS       = $(filter-out $(shell go env GOHOSTARCH),$(TARGET_ARCH))
+PROGRAMS    = $(if $(CROSS),build/$(CROSS)/bin,bin)
+STAGING     = $(if $(CROSS),build/$(CROSS)/root,build/root)
+PACKAGE_DIR = build
+MANUALS     = $(filter-out %/ipvsadm.8,$(wildcard conf/generated/*.8))
+
+version: ## print the version
+	@echo $(VERSION)
+
 build: ## build everything into bin/
-	@mkdir -p bin
-	$(BUILD) -o bin/ ./cmd/systoled ./cmd/crm ./cmd/systole-tools
-	@for t in $(TOOLS) $(DAEMONS); do ln -sfn systole-tools bin/$$t; done
-	@for t in $(SHELL_TOOLS); do ln -sfn crm bin/$$t; done
+	@mkdir -p $(PROGRAMS)
+	$(BUILD) -o $(PROGRAMS)/ ./cmd/systoled ./cmd/crm ./cmd/systole-tools
+	@for t in $(TOOLS) $(DAEMONS); do ln -sfn systole-tools $(PROGRAMS)/$$t; done
+	@for t in $(SHELL_TOOLS); do ln -sfn crm $(PROGRAMS)/$$t; done
 
 install: build ## install into DESTDIR with PREFIX (default /usr), with the systemd unit
-	install -D -m 755 bin/systoled $(DESTDIR)$(PREFIX)/sbin/systoled
-	install -D -m 755 bin/crm $(DESTDIR)$(PREFIX)/sbin/crm
-	install -D -m 755 bin/systole-tools $(DESTDIR)$(PREFIX)/sbin/systole-tools
+	install -D -m 755 $(PROGRAMS)/systoled $(DESTDIR)$(PREFIX)/sbin/systoled
+	install -D -m 755 $(PROGRAMS)/crm $(DESTDIR)$(PREFIX)/sbin/crm
+	install -D -m 755 $(PROGRAMS)/systole-tools $(DESTDIR)$(PREFIX)/sbin/systole-tools
 	@for t in $(TOOLS); do ln -sfn systole-tools $(DESTDIR)$(PREFIX)/sbin/$$t; done
 	@ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/crm_report
 	@test -e $(DESTDIR)$(PREFIX)/sbin/ipvsadm || ln -sfn crm $(DESTDIR)$(PREFIX)/sbin/ipvsadm # the original stays, where it is
@@ -71,28 +82,38 @@ install: build ## install into DESTDIR with PREFIX (default /usr), with the syst
 	install -D -m 644 conf/schema/systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/systole.rng
 	@for v in 1 2 3 4 5 6 7 8 9 10; do ln -sfn systole.rng $(DESTDIR)$(PREFIX)/share/pacemaker/pacemaker-3.$$v.rng; done
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/man/man8
-	install -m 644 $(filter-out %/ipvsadm.8,$(wildcard conf/generated/*.8)) $(DESTDIR)$(PREFIX)/share/man/man8/
+	install -m 644 $(MANUALS) $(DESTDIR)$(PREFIX)/share/man/man8/
 	@test -n "$(wildcard $(DESTDIR)$(PREFIX)/share/man/man8/ipvsadm.8*)" || install -m 644 conf/generated/ipvsadm.8 $(DESTDIR)$(PREFIX)/share/man/man8/
 	install -D -m 644 conf/systole.conf.5 $(DESTDIR)$(PREFIX)/share/man/man5/systole.conf.5
+	@cd $(DESTDIR)$(PREFIX)/share/man && sed -i '1s/"Systole [^"]*"/"Systole $(VERSION)"/' man5/systole.conf.5 $(addprefix man8/,$(notdir $(MANUALS)))
 	install -D -m 644 conf/generated/crm.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/crm
 	install -D -m 644 conf/generated/crm.zsh $(DESTDIR)$(PREFIX)/share/zsh/vendor-completions/_crm
 	install -D -m 644 conf/generated/crm.fish $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/crm.fish
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/doc/systole
-	install -m 644 README.md LICENSE conf/monitoring/alerts.yml conf/monitoring/dashboard.json $(DESTDIR)$(PREFIX)/share/doc/systole/
+	install -m 644 README.md CHANGELOG.md LICENSE conf/packaging/NOTICES.md conf/monitoring/alerts.yml conf/monitoring/dashboard.json $(DESTDIR)$(PREFIX)/share/doc/systole/
 	install -d -m 755 $(DESTDIR)$(PREFIX)/share/doc/systole/conf
 	cp -R docs $(DESTDIR)$(PREFIX)/share/doc/systole/
 	cp -R conf/examples $(DESTDIR)$(PREFIX)/share/doc/systole/conf/
 	rm $(DESTDIR)$(PREFIX)/share/doc/systole/conf/examples/*.go
 
-package: packed ## a Debian package in build/ (VERSION=1.0.0)
-	conf/packaging/deb.sh build/root $(VERSION) build
+package: packed ## a Debian package in build/ (VERSION=1.0.1~rc1 GOARCH=arm64)
+	conf/packaging/deb.sh $(STAGING) $(VERSION) $(TARGET_ARCH) $(PACKAGE_DIR)
 
-rpm: packed ## an RPM package in build/ (VERSION=1.0.0)
-	conf/packaging/rpm.sh build/root $(VERSION) build
+rpm: packed ## an RPM package in build/ (VERSION=1.0.1~rc1 GOARCH=arm64)
+	conf/packaging/rpm.sh $(STAGING) $(VERSION) $(TARGET_ARCH) $(PACKAGE_DIR)
+
+.PHONY: version release
+release: ## Debian and RPM packages for amd64 and arm64, with SHA256SUMS, in build/release
+	@for p in dpkg-deb rpmbuild; do command -v $$p >/dev/null || { echo "release: $$p is not installed; on Debian: apt-get install dpkg rpm" >&2; exit 1; }; done
+	rm -rf build/release
+	mkdir -p build/release
+	$(MAKE) --no-print-directory package rpm GOARCH=amd64 PACKAGE_DIR=build/release
+	$(MAKE) --no-print-directory package rpm GOARCH=arm64 PACKAGE_DIR=build/release
+	cd build/release && sha256sum *.deb *.rpm | tee SHA256SUMS
 
 packed:
-	rm -rf build/root
-	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/build/root
+	rm -rf $(STAGING)
+	$(MAKE) --no-print-directory install DESTDIR=$(CURDIR)/$(STAGING)
 
 demo: build demo-tool ## a virtual IP and a web server through failures, on three nodes and on a pair, in namespaces (KEEP=1 leaves three nodes up)
 	@bin/systole-demo run $(if $(KEEP),--keep)

@@ -5,6 +5,8 @@ package conf
 import (
 	"fmt"
 	"strings"
+
+	"systole/conf/release"
 )
 
 // Sample is the commented sample file: every key with its default, commented out.
@@ -24,7 +26,7 @@ func Sample() string {
 // Manual is the manual page systole.conf(5), in man(7) markup.
 func Manual() string {
 	var b strings.Builder
-	b.WriteString(`.TH SYSTOLE.CONF 5 "" Systole "Systole"
+	b.WriteString(`.TH SYSTOLE.CONF 5 "" "Systole ` + release.Version() + `" "Systole"
 .SH NAME
 systole.conf \- configuration of the cluster daemon systoled
 .SH SYNOPSIS

@@ -267,7 +267,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: func(id resources.AgentID) bool {
 		return d.agents.Runs(id).Provider == agents.NativeProvider
 	}}, Members: d.members, Peers: d.peerClient()})
-	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Version(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
+	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
@@ -424,7 +424,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
 	wait.Go(func() { d.obey(ctx, stop) })
-	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Version())
+	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.reachable(); err != nil {
 		d.log.Error("other nodes may not reach this one", "err", err)
 	}

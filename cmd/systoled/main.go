@@ -54,7 +54,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return int(exit.Usage)
 	}
 	if *version {
-		fmt.Fprintln(stdout, "systoled", release.Version())
+		fmt.Fprintln(stdout, "systoled", release.Full())
 		return int(exit.OK)
 	}
 	cfg, err := conf.Load(*path)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Adds to an installed tree what only packages have: configuration, manual pages packed, examples, notices.
+# Adds to an installed tree what only packages have: the configuration file, compressed manual pages and the examples.
 #
 # usage: complete.sh TREE
 set -eu
@@ -9,7 +9,4 @@ gzip -9n "$tree"/usr/share/man/man?/*.?
 install -d "$tree/usr/share/doc/systole/examples"
 cp -R "$here/../examples/." "$tree/usr/share/doc/systole/examples/"
 rm "$tree"/usr/share/doc/systole/examples/*.go
-install -m 644 "$here/NOTICES.md" "$tree/usr/share/doc/systole/"
-install -d "$tree/usr/share/doc/systole/conf" # where the pages look for them
-ln -s ../examples "$tree/usr/share/doc/systole/conf/examples"
 rm -f "$tree/usr/sbin/ipvsadm" "$tree/usr/share/man/man8/ipvsadm.8.gz" # the program is made where it is missing, after the installation

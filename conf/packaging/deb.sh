@@ -3,10 +3,15 @@
 #
 #   make package
 #
-# usage: deb.sh TREE VERSION DIRECTORY
+# usage: deb.sh TREE VERSION GOARCH DIRECTORY
 set -eu
-[ $# -eq 3 ] || { sed -n '2,6p' "$0" >&2; exit 64; }
-tree=$1 version=$2 out=$3
+[ $# -eq 4 ] || { sed -n '2,6p' "$0" >&2; exit 64; }
+tree=$1 version=$2 arch=$3 out=$4
+case $arch in # where Debian's name differs from Go's
+386) arch=i386 ;;
+arm) arch=armhf ;;
+ppc64le) arch=ppc64el ;;
+esac
 here=$(dirname "$0")
 
 work=$(mktemp -d)
@@ -27,7 +32,7 @@ install -m 644 "$here/triggers" "$work/DEBIAN/"
 cat >"$work/DEBIAN/control" <<CONTROL
 Package: systole
 Version: $version
-Architecture: $(dpkg --print-architecture)
+Architecture: $arch
 Maintainer: The Systole maintainers <root@localhost>
 Section: admin
 Priority: optional
@@ -41,4 +46,4 @@ Description: Linux-HA cluster resource manager
  Pacemaker, and answers to the names of their tools, so that crmsh and pcs
  drive it. Programs of those names from other packages are moved aside.
 CONTROL
-dpkg-deb --root-owner-group --build "$work" "$out/systole_${version}_$(dpkg --print-architecture).deb"
+dpkg-deb --root-owner-group --build "$work" "$out/systole_${version}_$arch.deb"

@@ -3,10 +3,16 @@
 #
 #   make rpm
 #
-# usage: rpm.sh TREE VERSION DIRECTORY
+# usage: rpm.sh TREE VERSION GOARCH DIRECTORY
 set -eu
-[ $# -eq 3 ] || { sed -n '2,6p' "$0" >&2; exit 64; }
-tree=$1 version=$2 out=$(cd "$3" && pwd)
+[ $# -eq 4 ] || { sed -n '2,6p' "$0" >&2; exit 64; }
+tree=$1 version=$2 arch=$3 out=$(cd "$4" && pwd)
+case $arch in # where RPM's name differs from Go's
+amd64) arch=x86_64 ;;
+arm64) arch=aarch64 ;;
+386) arch=i686 ;;
+arm) arch=armv7hl ;;
+esac
 here=$(dirname "$0")
 command -v rpmbuild >/dev/null || { echo 'rpm.sh: rpmbuild is not installed: apt-get install rpm, or dnf install rpm-build' >&2; exit 1; }
 
@@ -50,7 +56,7 @@ rm -r "$work/tree/lib"
 	(cd "$work/tree" && find . -type d -path '*/systole*' | sed 's,^\.,%dir ,')
 	(cd "$work/tree" && find . ! -type d | sed -E 's,^\.(.*)$,"\1",; s,^"/etc/,%config(noreplace) &,')
 } >"$work/systole.spec"
-rpmbuild -bb --quiet --buildroot "$work/root" --define "_topdir $work" --define "_rpmdir $out" \
+rpmbuild -bb --quiet --target "$arch-linux" --buildroot "$work/root" --define "_topdir $work" --define "_rpmdir $out" \
 	--define '_rpmfilename %{name}-%{version}-%{release}.%{arch}.rpm' --define 'debug_package %{nil}' --define '__os_install_post %{nil}' \
 	"$work/systole.spec"
-ls "$out"/systole-"$version"-1.*.rpm
+ls "$out/systole-$version-1.$arch.rpm"

@@ -1,40 +1,55 @@
-// Package release says which release of Systole a program is.
+// Package release reports the version of Systole and the commit that a program was built from.
+//
+// The file VERSION is the only source of the version: the programs embed it, and make reads it to name the packages.
 package release
 
 import (
+	"cmp"
+	_ "embed"
 	"runtime/debug"
 	"strings"
 )
 
-// version is set by make when it links, to what conf/packaging/version prints or to VERSION.
+//go:embed VERSION
+var file string
+
+// archived is the commit of a source archive, which git archive fills in. In a checkout it is a placeholder.
+//
+//go:embed archived
+var archived string
+
+// version is set by make at link time, so that "make VERSION=…" overrides the file.
 var version string
 
-// Version is the release, the same in all programs and in the package.
-func Version() string {
-	if version != "" {
-		return version
+// Version is the version number, such as "1.0.0". It is the same in the programs, the packages and the manual pages.
+func Version() string { return cmp.Or(version, strings.TrimSpace(file)) }
+
+// Full is the version followed by the commit, if that is known: "1.0.0 (commit 0123456789)".
+func Full() string {
+	var stamp []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		stamp = info.Settings
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	return built(info)
+	return full(Version(), archived, stamp)
 }
 
-// built is the release of a program that go alone built, written as make does.
-func built(info *debug.BuildInfo) string {
-	var commit, at string
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
+// full prefers the commit of an archive to Go's stamp, because an archive may be unpacked inside another repository.
+func full(version, archived string, stamp []debug.BuildSetting) string {
+	var commit, modified string
+	for _, s := range stamp {
+		switch {
+		case s.Key == "vcs.revision":
 			commit = s.Value
-		case "vcs.time":
-			at = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			modified = ", modified"
 		}
 	}
-	day, _, _ := strings.Cut(at, "T")
-	if len(commit) < 10 || day == "" {
-		return info.Main.Version
+	if !strings.HasPrefix(archived, "$") {
+		commit, modified = archived, ""
 	}
-	return "0." + strings.ReplaceAll(day, "-", "") + ".g" + commit[:10]
+	const digits = 10
+	if len(commit) < digits {
+		return version
+	}
+	return version + " (commit " + commit[:digits] + modified + ")"
 }

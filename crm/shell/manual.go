@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/conf/release"
 	"systole/crm/exit"
 )
 
@@ -29,7 +30,8 @@ func generate(ctx context.Context, c *call) error {
 // manual is crm(8), as troff.
 func manual(root *command) string {
 	var b strings.Builder
-	b.WriteString(".TH CRM 8 \"\" systole \"Cluster administration\"\n.SH NAME\ncrm \\- view and manage a high-availability cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
+	fmt.Fprintf(&b, ".TH CRM 8 \"\" \"Systole %s\" \"Cluster administration\"\n", release.Version())
+	b.WriteString(".SH NAME\ncrm \\- view and manage a high-availability cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
 	b.WriteString(troff(root.long) + " Without a command, crm starts an interactive session; given only the name of a level, it starts the session at that level. Commands can be abbreviated as long as they are unambiguous.\n")
 	b.WriteString("To work on a CIB other than the running cluster's, set CIB_file or CIB_shadow, or use the corresponding option.\n.SH OPTIONS\n")
 	literal(&b, root.optionUsages())

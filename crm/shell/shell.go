@@ -57,7 +57,7 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		return sh.report(err)
 	}
 	if sh.set.version {
-		stdio.Printf("crm %s\n", release.Version())
+		stdio.Printf("crm %s\n", release.Full())
 		return 0
 	}
 	sh.open()

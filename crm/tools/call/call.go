@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"systole/conf/release"
 	"systole/crm/cli"
 	"systole/crm/exit"
 	"systole/crm/options"
@@ -86,9 +87,6 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		return 0
 	case err != nil:
 		return c.End(exit.With(exit.Usage, t.unknown(err)))
-	case o.version && t.OnCIB:
-		stdio.Printf("Pacemaker %s\nSystole\n", options.Version)
-		return 0
 	case o.version:
 		Version(stdio)
 		return 0
@@ -144,8 +142,10 @@ func Usages(fs *pflag.FlagSet, all bool) string {
 	return fs.FlagUsages()
 }
 
-// Version answers --version.
-func Version(stdio *cli.IO) { stdio.Printf("Pacemaker %s\n%s\n", options.Version, Build) }
+// Version answers --version. Agents and scripts parse the first line, which names the compatible version of Pacemaker.
+func Version(stdio *cli.IO) {
+	stdio.Printf("Pacemaker %s\nSystole %s\n", options.Version, release.Full())
+}
 
 // Build is what stands for the build in version lines.
 const Build = "systole"

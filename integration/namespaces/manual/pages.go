@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"systole/conf"
+	"systole/conf/release"
 	"systole/crm/exit"
 )
 
@@ -192,7 +193,7 @@ type page struct {
 }
 
 func (p *page) head(name, about string) {
-	p.line(fmt.Sprintf(".TH %s 8 \"\" Systole \"Cluster administration\"\n.SH NAME\n%s \\- %s", strings.ToUpper(name), roff(name), roff(about)))
+	p.line(fmt.Sprintf(".TH %s 8 \"\" \"Systole %s\" \"Cluster administration\"\n.SH NAME\n%s \\- %s", strings.ToUpper(name), release.Version(), roff(name), roff(about)))
 }
 
 func (p *page) line(text string) {
