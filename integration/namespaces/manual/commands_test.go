@@ -162,8 +162,12 @@ func command(words []string) error {
 	return flags(help+global, long)
 }
 
+// goFlag is a long option in the help of systoled. Package flag lists it with one dash, and accepts two.
+var goFlag = regexp.MustCompile(`(?m)^  -([a-z][a-z-]+)`)
+
 // flags checks that the options among the words are in the help text.
 func flags(help string, words []string) error {
+	help = goFlag.ReplaceAllString(help, "  --$1")
 	for _, w := range words {
 		name, _, _ := strings.Cut(strings.Trim(w, "[]…"), "=")
 		switch {
