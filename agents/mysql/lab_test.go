@@ -522,7 +522,7 @@ func testFailover(t *testing.T) {
 	if got := b.word("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t"); got != "1,2" {
 		t.Errorf("b has %q", got)
 	}
-	if !strings.Contains(c.log.String(), "all that a confirmed was confirmed by b first") {
+	if !strings.Contains(c.log.String(), "every write that a confirmed was confirmed by b first") {
 		t.Error("the proof is not in the log")
 	}
 	b.exec("INSERT INTO shop.t VALUES (3)") // alone

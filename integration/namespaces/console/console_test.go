@@ -182,7 +182,7 @@ func TestConsole(t *testing.T) {
 	do(p.Press("Enter"))
 	do(p.Await(ctx, `document.querySelector(".state").textContent.includes("Node c is offline")`))
 	do(p.Eval(`location.hash = "load"`, nil))
-	do(p.Await(ctx, `document.querySelector("#view").textContent.includes("What directors on c say is not known")`))
+	do(p.Await(ctx, `document.querySelector("#view").textContent.includes("The status of the directors on c is unknown")`))
 
 	// Without quorum the columns of the other nodes are old.
 	do(p.Eval(`location.hash = ""`, nil))
