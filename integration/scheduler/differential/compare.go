@@ -125,7 +125,7 @@ const (
 	alike outcome = iota
 	different
 	faulty     // ours gave no plan, or one that crm/audit objects to
-	unanswered // the reference gave none
+	unanswered // the reference gave none, or is no oracle for the cluster
 )
 
 // difference is the result of a comparison: the first view that differs, with "-" before the reference's lines and "+" before ours.
@@ -165,6 +165,9 @@ func (j *judge) compare(s story) (difference, error) {
 	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
 	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
 		return difference{outcome: faulty, lines: []string{"unsafe: " + objections[0].Text}}, nil
+	}
+	if restless(r) {
+		return difference{outcome: unanswered}, nil
 	}
 	want, _, err := j.reference.ask(file, s.now)
 	if want == nil || err != nil {

@@ -61,10 +61,10 @@ func TestStoriesEndSafely(t *testing.T) {
 func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 	const base = "property stonith-enabled=false\nprimitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\n"
 	clusters := []string{
-		"clone as a\nclone bs b meta interleave=true\ncolocation apart -inf: bs as\n@node n1\n",
 		"@node n1 unproven\n@op n1 a monitor=10000 1\n",
 		"@node n1\n@op n1 a stop 5\n",
 		"@op n2 a migrate_from 1 from=n1\n@op n1 a migrate_to 0 to=n2\n",
+		"@op n1 a migrate_to 1 to=n2\n",
 	}
 	for i, text := range clusters {
 		root, err := world.Parse(base + text)
@@ -75,6 +75,22 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 			if claims := d.without(root, scheduler.Schedule(root, world.Now, scheduler.Options{})) != root; claims != (i == j) {
 				t.Errorf("%s: claims is %t for\n%s", d.name, claims, text)
 			}
+		}
+	}
+}
+
+func TestOnlyInterleavedClonesThatAvoidOthersAreLeftOut(t *testing.T) {
+	for text, want := range map[string]bool{
+		"clone bs b meta interleave=true\ncolocation c -inf: bs as\n": true,
+		"clone bs b meta interleave=true\ncolocation c inf: bs as\n":  false,
+		"clone bs b\ncolocation c -inf: bs as\n":                      false,
+	} {
+		root, err := world.Parse("primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\nclone as a\n" + text + "@node n1\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := restless(scheduler.Schedule(root, world.Now, scheduler.Options{})); got != want {
+			t.Errorf("restless is %t for\n%s", got, text)
 		}
 	}
 }

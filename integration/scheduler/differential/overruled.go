@@ -6,10 +6,11 @@ import (
 	"systole/crm/cib"
 	"systole/crm/model"
 	"systole/crm/scheduler"
+	"systole/crm/scheduler/placement"
 	"systole/crm/status"
 )
 
-// A dispute is a situation in which the reference contradicts its manual, or the decisions of the later release that Systole follows.
+// A dispute is a situation in which the reference contradicts the decisions of the later release that Systole follows.
 // README.md describes each. A difference is put down to one only if the plans are alike once the situation is taken away.
 type dispute struct {
 	name string
@@ -18,7 +19,6 @@ type dispute struct {
 }
 
 var disputes = []dispute{
-	{"interleaved clones that are kept apart", withoutAvoidance},
 	{"a failure on an unclean node", withoutHiddenFailures},
 	{"a stop without its program", withoutMissingPrograms},
 	{"the origin of a failed migration", withSourceFirst},
@@ -40,13 +40,13 @@ func (j *judge) overruled(s story) (string, error) {
 	return "", nil
 }
 
-func withoutAvoidance(root *cib.Element, r *scheduler.Result) *cib.Element {
-	for _, b := range r.Placement.Bonds {
-		if d := r.Status.Resources[b.Dependent].Clone; b.Score < 0 && d != nil && d.Interleave && r.Status.Resources[b.Primary].Kind == model.Clone {
-			root = replaced(root, cib.FindID(root, b.ID), nil)
-		}
-	}
-	return root
+// restless says whether an interleaved clone has to avoid another clone. The reference is no oracle for such a cluster: it puts the
+// instances side by side, and then moves them from node to node for ever.
+func restless(r *scheduler.Result) bool {
+	return slices.ContainsFunc(r.Placement.Bonds, func(b placement.Bond) bool {
+		d := r.Status.Resources[b.Dependent].Clone
+		return b.Score < 0 && d != nil && d.Interleave && r.Status.Resources[b.Primary].Kind == model.Clone
+	})
 }
 
 func withoutHiddenFailures(root *cib.Element, r *scheduler.Result) *cib.Element {
