@@ -211,13 +211,28 @@ vuln: ## known vulnerabilities in what we link
 
 ##@ Measuring it
 
+.PHONY: bench-all measurements
+bench-all: build demo-tool ## every figure of docs/performance.md in one run, kept in build/bench-all.log (15 minutes; root)
+	@mkdir -p build; $(MAKE) --no-print-directory --silent measurements 2>&1 | tee build/bench-all.log
+
+measurements:
+	@echo "$$(date -u +%F), $$(bin/crm --version), $$(nproc) cores of$$(grep -m1 'model name' /proc/cpuinfo | cut -d: -f2), Linux $$(uname -r)"
+	bin/systole-demo failover --trials 10
+	bin/systole-demo failover --trials 8 --peers
+	$(MAKE) bench-quiet IDLE=1m BUSY=1m
+	bin/systole-demo load
+	bin/systole-demo load --native
+	$(MAKE) bench-scheduler ROWS=small,steady,fresh,lost32
+	$(MAKE) bench-growth NODES=3,7 RESOURCES=50,500,2000 D=350ms
+	$(MAKE) bench-growth NODES=24 RESOURCES=50,500
+
 bench: build demo-tool ## store and scheduler; then tools, 100 resources, idle daemons and a cold start on three nodes
 	go test -run '^$$' -bench . -benchtime 2s ./crm/store ./crm/command ./crm/cib ./crm/scheduler
 	@bin/systole-demo load
 	@bin/systole-demo load --native
 
-bench-growth: build demo-tool ## clusters of several sizes with more and more resources; no lease may be lost (NODES=3,24 RESOURCES=50,500)
-	@bin/systole-demo growth $(if $(NODES),--nodes $(NODES)) $(if $(RESOURCES),--resources $(RESOURCES))
+bench-growth: build demo-tool ## clusters of several sizes with more and more resources; no lease may be lost (NODES=3,24 RESOURCES=50,500 D=2s)
+	@bin/systole-demo growth $(if $(NODES),--nodes $(NODES)) $(if $(RESOURCES),--resources $(RESOURCES)) $(if $(D),--detect-within $(D))
 
 bench-checks: ## lag and processor time of checking 1000 real servers each second on one core (TIME=60s)
 	go test -run '^$$' -bench Second -benchtime $(patsubst %s,%,$(TIME))x ./agents/check/runner
@@ -229,9 +244,9 @@ bench-scheduler: build ## processor time and memory of scheduling, beside Debian
 bench-failover: build demo-tool ## client outages by cause, with their phases (TRIALS=20 D=350ms; PEERS=1 beside keepalived and Pacemaker, PEERS=pairs only pairs)
 	@bin/systole-demo failover --trials $(or $(TRIALS),20) $(if $(D),--detect-within $(D)) $(if $(filter pairs,$(PEERS)),--pairs,$(if $(PEERS),--peers))
 
-bench-quiet: build demo-tool ## false alarms in ten idle minutes and two busy ones (D=350ms)
-	@bin/systole-demo quiet --time 10m $(if $(D),--detect-within $(D))
-	@bin/systole-demo quiet --time 2m $(if $(D),--detect-within $(D)) --burn $$(nproc)
+bench-quiet: build demo-tool ## false alarms while the machine is idle, and while it is busy (IDLE=10m BUSY=2m D=350ms)
+	@bin/systole-demo quiet --time $(or $(IDLE),10m) $(if $(D),--detect-within $(D))
+	@bin/systole-demo quiet --time $(or $(BUSY),2m) $(if $(D),--detect-within $(D)) --burn $$(nproc)
 
 ##@ Keeping house
 
