@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"systole/crm/api"
 	"systole/crm/cli/source"
@@ -31,10 +32,11 @@ func showStatus(ctx context.Context, c *call) error {
 		}
 		args = append(args, words...)
 	}
-	if err := c.tool(ctx, "crm_mon", mon.RunAsSystole, args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
+	daemon := sync.OnceValues(func() (api.Status, error) { return c.daemonStatus(ctx) }) // takes seconds while there is no DC
+	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
 		return err
 	}
-	st, _ := c.daemonStatus(ctx) // the status itself has been shown
+	st, _ := daemon() // the status itself has been shown
 	c.tellProblems(ctx, slices.DeleteFunc(st.Faults, func(fault string) bool {
 		return st.Pair != nil && fault == st.Pair.Sentence && len(st.Nodes) <= 2 // the summary has it
 	}))

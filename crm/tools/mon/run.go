@@ -24,15 +24,16 @@ import (
 
 // Run is the program; see [cli.Program].
 func Run(ctx context.Context, stdio *cli.IO, args []string) int {
-	return execute(ctx, stdio, args, false)
+	return execute(ctx, stdio, args, nil)
 }
 
-// RunAsSystole is [Run] for crm status: the text begins with Systole's name and version instead of the line about pacemakerd.
-func RunAsSystole(ctx context.Context, stdio *cli.IO, args []string) int {
-	return execute(ctx, stdio, args, true)
+// AsSystole returns [Run] for crm status: the text begins with Systole's name and version instead of the line about pacemakerd.
+// The caller provides the daemon's status, because it needs that too.
+func AsSystole(daemon func() (api.Status, error)) cli.Program {
+	return func(ctx context.Context, stdio *cli.IO, args []string) int { return execute(ctx, stdio, args, daemon) }
 }
 
-func execute(ctx context.Context, stdio *cli.IO, args []string, asSystole bool) int {
+func execute(ctx context.Context, stdio *cli.IO, args []string, daemon func() (api.Status, error)) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
 	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
@@ -49,7 +50,7 @@ func execute(ctx context.Context, stdio *cli.IO, args []string, asSystole bool) 
 	case r.detach:
 		err = r.background(stdio, args)
 	default:
-		m := &monitor{request: r, stdio: stdio, source: source.Open(stdio.Getenv), command: command, asSystole: asSystole}
+		m := &monitor{request: r, stdio: stdio, source: source.Open(stdio.Getenv), command: command, daemon: daemon}
 		err = m.run(ctx)
 	}
 	if err == nil {
@@ -70,7 +71,7 @@ type monitor struct {
 	command string
 	seen    history // what the external agent was told
 
-	asSystole bool // see RunAsSystole
+	daemon func() (api.Status, error) // only for [AsSystole]
 }
 
 func (m *monitor) run(ctx context.Context) error {
@@ -143,22 +144,29 @@ func (m *monitor) watch(ctx context.Context, changes chan<- struct{}) {
 func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 	v, err := Look(ctx, m.source, m.options)
 	// The daemon's status takes seconds while there is no DC, so it is asked only where the answer may be shown.
-	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 && !m.asSystole {
+	if err != nil || !m.source.Live() || m.simple || m.format == "xml" || len(v.Status.Nodes) > 2 && m.daemon == nil {
 		return v, err
 	}
-	client, err := m.source.Client()
-	if err != nil {
-		return nil, err
-	}
-	st, err := client.Status(ctx)
+	st, err := m.daemonStatus(ctx)
 	if err == nil && st.Pair != nil && len(v.Status.Nodes) <= 2 {
 		v.Pair = st.Pair.String()
 	}
-	if m.asSystole {
+	if m.daemon != nil {
 		// The daemon's version, which differs from this program's between an upgrade and the reload.
 		v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
 	}
 	return v, nil
+}
+
+func (m *monitor) daemonStatus(ctx context.Context) (api.Status, error) {
+	if m.daemon != nil {
+		return m.daemon()
+	}
+	client, err := m.source.Client()
+	if err != nil {
+		return api.Status{}, err
+	}
+	return client.Status(ctx)
 }
 
 // Look reads everything a view needs.
