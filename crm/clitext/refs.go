@@ -237,7 +237,7 @@ func (d *Draft) Rename(oldID, newID string) error {
 	case !ok:
 		return fmt.Errorf("there is no object %q; show lists them all", oldID)
 	case !validID(newID):
-		return fmt.Errorf("%q is not a valid id; begin with a letter or _ and use only letters, digits, - _ and .", newID)
+		return fmt.Errorf("%q is not a valid id; begin with a letter or _ and use only letters, digits, dots, - and _", newID)
 	case o.kind.keyword == "node" || o.kind.section == "":
 		return fmt.Errorf("a %s cannot be renamed", o.kind.keyword)
 	case d.ids[newID] > 0:
