@@ -78,7 +78,7 @@ func load(path string) (Config, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return Default(), nil
 	case errors.Is(err, fs.ErrPermission):
-		return Config{}, fmt.Errorf("%s: no permission to read it: chmod 644 %s, or run as root", path, path)
+		return Config{}, fmt.Errorf("%s: no permission to read the file; run chmod 644 %s, or run as root", path, path)
 	case err != nil:
 		return Config{}, fmt.Errorf("configuration: %w", err)
 	}

@@ -53,7 +53,7 @@ func room(key, path string) error {
 	}
 	free := st.Bavail * uint64(st.Bsize)
 	if free < minFree {
-		return fmt.Errorf("%s %s: only %d MiB are free on its file system, %d are needed: free some space", key, filepath.Clean(path), free>>20, minFree>>20)
+		return fmt.Errorf("%s %s: only %d MiB are free on its file system, but %d are needed; free some space", key, filepath.Clean(path), free>>20, minFree>>20)
 	}
 	return nil
 }

@@ -383,7 +383,7 @@ func (d *daemon) restoreEvents() error {
 func (d *daemon) warnings(ctx context.Context) []string {
 	var out []string
 	if err := d.reachable(); err != nil {
-		out = append(out, "Other nodes may not reach this one: "+err.Error()+".")
+		out = append(out, "Other nodes may be unable to reach this one: "+err.Error()+".")
 	}
 	if d.admin == nil || d.node.Store().Snapshot().Index == 0 { // it would wait for the list of members
 		return out
@@ -426,7 +426,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.reachable(); err != nil {
-		d.log.Error("other nodes may not reach this one", "err", err)
+		d.log.Error("other nodes may be unable to reach this one", "err", err)
 	}
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=")
 

@@ -89,7 +89,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		complain(stderr, err.Error())
 		return int(exit.Config)
 	default:
-		log.Error("the daemon ends with an error", "err", err)
+		log.Error("the daemon is exiting with an error", "err", err)
 		return int(exit.Of(err))
 	}
 }

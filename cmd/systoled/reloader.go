@@ -75,7 +75,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		case !leased && answers(d.socket()):
 			return say(exit.OK, `reloaded; this node had no contact with a DC before the reload either; see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
-			return say(exit.TempFail, `reloaded, but no DC answers this node: see "crm cluster status"`)
+			return say(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
 		}
 	}
 }

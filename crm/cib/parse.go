@@ -133,7 +133,7 @@ func (p *parser) token(kind xml.TokenType, data []byte) error {
 		return p.startTag(data)
 	case xml.EndTagToken:
 		if !bytes.HasSuffix(data, []byte(">")) {
-			return p.errorf("end tag without >")
+			return p.errorf("end tag is missing its closing >")
 		}
 		return p.endTag(string(p.lex.Text()))
 	case xml.TextToken:
@@ -168,7 +168,7 @@ func (p *parser) end() error {
 		return p.errorf("document ends inside <%s> opened on line %d", e.name, e.line)
 	}
 	if p.root == nil {
-		return p.errorf("document has no element")
+		return p.errorf("document has no root element")
 	}
 	return io.EOF
 }
@@ -231,7 +231,7 @@ func (p *parser) attribute(s *series, data []byte) (*series, error) {
 	}
 	quoted = quoted[1 : len(quoted)-1]
 	if bytes.IndexByte(quoted, '<') >= 0 {
-		return nil, p.errorf("<%s>: < in the value of attribute %s: write &lt;", s.name, name)
+		return nil, p.errorf("<%s>: < in the value of attribute %s must be escaped as &lt;", s.name, name)
 	}
 	value, err := p.unescape(quoted)
 	if err != nil {
@@ -280,7 +280,7 @@ func (p *parser) textToken(data []byte) error {
 		return p.errorf("text %q outside the root element", clip(data))
 	}
 	if bytes.Contains(data, []byte("]]>")) {
-		return p.errorf("]]> in text: write ]]&gt;")
+		return p.errorf("]]> in text must be escaped as ]]&gt;")
 	}
 	text, err := p.unescape(data)
 	if err != nil {
@@ -351,7 +351,7 @@ func (p *parser) unescape(raw []byte) (string, error) {
 		raw = raw[amp+1:]
 		semicolon := bytes.IndexByte(raw, ';')
 		if semicolon < 0 {
-			return "", p.errorf("& without ; : write &amp;")
+			return "", p.errorf("a literal & must be escaped as &amp;")
 		}
 		r, ok := entity(string(raw[:semicolon]))
 		if !ok {

@@ -34,7 +34,7 @@ func TestParse(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                   "line 1: document has no element",
+		"":                   "line 1: document has no root element",
 		"<a>":                "line 1: document ends inside <a>",
 		"<a>\n</b>":          "line 2: end tag </b> inside <a> opened on line 1",
 		"<a/><b/>":           "second root element",
@@ -42,21 +42,21 @@ func TestParseRefuses(t *testing.T) {
 		"<a b='1'c='2'/>":    "no white space before attribute c",
 		"<a b=1/>":           "enclosed in straight quotes",
 		"<a b/>":             "enclosed in straight quotes",
-		"<a b='<'/>":         "write &lt;",
+		"<a b='<'/>":         "must be escaped as &lt;",
 		"<a b='&nbsp;'/>":    "unknown entity &nbsp;",
-		"<a b='& '/>":        "write &amp;",
+		"<a b='& '/>":        "must be escaped as &amp;",
 		"<a b='&#0;'/>":      "unknown entity",
 		"<a>\x01</a>":        "control character",
 		"<a>\xff</a>":        "not UTF-8",
 		"<a>\x00</a>":        "NUL",
-		"<a>]]></a>":         "write ]]&gt;",
+		"<a>]]></a>":         "must be escaped as ]]&gt;",
 		"<a><!-- -- --></a>": "-- inside a comment",
 		"text<a/>":           "outside the root",
 		"<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>":    "document type",
 		"<?xml version='1.0' encoding='latin1'?><a/>": "only UTF-8",
 		"<1a/>":               "not an element name",
 		"<a":                  "unterminated",
-		"<a></a":              "end tag without >",
+		"<a></a":              "end tag is missing its closing >",
 		"<a><![CDATA[x</a>":   "CDATA",
 		"<a>\n<b>\n<!-- </a>": "line 3: unterminated comment",
 	} {
@@ -144,7 +144,7 @@ func FuzzParse(f *testing.F) {
 
 // stricter: refusals that the XML specification or this package's own rules ask for and encoding/xml does not.
 func stricter(err error) bool {
-	for _, rule := range []string{"duplicate attribute", "second root", "outside the root", "document type", "no white space", "deeper than", "no element", "name",
+	for _, rule := range []string{"duplicate attribute", "second root", "outside the root", "document type", "no white space", "deeper than", "no root element", "name",
 		"NUL byte", "encoding", "XML version", "unterminated", "processing instruction", "without a name", "unknown entity", "control character", "not UTF-8", "not allowed"} {
 		if strings.Contains(err.Error(), rule) {
 			return true

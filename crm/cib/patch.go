@@ -86,7 +86,7 @@ func (c Change) xml() *Element {
 func ParsePatch(diff *Element) (Patch, error) {
 	var p Patch
 	if diff == nil || diff.name != "diff" || diff.Get("format") != "2" {
-		return p, exit.Errorf(exit.DataErr, `a patch is a <diff format="2"> element, as crm_diff writes it`)
+		return p, exit.Errorf(exit.DataErr, `a patch must be a <diff format="2"> element, as produced by crm_diff`)
 	}
 	if v := diff.Child("version"); v != nil && v.Child("source") != nil && v.Child("target") != nil {
 		source, err := versionOf(v.Child("source"), "admin_epoch", "epoch", "num_updates")
@@ -122,7 +122,7 @@ func parseChange(e *Element) (Change, error) {
 	case ChangeDelete:
 	case ChangeMove:
 		if c.Position < 0 {
-			return c, fmt.Errorf("move without position")
+			return c, fmt.Errorf("move operation has no position")
 		}
 	case ChangeCreate:
 		if len(e.children) != 1 {

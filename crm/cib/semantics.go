@@ -94,7 +94,7 @@ func (v *validator) agent(at Path, e *Element) {
 
 func (v *validator) node(at Path, e *Element) {
 	if t := e.Get("type"); (t == "normal" || t == "pending") && v.schema == schemaCurrent {
-		v.add(Error, at, "type=%q is now called member: write type=\"member\"", t)
+		v.add(Error, at, "type=%q is now called member; use type=\"member\"", t)
 	}
 }
 

@@ -52,7 +52,7 @@ func (b *builder) role(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if !fits(w, aclRights...) {
-			return nil, errorAt(w, "expected read, write or deny first, then the part of the configuration")
+			return nil, errorAt(w, "expected read, write or deny, followed by a part of the configuration")
 		}
 		all, err := permissions(w, s)
 		if err != nil {

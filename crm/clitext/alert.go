@@ -72,12 +72,12 @@ func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 	case at < 0:
 		e = e.Append(cib.New("select_attributes").Append(problems))
 	case len(e.Children()[at].Children()) == 0:
-		return nil, errorAt(s.peek(), "when combined with problems, attributes needs a list of names; write attributes { NAME… }, or use a second alert")
+		return nil, errorAt(s.peek(), "when combined with problems, attributes needs a list of names; use attributes { NAME… }, or use a second alert")
 	default:
 		e = e.ReplaceChild(at, e.Children()[at].Append(problems))
 	}
 	if len(e.Children()) == 0 {
-		return nil, errorAt(s.peek(), "select needs an event type after it; write problems, nodes, fencing, resources or attributes { NAME… }")
+		return nil, errorAt(s.peek(), "select needs an event type after it; use problems, nodes, fencing, resources or attributes { NAME… }")
 	}
 	return e, nil
 }

@@ -20,13 +20,13 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	} else if _, text, ok := s.label(); ok {
 		id = text
 	}
-	w, err := s.need("the name of the node")
+	w, err := s.need("the node name")
 	if err != nil {
 		return nil, err
 	}
 	uname, typ, typed := strings.Cut(w.text, ":")
 	if !validID(uname) {
-		return nil, errorAt(w, "not a valid node name; write NAME or NAME:TYPE")
+		return nil, errorAt(w, "not a valid node name; expected NAME or NAME:TYPE")
 	}
 	if id == "" {
 		id = uname
@@ -47,7 +47,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if w.quoted || !slices.Contains(keywords, w.text) {
-			return nil, errorAt(w, "not expected here; write attributes or utilization before the values")
+			return nil, errorAt(w, "not expected here; put attributes or utilization before the values")
 		}
 		set, err := b.nvset(s, setTags[w.text], uname, keywords...)
 		if err != nil {
@@ -161,7 +161,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 }
 
 func errValueLost(at word, name string) error {
-	return errorAt(at, "%s has no value here, so its current value would be lost; write %[1]s=VALUE, or remove it with edit", name)
+	return errorAt(at, "%s has no value here, so its current value would be lost; use %[1]s=VALUE, or remove it with edit", name)
 }
 
 // sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.
@@ -239,7 +239,7 @@ func printProperty(p *printer, e *cib.Element) []string {
 
 // tag reads `tag ID[:] RSC…`.
 func (b *builder) tag(s *scan) (*cib.Element, error) {
-	w, err := s.need("the name of the tag")
+	w, err := s.need("the tag name")
 	if err != nil {
 		return nil, err
 	}
@@ -292,11 +292,11 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 				}
 			}
 			if targets == nil {
-				return nil, errorAt(w, "the cluster has no nodes yet; write NODE: before the devices")
+				return nil, errorAt(w, "the cluster has no nodes yet; put NODE: before the devices")
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {
-			return nil, errorAt(w, "a device is missing next to a comma; write the devices of one level as a,b without spaces")
+			return nil, errorAt(w, "a device is missing next to a comma; list the devices of one level as a,b without spaces")
 		}
 		index++
 		for _, t := range targets {

@@ -43,7 +43,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		}
 		e = e.Append(r)
 	}
-	return e, s.done("after a rule only another rule may follow")
+	return e, s.done("a rule can only be followed by another rule")
 }
 
 // locationOptions reads role= and resource-discovery=, which may stand before the score or after the node.

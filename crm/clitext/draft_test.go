@@ -133,7 +133,7 @@ func TestErrors(t *testing.T) {
 		{"primitive", `line 6: the id of the primitive is missing at the end; add it`},
 		{"primitive x", `line 6: the resource agent (class:provider:type) is missing at the end; add it`},
 		{"primitive x ocf:heartbeat:", `at "ocf:heartbeat:": not a resource agent`},
-		{"primitive x Dummy op", `the name of the operation is missing`},
+		{"primitive x Dummy op", `the operation name is missing`},
 		{"primitive x Dummy op monitor 10s", `at "10s": expected name=value after op monitor`},
 		{"primitive x Dummy params a = b", `at "=": expected name=value`},
 		{"primitive x @nosuch", `there is no rsc_template "nosuch"; define it first`},

@@ -30,7 +30,7 @@ func (d *Draft) Set(path, value string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("there is no object for %q; write ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME", path)
+	return fmt.Errorf("there is no object for %q; expected ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME", path)
 }
 
 func setValue(o object, steps []string, value string) (*cib.Element, error) {
@@ -75,7 +75,7 @@ func setOp(e *cib.Element, op, interval, name, value string) (*cib.Element, erro
 			continue
 		}
 		if match != nil {
-			return nil, fmt.Errorf("has several %s operations; write %s.INTERVAL.%s", op, op, name)
+			return nil, fmt.Errorf("has several %s operations; use %s.INTERVAL.%s", op, op, name)
 		}
 		match = x
 	}

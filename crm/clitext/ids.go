@@ -85,7 +85,7 @@ func (n *namer) freshNumber(prefix string, start int) string {
 // claim notes an id that the user wrote. It is an error if that id is in use.
 func (n *namer) claim(w word, id string) error {
 	if id == "" {
-		return errorAt(w, "the id is empty; write a name")
+		return errorAt(w, "the id is empty; specify a name")
 	}
 	if n.used(id) {
 		return errorAt(w, "the id %q is already in use; choose another, or change the existing object", id)

@@ -22,7 +22,7 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 	if err != nil {
 		return err
 	}
-	if err := sc.done("write monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]"); err != nil {
+	if err := sc.done("expected monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]"); err != nil {
 		return err
 	}
 	id, role, _ := strings.Cut(w.text, ":")

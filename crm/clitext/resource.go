@@ -46,7 +46,7 @@ func (b *builder) agent(e *cib.Element, w word) (*cib.Element, error) {
 	}
 	parts := strings.Split(w.text, ":")
 	if slices.Contains(parts, "") {
-		return nil, errorAt(w, "not a resource agent; write class:provider:type, class:type or type")
+		return nil, errorAt(w, "not a resource agent; expected class:provider:type, class:type or type")
 	}
 	switch {
 	case len(parts) == 1:
@@ -136,14 +136,14 @@ func (o *operations) header(b *builder, s *scan) error {
 	case "id-ref":
 		o.attrs = []string{"id-ref", b.reference("operations", value)}
 	default:
-		return errorAt(w, "after operations only $id=NAME or $id-ref=NAME may follow")
+		return errorAt(w, "the keyword operations can only be followed by $id=NAME or $id-ref=NAME")
 	}
 	return nil
 }
 
 // op reads one operation: its name, attributes, and unknown ones as parameters.
 func (o *operations) op(b *builder, s *scan) error {
-	name, err := s.need("the name of the operation")
+	name, err := s.need("the operation name")
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (o *operations) op(b *builder, s *scan) error {
 // set reads op_params or op_meta into the operation before it.
 func (o *operations) set(b *builder, s *scan, w word) error {
 	if len(o.ops) == 0 {
-		return errorAt(w, "this belongs to an operation; write op NAME before it")
+		return errorAt(w, "this belongs to an operation; put op NAME before it")
 	}
 	last := len(o.ops) - 1
 	set, err := b.nvset(s, setTags[w.text], o.ops[last].ID(), primitiveWords...)

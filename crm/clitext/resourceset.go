@@ -137,7 +137,7 @@ func (r *setReader) add(w word) error {
 	if i := strings.LastIndexByte(w.text, ':'); i >= 0 {
 		id, role = w.text[:i], w.text[i+1:]
 		if role == "" {
-			return errorAt(w, "nothing after the colon; write RESOURCE:%s", strings.ToUpper(r.attr))
+			return errorAt(w, "nothing after the colon; expected RESOURCE:%s", strings.ToUpper(r.attr))
 		}
 	}
 	if !validID(id) {

@@ -48,7 +48,7 @@ func (b *builder) ruleBody(s *scan, e *cib.Element, base string) (*cib.Element, 
 	if w, text, ok := s.label(); ok {
 		name, value := scoreAttr(text)
 		if value == "" {
-			return nil, errorAt(w, "the score is empty; write a number, inf, -inf or a node attribute before the colon")
+			return nil, errorAt(w, "the score is empty; expected a number, inf, -inf or a node attribute before the colon")
 		}
 		e = e.Without("score").With(name, value)
 	}
@@ -106,7 +106,7 @@ func (b *builder) expression(s *scan, ruleID string) (*cib.Element, error) {
 	if t, o, ok := strings.Cut(op, ":"); ok {
 		typ, op = t, o
 		if !slices.Contains(valueTypes, typ) {
-			return nil, errorAt(opWord, "unknown type of comparison; use one of %s before the colon", strings.Join(valueTypes, ", "))
+			return nil, errorAt(opWord, "unknown comparison type; use one of %s before the colon", strings.Join(valueTypes, ", "))
 		}
 	}
 	if !slices.Contains(comparisons, op) {
@@ -172,7 +172,7 @@ func (b *builder) inRange(s *scan, op word, id string) (*cib.Element, error) {
 		e = e.With(name, value)
 	}
 	if len(e.AttrList()) == 1 {
-		return nil, errorAt(op, "a range needs start=, end= or both; write date in start=2026-01-01 end=2026-02-01")
+		return nil, errorAt(op, "a range needs start=, end= or both; for example: date in start=2026-01-01 end=2026-02-01")
 	}
 	e = e.With("id", id)
 	if _, ok := dateField(s); !ok {

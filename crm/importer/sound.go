@@ -17,7 +17,7 @@ func (d *Director) Sound(r *Report) {
 	d.Services = slices.DeleteFunc(slices.Clone(d.Services), func(s Service) bool {
 		at, twice := first[s.Name()]
 		if twice {
-			r.Unsupported(s.At, "%s is left out: %s has it already", s.Name(), at)
+			r.Unsupported(s.At, "%s is left out: it is already defined at %s", s.Name(), at)
 			s.goes(r)
 			return true
 		}

@@ -219,7 +219,7 @@ func ParsePeriod(text string, now time.Time) (Period, error) {
 		d, err := ParseDuration(first)
 		return Period{now, d.AddTo(now)}, err
 	case !both:
-		return Period{}, &SyntaxError{text, "period", "write START/END, START/DURATION or DURATION/END"}
+		return Period{}, &SyntaxError{text, "period", "expected START/END, START/DURATION or DURATION/END"}
 	case isDuration(first) && isDuration(second):
 		return Period{}, &SyntaxError{text, "period", "the start or the end must be a date"}
 	case isDuration(first):

@@ -71,7 +71,7 @@ func weigh(s *status.Status, n *status.Node) Weight {
 	if text := n.Attributes[AttrWeight]; text != "" {
 		number, err := strconv.Atoi(text)
 		if err != nil || number < 0 || number > table.MaxWeight {
-			w.Why = fmt.Sprintf("%s=%s is not a number from 0 to %d and does not count", AttrWeight, text, table.MaxWeight)
+			w.Why = fmt.Sprintf("%s=%s is not a number from 0 to %d and is ignored", AttrWeight, text, table.MaxWeight)
 			return w
 		}
 		w.Set, w.Number, w.Why = true, number, AttrWeight+" is set"
@@ -89,7 +89,7 @@ func drained(s *status.Status, n *status.Node) string {
 	case n.Maintenance:
 		return "maintenance"
 	case n.Shutdown:
-		return "it shuts down"
+		return "shutting down"
 	}
 	known, active := "", false
 	for i := range s.Resources {
@@ -107,7 +107,7 @@ func drained(s *status.Status, n *status.Node) string {
 		}
 	}
 	if known != "" && !active {
-		return known + " does not run"
+		return known + " is not running"
 	}
 	return ""
 }

@@ -39,7 +39,7 @@ func (sh *Shell) await(ctx context.Context, src *source.Source, before *cib.Elem
 		return exit.With(exit.Unsatisfied, errors.New(strings.Join(missed, "\n")))
 	}
 	for _, id := range idleNewcomers(was, is) {
-		sh.warn("%s", explained(id, "does not run"))
+		sh.warn("%s", explained(id, "is not running"))
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func (c *call) shadowNamed() (source.Place, error) {
 		p = c.shadow(c.args[0])
 	}
 	if p.Kind != source.Shadow {
-		return p, exit.Errorf(exit.Usage, "name a shadow CIB; cib list shows them")
+		return p, exit.Errorf(exit.Usage, "specify a shadow CIB; cib list shows them")
 	}
 	if _, err := os.Stat(p.Path); err != nil {
 		return p, exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; cib list shows them", p.Name)

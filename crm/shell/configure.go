@@ -42,7 +42,7 @@ func define(ctx context.Context, c *call) error {
 	}
 	for _, a := range s.Args() {
 		if name, empty := strings.CutSuffix(a, "="); empty && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
-			return exit.Errorf(exit.Usage, "%s has no value; write %s=VALUE, or remove it with crm configure edit", name, name)
+			return exit.Errorf(exit.Usage, "%s has no value; use %s=VALUE, or remove it with crm configure edit", name, name)
 		}
 	}
 	if err := e.draft.Define(s, clitext.Create); err != nil {
@@ -99,11 +99,11 @@ func configureLoad(ctx context.Context, c *call) error {
 		args = []string{"update", args[0]}
 	}
 	if len(args) != 2 {
-		return exit.Errorf(exit.Usage, "name the method (update, replace or push) and the file")
+		return exit.Errorf(exit.Usage, "specify the method (update, replace or push) and the file")
 	}
 	mode, ok := map[string]clitext.LoadMode{"update": clitext.LoadUpdate, "replace": clitext.LoadReplace, "push": clitext.LoadPush}[args[0]]
 	if !ok {
-		return exit.Errorf(exit.Usage, "%q is not a method of load; use update, replace or push", args[0])
+		return exit.Errorf(exit.Usage, "%q is not a load method; use update, replace or push", args[0])
 	}
 	doc, err := readInput(c, args[1])
 	if err != nil {
@@ -194,7 +194,7 @@ func configureDelete(ctx context.Context, c *call) error {
 		case !clitext.IsPattern(word) || len(fit) == 0:
 			ids = append(ids, word)
 		case len(fit) > 1:
-			return exit.Errorf(exit.Multiple, "%s matches %s; name the objects to delete", word, strings.Join(fit, ", "))
+			return exit.Errorf(exit.Multiple, "%s matches %s; specify the objects to delete by name", word, strings.Join(fit, ", "))
 		default:
 			ids = append(ids, fit[0])
 		}
@@ -284,7 +284,7 @@ func configureSet(ctx context.Context, c *call) error {
 		return err
 	}
 	if c.args[1] == "" {
-		return exit.Errorf(exit.Usage, "give the new value of %s", c.args[0])
+		return exit.Errorf(exit.Usage, "specify the new value of %s", c.args[0])
 	}
 	if err := e.draft.Set(c.args[0], c.args[1]); err != nil {
 		return exit.With(exit.NoSuch, err)
@@ -306,7 +306,7 @@ func configureModgroup(ctx context.Context, c *call) error {
 	case a[1] == "remove" && len(a) == 3:
 		err = e.draft.RemoveFromGroup(a[0], a[2])
 	default:
-		return exit.Errorf(exit.Usage, "write modgroup GROUP add ID [after|before ID], or modgroup GROUP remove ID")
+		return exit.Errorf(exit.Usage, "usage: modgroup GROUP add ID [after|before ID], or modgroup GROUP remove ID")
 	}
 	if err != nil {
 		return exit.With(exit.NoSuch, err)

@@ -103,7 +103,7 @@ func resourceMaintenance(ctx context.Context, c *call) error {
 		on, ok = cib.ParseBool(c.args[1])
 	}
 	if !ok {
-		return exit.Errorf(exit.Usage, "write on or off after the resource")
+		return exit.Errorf(exit.Usage, "expected on or off after the resource")
 	}
 	return c.setHold(ctx, c.args[:1], inMaintenance, on, unmanaged)
 }

@@ -81,7 +81,7 @@ func tellLinks(c *call, list linkAnswer) error {
 	w.Flush()
 	c.io.Printf("%s", table.String())
 	for _, node := range list.Silent {
-		c.warn("node %s does not answer, or runs an older release: the links from it are not shown", node)
+		c.warn("node %s is not responding or is running an older release, so its links are not shown", node)
 	}
 	return nil
 }

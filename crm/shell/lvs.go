@@ -111,7 +111,7 @@ func lvsZero(ctx context.Context, c *call) error {
 	if len(c.args) > 0 {
 		option, ok := map[string]string{"tcp": "-t", "udp": "-u", "sctp": "--sctp-service", "fwmark": "-f"}[c.args[0]]
 		if !ok || len(c.args) != 2 {
-			return exit.Errorf(exit.Usage, "write tcp, udp or sctp ADDRESS:PORT, or fwmark NUMBER")
+			return exit.Errorf(exit.Usage, "expected tcp, udp or sctp ADDRESS:PORT, or fwmark NUMBER")
 		}
 		args = append(args, option, c.args[1])
 	}
@@ -172,7 +172,7 @@ func lvsWeight(ctx context.Context, c *call) error {
 		return c.update(ctx, "lvs weight", c.without(lvs.AttrWeight, []string{node}))
 	}
 	if !lvs.ValidWeight(text) {
-		return exit.Errorf(exit.Usage, "%q is not a valid weight: write a number from 0 to %d, or - for the configured one", text, lvs.MaxWeight)
+		return exit.Errorf(exit.Usage, "%q is not a valid weight: expected a number from 0 to %d, or - for the configured one", text, lvs.MaxWeight)
 	}
 	c.args = []string{node}
 	return nodeSwitch("lvs weight", lvs.AttrWeight, text)(ctx, c)

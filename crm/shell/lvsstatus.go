@@ -58,7 +58,7 @@ func (c *call) directorsEverywhere(ctx context.Context) ([]directorStatus, error
 			c.warn("cannot list the directors on %s: %s", where, display.OneLine(n.Error))
 		}
 		for _, s := range n.Silent {
-			c.warn("director %s on %s does not answer: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
+			c.warn("director %s on %s is not responding: %s", display.OneLine(s.Resource), where, display.OneLine(s.Why))
 			if i == 0 {
 				err = exit.With(exit.NotRunning, errJudged)
 			}

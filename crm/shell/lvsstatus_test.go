@@ -100,7 +100,7 @@ func TestLVSStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, errs, code := crm(map[string]string{"SYSTOLE_SOCKET": new, "HA_RSCTMP": dir}, "lvs", "status")
-	if code != 7 || !strings.Contains(out.String(), own) || !strings.Contains(errs.String(), "director dead on a does not answer: the director's process is not running") {
+	if code != 7 || !strings.Contains(out.String(), own) || !strings.Contains(errs.String(), "director dead on a is not responding: the director's process is not running") {
 		t.Errorf("status %d\n%s%s", code, out.String(), errs.String())
 	}
 }

@@ -125,9 +125,9 @@ func daemonLog(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "journalctl", "--unit=systoled", "--no-pager", "--quiet", "--output=short-iso", "--lines="+strconv.Itoa(logLines)).CombinedOutput()
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("the journal of this machine cannot be read: %w\n%s", err, out)
+		return "", fmt.Errorf("cannot read this machine's journal: %w\n%s", err, out)
 	case len(out) == 0:
-		return "", errors.New("the journal of this machine has no entries from systoled")
+		return "", errors.New("this machine's journal has no entries from systoled")
 	}
 	return string(out), nil
 }

@@ -211,7 +211,7 @@ func nodeAttribute(kind ...string) func(context.Context, *call) error {
 		case verb == "show" && len(c.args) == 3:
 			return c.tool(ctx, "crm_attribute", tools.CrmAttribute, append(args, "--query")...)
 		default:
-			return exit.Errorf(exit.Usage, "write NODE set NAME VALUE, NODE delete NAME, or NODE show NAME")
+			return exit.Errorf(exit.Usage, "expected NODE set NAME VALUE, NODE delete NAME, or NODE show NAME")
 		}
 		return c.change(ctx, "crm_attribute", tools.CrmAttribute, args...)
 	}
@@ -299,7 +299,7 @@ func nodeFence(ctx context.Context, c *call) error {
 	// A wish that nobody can fulfil would stand until somebody switches fencing on.
 	switch s := status.Unpack(base.Root(), c.now()); {
 	case !s.Options.Fencing:
-		return exit.Errorf(exit.Config, "stonith-enabled is false, so no node is fenced; configure a fence device, then crm configure property stonith-enabled=true")
+		return exit.Errorf(exit.Config, "stonith-enabled is false, so no node can be fenced; configure a fence device, then run crm configure property stonith-enabled=true")
 	case !s.HaveFencing:
 		return exit.Errorf(exit.Config, "there is no fence device; configure one (crm ra list stonith shows the agents)")
 	}

@@ -40,7 +40,7 @@ func setOption(ctx context.Context, c *call) error {
 	}
 	on, ok := cib.ParseBool(c.args[1])
 	if !ok {
-		return exit.Errorf(exit.Usage, "write yes or no after %s", name)
+		return exit.Errorf(exit.Usage, "expected yes or no after %s", name)
 	}
 	*setting = on
 	return nil

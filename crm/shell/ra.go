@@ -200,7 +200,7 @@ func raValidate(ctx context.Context, c *call) error {
 	for _, a := range c.args[1:] {
 		k, v, ok := strings.Cut(a, "=")
 		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a parameter; write NAME=VALUE", a)
+			return exit.Errorf(exit.Usage, "%q is not a parameter; expected NAME=VALUE", a)
 		}
 		if m.Parameter(k) == nil {
 			var known []string

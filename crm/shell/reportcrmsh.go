@@ -25,7 +25,7 @@ func reportForCrmsh(ctx context.Context, c *call) error {
 		}
 		seconds, err := strconv.ParseFloat(value, 64)
 		if err != nil {
-			return exit.Errorf(exit.Usage, "%s: want seconds since 1970", a)
+			return exit.Errorf(exit.Usage, "%s: expected seconds since 1970", a)
 		}
 		switch at := time.Unix(int64(seconds), 0); {
 		case name == "FROM_TIME":

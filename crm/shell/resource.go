@@ -128,7 +128,7 @@ func resourceAttribute(kind ...string) func(context.Context, *call) error {
 		case verb == "show" && len(c.args) == 3:
 			return c.tool(ctx, "crm_resource", tools.CrmResource, append(args, "--get-parameter", name)...)
 		default:
-			return exit.Errorf(exit.Usage, "write RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
+			return exit.Errorf(exit.Usage, "expected RESOURCE set NAME VALUE, RESOURCE delete NAME, or RESOURCE show NAME")
 		}
 		return c.awaiting(ctx, func() error { return c.tool(ctx, "crm_resource", tools.CrmResource, args...) }, aims...)
 	}
@@ -198,13 +198,13 @@ func resourceFailcount(ctx context.Context, c *call) error {
 	case verb == "set" && len(c.args) >= 4:
 		return c.awaiting(ctx, func() error { return c.setFailcount(ctx, rsc, node, c.args[3], c.args[4:]) })
 	}
-	return exit.Errorf(exit.Usage, "write RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
+	return exit.Errorf(exit.Usage, "expected RESOURCE show NODE, RESOURCE delete NODE, or RESOURCE set NODE VALUE [OPERATION [INTERVAL]]")
 }
 
 // setFailcount writes the fail count of the operation that has one, or of the one named.
 func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []string) error {
 	if count, err := score.Parse(value); err != nil || count < 0 {
-		return exit.Errorf(exit.Usage, "%q is not a fail count; write a number from 0 up, or INFINITY", value)
+		return exit.Errorf(exit.Usage, "%q is not a fail count; expected a non-negative number or INFINITY", value)
 	}
 	client, err := c.src.Client()
 	if err != nil {
@@ -228,7 +228,7 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 		if len(op) > 1 {
 			var ok bool
 			if ms, ok = effective.Millis(op[1]); !ok {
-				return exit.Errorf(exit.Usage, "%q is not an interval; write it in seconds", op[1])
+				return exit.Errorf(exit.Usage, "%q is not an interval; expected a number of seconds", op[1])
 			}
 		}
 		name = fmt.Sprintf("%s%s_%d", prefix, op[0], ms)
@@ -237,9 +237,9 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	case len(found) == 0 && value == "0":
 		return nil
 	case len(found) == 0:
-		return exit.Errorf(exit.NoSuch, "%s has no fail count on %s; name the operation: failcount %s set %s %s monitor 10", rsc, node, rsc, node, value)
+		return exit.Errorf(exit.NoSuch, "%s has no fail count on %s; specify the operation: failcount %s set %s %s monitor 10", rsc, node, rsc, node, value)
 	default:
-		return exit.Errorf(exit.Multiple, "%s has several fail counts on %s (%s); name the operation", rsc, node, strings.Join(found, ", "))
+		return exit.Errorf(exit.Multiple, "%s has several fail counts on %s (%s); specify the operation", rsc, node, strings.Join(found, ", "))
 	}
 	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }

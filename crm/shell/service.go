@@ -61,7 +61,7 @@ func controlService(verb, done string) func(context.Context, *call) error {
 		}
 		if verb == "stop" || verb == "restart" { // if only some stop, the others may be left without quorum
 			if err := failures(m.run(ctx, "true")); err != nil {
-				return fmt.Errorf("%w\nnothing was %s; name the nodes that answer, or run %s on each", err, done, script)
+				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each", err, done, script)
 			}
 		}
 		results := m.run(ctx, script)
@@ -106,7 +106,7 @@ func waitForStartup(ctx context.Context, c *call) error {
 	if len(c.args) > 0 {
 		ms, ok := effective.Millis(c.args[0])
 		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a duration; write 30s or a number of seconds", c.args[0])
+			return exit.Errorf(exit.Usage, "%q is not a duration; use 30s or a number of seconds", c.args[0])
 		}
 		within = time.Duration(ms) * time.Millisecond
 	}

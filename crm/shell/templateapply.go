@@ -68,7 +68,7 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 		return source.Coded(err)
 	}
 	if len(s.Machines) < 2 {
-		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, and the cluster has one; run crm cluster token here, and crm cluster join on the other")
+		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; run crm cluster token here, and crm cluster join on the other")
 	}
 	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
 		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)

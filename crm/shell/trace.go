@@ -28,7 +28,7 @@ func tracingOf(words []string) (t tracing, _ error) {
 		return t, exit.Errorf(exit.Usage, "%q is not an agent operation%s", t.op, didYouMean(t.op, actions))
 	}
 	if _, ok := effective.Millis(t.interval); t.interval != "" && !ok {
-		return t, exit.Errorf(exit.Usage, "%q is not an interval; write 10s, or 10", t.interval)
+		return t, exit.Errorf(exit.Usage, "%q is not an interval; expected a value such as 10s or 10", t.interval)
 	}
 	return t, nil
 }

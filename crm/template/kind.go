@@ -47,14 +47,14 @@ var (
 	port = kind{"a port", func(s string) (value, error) {
 		n, err := strconv.ParseUint(s, 10, 16)
 		if err != nil || n == 0 {
-			return value{}, fmt.Errorf("%q is not a valid port: write 1 to 65535", s)
+			return value{}, fmt.Errorf("%q is not a valid port: expected 1 to 65535", s)
 		}
 		return value{text: strconv.FormatUint(n, 10)}, nil
 	}}
 	count = kind{"a number", func(s string) (value, error) {
 		n, err := strconv.ParseUint(s, 10, 16)
 		if err != nil || n == 0 {
-			return value{}, fmt.Errorf("%q is not a valid number: write 1 to 65535", s)
+			return value{}, fmt.Errorf("%q is not a valid number: expected 1 to 65535", s)
 		}
 		return value{text: strconv.FormatUint(n, 10)}, nil
 	}}
@@ -64,7 +64,7 @@ var (
 	}}
 	file = kind{"an absolute path", func(s string) (value, error) {
 		if !pathPattern.MatchString(s) || path.Clean(s) != s {
-			return value{}, fmt.Errorf("%q is not an absolute path of letters, digits and ._+-: write one such as /srv/site", s)
+			return value{}, fmt.Errorf("%q is not an absolute path such as /srv/site (only letters, digits and ._+- are allowed)", s)
 		}
 		return value{text: s}, nil
 	}}
@@ -123,7 +123,7 @@ func oneOf(words ...string) kind {
 	what := strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 	return kind{what, func(s string) (value, error) {
 		if !slices.Contains(words, s) {
-			return value{}, fmt.Errorf("%q is not known: write %s", s, what)
+			return value{}, fmt.Errorf("%q is not valid: expected %s", s, what)
 		}
 		return value{text: s}, nil
 	}}
@@ -140,7 +140,7 @@ func listOf(many int, items string, item kind) kind {
 	return kind{what, func(s string) (value, error) {
 		list := strings.Split(s, ",")
 		if many != 0 && len(list) != many || len(list) > maxNodes {
-			return value{}, fmt.Errorf("%q has %d: write %s", s, len(list), what)
+			return value{}, fmt.Errorf("%q has the wrong number of items (%d): expected %s", s, len(list), what)
 		}
 		v := value{parts: map[string]string{}}
 		for i := range list {
@@ -162,7 +162,7 @@ func matching(what, pattern, example string) kind {
 	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 	return kind{what, func(s string) (value, error) {
 		if !re().MatchString(s) {
-			return value{}, fmt.Errorf("%q is not %s: write one such as %s", s, what, example)
+			return value{}, fmt.Errorf("%q is not %s, such as %s", s, what, example)
 		}
 		return value{text: s}, nil
 	}}
@@ -187,7 +187,7 @@ func parseNetwork(s string) (value, error) {
 	p, err := netip.ParsePrefix(s)
 	switch {
 	case err != nil || !p.Addr().Is4():
-		return value{}, fmt.Errorf("%q is not an IPv4 network: write one such as 192.0.2.0/24", s)
+		return value{}, fmt.Errorf("%q is not an IPv4 network, such as 192.0.2.0/24", s)
 	case p != p.Masked():
 		return value{}, fmt.Errorf("%s is a host address, not a network: the network is %s", p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 30:

@@ -99,7 +99,7 @@ func (p *planner) add(m inspect.Machine, s Step) {
 func (p *planner) unchanged() {
 	before, err := p.template.Render(p.cluster.saved(), p.values["today"])
 	if err != nil || before.Script() != p.Script() || before.answers != p.answers && len(p.plan.Steps) == 0 {
-		p.refuse("the cluster has this site already, with other values (they are in %s); change a site that runs with crm configure edit", p.answers.Path)
+		p.refuse("the cluster already has this site, with different values (see %s); use crm configure edit to change a running site", p.answers.Path)
 	}
 }
 
@@ -118,7 +118,7 @@ func (p *planner) options() {
 			continue
 		}
 		if want != "" && differs && (set || p.cluster.Runs) {
-			p.refuse("the site needs %s, and the template leaves the options of a cluster in use alone; set it yourself: crm configure property %[1]s", pair)
+			p.refuse("the site needs %s, but the template does not change the options of a cluster that is in use; set it yourself: crm configure property %[1]s", pair)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (p *planner) options() {
 func (p *planner) freeNames() {
 	for _, id := range p.Named("primitive", "group", "clone", "rsc_template") {
 		if slices.Contains(p.cluster.Resources, id) {
-			p.refuse("the cluster has a resource %s already, perhaps from another template, and the site needs that name; rename it with crm configure rename", id)
+			p.refuse("the cluster already has a resource %s, perhaps from another template, and the site needs that name; rename it with crm configure rename", id)
 		}
 	}
 }
@@ -134,9 +134,9 @@ func (p *planner) freeNames() {
 func (p *planner) fencing() {
 	switch way := p.values["fencing"]; {
 	case way == "configured" && !p.cluster.Devices:
-		p.refuse("fencing=configured, but the cluster has no fence device; configure one first, or give bmc=ADDRESS,ADDRESS")
+		p.refuse("fencing=configured, but the cluster has no fence device; configure one first, or specify bmc=ADDRESS,ADDRESS")
 	case way != "configured" && p.cluster.Devices:
-		p.refuse("fencing=%s, but the cluster has fence devices; give fencing=configured, or delete them", way)
+		p.refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete them", way)
 	case way == "watchdog" && p.cluster.Voters < 3:
 		p.refuse("fencing=watchdog needs a third voter, because only a majority can rely on a watchdog; add one with crm cluster join --witness")
 	}
@@ -169,7 +169,7 @@ func (p *planner) prepare(m inspect.Machine) {
 	}
 	if device := p.values["watchdog"]; device != "" && !m.Watchdog {
 		if _, has := m.Files[device]; !has && !m.Modules["softdog"] {
-			p.refuse("%s has no %s, and its kernel has no softdog; load the driver of its watchdog, or give fencing=none", m.Node, device)
+			p.refuse("%s has no %s, and its kernel has no softdog; load its watchdog driver, or specify fencing=none", m.Node, device)
 		}
 		p.add(m, Step{What: "let systoled feed the watchdog " + device, Script: p.values.render("watchdog.sh")})
 	}
@@ -194,7 +194,7 @@ func (p *planner) software(m inspect.Machine) {
 		}
 	}
 	if missing != nil {
-		p.refuse("%s lacks packages; on Debian: apt install %s", m.Node, strings.Join(missing, " "))
+		p.refuse("%s is missing packages; on Debian: apt install %s", m.Node, strings.Join(missing, " "))
 	}
 	for _, name := range p.needs.users {
 		if m.Users[name] == "" && missing == nil { // else a package will create it
@@ -207,12 +207,12 @@ func (p *planner) software(m inspect.Machine) {
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
-		p.refuse("%s has no unit %s, or it is masked; install it there, or give service=UNIT", m.Node, p.needs.unit)
+		p.refuse("%s has no unit %s, or it is masked; install it there, or specify service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("the cluster cannot run its own daemon on %s; give another service=", m.Node)
+		p.refuse("the cluster cannot run its own daemon on %s; specify a different service=", m.Node)
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
-		p.refuse("%s has %s, which the cluster must write itself; move it away", m.Node, p.needs.foreign)
+		p.refuse("%s has %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
 	}
 }
 
@@ -221,40 +221,40 @@ func (p *planner) network(m inspect.Machine, side int) {
 		return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr().String() == address })
 	}
 	if own := p.values[fmt.Sprint("mirror_", side)]; own != "" && !has(own) {
-		p.refuse("%s does not have the address %s; give mirror=ADDRESS,ADDRESS in the order %s", m.Node, own, p.values["nodes"])
+		p.refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS in the order %s", m.Node, own, p.values["nodes"])
 	}
 	if p.plan.Loaded { // the addresses and ports are the site's own
 		return
 	}
 	if has(p.values["tiebreaker"]) {
-		p.refuse("the tie-breaker is %s itself; name a third host, such as the gateway", m.Node)
+		p.refuse("the tie-breaker is %s itself; specify a third host, such as the gateway", m.Node)
 	}
 	for _, a := range p.needs.addresses {
 		network, nic := netOf(m, a).Address, p.values["interface"]
 		switch address := netip.MustParseAddr(a); {
 		case has(a):
-			p.refuse("%s has the address %s already; choose a free one, or remove it there", m.Node, a)
+			p.refuse("%s already has the address %s; choose a free one, or remove it there", m.Node, a)
 		case slices.Contains(m.Taken, address):
-			p.refuse("%s sees another machine answer for %s; choose a free address", m.Node, a)
+			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
-			p.refuse("%s has no NIC %s with an address; give another interface=", m.Node, nic)
+			p.refuse("%s has no NIC %s with an address; specify a different interface=", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("%s is in the network of %s on %s; give interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("%s is in the network of %s on %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
-			p.refuse("%s is in no network of %s", a, m.Node)
+			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
-			p.refuse("%s is the first or last address of %s's network %s, which no machine can have", a, m.Node, network.Masked())
+			p.refuse("%s is the first or last address of %s's network %s, and cannot be assigned to a machine", a, m.Node, network.Masked())
 		}
 	}
 	for _, port := range slices.Sorted(maps.Keys(p.needs.ports)) {
 		for _, program := range m.Ports[port] {
 			if !slices.Contains(p.needs.ports[port], program) || !m.Units[program].Active { // else a step stops it
-				p.refuse("%s listens on port %d of %s, which the site needs; stop and disable it", program, port, m.Node)
+				p.refuse("%s is listening on port %d of %s, which the site needs; stop and disable it", program, port, m.Node)
 			}
 		}
 	}
 	for _, host := range m.Silent {
-		p.refuse("%s gets no answer from %s; check the address and the firewall", m.Node, host)
+		p.refuse("%s got no response from %s; check the address and the firewall", m.Node, host)
 	}
 }
 
@@ -267,11 +267,11 @@ func (p *planner) units(m inspect.Machine) {
 	}
 	if stop != nil {
 		list := strings.Join(stop, " ")
-		p.add(m, Step{What: "stop and disable " + list + "; what they serve now goes offline, and the cluster starts the site's servers", Script: "systemctl --quiet disable --now " + list})
+		p.add(m, Step{What: "stop and disable " + list + "; whatever they are serving will go offline, and the cluster will start the site's servers", Script: "systemctl --quiet disable --now " + list})
 	}
 	for _, name := range p.needs.disabled {
 		if m.Units[name].Enabled {
-			p.add(m, Step{What: "disable " + name + " without stopping it, because the cluster starts it from now on", Script: "systemctl --quiet disable " + name})
+			p.add(m, Step{What: "disable " + name + " without stopping it, because the cluster will start it from now on", Script: "systemctl --quiet disable " + name})
 		}
 	}
 }

@@ -114,7 +114,7 @@ func (s *settings) misplaced(v Variable, val value) (wrong []error) {
 		case !network.Contains(a):
 			wrong = append(wrong, fmt.Errorf("%s: %s is not in %s (%s)", v.Name, a, network, v.in))
 		case a == network.Addr() || !network.Contains(a.Next()):
-			wrong = append(wrong, fmt.Errorf("%s: %s is the first or last address of %s, which no machine can have", v.Name, a, network))
+			wrong = append(wrong, fmt.Errorf("%s: %s is the first or last address of %s, and cannot be assigned to a machine", v.Name, a, network))
 		}
 	}
 	return wrong

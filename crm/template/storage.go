@@ -64,7 +64,7 @@ func (p *planner) storage(i int) {
 		}
 		return
 	}
-	remedy := "it has no blank disk: add one, or give storage=SERVER:/EXPORT"
+	remedy := "the machine has no blank disk: add one, or specify storage=SERVER:/EXPORT"
 	if blank := blankDisks(s.Machine); blank != nil {
 		remedy = "its blank disks are " + strings.Join(blank, ", ")
 	}
@@ -72,16 +72,16 @@ func (p *planner) storage(i int) {
 	case s.disk.Path == "":
 		p.refuse("%s has no disk %s; %s", s.Node, s.name, remedy)
 	case s.marked && creates:
-		p.refuse("%s of %s was set up as an empty mirror, but is the smaller disk now, which must get the data; erase it with wipefs --all", s.name, s.Node)
+		p.refuse("%s on %s was set up as an empty mirror, but it is now the smaller disk, so the data must be created on it; erase it with wipefs --all", s.name, s.Node)
 	case s.made || s.marked:
 	case s.disk.Use != "":
-		p.refuse("%s of %s %s; %s", s.name, s.Node, s.disk.Use, remedy)
+		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)
 	case s.disk.Size < smallestDisk:
-		p.refuse("%s of %s has %d MiB, and the site needs at least %d; %s", s.name, s.Node, s.disk.Size>>20, smallestDisk>>20, remedy)
+		p.refuse("%s on %s has only %d MiB, but the site needs at least %d; %s", s.name, s.Node, s.disk.Size>>20, smallestDisk>>20, remedy)
 	case other.made && s.disk.Size < other.disk.Size:
-		p.refuse("%s of %s is smaller than the disk of %s, which has the data; %s", s.name, s.Node, other.Node, remedy)
+		p.refuse("%s on %s is smaller than the disk on %s, which has the data; %s", s.name, s.Node, other.Node, remedy)
 	case mirrors && !p.plan.Loaded:
-		p.refuse("%s has a %s already, which the site needs; take that resource of DRBD down", s.Node, mirrorDevice)
+		p.refuse("%s is already using %s, which the site needs; take that DRBD resource down", s.Node, mirrorDevice)
 	case creates:
 		step("format the blank disk "+s.name+" as a mirror, and create the database and WordPress's content on it", "create.sh")
 	default:

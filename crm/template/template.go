@@ -121,7 +121,7 @@ func Find(name string) (*Template, error) {
 		}
 		names = append(names, t.Name)
 	}
-	return nil, exit.Errorf(exit.NoSuch, "there is no template %q; there are %s", name, strings.Join(names, ", "))
+	return nil, exit.Errorf(exit.NoSuch, "there is no template %q; the available templates are %s", name, strings.Join(names, ", "))
 }
 
 // Answers reads assignments of the form name=value.
@@ -134,7 +134,7 @@ func (t *Template) Answers(assignments []string) (map[string]string, error) {
 		_, twice := answers[name]
 		switch {
 		case !ok:
-			wrong = append(wrong, fmt.Errorf("%q gives no value: write NAME=VALUE", a))
+			wrong = append(wrong, fmt.Errorf("%q has no value: expected NAME=VALUE", a))
 		case !slices.Contains(names, name):
 			hint := "its variables are " + strings.Join(names, ", ")
 			if near := clitext.Nearest(name, names); near != "" {
@@ -193,7 +193,7 @@ func (t *Template) Complete(answers map[string]string, c Cluster, question Quest
 			continue
 		}
 		if !known && def == "" {
-			return exit.Errorf(exit.Usage, "%s is missing: %s; give %[1]s=VALUE (%[3]s)", v.Name, v.Meaning, v.Kind())
+			return exit.Errorf(exit.Usage, "%s is missing: %s; specify %[1]s=VALUE (%[3]s)", v.Name, v.Meaning, v.Kind())
 		}
 		if !known {
 			text = def
@@ -244,7 +244,7 @@ func (t *Template) settle(answers map[string]string) (*settings, error) {
 		}
 		if !s.uses(v) {
 			if given && wrong == nil {
-				wrong = append(wrong, fmt.Errorf("%s has no use in this site: it needs %s", v.Name, v.When()))
+				wrong = append(wrong, fmt.Errorf("%s does not apply to this site: it is only used with %s", v.Name, v.When()))
 			}
 		} else if err := s.set(v, text); err != nil && (given || !strings.Contains(text, "{")) { // else what it builds on is wrong
 			wrong = append(wrong, err)

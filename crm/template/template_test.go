@@ -194,7 +194,7 @@ func TestWrongValues(t *testing.T) {
 		{"url", "http://a');system('x", "url: "},
 		{"interface", "eth0;reboot", "interface: "},
 		{"interface", "much-longer-than-15", "interface: "},
-		{"directors", "director-a/10.77.0.11/10.77.9.11", "has 1: write 2 nodes, each NODE/ADDRESS/BMC"},
+		{"directors", "director-a/10.77.0.11/10.77.9.11", "has the wrong number of items (1): expected 2 nodes, each NODE/ADDRESS/BMC"},
 		{"webs", "web-1/10.77.0.13", `webs: "web-1/10.77.0.13" is not NODE/ADDRESS/BMC`},
 		{"webs", webs + "," + webs, "webs: web-1 is listed twice"},
 		{"webs", "director-a/10.77.0.13/10.77.9.13", "webs: director-a is used by directors"},
@@ -239,7 +239,7 @@ func TestAnswers(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for a, want := range map[string]string{
-		"port": "write NAME=VALUE", "prot=1": "did you mean port?", "frobnicate=1": "its variables are address, interface", "": "write NAME=VALUE", "=": "no variable",
+		"port": "expected NAME=VALUE", "prot=1": "did you mean port?", "frobnicate=1": "its variables are address, interface", "": "expected NAME=VALUE", "=": "no variable",
 	} {
 		if _, err := tmpl.Answers([]string{a}); err == nil || !strings.Contains(err.Error(), want) || exit.Of(err) != exit.Usage {
 			t.Errorf("%q: %v, want %q", a, err, want)

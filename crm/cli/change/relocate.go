@@ -102,7 +102,7 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 			}
 		}
 		if len(at) != 1 {
-			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes, not exactly one; name the node it must leave", r.Resource, len(at))
+			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes, not exactly one; specify the node to move it away from", r.Resource, len(at))
 		}
 		r.Node = s.Nodes[at[0]].Name
 	} else if _, ok := s.Node(r.Node); !ok {
@@ -128,12 +128,12 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 		return out, nil, exit.Errorf(exit.NoSuch, "Resource '%s' not found", r.Resource)
 	}
 	if rsc.Instance != "" && r.Resource != rsc.BaseID {
-		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints apply to all instances; name %s", r.Resource, rsc.BaseID)
+		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints apply to all instances; specify %s instead", r.Resource, rsc.BaseID)
 	}
 	if r.Lifetime != "" {
 		until, err := lifetimeEnd(r.Lifetime, now)
 		if err != nil {
-			return out, nil, exit.With(exit.Usage, fmt.Errorf("lifetime %q: %w; write a duration such as PT5M, or a date", r.Lifetime, err))
+			return out, nil, exit.With(exit.Usage, fmt.Errorf("lifetime %q: %w; expected a duration such as PT5M, or a date", r.Lifetime, err))
 		}
 		out.Until = until
 		out.Notes = append(out.Notes, "Migration will take effect until: "+until.UTC().Format(UntilFormat))

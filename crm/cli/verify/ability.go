@@ -21,13 +21,13 @@ func (c *checker) abilities() {
 		clone, cloned := c.view.Cloned(r)
 		bundle := r.Outermost().Bundle
 		if (clone.Promotable || bundle != nil && effective.Number(bundle.PromotedMax) > 0) && effective.TruthOr(meta["promotable"], true) {
-			c.add(cib.Error, r.ID, "%s is promotable, and only OCF agents can be promoted, not %s: choose an OCF agent (crm ra list ocf), or a plain clone", r.Outermost().ID, r.Agent())
+			c.add(cib.Error, r.ID, "%s is promotable, but only OCF agents can be promoted, not %s; choose an OCF agent (crm ra list ocf), or a plain clone", r.Outermost().ID, r.Agent())
 		}
 		if cloned && cib.True(meta["notify"]) && !effective.Any([]*model.Resource{r.Outermost()}, isOCF) {
 			c.add(cib.Warning, r.ID, "notify=true has no effect: only OCF agents are notified, not %s", r.Agent())
 		}
 		if cib.True(c.view.Values(r.Source, "meta_attributes")["allow-migrate"]) {
-			c.add(cib.Warning, r.ID, "allow-migrate=true, and only OCF agents can migrate, not %s: delete the attribute", r.Agent())
+			c.add(cib.Warning, r.ID, "allow-migrate=true is set, but only OCF agents can migrate, not %s; delete the attribute", r.Agent())
 		}
 	}
 }

@@ -45,7 +45,7 @@ func (c *checker) apart() {
 	for _, e := range against {
 		if a, b := e.Get("rsc"), e.Get("with-rsc"); a != b && lead(a) == lead(b) {
 			c.add(cib.Warning, e.ID(), "%s must not run with %s, but other colocations or a group put them together: "+
-				"one of them never runs, or they keep swapping nodes; delete one of these constraints", a, b)
+				"one of them will never run, or they will keep swapping nodes; delete one of these constraints", a, b)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (c *checker) property(nv *cib.Element) {
 		switch n := clitext.Nearest(name, options.Properties()); {
 		case slices.Contains(written, name) || name == "":
 		case n != "":
-			c.add(cib.Error, "property", "%q is not a property of the cluster; did you mean %s?", name, n)
+			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, n)
 		default:
 			c.add(cib.Warning, "property", "%q is not a known cluster property and has no effect (put custom values in a separate set: property NAME: %s=…)", name, name)
 		}

@@ -16,7 +16,7 @@ import (
 
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
-	noLocks  = "in a way that needs Corosync and so does not run here: use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
+	noLocks  = "in a way that needs Corosync and is therefore not supported; use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
 	noSBD    = "sbd needs Corosync and Pacemaker, and does not run here: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
 )
 
@@ -41,12 +41,12 @@ func (c *checker) foreign() {
 	}
 	for n := range c.conf.Child("nodes").Each("node") {
 		if name := n.Get("uname"); n.Get("type") == "remote" && c.rsc[name] == nil {
-			c.notHere(name, "it is a remote node, and %s", noRemote)
+			c.notHere(name, "this is a remote node, but %s", noRemote)
 		}
 	}
 	for _, port := range []string{"remote-tls-port", "remote-clear-port"} {
 		if c.root.Get(port) != "" {
-			c.notHere("", "%s: the CIB is not served to remote tools; run them on a node, over ssh", port)
+			c.notHere("", "%s: remote access to the CIB is not supported; run the tools on a cluster node, over ssh", port)
 		}
 	}
 }
@@ -54,11 +54,11 @@ func (c *checker) foreign() {
 func (c *checker) foreignPrimitive(r effective.Resource) {
 	agent, name := r.Agent(), strings.TrimSuffix(r.Type, ".service")
 	if guest := effective.Guest(r.Resource)["remote-node"]; guest != "" {
-		c.notHere(r.ID, "remote-node makes a guest node of %s, and %s", guest, noRemote)
+		c.notHere(r.ID, "remote-node makes %s a guest node, but %s", guest, noRemote)
 	}
 	switch {
 	case r.Class == "ocf" && r.Provider == "pacemaker" && name == "remote":
-		c.notHere(r.ID, "it connects a remote node, and %s", noRemote)
+		c.notHere(r.ID, "this resource connects to a remote node, but %s", noRemote)
 	case slices.Contains([]string{"external/sbd", "fence_sbd", "fence_watchdog", "sbd"}, name):
 		c.notHere(r.ID, "%s", noSBD)
 	case r.Class == "stonith" && !strings.HasPrefix(name, "fence_"):

@@ -30,9 +30,9 @@ func (c *checker) value(object string, set, nv *cib.Element) {
 	switch _, err := strconv.Atoi(value); {
 	case nv.Get("id-ref") != "":
 	case !given:
-		c.add(cib.Warning, object, "%s has no value and therefore no effect; write NAME=VALUE, and quote a value that contains spaces", nv.Get("name"))
+		c.add(cib.Warning, object, "%s has no value and therefore no effect; use NAME=VALUE, and quote a value that contains spaces", nv.Get("name"))
 	case set.Name() == "utilization" && err != nil:
-		c.add(cib.Warning, object, "utilization %s=%s counts as %d; write a whole number without a unit", nv.Get("name"), value, effective.Number(value))
+		c.add(cib.Warning, object, "utilization %s=%s counts as %d; use a whole number without a unit", nv.Get("name"), value, effective.Number(value))
 	}
 }
 

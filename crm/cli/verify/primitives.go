@@ -70,7 +70,7 @@ func (c *checker) unfenced() {
 		c.add(cib.Warning, id, "%s, so two nodes may run it at once; that is safe only if it writes no shared data", u.Cause())
 	}
 	if day, set := options.Read(c.conf, time.Now()).Lookup(harm.Waiver); set && !harm.IsDay(day) {
-		c.add(cib.Error, "property", "%s=%s is not a valid date; write it like 2026-12-18", harm.Waiver, day)
+		c.add(cib.Error, "property", "%s=%s is not a valid date; expected a date such as 2026-12-18", harm.Waiver, day)
 	}
 }
 

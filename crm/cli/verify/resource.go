@@ -53,7 +53,7 @@ func (c *checker) attributes(object, kind string, sets []*cib.Element, known []s
 // primitive checks one primitive; what its template says counts as its own.
 func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Agents) {
 	if lacksTemplate(c.view, r) {
-		c.add(cib.Error, r.ID, "there is no rsc_template %q; define it, or name another", r.Template)
+		c.add(cib.Error, r.ID, "there is no rsc_template %q; define it, or use a different template", r.Template)
 		return
 	}
 	id := r.Agent()
@@ -156,7 +156,7 @@ func (c *checker) operations(r effective.Resource) {
 			value := op.Source.Get(attr)
 			if _, ok := effective.Millis(value); !ok && value != "" {
 				c.told[op.ID] = true
-				c.add(cib.Error, r.ID, "op %s: %s %q is not a duration; write 10s, 5min or a number of seconds", op.Name, attr, value)
+				c.add(cib.Error, r.ID, "op %s: %s %q is not a duration; use 10s, 5min or a number of seconds", op.Name, attr, value)
 			}
 		}
 	}

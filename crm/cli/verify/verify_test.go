@@ -57,7 +57,7 @@ func TestCheck(t *testing.T) {
 		{"wrong value on one node", "primitive x Dummy params 2: rule #uname eq a delay=soon params 1: delay=5", []string{"warning: x: parameter delay:"}},
 		{"mistakes of a template", "rsc_template T Dummy meta target-rol=Started op promote interval=0\nprimitive x @T", []string{
 			`warning: x: meta attribute "target-rol" is unknown`, "warning: x: op promote: the agent has no such action"}},
-		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", []string{"warning: x: remote-node makes a guest node"}},
+		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", []string{"warning: x: remote-node makes guest a guest node"}},
 		{"parameter misspelled", "primitive x Dummy params stat=1", []string{`error: x: ocf:heartbeat:Dummy has no parameter "stat"; did you mean state?`}},
 		{"many unknown parameters", "primitive x Dummy params q1=1 q2=1 q3=1 q4=1 q5=1 q6=1 q7=1 q8=1 q9=1 q10=1 q11=1 q12=1", []string{
 			`error: x: ocf:heartbeat:Dummy has no parameter "q`, "error: x: 2 more parameters are unknown to ocf:heartbeat:Dummy"}},
@@ -85,7 +85,7 @@ func TestCheck(t *testing.T) {
 		{"apart in a group", "group g d e\ncolocation c1 -inf: d e", []string{"warning: c1: d must not run with e", "warning: c1: d is in the group g", "warning: c1: e is in the group g"}},
 		{"apart on a clone", "clone k f\ncolocation c1 inf: d k\ncolocation c2 inf: e k\ncolocation c3 -inf: d e", nil},
 		{"promote after start makes no circle", "clone c d meta promotable=true\norder o1 c:start e:start\norder o2 e:start c:promote", nil},
-		{"property misspelled", "property no-quorum-polcy=stop", []string{`error: property: "no-quorum-polcy" is not a property of the cluster; did you mean no-quorum-policy?`}},
+		{"property misspelled", "property no-quorum-polcy=stop", []string{`error: property: "no-quorum-polcy" is not a cluster property; did you mean no-quorum-policy?`}},
 		{"property of somebody else", "property mysql_replication: x_REPL_INFO=y", nil},
 		{"property value", "property no-quorum-policy=shrug", []string{"error: property: no-quorum-policy:"}},
 		{"default that is not of its type", "primitive x Dummy params dampen=30s", nil},

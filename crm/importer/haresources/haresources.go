@@ -133,7 +133,7 @@ func (t *translator) resources() {
 func (t *translator) line(l logical) {
 	node := l.words[0]
 	if len(t.nodes) > 0 && !contains(t.nodes, node) {
-		t.report.Changed(l.at[0], "ha.cf names no node %s: nothing will run there until a node of this name joins", node)
+		t.report.Changed(l.at[0], "ha.cf does not list node %s; nothing will run there until a node with this name joins", node)
 	}
 	words, id, clone := explicitID(l.words[1:])
 	t.taken(l)

@@ -197,7 +197,7 @@ func (p *pack) nextID(kind string) string {
 // drbd makes a promotable clone; where it is promoted the rest of the line runs.
 func (p *pack) drbd(disk string) {
 	if disk == "" {
-		p.lost("drbddisk without the name of a DRBD resource")
+		p.lost("drbddisk is missing the DRBD resource name")
 		return
 	}
 	prim := p.config.Define(importer.Object{Kind: "primitive", ID: "drbd_" + disk, Words: []string{"ocf:linbit:drbd",

@@ -169,7 +169,7 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
-	p.report.Changed(at, "not every file has it: %s follows the group, but only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
+	p.report.Changed(at, "not every file has this address: %s follows the group, but only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device

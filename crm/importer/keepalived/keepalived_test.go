@@ -34,9 +34,9 @@ func TestEverything(t *testing.T) {
 // What breaks the syntax is named with its line; the rest is read.
 func TestBroken(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"global_defs {\n", "conf:1: the block of global_defs has no }"},
-		{"}\n", "conf:1: a } without a {"},
-		{"\n{\n}\n", "conf:2: a { without a keyword before it"},
+		{"global_defs {\n", "conf:1: the global_defs block has no closing }"},
+		{"}\n", "conf:1: found } without a matching {"},
+		{"\n{\n}\n", "conf:2: found { without a keyword before it"},
 		{"", "conf: the file contains no configuration"},
 		{"# nothing\n", "conf: the file contains no configuration"},
 	} {
@@ -178,7 +178,7 @@ func TestDirectorsDiffer(t *testing.T) {
 	}{
 		"device":                         {director(""), strings.Replace(director(""), "eth0", "ens192", 1), []string{"params rule #uname eq a nic=eth0", "params rule #uname eq b nic=ens192", "changed +interface ens192"}},
 		"name":                           {director("priority 150"), strings.Replace(director(""), "VI_1", "STANDBY", 1), []string{"VI_1 150: a", "VI_1 100: b", "!STANDBY-", "it is VI_1 of a.conf:1"}},
-		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "not every file has it"}},
+		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "not every file has this address: "}},
 		"instance":                       {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
 		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
 		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "has different settings"}},

@@ -22,7 +22,7 @@ func (p *plan) serve() {
 			own[v.Name()] = true
 			switch w, ok := first[v.Name()]; {
 			case !ok && n > 0:
-				p.report.Changed(v.At, "%s is in this file only: every director serves it now", v.Name())
+				p.report.Changed(v.At, "%s is in this file only, but every director will now serve it", v.Name())
 				fallthrough
 			case !ok:
 				first[v.Name()] = known{v, s}
@@ -35,21 +35,21 @@ func (p *plan) serve() {
 		}
 		for _, v := range p.services {
 			if !own[v.Name()] {
-				p.report.Changed(v.At, "%s has no such service: every director serves it now", s.file)
+				p.report.Changed(v.At, "%s has no such service, but every director will now serve it", s.file)
 			}
 		}
 	}
 }
 
 // everywhere is said of a line that counts although another file does not have it.
-const everywhere = "%s does not have it, but it applies to every director now: make the files agree if that is wrong"
+const everywhere = "%s does not have this line, but it now applies to every director; if that is wrong, make the files agree"
 
 // compare reports where two files differ in a service, at the lines of both.
 func (p *plan) compare(first, other importer.Service) {
 	firsts, others := parts(first), parts(other)
 	for _, l := range first.Lines {
 		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
-			p.report.Changed(l[0].At, "%s has no such server: every director has it now", other.At)
+			p.report.Changed(l[0].At, "%s has no such server, but every director will now use it", other.At)
 		}
 	}
 	for _, head := range other.Lines {

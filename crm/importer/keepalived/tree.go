@@ -73,7 +73,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 					s = top.block[len(top.block)-1]
 				}
 				if s == nil || s.open || len(open) > maxDepth {
-					problem(l.at, "a { without a keyword before it")
+					problem(l.at, "found { without a keyword before it")
 					s = &statement{at: l.at, words: []word{w}}
 					top.block = append(top.block, s)
 				}
@@ -83,7 +83,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 				s = nil
 			case w.text == "}" && !w.quoted:
 				if len(open) == 1 {
-					problem(l.at, "a } without a {")
+					problem(l.at, "found } without a matching {")
 					continue
 				}
 				report.Comment(l.at)
@@ -97,7 +97,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 		}
 	}
 	for _, s := range open[1:] {
-		problem(s.at, fmt.Sprintf("the block of %s has no }", s.keyword()))
+		problem(s.at, fmt.Sprintf("the %s block has no closing }", s.keyword()))
 	}
 	return root.block, errors.Join(errs...)
 }

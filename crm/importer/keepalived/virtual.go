@@ -82,7 +82,7 @@ func (t *translator) guessProtocol(v *virtual) {
 	case "tcp", "udp", "sctp":
 		return
 	}
-	said := "no protocol is set, and keepalived's versions differ in what that means"
+	said := "no protocol is set, and the default differs between keepalived versions"
 	if v.protocol.text != "" {
 		said = fmt.Sprintf("%q is not a protocol", v.protocol.text)
 	}
@@ -124,7 +124,7 @@ func (t *translator) keys(s *statement, v *virtual) []key {
 	case len(args) >= 2 && args[0] == "fwmark":
 		return t.mark(s, args[1:], v)
 	case len(args) == 0:
-		t.lost(s, "a virtual server without an address")
+		t.lost(s, "the virtual server has no address")
 		return nil
 	}
 	addr, err := netip.ParseAddr(args[0])
@@ -419,7 +419,7 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 		}
 		n, err := strconv.Atoi(s.text)
 		if err != nil || n < standard {
-			t.report.Unsupported(s.at, "%q is not a number of %d or more: %d is used", s.text, standard, standard)
+			t.report.Unsupported(s.at, "%q is not a number greater than or equal to %d; %d is used instead", s.text, standard, standard)
 			return standard
 		}
 		return n

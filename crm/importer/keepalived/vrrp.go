@@ -54,7 +54,7 @@ func (t *translator) instance(s *statement) {
 	t.heard(s)
 	i := &instance{at: s.at, name: s.arg(0), site: t.site, node: t.site.node, score: defaultPriority, ips: map[netip.Addr]bool{}}
 	if i.name == "" {
-		t.lost(s, "an instance without a name")
+		t.lost(s, "the instance has no name")
 		return
 	}
 	t.each(s.block, instanceKeywords(i))

@@ -46,7 +46,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	case kind.value == "on":
 		return none, false
 	case kind.value == "off":
-		t.report.Changed(q.at, "checktype=off: the server has weight 0 until you give it another")
+		t.report.Changed(q.at, "checktype=off: the server has weight 0 until you set a different weight")
 		return none, true
 	case kind.value == "connect":
 		check = t.connect(v, q)
@@ -274,7 +274,7 @@ func secure(kind string, service setting, q question) (out importer.Statement) {
 func (t *translator) login(v *section, check importer.Statement) importer.Statement {
 	user, password := t.get(v, "login", ""), t.get(v, "passwd", "")
 	if user.value == "" {
-		t.report.Needless(password.at, "without login, the check does not log in")
+		t.report.Needless(password.at, "login is not set, so the check does not log in")
 		return check
 	}
 	check = append(check, user.option("user"))

@@ -199,7 +199,7 @@ func (t *translator) read(f importer.File) {
 			t.report.Needless(at, "")
 			current.reals = append(current.reals, setting{at, value})
 			if current == &t.global {
-				t.report.Unsupported(at, "a real server outside of a virtual service: indent it")
+				t.report.Unsupported(at, "this real server is outside any virtual service; indent the line")
 			}
 		default:
 			t.key(current, key, setting{at, unquote(value)})

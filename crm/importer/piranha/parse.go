@@ -77,7 +77,7 @@ func parse(f importer.File, report *importer.Report) (*block, error) {
 		}
 	}
 	for _, b := range open[1:] {
-		broken(b.at, "%s %s has no end: add a line with }", b.kind, b.name)
+		broken(b.at, "%s %s is not closed; add a line with }", b.kind, b.name)
 	}
 	return open[0], errors.Join(errs...)
 }

@@ -70,7 +70,7 @@ func TestMeaning(t *testing.T) {
 		"long reentry":         {site("", "timeout = 1\nreentry = 3600", ""), []string{"rise=1000 ", " 0 not supported"}},
 		"wrong expression":     {site("", "expect = \"(\"\nuse_regex = 1", ""), []string{"check tcp", "not supported +expect"}},
 		"program without path": {site("", "send_program = \"ask %h\"\nexpect = OK", ""), []string{"check tcp interval", "absolute path"}},
-		"service twice":        {site("", "", "") + "virtual b {\naddress = 192.0.2.100\n}\n", []string{"has it already", "!primitive b-vip", "taken over +network"}},
+		"service twice":        {site("", "", "") + "virtual b {\naddress = 192.0.2.100\n}\n", []string{"it is already defined at", "!primitive b-vip", "taken over +network"}},
 		"brace below":          {"network = direct\nvirtual web\n{\naddress = 192.0.2.100\n}\n", []string{"virtual tcp", " 0 not supported"}},
 		"unit":                 {failover("start_cmd = \"systemctl start nginx.service\"\nstop_cmd = \"/sbin/service nginx stop\""), []string{"primitive web service:nginx "}},
 		"two services":         {failover("start_cmd = \"/etc/init.d/a start\"\nstop_cmd = \"/etc/init.d/b stop\""), []string{"primitive web ocf:systole:script"}},
@@ -94,7 +94,7 @@ func TestMachines(t *testing.T) {
 func TestBrokenSyntax(t *testing.T) {
 	whole := site("", "", "")
 	for text, want := range map[string]string{
-		strings.TrimSuffix(whole, "}\n"): "lvs.cf:4: virtual web has no end",
+		strings.TrimSuffix(whole, "}\n"): "lvs.cf:4: virtual web is not closed",
 		whole + "}\n":                    "lvs.cf:12: ",
 		"server a {\n":                   "lvs.cf:1: ",
 		"primary = 192.0.2.1\n":          "no active virtual server",

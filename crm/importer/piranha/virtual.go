@@ -123,7 +123,7 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 	}
 	protocol := strings.ToLower(cmp.Or(get["protocol"].text, "tcp"))
 	if protocol != "tcp" && protocol != "udp" {
-		return nil, fmt.Errorf("%q is not a protocol: write tcp or udp", protocol)
+		return nil, fmt.Errorf("%q is not a protocol: use tcp or udp", protocol)
 	}
 	key := importer.Word{At: b.at, Text: protocol + " " + netip.AddrPortFrom(v.vip, v.port).String()}
 	if mark := t.number(get["fwmark"], 0, 0, math.MaxInt32); mark > 0 {

@@ -140,7 +140,7 @@ func (s *Server) node(ctx context.Context, node string) (answer api.NodeDirector
 		err = api.AskNode(ctx, s.o.Peers, node, PeerPath, maxAnswer, struct{}{}, &answer)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("it does not answer within %v", nodePatience)
+		err = fmt.Errorf("timed out after %v", nodePatience)
 	}
 	if err != nil {
 		answer = api.NodeDirectors{Error: err.Error(), Directors: []control.Status{}}

@@ -119,7 +119,7 @@ func TestWaiting(t *testing.T) {
 		}
 		start := time.Now()
 		all, err := s.Everywhere(t.Context())
-		if err != nil || len(all) != 2 || !strings.Contains(all[1].Error, "does not answer") || time.Since(start) != nodePatience {
+		if err != nil || len(all) != 2 || !strings.Contains(all[1].Error, "timed out after") || time.Since(start) != nodePatience {
 			t.Errorf("afterwards, in %v: %+v, %v", time.Since(start), all, err)
 		}
 	})

@@ -60,7 +60,7 @@ func Diagnose(s Site) []Finding {
 	}
 	for _, name := range s.Directors {
 		if n := d.node(name); n != nil && n.Modules["ip_vs"] == "missing" {
-			d.find(ModuleMissing, name, "the kernel of this director has no IPVS", "install the kernel module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
+			d.find(ModuleMissing, name, "this director's kernel has no IPVS support", "install the kernel module ip_vs (modprobe ip_vs must work), or boot a kernel that has it")
 		}
 	}
 	for i := range s.Nodes {
@@ -217,7 +217,7 @@ func tunnelOf(r RealServer, v4 bool) (device, module string, overhead int) {
 func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 	device, module, overhead := tunnelOf(r, vip.Is4() || !vip.IsValid())
 	if n.Modules[module] == "missing" {
-		d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and the kernel has no module %s", module), "install the kernel module "+module+" (modprobe "+module+" must work)")
+		d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but the kernel has no module %s", module), "install the kernel module "+module+" (modprobe "+module+" must work)")
 		return
 	}
 	d.holdsVIP(n, vip, cmp.Or(device, "lo"))
@@ -225,7 +225,7 @@ func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 		i := slices.IndexFunc(n.Links, func(l survey.Link) bool { return l.Name == device })
 		switch {
 		case i < 0:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director sends through a tunnel, and there is no device %s to receive the packets: the module %s is not loaded", device, module), "modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but there is no device %s to receive the packets: the module %s is not loaded", device, module), "modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		case !n.Links[i].Up:
 			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
@@ -254,7 +254,7 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 		largest = min(largest, outside.MSS+headers)
 	}
 	if fits := inner.MTU - overhead; largest > fits {
-		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, and only %d fit through the tunnel from %s: uploads hang where ICMP is filtered", largest, fits, director.Node),
+		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d fit through the tunnel from %s: uploads hang where ICMP is filtered", largest, fits, director.Node),
 			fmt.Sprintf("raise the MTU between director and real servers by %d, or on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
 }
@@ -303,7 +303,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 		}
 		for _, t := range n.Tried {
 			if t.To == s.Addr && t.Failed > 0 {
-				d.find(PathDead, director.Node, fmt.Sprintf("of %d connections from %s to %s %d failed (%s), though the table has servers that passed their checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
+				d.find(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), although the table has servers that passed their checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
 					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); crm lvs list -c on the director shows which server does not answer")
 			}
 		}

@@ -106,7 +106,7 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	}
 	count, _ := strconv.Atoi(director.Settings[conntrackCount])
 	if most, _ := strconv.Atoi(director.Settings[conntrackMax]); most > 0 && count >= most/10*9 {
-		d.find(ConntrackFull, director.Node, fmt.Sprintf("connection tracking has %d of at most %d entries: when it is full, new connections are dropped", count, most),
+		d.find(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, most),
 			fmt.Sprintf("add a line to the director's services: sysctl %s=%d", conntrackMax, 2*most))
 	}
 	for _, local := range s.FullNAT.Local {

@@ -254,7 +254,7 @@ func (r *request) moment(root *cib.Element, present time.Time) (at time.Time, or
 	if text, there := root.Lookup("execution-date"); there {
 		seconds, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return present, false, exit.Errorf(exit.DataErr, "execution-date %q of the CIB is not a number of seconds", text)
+			return present, false, exit.Errorf(exit.DataErr, "the CIB's execution-date %q is not a number of seconds", text)
 		}
 		return time.Unix(seconds, 0).UTC(), true, nil
 	}

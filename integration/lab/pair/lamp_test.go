@@ -24,7 +24,7 @@ func TestLamp(t *testing.T) {
 	m.run(m.a, `crm configure primitive power stonith:fence_lab params pcmk_host_list="a b" op start timeout=60s
 		crm configure property stonith-action=off`)
 	m.refused(m.a, template[0].Command+" --yes storage=/dev/ubda address=10.77.0.1",
-		"/dev/ubda of a is in use; its blank disks are /dev/ubdb", "/dev/ubda of b is in use", "another machine answer for 10.77.0.1", "nothing was changed")
+		"/dev/ubda on a is in use; its blank disks are /dev/ubdb", "/dev/ubda on b is in use", "another machine already using 10.77.0.1", "nothing was changed")
 	m.apply(template, "address="+address.String())
 	s := m.begin("lamp-pair with a fence device")
 
