@@ -144,7 +144,7 @@ func ParseTime(s string) (time.Duration, error) {
 	scale, known := timeUnits[unit]
 	n, err := strconv.ParseFloat(strings.TrimSpace(digits), 64)
 	if err != nil || !known || n < 0 || n*float64(scale) > float64(1<<62) {
-		return 0, fmt.Errorf("%q is not a duration: write it like 30, 30s, 500ms or 2min", s)
+		return 0, fmt.Errorf("%q is not a duration; expected a value such as 30, 30s, 500ms or 2min", s)
 	}
 	return time.Duration(n * float64(scale)), nil
 }

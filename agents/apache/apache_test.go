@@ -151,7 +151,7 @@ func TestMonitors(t *testing.T) {
 		says   string
 	}{
 		{map[string]string{"testregex": "apache server STATUS"}, 0, resources.OK, ""},
-		{map[string]string{"testregex": "nonsense"}, 0, resources.ErrGeneric, "/state: the answer does not match"},
+		{map[string]string{"testregex": "nonsense"}, 0, resources.ErrGeneric, "/state: the response does not match"},
 		{map[string]string{"statusurl": "http://" + s.addr + "/page", "testregex": "^it works$"}, 0, resources.OK, ""},
 		{map[string]string{"statusurl": "/missing"}, 0, resources.ErrGeneric, "404"},
 		{map[string]string{"port": "1"}, 0, resources.ErrGeneric, "127.0.0.1:1"},
@@ -217,7 +217,7 @@ func TestKilledMaster(t *testing.T) {
 	if !<-noticed {
 		t.Error("not noticed")
 	}
-	s.run(resources.ActionMonitor, resources.ErrGeneric, "workers are left") // and they answer
+	s.run(resources.ActionMonitor, resources.ErrGeneric, "workers are still running") // and they answer
 	s.run(resources.ActionStart, resources.OK, "")
 	if left := proc.Session(pid); len(left) > 0 {
 		t.Errorf("left: %+v", left)

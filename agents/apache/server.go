@@ -123,21 +123,21 @@ func fromValues(v resources.Values) (server, error) {
 	refuse(err != nil, "options", "%v", err)
 	// Neither a relative name nor -f is refused: a stop goes by the other parameters then, and would find the distribution's server.
 	named := values(s.options, "-f")
-	refuse(len(named) > 0 && v.String("configfile") != "", "options", "configfile names the configuration: leave out -f")
+	refuse(len(named) > 0 && v.String("configfile") != "", "options", "-f cannot be used together with configfile; remove -f")
 	root := append([]string{l.root}, values(s.options, "-d")...)
 	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
 	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),
-		"options", "the agent starts the server in the background: leave out -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS")
+		"options", "the agent starts the server in the background; remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
 	for _, name := range []string{"statusurl", "testurl"} {
 		page, err := web.OnServer(v.String(name), "", "")
-		refuse(err != nil || page != "" && web.Address(page) == "", name, "write a URL or a path, such as http://127.0.0.1/server-status")
+		refuse(err != nil || page != "" && web.Address(page) == "", name, "expected a URL or a path, such as http://127.0.0.1/server-status")
 	}
-	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "name the server binary itself by its full path, such as %s", l.program)
+	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "expected the full path of the server binary itself, such as %s", l.program)
 	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))
 	refuse(!slices.Contains([]string{".", "curl", "wget"}, filepath.Base(s.tests.Client)), "client", "use curl or wget")
-	refuse(s.tests.Name != "" && s.tests.Path == "", "testname", "it needs testconffile")
-	refuse(v.String("testregex10") != "" && s.page == "", "testregex10", "it needs testurl")
+	refuse(s.tests.Name != "" && s.tests.Path == "", "testname", "requires testconffile")
+	refuse(v.String("testregex10") != "" && s.page == "", "testregex10", "requires testurl")
 	return s, errors.Join(errs...)
 }
 
@@ -148,11 +148,11 @@ func staysInForeground(define string) bool {
 // readFiles reads the environment and the configuration.
 func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 	if _, err := os.Stat(s.program); err != nil {
-		return fmt.Errorf("program of apache: %w", err)
+		return fmt.Errorf("apache binary: %w", err)
 	}
 	text, err := os.ReadFile(s.configfile)
 	if err != nil {
-		return fmt.Errorf("configuration of apache: %w", err)
+		return fmt.Errorf("apache configuration: %w", err)
 	}
 	if s.env, err = source(ctx, envfiles, filepath.Dir(s.configfile)); err != nil {
 		return fmt.Errorf("parameter envfiles of apache: %w", err)

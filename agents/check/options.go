@@ -53,7 +53,7 @@ func parseKind(w word) (Kind, error) {
 	if k := Kind(w.name); w.bare && slices.Contains(Kinds(), k) {
 		return k, nil
 	}
-	return "", fmt.Errorf("check: no kind %q: begin with one of %s", w.name, kindNames())
+	return "", fmt.Errorf("check: unknown kind %q; expected one of %s", w.name, kindNames())
 }
 
 // WellKnownPort is the port of the kind's service, 0 if it has none.

@@ -151,7 +151,7 @@ func (d Defaults) Parse(text string) (Spec, error) {
 		return Spec{}, fmt.Errorf("check: %w", err)
 	}
 	if len(words) == 0 {
-		return Spec{}, fmt.Errorf("check: no kind: begin with one of %s", kindNames())
+		return Spec{}, fmt.Errorf("check: missing kind; expected one of %s", kindNames())
 	}
 	kind, err := parseKind(words[0])
 	if err != nil {
@@ -177,7 +177,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 		i := slices.IndexFunc(options, func(o option) bool { return o.name == w.name && allowed(o) })
 		switch {
 		case i < 0:
-			errs = append(errs, fmt.Errorf("%s: no option %q: it has %s", place, w.name, names(allowed)))
+			errs = append(errs, fmt.Errorf("%s: unknown option %q; valid options: %s", place, w.name, names(allowed)))
 			continue
 		case seen[w.name] && !options[i].repeat:
 			errs = append(errs, fmt.Errorf("%s: option %s is given twice: remove one", place, w.name))
@@ -188,7 +188,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 		if _, isBool := v.(*boolValue); isBool && w.bare {
 			w.value = "yes"
 		} else if w.bare {
-			errs = append(errs, fmt.Errorf("%s: option %s has no value: write %s=…", place, w.name, w.name))
+			errs = append(errs, fmt.Errorf("%s: option %s has no value; expected %s=…", place, w.name, w.name))
 			continue
 		}
 		if err := v.set(w.value); err != nil {
@@ -210,27 +210,27 @@ func (s Spec) validate() error {
 	switch s.Kind {
 	case Script, File:
 		if s.Path == "" {
-			problem("path", "it is required: path=/…")
+			problem("path", "required; specify path=/…")
 		}
 	case HTTP, HTTPS:
 		if !strings.HasPrefix(s.Path, "/") {
-			problem("path", "it must begin with /")
+			problem("path", "must begin with /")
 		}
 	}
 	if s.PasswordFile != "" && s.PasswordEnv != "" {
 		problem("password-env", "password-file is also set: use only one of them")
 	}
 	if s.User == "" && (s.PasswordFile != "" || s.PasswordEnv != "") {
-		problem("user", "it is required with a password")
+		problem("user", "required with a password")
 	}
 	if s.User == "" && (s.Kind == MySQL || s.Kind == PgSQL) && (s.Database != "" || s.Query != "") {
-		problem("user", "it is required with a database or query")
+		problem("user", "required with a database or query")
 	}
 	if !s.TLS && (s.SNI != "" || s.Verify || s.CAFile != "") {
 		problem("tls", "sni, verify and ca-file need tls=yes")
 	}
 	if s.CAFile != "" && !s.Verify {
-		problem("ca-file", "it is used with verify=yes only")
+		problem("ca-file", "requires verify=yes")
 	}
 	return errors.Join(errs...)
 }

@@ -33,7 +33,7 @@ type textValue string
 
 func (v *textValue) set(s string) error {
 	if s == "" {
-		return errors.New("it is empty: leave the option out")
+		return errors.New("the value is empty; specify a value or omit the option")
 	}
 	*v = textValue(s)
 	return nil
@@ -44,7 +44,7 @@ type pathValue string
 
 func (v *pathValue) set(s string) error {
 	if !strings.HasPrefix(s, "/") {
-		return fmt.Errorf("%q is not an absolute path: begin it with /", s)
+		return fmt.Errorf("%q is not an absolute path; it must begin with /", s)
 	}
 	*v = pathValue(s)
 	return nil
@@ -119,7 +119,7 @@ func (v *durationValue) set(s string) error {
 		d, err = time.Duration(math.Round(min(max(seconds, 0), 1e9)*1e6))*time.Microsecond, nil
 	}
 	if err != nil || d < v.min || d > v.max {
-		return fmt.Errorf("%q is not a duration from %s to %s: write 500ms, 2s or 1m30s", s, v.min, v.max)
+		return fmt.Errorf("%q is not a duration from %s to %s, such as 500ms, 2s or 1m30s", s, v.min, v.max)
 	}
 	*v.at = d
 	return nil
@@ -225,9 +225,9 @@ func (v *headersValue) set(s string) error {
 	value = strings.Trim(value, " \t")
 	switch {
 	case !ok || name == "" || strings.Trim(name, headerLetters) != "":
-		return fmt.Errorf("%q is not a header: write \"Name: value\"", s)
+		return fmt.Errorf("%q is not a header; expected \"Name: value\"", s)
 	case strings.EqualFold(name, "Host"):
-		return errors.New("the Host header has an option of its own: write host=…")
+		return errors.New("the Host header cannot be set here; use host=…")
 	}
 	*v = append(*v, Header{name, value})
 	return nil
@@ -276,7 +276,7 @@ func (v *statusValue) set(s string) error {
 		first, err1 := strconv.Atoi(from)
 		last, err2 := strconv.Atoi(to)
 		if err1 != nil || err2 != nil || first < 100 || last > 599 || first > last {
-			return fmt.Errorf("%q is not an HTTP status or a range of them: write 200-299,304", part)
+			return fmt.Errorf("%q is not an HTTP status or status range, such as 200-299,304", part)
 		}
 		*v = append(*v, StatusRange{first, last})
 	}
@@ -306,7 +306,7 @@ func (v *digestValue) set(s string) error {
 	algorithm, sum, _ := strings.Cut(strings.ToLower(s), ":")
 	raw, err := hex.DecodeString(sum)
 	if want := map[string]int{"md5": md5.Size, "sha256": sha256.Size}[algorithm]; err != nil || want == 0 || len(raw) != want {
-		return fmt.Errorf("%q is not a digest: write md5: and 32 or sha256: and 64 hexadecimal digits", s)
+		return fmt.Errorf("%q is not a digest; expected md5: followed by 32 hexadecimal digits, or sha256: followed by 64", s)
 	}
 	*v = digestValue{algorithm, sum}
 	return nil
@@ -326,7 +326,7 @@ type bytesValue []byte
 func (v *bytesValue) set(s string) error {
 	digits, isHex := strings.CutPrefix(s, hexPrefix)
 	if s == "" || s == hexPrefix {
-		return errors.New("it is empty: leave the option out")
+		return errors.New("the value is empty; specify a value or omit the option")
 	}
 	if !isHex {
 		*v = bytesValue(s)
@@ -334,7 +334,7 @@ func (v *bytesValue) set(s string) error {
 	}
 	raw, err := hex.DecodeString(digits)
 	if err != nil {
-		return fmt.Errorf("%q is not hexadecimal: write hex: and pairs of digits", s)
+		return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits", s)
 	}
 	*v = raw
 	return nil
@@ -386,7 +386,7 @@ func (v *patternValue) set(s string) error {
 	if isHex {
 		digits = strings.ToLower(digits)
 		if len(digits)%2 != 0 || digits == "" || strings.Trim(digits, "0123456789abcdefx") != "" {
-			return fmt.Errorf("%q is not hexadecimal: write hex: and pairs of digits or x", s)
+			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits or x", s)
 		}
 		*v = patternValue{text: hexPrefix + digits}
 		return nil

@@ -17,7 +17,7 @@ const maxText = 64 << 10
 // split reads words separated by blanks. Quotes may enclose a value or a part of it.
 func split(text string) ([]word, error) {
 	if len(text) > maxText {
-		return nil, fmt.Errorf("%d bytes of text: at most %d", len(text), maxText)
+		return nil, fmt.Errorf("the text is %d bytes long; the limit is %d", len(text), maxText)
 	}
 	var words []word
 	for rest := strings.TrimLeft(text, blanks); rest != ""; rest = strings.TrimLeft(rest, blanks) {
@@ -28,7 +28,7 @@ func split(text string) ([]word, error) {
 		w := word{name: rest[:end], bare: true}
 		rest = rest[end:]
 		if strings.ContainsAny(w.name, `"'`) || w.name == "" {
-			return nil, fmt.Errorf("column %d: quotes belong around values: name=\"…\"", len(text)-len(rest)-end+1)
+			return nil, fmt.Errorf("column %d: quotes are only allowed around a value, as in name=\"…\"", len(text)-len(rest)-end+1)
 		}
 		if strings.HasPrefix(rest, "=") {
 			var err error
@@ -61,7 +61,7 @@ func unquote(text string) (v, rest string, err error) {
 		case open == 0 && strings.IndexByte(blanks, c) >= 0:
 			return b.String(), text[i:], nil
 		case c < ' ' && c != '\t' || c == 0x7f:
-			return "", "", fmt.Errorf("a control character (0x%02x): write binary data as hex:…", c)
+			return "", "", fmt.Errorf("unexpected control character (0x%02x); specify binary data as hex:…", c)
 		default:
 			b.WriteByte(c)
 		}

@@ -87,7 +87,7 @@ func validate(params map[string]string) error {
 		return err
 	}
 	if args := v.String("args"); !acceptedArgs.MatchString(args) {
-		err = Metadata.Wrong("args", "%q has options of dlm_controld, which is not used: delete them", args)
+		err = Metadata.Wrong("args", "%q contains options for dlm_controld, which is not used; remove them", args)
 	}
 	if daemon := v.String("daemon"); !strings.HasPrefix(path.Base(daemon), foreignDaemon) {
 		err = errors.Join(err, Metadata.Wrong("daemon", "%q is not dlm_controld, and GFS2 needs no other daemon: delete the resource", daemon))

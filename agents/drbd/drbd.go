@@ -74,7 +74,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 	}
 	m = mirror{Tools: a.cfg.Tools, name: v.String("drbd_resource"), values: v, op: op, cfg: a.cfg}
 	if strings.HasPrefix(m.name, "-") {
-		return m, Metadata.Wrong("drbd_resource", "%q is not the name of a resource: write it as DRBD's configuration does", m.name)
+		return m, Metadata.Wrong("drbd_resource", "%q is not a valid resource name; use the name from the DRBD configuration", m.name)
 	}
 	if conf := v.String("drbdconf"); conf != Metadata.Parameter("drbdconf").Default {
 		m.conf = conf
@@ -86,7 +86,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 	for i, w := range words {
 		n, err := strconv.Atoi(w)
 		if err != nil || len(words) != len(m.scores) || i > 0 && n < m.scores[i-1] {
-			return m, Metadata.Wrong("adjust_master_score", "%q: give four numbers, none smaller than the one before it, such as 0 10 1000 10000", v.String("adjust_master_score"))
+			return m, Metadata.Wrong("adjust_master_score", "%q: expected four numbers in non-decreasing order, such as 0 10 1000 10000", v.String("adjust_master_score"))
 		}
 		m.scores[i] = n
 	}
@@ -152,10 +152,10 @@ func (m mirror) fits() error {
 		return err
 	}
 	if least := m.values.String("require_drbd_module_version_ge"); least != "" && older(v, least) {
-		return ocferr.Errorf(resources.ErrInstalled, "DRBD in the kernel is %s, and %s is the oldest allowed", v, least)
+		return ocferr.Errorf(resources.ErrInstalled, "the DRBD kernel module is version %s, but %s is the oldest allowed", v, least)
 	}
 	if limit := m.values.String("require_drbd_module_version_lt"); limit != "" && !older(v, limit) {
-		return ocferr.Errorf(resources.ErrInstalled, "DRBD in the kernel is %s, and it must be older than %s", v, limit)
+		return ocferr.Errorf(resources.ErrInstalled, "the DRBD kernel module is version %s, but it must be older than %s", v, limit)
 	}
 	return nil
 }
@@ -257,7 +257,7 @@ func (m mirror) promote(ctx context.Context) error {
 	}
 	m.rate(ctx, s)
 	if err := s.broken(); err != nil {
-		return fmt.Errorf("%s does not work after its promotion: %w", m.name, err)
+		return fmt.Errorf("%s is not working after being promoted: %w", m.name, err)
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (m mirror) demote(ctx context.Context) error {
 			m.whole(ctx, s) // the other side may be promoted next
 			return nil
 		case refused == nil:
-			return fmt.Errorf("%s is still primary after its demotion", m.name)
+			return fmt.Errorf("%s is still primary after being demoted", m.name)
 		}
 	}
 }
@@ -303,7 +303,7 @@ func (m mirror) monitor(ctx context.Context) error {
 		m.whole(ctx, s)
 	}
 	if slices.Contains(s.Suspended, "user") {
-		return ocferr.Errorf(resources.DegradedPromoted, "the I/O of %s is suspended until somebody runs drbdadm resume-io %[1]s", m.name)
+		return ocferr.Errorf(resources.DegradedPromoted, "I/O on %s is suspended until you run drbdadm resume-io %[1]s", m.name)
 	}
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }

@@ -62,7 +62,7 @@ type Agent struct {
 func (c Config) Find(typ string) (*Agent, error) {
 	path := filepath.Join(c.sbin(), typ)
 	if !strings.HasPrefix(typ, prefix) || strings.ContainsRune(typ, '/') {
-		return nil, fmt.Errorf("stonith:%s: the name of a fence agent begins with %s", typ, prefix)
+		return nil, fmt.Errorf("stonith:%s: fence agent names must begin with %s", typ, prefix)
 	}
 	info, err := os.Stat(path)
 	switch {

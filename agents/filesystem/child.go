@@ -51,7 +51,7 @@ var errHangs = errors.New("it hangs")
 
 // Child is the main function of the child. agents.RunChild calls it. It returns the exit status.
 func Child() int {
-	err := errors.New("usage: the child needs the name of what to do")
+	err := errors.New("usage: the child process needs an operation name")
 	if len(os.Args) > 2 {
 		err = work(os.Args[1], os.Args[2:])
 	}
@@ -86,7 +86,7 @@ func work(verb string, args []string) error {
 	case "write":
 		return writeTest(args[0])
 	}
-	return fmt.Errorf("%q is not known: the child cannot do it", verb)
+	return fmt.Errorf("unknown child process operation %q", verb)
 }
 
 // unmount unmounts a directory. The first argument has the flags for umount2(2).

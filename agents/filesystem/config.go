@@ -91,7 +91,7 @@ func read(params map[string]string) (config, error) {
 		problem("directory", "%q is not the absolute path of a mount point", v.String("directory"))
 	}
 	if strings.HasPrefix(c.fstype, "-") || strings.ContainsAny(c.fstype, " ,/") {
-		problem("fstype", "%q is not the type of a file system", c.fstype)
+		problem("fstype", "%q is not a valid file system type", c.fstype)
 	}
 	if !slices.Contains([]string{"auto", "force", "no"}, c.fsck) {
 		problem("run_fsck", "%q is not one of auto, force, no", c.fsck)
@@ -120,7 +120,7 @@ func read(params map[string]string) (config, error) {
 	}
 	if strings.HasPrefix(c.device, "-") {
 		if _, tagged := c.tag(); !tagged {
-			problem("device", "%q looks like an option of mount", c.device)
+			problem("device", "%q looks like a mount option", c.device)
 		}
 	}
 	return c, errors.Join(errs...)

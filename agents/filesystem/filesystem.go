@@ -114,7 +114,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		}
 	}
 	if a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 {
-		return errors.New("the node lease has expired: nothing is mounted")
+		return errors.New("the node lease has expired, so the file system was not mounted")
 	}
 	return a.mount(ctx, c, source, hint)
 }

@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables cannot guard addresses here, so a process does; the cluster waits longer before it takes addresses over from a lost node", "err", nftErr)
+	g.log.Warn("nftables cannot guard addresses here, so a guard process is used instead; the cluster will wait longer before taking over addresses from a lost node", "err", nftErr)
 	return g, nil
 }
 

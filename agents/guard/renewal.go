@@ -147,11 +147,11 @@ func (f *netfilter) do(batch []byte) error {
 		case errno == unix.EINTR:
 			continue
 		case errno != 0:
-			return fmt.Errorf("answer of nf_tables: %w", errno)
+			return fmt.Errorf("reply from nf_tables: %w", errno)
 		}
 		answered = true
 		if err := refused(f.buf[:n]); err != nil && failed == nil {
-			failed = fmt.Errorf("nf_tables refuses: %w", err)
+			failed = fmt.Errorf("nf_tables rejected the request: %w", err)
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (f *netfilter) send(batch []byte) error {
 // refused is the error that an answer tells, nil for an acknowledgement.
 func refused(answer []byte) error {
 	if len(answer) < unix.NLMSG_HDRLEN+4 || binary.NativeEndian.Uint16(answer[4:]) != unix.NLMSG_ERROR {
-		return fmt.Errorf("nf_tables sent %d bytes that are not an answer: %w", len(answer), unix.EPROTO)
+		return fmt.Errorf("nf_tables sent %d bytes that are not a valid reply: %w", len(answer), unix.EPROTO)
 	}
 	if code := int32(binary.NativeEndian.Uint32(answer[unix.NLMSG_HDRLEN:])); code != 0 {
 		return syscall.Errno(-code)

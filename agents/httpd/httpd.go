@@ -251,7 +251,7 @@ func (s server) stop(ctx context.Context) error {
 		if err == nil {
 			defer h.Close()
 			if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, proc.Step{Signal: unix.SIGKILL}) {
-				return fmt.Errorf("the server (%d) does not exit", pid)
+				return fmt.Errorf("the server (%d) did not exit", pid)
 			}
 		} else if !errors.Is(err, unix.ESRCH) {
 			return err

@@ -122,10 +122,10 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 		return nil, Metadata.Wrong("sync_interface", "%q is not a valid interface name", d.Interface)
 	}
 	if d.ID < 0 || d.ID > 255 {
-		return nil, Metadata.Wrong("sync_id", "%d is not from 0 to 255", d.ID)
+		return nil, Metadata.Wrong("sync_id", "%d is not between 0 and 255", d.ID)
 	}
 	if d.MaxLen < 0 || d.MaxLen > 65507 {
-		return nil, Metadata.Wrong("sync_maxlen", "%d is not from 1 to 65507", d.MaxLen)
+		return nil, Metadata.Wrong("sync_maxlen", "%d is not between 1 and 65507", d.MaxLen)
 	}
 	if g := v.String("sync_group"); g != "" {
 		addr, err := netip.ParseAddr(g)
@@ -358,7 +358,7 @@ func (i instance) await(ctx context.Context, pid int) error {
 	}
 	defer h.Close()
 	if !h.Wait(ctx) {
-		return fmt.Errorf("the director's process (%d) does not exit", pid)
+		return fmt.Errorf("the director's process (%d) did not exit", pid)
 	}
 	return nil
 }
@@ -441,7 +441,7 @@ func (i instance) ensure(ctx context.Context, again bool) error {
 	}
 	// A busy machine may take long to begin it: only the operation's own time bounds that.
 	if _, err := control.Ask(ctx, i.socket(), control.Request{Do: control.Show}); err != nil {
-		return fmt.Errorf("the director's process does not answer, see the system's log (systole-ipvs): %w", err)
+		return fmt.Errorf("the director's process is not responding; see the system log (systole-ipvs): %w", err)
 	}
 	return nil
 }

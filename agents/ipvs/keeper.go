@@ -216,7 +216,7 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 		return k.setOwn(r.Server, r.Service, director.Weight{})
 	case control.SetWeight:
 		if r.Weight < 0 || r.Weight > table.MaxWeight {
-			return fmt.Errorf("weight %d: give 0 to %d", r.Weight, table.MaxWeight)
+			return fmt.Errorf("weight %d: expected 0 to %d", r.Weight, table.MaxWeight)
 		}
 		return k.setOwn(r.Server, r.Service, director.Weight{Set: true, N: r.Weight})
 	case control.Quiesce:
@@ -361,7 +361,7 @@ func (k *keeper) setRole(r control.Role) error {
 		return fmt.Errorf("role %q is not known: use active or standby", r)
 	}
 	if !k.configured {
-		return errors.New("the director has no configuration yet: configure it before it gets a role")
+		return errors.New("the director has no configuration yet: configure it before assigning a role")
 	}
 	before := k.record.Role
 	k.record.Role = r
@@ -399,7 +399,7 @@ func (k *keeper) setOwn(server, service string, w director.Weight) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("no real server %q in service %q: name one as the status shows it, or its node", server, service)
+		return fmt.Errorf("no real server %q in service %q; specify a server as shown in the status, or its node", server, service)
 	}
 	k.wanted = nil
 	k.round(time.Now())

@@ -128,10 +128,10 @@ func TestParameters(t *testing.T) {
 		{"fault", map[string]string{"services": "real 10.0.0.1"}, "parameter services: line 1:"},
 		{"check", map[string]string{"services": some, "check_defaults": "speed=1"}, "parameter check_defaults:"},
 		{"sorry", map[string]string{"services": some, "sorry": "here"}, "parameter sorry:"},
-		{"id", map[string]string{"services": some, "sync_interface": "eth1", "sync_id": "256"}, "from 0 to 255"},
+		{"id", map[string]string{"services": some, "sync_interface": "eth1", "sync_id": "256"}, "between 0 and 255"},
 		{"group", map[string]string{"services": some, "sync_interface": "eth1", "sync_group": "10.0.0.1"}, "multicast"},
 		{"maxlen", map[string]string{"services": some, "sync_interface": "eth1", "sync_maxlen": "70000"}, "sync_maxlen"},
-		{"two families with sync", map[string]string{"services": "virtual tcp 192.0.2.10:80 forward=tun; real fd00::1", "sync_interface": "eth1"}, "must be of one family"},
+		{"two families with sync", map[string]string{"services": "virtual tcp 192.0.2.10:80 forward=tun; real fd00::1", "sync_interface": "eth1"}, "must be in the same address family"},
 		{"two families", map[string]string{"services": "virtual tcp 192.0.2.10:80 forward=tun; real fd00::1"}, ""},
 	} {
 		refusal := resources.ErrConfigured
@@ -202,7 +202,7 @@ func TestFeed(t *testing.T) {
 	for range 2 {
 		next(director.Weight{Drain: true})
 		next(director.Weight{Set: true, N: 5})
-		if s := <-states; !strings.Contains(s, "its last weights stay in force; it starts again in") {
+		if s := <-states; !strings.Contains(s, "its last weights remain in effect, and it will be restarted in") {
 			t.Fatalf("after its end: %q", s)
 		}
 	}

@@ -66,7 +66,7 @@ func parseSorry(s string) (netip.AddrPort, error) {
 	}
 	a, err := netip.ParseAddrPort(s)
 	if err != nil || a.Addr().Zone() != "" {
-		return a, fmt.Errorf("%q is not an address: write 127.0.0.1 or 127.0.0.1:8080", s)
+		return a, fmt.Errorf("invalid address %q: expected IP or IP:PORT, such as 127.0.0.1:8080", s)
 	}
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()), nil
 }
@@ -78,7 +78,7 @@ func oneFamily(c config.Config) error {
 	for _, v := range c.Virtuals {
 		for _, r := range v.Reals {
 			if table.FamilyOf(r.Addr.Addr()) != v.Family {
-				errs = append(errs, fmt.Errorf("line %d: real %s of %s: with sync_interface both must be of one family (IPv4 or IPv6)", r.Line, r.Addr, v.Key))
+				errs = append(errs, fmt.Errorf("line %d: real %s of %s: with sync_interface, both must be in the same address family (IPv4 or IPv6)", r.Line, r.Addr, v.Key))
 			}
 		}
 	}

@@ -31,7 +31,7 @@ type Agent struct {
 // Find looks a script up.
 func (c Config) Find(name string) (*Agent, error) {
 	if name == "" || name[0] == '.' || strings.ContainsRune(name, '/') {
-		return nil, fmt.Errorf("lsb:%s: not the name of a script", name)
+		return nil, fmt.Errorf("lsb:%s: not a valid script name", name)
 	}
 	path := filepath.Join(c.dir(), name)
 	info, err := os.Stat(path)
@@ -104,7 +104,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case err != nil:
 		res.Status, res.Code, res.Reason = resources.StatusError, resources.ErrGeneric, err.Error()
 	case exit.Signal != 0:
-		res.Status, res.Code, res.Reason = resources.StatusError, resources.ErrGeneric, fmt.Sprintf("ended by signal %d (%v)", int(exit.Signal), exit.Signal)
+		res.Status, res.Code, res.Reason = resources.StatusError, resources.ErrGeneric, fmt.Sprintf("terminated by signal %d (%v)", int(exit.Signal), exit.Signal)
 	}
 	if res.Reason == "" && res.Failed(op) {
 		res.Reason = exit.LastLine()

@@ -65,7 +65,7 @@ func cutPoint(log io.Reader, kept gtidSet) (cut int64, err error) {
 			if !kept.has(fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), span{n, n}) {
 				cut = cmp.Or(cut, at)
 			} else if cut > 0 {
-				return 0, fmt.Errorf("the primary has the transaction at %d, and not the one at %d", at, cut)
+				return 0, fmt.Errorf("the primary has the transaction at %d, but not the one at %d", at, cut)
 			}
 		case cut == 0, undoable[kind]:
 		case kind == eventQuery && bytes.Contains(body[max(0, len(body)-10):], []byte("\x00BEGIN")): // a checksum may follow

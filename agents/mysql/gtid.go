@@ -56,13 +56,13 @@ func ParsePosition(s string) (p Position, err error) {
 func parseGTID(s string) (GTID, error) {
 	parts := strings.Split(s, "-")
 	if len(parts) != 3 {
-		return GTID{}, fmt.Errorf("%q is not domain-server-number", s)
+		return GTID{}, fmt.Errorf("%q is not in the form domain-server-number", s)
 	}
 	domain, err1 := strconv.ParseUint(parts[0], 10, 32)
 	server, err2 := strconv.ParseUint(parts[1], 10, 32)
 	seq, err3 := strconv.ParseUint(parts[2], 10, 64)
 	if err1 != nil || err2 != nil || err3 != nil {
-		return GTID{}, fmt.Errorf("%q is not domain-server-number", s)
+		return GTID{}, fmt.Errorf("%q is not in the form domain-server-number", s)
 	}
 	return GTID{uint32(domain), uint32(server), seq}, nil
 }

@@ -27,7 +27,7 @@ func parseSet(s string) (gtidSet, error) {
 	for item := range strings.SplitSeq(strings.ToLower(s), ",") {
 		parts := strings.Split(strings.TrimSpace(item), ":")
 		if len(parts) < 2 || !uuidText.MatchString(parts[0]) {
-			return nil, fmt.Errorf("%q is not uuid:numbers", item)
+			return nil, fmt.Errorf("%q is not in the form uuid:numbers", item)
 		}
 		source := parts[0]
 		for i, part := range parts[1:] {

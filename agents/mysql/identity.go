@@ -84,7 +84,7 @@ func (s server) occupies(p proc.Process) bool {
 
 // astray says so if the server that has the data was started with another pid file or socket.
 func (s server) astray(p proc.Process) error {
-	const text = "%w: process %d runs on %s without the %s %s: stop it, and disable the unit that starts it"
+	const text = "%w: process %d is running on %s without the %s %s: stop it, and disable the unit that starts it"
 	switch {
 	case !given(p, "pid-file", s.pidfile) && proc.ReadPIDFile(s.pidfile) != p.PID:
 		return fmt.Errorf(text, errOther, p.PID, s.datadir, "pid file", s.pidfile)
@@ -115,7 +115,7 @@ func (s server) stranger() error {
 		return fmt.Errorf("%s belongs to another server, process %d with the data directory %q and not %q: %s", s.pidfile, p.PID, data, s.datadir, remedy)
 	}
 	if listens(s.socket) {
-		return fmt.Errorf("another program listens on %s: %s", s.socket, remedy)
+		return fmt.Errorf("another program is listening on %s: %s", s.socket, remedy)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 	defer c.Close()
 	rows, err := c.rows(ctx, "SELECT @@global.datadir AS datadir, "+askDialect+" AS dialect")
 	if listener := int(c.listener.Load()); listener > 1 && listener != p.PID { // 1 is systemd, which hands sockets over
-		return 0, fmt.Errorf("%w: process %d answers on %s, and the server of %s is process %d", errOther, listener, s.socket, s.datadir, p.PID)
+		return 0, fmt.Errorf("%w: process %d is answering on %s, but the server for %s is process %d", errOther, listener, s.socket, s.datadir, p.PID)
 	}
 	if err != nil {
 		return 0, err

@@ -33,7 +33,7 @@ func testAnotherServerIsNotTheResource(t *testing.T) {
 	}{
 		{m.but("pid", foreign.params["pid"], "socket", foreign.params["socket"]), foreign.params["datadir"]},
 		{m.but("pid", foreign.params["pid"]), foreign.params["datadir"]},
-		{m.but("socket", foreign.params["socket"]), "another program listens on"},
+		{m.but("socket", foreign.params["socket"]), "another program is listening on"},
 	} {
 		c.m.probe(resources.NotRunning) // and not an error, which a stop and a fencing might follow
 		c.m.says(resources.ActionMonitor, resources.NotRunning, c.says, "mariadb.socket")
@@ -51,7 +51,7 @@ func testAnotherServerIsNotTheResource(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.do(resources.ActionStart, resources.OK)
-	m.but("socket", foreign.params["socket"]).says(resources.ActionMonitor, resources.ErrGeneric, "answers on")
+	m.but("socket", foreign.params["socket"]).says(resources.ActionMonitor, resources.ErrGeneric, "is answering on")
 	m.but("config", config).says(resources.ActionMonitor, resources.ErrGeneric, "and not with "+config)
 	m.but("config", config).says(resources.ActionStart, resources.ErrGeneric, "and not with "+config)
 	data := m.params["datadir"]

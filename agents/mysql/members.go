@@ -101,7 +101,7 @@ func (p Plan) Exposure(s Sight) error {
 	case len(behind) > 0:
 		return fmt.Errorf(risk+"%s has not caught up yet", strings.Join(behind, " and "))
 	case len(in) == 0:
-		return errors.New(risk + "no replica acknowledges this primary's writes")
+		return errors.New(risk + "no replica is acknowledging this primary's writes")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func outsiders(note Note, s Sight, hosts []string) error {
 		return nil
 	}
 	slices.Sort(names)
-	return fmt.Errorf("a replica outside the cluster %q confirms transactions; switch semi-synchronous replication off there", names)
+	return fmt.Errorf("a replica outside the cluster %q is acknowledging transactions; switch semi-synchronous replication off there", names)
 }
 
 // Duty is what a replica does about its membership.

@@ -98,7 +98,7 @@ func (s server) overruled(ctx context.Context, op resources.Op) error {
 	}
 	set, _ := s.settings(ctx) // what cannot be read is for a start to report
 	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
-		return fmt.Errorf("%s has datadir=%s, but the server runs on %s, the default of the parameter datadir: set that parameter to the one you mean", s.config, dir, s.datadir)
+		return fmt.Errorf("%s has datadir=%s, but the server uses %s, the default of the datadir parameter; set that parameter to the one you mean", s.config, dir, s.datadir)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 		return nil, err
 	}
 	if oldest := traits[d].oldest; slices.Compare(v[:], oldest[:]) < 0 {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, and a promotable clone needs %v or later: upgrade it, or run it as an ordinary resource",
+		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, but a promotable clone needs %v or later: upgrade it, or run it as an ordinary resource",
 			r.program, productName[d], v, oldest)
 	}
 	if most := traits[d].maxPassword; len(r.peer.password) > most {
@@ -158,14 +158,14 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled, "%s is neither a database nor empty: nothing is created in it", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "%s is neither a database nor empty, so no database will be created in it", s.datadir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {
 		return err
 	}
 	if err := os.Chown(s.datadir, owner.uid, owner.gid); err != nil {
-		return fmt.Errorf("data directory of mysql: %w", err)
+		return fmt.Errorf("mysql data directory: %w", err)
 	}
 	options := slices.Concat(s.configuration(), s.args)
 	if installer != s.program {
@@ -215,7 +215,7 @@ func (s server) scriptOptions(file string) (args []string, text string) {
 func (s server) entries() (names []string, err error) {
 	entries, err := os.ReadDir(s.datadir)
 	if err != nil {
-		return nil, fmt.Errorf("data directory of mysql: %w", err)
+		return nil, fmt.Errorf("mysql data directory: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" {

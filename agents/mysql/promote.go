@@ -98,10 +98,10 @@ func (r *replica) promote(ctx context.Context) error {
 	if v.Source != r.op.Node {
 		i := slices.IndexFunc(instances, func(i Instance) bool { return i.Node == v.Source })
 		if err := r.fetch(ctx, notes[r.op.Node], instances[i], kept); err != nil {
-			return fmt.Errorf("not promoted: %s holds more, and cannot be followed: %w", v.Source, err)
+			return fmt.Errorf("not promoted: %s has more transactions, but replication from it failed: %w", v.Source, err)
 		}
 		if done, err := c.reach(ctx, v.Target, remaining(ctx)/3); !done {
-			return fmt.Errorf("%w: %s holds more: %w", errLater, v.Source, cmp.Or(err, r.unblock(ctx, c), errBacklog))
+			return fmt.Errorf("%w: %s has more transactions: %w", errLater, v.Source, cmp.Or(err, r.unblock(ctx, c), errBacklog))
 		}
 		if _, err = r.drain(ctx, c, remaining(ctx)/2); err != nil {
 			return err
@@ -134,7 +134,7 @@ func (r *replica) askPeers(ctx context.Context, silent []string, kept map[string
 		return errs
 	})
 	if err != nil {
-		r.log.Warn("instance does not answer", "peer", strings.Join(silent, ","), "err", err)
+		r.log.Warn("instance is not responding", "peer", strings.Join(silent, ","), "err", err)
 	}
 	return out
 }

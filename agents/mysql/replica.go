@@ -267,7 +267,7 @@ func (r *replica) park(ctx context.Context, c *session) error {
 	if err == nil || timedOut(err) {
 		return err
 	}
-	r.log.Warn("events of this server may still write to it", "err", err)
+	r.log.Warn("scheduled events on this server may still write to it", "err", err)
 	return nil
 }
 

@@ -20,7 +20,7 @@ func (r *replica) obstacle(ctx context.Context, c *session) string {
 	case isOn(rows[0]["closed"]):
 		return "skip-networking is set on " + r.op.Node + ": remove it on all nodes"
 	case rows[0]["port"] != r.port:
-		return fmt.Sprintf("the server on %s has port=%s, and replication_port is %s: make them the same", r.op.Node, rows[0]["port"], r.port)
+		return fmt.Sprintf("the server on %s has port=%s, but replication_port is %s: make them the same", r.op.Node, rows[0]["port"], r.port)
 	case isOn(rows[0]["tls"]) && !r.tls.require:
 		return "require_secure_transport is ON on " + r.op.Node + ": set replication_require_ssl=true"
 	}
@@ -63,7 +63,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return err
 	}
 	if now.refused {
-		return errors.Join(r.fencedOut(fmt.Errorf("fenced out: the primary does not have what %s asks for next (%s)", r, now.fetchError), node),
+		return errors.Join(r.fencedOut(fmt.Errorf("fenced out: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
 			r.cluster.Score(ctx, r.op, -1))
 	}
 	if now.applyError != "" && led {
@@ -86,13 +86,13 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		score, trouble = -1, fmt.Errorf("no primary is running, and this replica cannot take over now: %w", backlog)
 	case !led, unfit != nil:
 	case notFollowing != nil:
-		trouble = fmt.Errorf("this replica does not follow the primary %s: %w", node, notFollowing)
+		trouble = fmt.Errorf("this replica is not following the primary %s: %w", node, notFollowing)
 	case !now.connected:
-		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "it is silent"), r.linkAdvice(ctx, c))
+		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
-		trouble = fmt.Errorf("this replica lacks the row of promotion %d in %s, and cannot take over: it is behind, or a filter keeps the row from it", last.Term, termTable)
+		trouble = fmt.Errorf("this replica lacks the row for promotion %d in %s and cannot take over: it is behind, or a replication filter excludes the row", last.Term, termTable)
 	case now.delay > 0: // it loses nothing by that, and stays a member
-		trouble = fmt.Errorf("this replica applies writes %d seconds late, and a failover would wait as long: set %s=0", now.delay, sourceDelay[c.dialect])
+		trouble = fmt.Errorf("this replica applies writes %d seconds late, which would delay a failover by the same amount; set %s=0", now.delay, sourceDelay[c.dialect])
 	}
 	lag, known := seconds(now.lag)
 	late := known && lag > r.maxLag

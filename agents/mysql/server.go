@@ -74,7 +74,7 @@ func (s server) arguments() []string {
 // prepare makes what the server does not make itself.
 func (s server) prepare(ctx context.Context) error {
 	if _, err := os.Stat(s.datadir); err != nil {
-		return ocferr.Errorf(resources.ErrInstalled, "data directory of mysql: %w; is its file system mounted?", err)
+		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory: %w; is its file system mounted?", err)
 	}
 	owner, err := s.owner()
 	if err != nil {
@@ -132,9 +132,9 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 		case errors.Is(err, errOther):
 			return retry.Final(err)
 		case denied(err):
-			return retry.Final(fmt.Errorf("the server refuses the agent; correct test_user and test_passwd: %w", err))
+			return retry.Final(fmt.Errorf("the server refused the agent's login; correct test_user and test_passwd: %w", err))
 		default:
-			return fmt.Errorf("the server was started but does not answer: %w", err)
+			return fmt.Errorf("the server was started but is not responding: %w", err)
 		}
 	})
 	if h.Ended() {
@@ -262,7 +262,7 @@ func (s server) end(ctx context.Context, pid int, grace time.Duration) error {
 		ladder = slices.Insert(ladder, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
 	}
 	if !h.End(ctx, ladder...) {
-		return fmt.Errorf("server %d does not exit", pid)
+		return fmt.Errorf("server %d did not exit", pid)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ var versionText = regexp.MustCompile(`\bVer (\d{1,4})\.(\d{1,4})\.(\d{1,4})(.*)`
 func parseVersion(text string) (d dialect, v version, err error) {
 	m := versionText.FindStringSubmatch(text)
 	if m == nil {
-		return d, v, fmt.Errorf("%.100q is not the version of MariaDB or MySQL", text)
+		return d, v, fmt.Errorf("%.100q is not a MariaDB or MySQL version", text)
 	}
 	for i := range v {
 		v[i], _ = strconv.Atoi(m[i+1]) // digits
@@ -132,14 +132,14 @@ func (s settings) filter() string {
 // unfit names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
 func (s settings) unfit(d dialect, least firmness) error {
 	if filter := s.filter(); filter != "" {
-		return fmt.Errorf("%s keeps acknowledged writes from the replicas: remove it", filter)
+		return fmt.Errorf("%s prevents acknowledged writes from reaching the replicas; remove it", filter)
 	}
 	if s["log-bin"] == "OFF" {
 		return fmt.Errorf("replication needs the binary log: remove skip-log-bin")
 	}
 	for _, o := range cloneOptions[d] {
 		if value, is := s[o.name]; is && o.holds >= least && spelled(value) != spelled(o.value) {
-			return fmt.Errorf("%s is %s, and acknowledged writes are only safe with %s: remove that setting", o.name, value, o.value)
+			return fmt.Errorf("%s is %s, but acknowledged writes are only safe with %s: remove that setting", o.name, value, o.value)
 		}
 	}
 	loaded := s["plugin-load"] + s["plugin-load-add"]

@@ -12,9 +12,9 @@ import (
 // A program that is too old is refused before anything is started.
 func TestVersionIsAskedFirst(t *testing.T) {
 	for printed, says := range map[string]string{
-		"/usr/sbin/mysqld  Ver 8.0.36-0ubuntu0.22.04.1 for Linux on x86_64 ((Ubuntu))": "is MySQL 8.0.36, and a promotable clone needs 8.4.0",
-		"mysqld  Ver 10.3.39-MariaDB for Linux on x86_64 (MariaDB Server)":             "is MariaDB 10.3.39, and a promotable clone needs 10.5.9",
-		"hello": "is not the version of MariaDB or MySQL",
+		"/usr/sbin/mysqld  Ver 8.0.36-0ubuntu0.22.04.1 for Linux on x86_64 ((Ubuntu))": "is MySQL 8.0.36, but a promotable clone needs 8.4.0",
+		"mysqld  Ver 10.3.39-MariaDB for Linux on x86_64 (MariaDB Server)":             "is MariaDB 10.3.39, but a promotable clone needs 10.5.9",
+		"hello": "is not a MariaDB or MySQL version",
 	} {
 		binary := filepath.Join(t.TempDir(), "mysqld")
 		if err := os.WriteFile(binary, []byte("#!/bin/sh\necho '"+printed+"'\n"), 0o700); err != nil {

@@ -22,7 +22,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	}
 	note := notes[r.op.Node]
 	if note.Role != RolePrimary {
-		return fmt.Errorf("%s accepts writes and is not on record as primary: demote it", r)
+		return fmt.Errorf("%s is accepting writes but is not on record as primary; demote it", r)
 	}
 	if err := r.publish(ctx, scorePrimary, "0", true); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	case r.semiSync:
 		err = r.manage(ctx, c, note, sight)
 	case len(sight.Connected) == 0:
-		err = errors.New("no replica fetches from this primary")
+		err = errors.New("no replica is fetching from this primary")
 	}
 	if err != nil && len(sight.Connected) == 0 {
 		if why := r.obstacle(ctx, c); why != "" {
@@ -61,7 +61,7 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 	plan := PlanMembers(note, sight)
 	if plan.Probe {
 		if err := r.probe(ctx, c); err != nil {
-			return fmt.Errorf("no replica confirms: %w", err)
+			return fmt.Errorf("no replica is acknowledging writes: %w", err)
 		}
 	}
 	if plan.Note.String() != note.String() {

@@ -65,7 +65,7 @@ func readServer(params map[string]string) (server, error) {
 		s.scope = s.ips[0]
 	}
 	if len(s.scope) > maxScope {
-		problem("nfs_server_scope", "%d characters are more than the %d of a host name", len(s.scope), maxScope)
+		problem("nfs_server_scope", "%d characters is too long; a host name can have at most %d", len(s.scope), maxScope)
 	}
 	if s.lease < shortestLease || s.lease > longestLease {
 		problem("nfsv4_leasetime", "%v is not between %v and %v", s.lease, shortestLease, longestLease)

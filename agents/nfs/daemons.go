@@ -34,7 +34,7 @@ func named(name string) func(proc.Process) bool {
 func (a *Server) serves(name string) error {
 	found := daemons(name)
 	if len(found) == 0 {
-		return fmt.Errorf("%s does not run", name)
+		return fmt.Errorf("%s is not running", name)
 	}
 	for _, p := range found {
 		if place := a.astray(p); place != "" {
@@ -134,7 +134,7 @@ func end(ctx context.Context, spareRivals bool, names ...string) error {
 			ended := h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 			h.Close()
 			if !ended {
-				return fmt.Errorf("%s (%d) does not exit", name, p.PID)
+				return fmt.Errorf("%s (%d) did not exit", name, p.PID)
 			}
 		}
 	}

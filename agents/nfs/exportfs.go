@@ -84,7 +84,7 @@ func readExports(params map[string]string) (exports, error) {
 	first, notNumber := strconv.ParseUint(fsid, 10, 32)
 	dirs, clients := strings.Fields(v.String("directory")), strings.Fields(v.String("clientspec"))
 	if strings.ContainsAny(fsid, ", ") || notNumber != nil && len(dirs) > 1 {
-		problem("fsid", "%q is not a file system id: give a number, root or a UUID, and with several directories a number", v.String("fsid"))
+		problem("fsid", "%q is not a file system id; expected a number, root or a UUID (only a number if there are several directories)", v.String("fsid"))
 	}
 	for i, dir := range dirs {
 		if !filepath.IsAbs(dir) {
@@ -96,7 +96,7 @@ func readExports(params map[string]string) (exports, error) {
 		}
 		for _, client := range clients {
 			if strings.ContainsAny(client, "()") || strings.HasPrefix(client, "-") {
-				problem("clientspec", "%q is not a client: give a host, a network or *, and put options into the parameter options", client)
+				problem("clientspec", "%q is not a client; specify a host, a network or *, and put export options in the options parameter", client)
 			}
 			x.want = append(x.want, export{filepath.Clean(dir), bare(client), []string{"fsid=" + id}})
 		}
@@ -214,7 +214,7 @@ func (a *Exporter) monitor(ctx context.Context, x exports, op resources.Op) erro
 	case len(missing) == len(x.want):
 		return ocferr.Errorf(resources.NotRunning, "not exported: %s", strings.Join(missing, ", "))
 	case len(missing) > 0:
-		return fmt.Errorf("not exported, while others are: %s", strings.Join(missing, ", "))
+		return fmt.Errorf("some exports are missing: %s", strings.Join(missing, ", "))
 	}
 	if x.backup != "" && !op.IsProbe() {
 		return a.backup(x)

@@ -36,7 +36,7 @@ func (p paths) threads() (int, error) {
 		return threadsOf("/proc/net/rpc/nfsd")
 	}
 	if err != nil {
-		return 0, fmt.Errorf("threads of the server: %w", err)
+		return 0, fmt.Errorf("server threads: %w", err)
 	}
 	return strconv.Atoi(strings.TrimSpace(string(text)))
 }

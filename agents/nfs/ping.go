@@ -70,10 +70,10 @@ func readAnswer(b []byte, xid uint32) error {
 		return v
 	}
 	if len(b) < 24 || word() != xid || word() != reply {
-		return errors.New("the server's answer is not a reply")
+		return errors.New("the server's response is not a valid RPC reply")
 	}
 	if denied := word(); denied != 0 {
-		return errors.New("the server denies the call")
+		return errors.New("the server denied the call")
 	}
 	word() // flavor of the verifier
 	if skip := int(min(word(), maxAnswer)+3) &^ 3; skip <= len(b) {

@@ -87,7 +87,7 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 }
 
 // errAnother: the kernel's one server is somebody else's; it is left alone.
-var errAnother = errors.New("the server runs with another recovery directory")
+var errAnother = errors.New("the server is running with a different recovery directory")
 
 // running looks at the parts: all of them run, none does, or the error says which.
 func (a *Server) running(s server) (bool, error) {
@@ -106,7 +106,7 @@ func (a *Server) running(s server) (bool, error) {
 	case other != "":
 		return false, fmt.Errorf("%w: %s on %s, not %s: stop that server first", errAnother, other, a.paths.lib, s.infodir)
 	case !ours:
-		return false, fmt.Errorf("the server runs without %s: it has no record of clients from before a failover", s.infodir)
+		return false, fmt.Errorf("the server is running without %s, so it has no record of clients from before a failover", s.infodir)
 	}
 	for _, name := range s.daemons() {
 		if err := a.serves(name); err != nil {
@@ -207,7 +207,7 @@ func (a *Server) stop(ctx context.Context, s server) error {
 		return err
 	}
 	if running, err := a.running(s); running || err != nil {
-		return errors.Join(errors.New("the server was stopped but still runs"), err)
+		return errors.Join(errors.New("the server was stopped but is still running"), err)
 	}
 	return nil
 }

@@ -341,7 +341,7 @@ func TestStartGivesUpInTime(t *testing.T) {
 	s.params["status10url"] = "http://127.0.0.1:1/" // it runs, and must answer somewhere else too
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
-	if res := (Agent{}).Execute(ctx, s.op(resources.ActionStart)); res.Status != resources.StatusTimeout || !strings.Contains(res.Reason, "does not answer") {
+	if res := (Agent{}).Execute(ctx, s.op(resources.ActionStart)); res.Status != resources.StatusTimeout || !strings.Contains(res.Reason, "is not responding") {
 		t.Errorf("start = %+v", res)
 	}
 }
@@ -420,7 +420,7 @@ func TestAnotherServer(t *testing.T) {
 	s := newSite(t)
 	s.replace(s.dir+"/nginx.pid", theirs.dir+"/nginx.pid")
 	s.run(resources.ActionMonitor, resources.NotRunning)
-	s.fails(resources.ActionStart, "another configuration")
+	s.fails(resources.ActionStart, "a different configuration")
 	s.run(resources.ActionReload, resources.NotRunning)
 	s.run(resources.ActionStop, resources.OK)
 

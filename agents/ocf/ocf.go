@@ -133,7 +133,7 @@ func Interpret(exit process.Exit, err error) resources.Result {
 		res.Status, res.Code = resources.StatusErrorHard, resources.ErrPerm
 	case errors.Is(err, syscall.E2BIG):
 		res.Status, res.Code = resources.StatusErrorFatal, resources.ErrConfigured
-		err = fmt.Errorf("the parameters are too long: the kernel passes %d KiB in each, and some 2 MiB in all; give the agent the name of a file", maxParam>>10)
+		err = fmt.Errorf("the parameters are too long: the kernel allows %d KiB each and about 2 MiB in total; pass the agent a file name instead", maxParam>>10)
 	case err != nil || exit.Signal != 0:
 		res.Status, res.Code = resources.StatusError, resources.ErrGeneric
 	}
@@ -141,7 +141,7 @@ func Interpret(exit process.Exit, err error) resources.Result {
 	case err != nil:
 		res.Reason = err.Error()
 	case exit.Signal != 0 && !exit.Killed:
-		res.Reason = fmt.Sprintf("ended by signal %d (%v)", int(exit.Signal), exit.Signal)
+		res.Reason = fmt.Sprintf("terminated by signal %d (%v)", int(exit.Signal), exit.Signal)
 	}
 	return res
 }

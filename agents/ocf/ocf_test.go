@@ -112,7 +112,7 @@ func TestResults(t *testing.T) {
 		{"echo no such file; exit 1", resources.ErrGeneric, resources.StatusDone, "no such file"},
 		{"echo not running >&2; exit 7", resources.NotRunning, resources.StatusDone, ""}, // no failure for a probe
 		{"echo all is well >&2", resources.OK, resources.StatusDone, ""},
-		{"kill -9 $$", resources.ErrGeneric, resources.StatusError, "ended by signal 9 (killed)"},
+		{"kill -9 $$", resources.ErrGeneric, resources.StatusError, "terminated by signal 9 (killed)"},
 		{"sleep 60", resources.ErrGeneric, resources.StatusTimeout, ""},
 	} {
 		cfg, id := script(t, c.body)

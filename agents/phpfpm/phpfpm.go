@@ -72,10 +72,10 @@ func read(params map[string]string) (server, error) {
 	s.config = file
 	text, err := os.ReadFile(s.config)
 	if err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "configuration of php-fpm: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "php-fpm configuration: %w", err)
 	}
 	if s.settings, err = parseConfig(string(text), s.include); err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "configuration of php-fpm: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "php-fpm configuration: %w", err)
 	}
 	if pid := v.String("pid"); pid != "" && pid != s.pidfile {
 		s.pidfile, s.otherPIDFile = pid, s.pidfile
@@ -107,7 +107,7 @@ func program(configured string) (string, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("program of php-fpm: none of %q exists; install php-fpm", candidates)
+	return "", fmt.Errorf("php-fpm binary: none of %q exists; install php-fpm", candidates)
 }
 
 func config(configured, program string) (string, error) {
@@ -121,7 +121,7 @@ func config(configured, program string) (string, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("configuration of php-fpm: none of %q exists", candidates)
+	return "", fmt.Errorf("php-fpm configuration: none of %q exists", candidates)
 }
 
 // prefix is what distributions build php-fpm with; relative names begin there.
@@ -294,10 +294,10 @@ func ping(ctx context.Context, pools []pool) error {
 		path := cmp.Or(p.pingPath, "/ping")
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: path, URL: path})
 		if err != nil {
-			return fmt.Errorf("pool %s does not answer: %w", p.name, err)
+			return fmt.Errorf("pool %s is not responding: %w", p.name, err)
 		}
 		if p.pingPath != "" && r.Status != http.StatusOK {
-			return fmt.Errorf("pool %s answers its ping with status %d and %q", p.name, r.Status, clip(r.Body))
+			return fmt.Errorf("pool %s answered the ping with status %d and %q", p.name, r.Status, clip(r.Body))
 		}
 	}
 	return nil

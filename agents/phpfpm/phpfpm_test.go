@@ -272,7 +272,7 @@ func TestAnotherServer(t *testing.T) {
 	theirs := newSite(t)
 	theirs.run(resources.ActionStart, resources.OK)
 	begun := theirs.begun()
-	for _, c := range [][3]string{{"pid", theirs.dir + "/pid", "another configuration"}, {"pools", theirs.socket, "another server"}} {
+	for _, c := range [][3]string{{"pid", theirs.dir + "/pid", "a different configuration"}, {"pools", theirs.socket, "another server"}} {
 		s := newSite(t)
 		s.params[c[0]] = c[1]
 		s.monitor(0, resources.NotRunning)

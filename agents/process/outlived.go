@@ -134,7 +134,7 @@ func (p outlived) wait(ctx context.Context) error {
 		close(exited)
 	}()
 	if !endGroup(p.pid, exited) {
-		return fmt.Errorf("process %d of an operation of the earlier daemon: %w", p.pid, ErrStuck)
+		return fmt.Errorf("process %d from an operation started by the previous daemon: %w", p.pid, ErrStuck)
 	}
 	return nil
 }

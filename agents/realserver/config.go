@@ -56,10 +56,10 @@ func read(params map[string]string) (config, error) {
 		}
 	}
 	if len(c.vips) == 0 && c.mode != nat && v.String("vip") == "" {
-		problem("vip", "mode %s needs the virtual addresses: set it", c.mode)
+		problem("vip", "mode %s needs the virtual addresses; set this parameter", c.mode)
 	}
 	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
-		problem("nic", "%q is not the name of a device", c.nic)
+		problem("nic", "%q is not a valid device name", c.nic)
 	}
 	if s := v.String("gateway"); s != "" {
 		if c.gateway, err = netip.ParseAddr(s); err != nil {

@@ -148,7 +148,7 @@ func (a *Agent) takeBack(ctx context.Context, op resources.Op, user string) (not
 		err = a.tell(ctx, user, false)
 	}
 	if err != nil {
-		a.cfg.Log.Warn("the director is still draining this node; the next monitor tries again", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("the director is still draining this node; the next monitor will try again", "rsc", op.Resource, "err", err)
 		return fmt.Sprintf("the director is still draining this node: %v", err)
 	}
 	return ""
@@ -259,7 +259,7 @@ func (a *Agent) stop(ctx context.Context, c config, op resources.Op, user string
 func (a *Agent) abandon(c config, why error) (note string, err error) {
 	everything := func(string) bool { return true }
 	path := filepath.Join(a.cfg.Dir, bookName)
-	a.cfg.Log.Warn("kernel settings are not restored", "err", why)
+	a.cfg.Log.Warn("kernel settings were not restored", "err", why)
 	return why.Error(), errors.Join(c.withdraw(everything), c.removeRoutes(everything), os.Rename(path, path+".damaged"))
 }
 

@@ -167,7 +167,7 @@ func (c config) missing() (string, error) {
 		want = 1
 	}
 	if len(there) < want {
-		return fmt.Sprintf("the route through the gateway %v has gone", c.gateway), nil
+		return fmt.Sprintf("the route through the gateway %v is missing", c.gateway), nil
 	}
 	rules, err := c.rulesThere()
 	if err != nil {
@@ -175,7 +175,7 @@ func (c config) missing() (string, error) {
 	}
 	for _, need := range c.rules() {
 		if !slices.ContainsFunc(rules, func(r netlink.Rule) bool { return sameRule(r, need) }) {
-			return fmt.Sprintf("the rule that sends replies from port %d to %v has gone", need.Sport.Start, c.gateway), nil
+			return fmt.Sprintf("the rule that sends replies from port %d to %v is missing", need.Sport.Start, c.gateway), nil
 		}
 	}
 	return "", nil

@@ -152,7 +152,7 @@ func readRoute(params map[string]string) (route, error) {
 		}
 	}
 	if family == "ip4" && r.to.Addr().Is6() || family == "ip6" && r.to.Addr().Is4() {
-		problem("family", fmt.Errorf("%v is not of %s", r.to, family))
+		problem("family", fmt.Errorf("%v is not in address family %s", r.to, family))
 	}
 	r.table, err = number(tables, v.String("table"))
 	problem("table", err)
@@ -160,7 +160,7 @@ func readRoute(params map[string]string) (route, error) {
 		problem("metric", fmt.Errorf("%d is not between 0 and %d", r.metric, uint32(math.MaxUint32)))
 	}
 	if r.onlink && (r.device == "" || !r.gateway.IsValid()) {
-		problem("onlink", errors.New("it needs a device and a gateway"))
+		problem("onlink", errors.New("requires a device and a gateway"))
 	}
 	if r.device == "" && !r.gateway.IsValid() && !r.skip {
 		problem("device", errors.New("set a device, a gateway or both"))

@@ -172,7 +172,7 @@ func prefer(r netlink.Route, src net.IP) error {
 	}
 	r.Src = src
 	if err := netlink.RouteReplace(&r); err != nil {
-		return fmt.Errorf("route to %v: prefer %v: %w", r.Dst, src, err)
+		return fmt.Errorf("route to %v: set source address %v: %w", r.Dst, src, err)
 	}
 	return nil
 }
@@ -185,11 +185,11 @@ func (s source) monitor() error {
 	prefers := slices.ContainsFunc(f.routes, func(r netlink.Route) bool { return sameIP(r.Src, s.ip) })
 	switch {
 	case !prefers:
-		return ocferr.Errorf(resources.NotRunning, "no route to %v prefers %v", s.to, s.ip)
+		return ocferr.Errorf(resources.NotRunning, "no route to %v has the source address %v", s.to, s.ip)
 	case !f.here:
-		return fmt.Errorf("the route to %v prefers %v, which is not on this node", s.to, s.ip)
+		return fmt.Errorf("the route to %v has the source address %v, which is not on this node", s.to, s.ip)
 	case f.subnet != nil && !sameIP(f.subnet.Src, s.ip):
-		return fmt.Errorf("the route of the subnet %v does not prefer %v, the one to %v does", f.subnet.Dst, s.ip, s.to)
+		return fmt.Errorf("the route to the subnet %v lacks the source address %v, although the route to %v has it", f.subnet.Dst, s.ip, s.to)
 	}
 	return nil
 }

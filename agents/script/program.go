@@ -95,7 +95,7 @@ func (c Config) hook(ctx context.Context, op resources.Op, line string) error {
 	case err := <-ended:
 		return err
 	case <-waiting.Done():
-		return c.logged(op, fmt.Errorf("the %s program has not finished yet and keeps running in the background", op.Action))
+		return c.logged(op, fmt.Errorf("the %s program has not finished yet and will keep running in the background", op.Action))
 	}
 }
 

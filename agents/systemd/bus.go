@@ -68,7 +68,7 @@ func (b *systemBus) call(ctx context.Context, path dbus.ObjectPath, method strin
 		silence = cmp.Or(silence, err)
 		b.Close()
 	}
-	return fmt.Errorf("systemd does not answer: %w", cmp.Or(silence, context.Cause(ctx)))
+	return fmt.Errorf("systemd is not responding: %w", cmp.Or(silence, context.Cause(ctx)))
 }
 
 // absences are the errors with which the bus answers for a systemd that is not there at the moment.
@@ -131,7 +131,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
 	}
 	if st.Load == "" || st.Active == "" {
-		return State{}, fmt.Errorf("state of unit %s: systemd's answer has none", unit)
+		return State{}, fmt.Errorf("state of unit %s: missing from systemd's reply", unit)
 	}
 	if job := property[[]any](p, "Job"); len(job) > 0 {
 		st.Job, _ = job[0].(uint32)

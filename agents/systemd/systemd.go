@@ -56,7 +56,7 @@ type Agent struct {
 // New makes the agent of a unit; a name without suffix is a service.
 func (c Config) New(name string) (*Agent, error) {
 	if name == "" || strings.ContainsAny(name, "/ \t\n") || name[0] == '.' {
-		return nil, fmt.Errorf("systemd:%s: not the name of a unit", name)
+		return nil, fmt.Errorf("systemd:%s: not a valid unit name", name)
 	}
 	return &Agent{c, unitName(name)}, nil
 }
@@ -179,7 +179,7 @@ func failure(ctx context.Context, err error) resources.Result {
 func (a *Agent) validate(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
 	if st.File == "enabled" {
-		return fmt.Errorf("unit %[1]s is enabled, so systemd also starts it where the cluster does not: run \"systemctl disable %[1]s\" on all nodes", a.unit)
+		return fmt.Errorf("unit %[1]s is enabled, so systemd will also start it outside the cluster's control; run \"systemctl disable %[1]s\" on all nodes", a.unit)
 	}
 	return err
 }
@@ -198,7 +198,7 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	if st, err = a.carryOut(ctx, bus, Start); err != nil || st.phase() == running {
 		return err
 	}
-	return fmt.Errorf("unit %s is %s after its start: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
+	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
 }
 
 func (a *Agent) stop(ctx context.Context, bus Bus) error {
@@ -210,7 +210,7 @@ func (a *Agent) stop(ctx context.Context, bus Bus) error {
 		return err
 	}
 	if st.phase() != stopped {
-		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s is %s after its stop", a.unit, st)))
+		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s failed to stop and is %s", a.unit, st)))
 	}
 	return a.release(ctx, bus)
 }

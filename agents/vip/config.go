@@ -56,7 +56,7 @@ func read(params map[string]string) (config, error) {
 	}
 	c.ip = c.ip.Unmap()
 	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
-		problem("nic", "%q is not the name of a device", c.nic)
+		problem("nic", "%q is not a valid device name", c.nic)
 	}
 	if s := v.String("cidr_netmask"); s != "" {
 		if c.bits, err = prefixLength(s, c.ip.BitLen()); err != nil {
@@ -67,7 +67,7 @@ func read(params map[string]string) (config, error) {
 		problem("broadcast", "%q is not an IPv4 address, + or -", c.broadcast)
 	}
 	if c.label != "" && (len(c.nic)+1+len(c.label) >= unix.IFNAMSIZ || strings.ContainsAny(c.label, " \t\n")) {
-		problem("iflabel", "%q is too long for a label: device and label together have %d characters at most", c.label, unix.IFNAMSIZ-2)
+		problem("iflabel", "%q is too long for a label: device and label together may have at most %d characters", c.label, unix.IFNAMSIZ-2)
 	}
 	switch c.duplicate {
 	case "refuse", "warn", "off":
@@ -81,7 +81,7 @@ func read(params map[string]string) (config, error) {
 	}
 	for _, name := range elsewhere {
 		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {
-			problem(name, "this agent does not support it: use ocf:heartbeat:IPaddr2")
+			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2")
 		}
 	}
 	return c, errors.Join(errs...)

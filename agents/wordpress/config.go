@@ -27,31 +27,31 @@ const written = "// Written by ocf:systole:wordpress; changes are lost."
 func (s site) configure() error {
 	old, err := os.ReadFile(s.config)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("configuration of wordpress: %w", err)
+		return fmt.Errorf("wordpress configuration: %w", err)
 	}
 	if len(old) > 0 && !bytes.Contains(old, []byte(written)) {
-		return ocferr.Errorf(resources.ErrInstalled, "%s was not written by this agent: remove it, or name another file with the parameter config", s.config)
+		return ocferr.Errorf(resources.ErrInstalled, "%s was not written by this agent: remove it, or specify another file in the config parameter", s.config)
 	}
 	_, gid, err := s.ids()
 	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(s.secretFile), 0o755); err != nil {
-		return fmt.Errorf("secret file of wordpress: %w", err)
+		return fmt.Errorf("wordpress secret file: %w", err)
 	}
 	if text := s.configText(); text != string(old) {
 		if err := renameio.WriteFile(s.config, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
-			return fmt.Errorf("configuration of wordpress: %w", err)
+			return fmt.Errorf("wordpress configuration: %w", err)
 		}
 	}
 	f, err := renameio.NewPendingFile(s.secretFile, renameio.WithPermissions(0o640), renameio.IgnoreUmask())
 	if err != nil {
-		return fmt.Errorf("secret file of wordpress: %w", err)
+		return fmt.Errorf("wordpress secret file: %w", err)
 	}
 	defer f.Cleanup()
 	_, err = f.WriteString(s.secretText())
 	if err := errors.Join(err, f.Chown(0, gid), f.CloseAtomicallyReplace()); err != nil {
-		return fmt.Errorf("secret file of wordpress: %w", err)
+		return fmt.Errorf("wordpress secret file: %w", err)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (s site) renders(ctx context.Context) error {
 		return fmt.Errorf("the login page does not render: status %d%s", login.status, said(login))
 	}
 	if host := login.formHost(); host != "" && !strings.EqualFold(host, s.url.Hostname()) {
-		return retry.Final(fmt.Errorf("%s answers with the login page of another site, %s: %s", cmp.Or(s.fpm, s.address), host, s.remedy()))
+		return retry.Final(fmt.Errorf("%s returned the login page of another site, %s: %s", cmp.Or(s.fpm, s.address), host, s.remedy()))
 	}
 	if s.post == "" {
 		return nil
@@ -60,7 +60,7 @@ func (s site) renders(ctx context.Context) error {
 		return fmt.Errorf("post %s does not render: status %d%s", s.post, post.status, said(post))
 	}
 	if !s.postRegex.Match(post.body) {
-		return fmt.Errorf("post %s renders and does not match %q", s.post, s.postRegex)
+		return fmt.Errorf("post %s renders but does not match %q", s.post, s.postRegex)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (s site) unserved(ctx context.Context) error {
 	if login, err := s.fetch(glance, "/wp-login.php"); err != nil || !login.isLogin() || s.fpm == "" && s.showsUploads(ctx) {
 		return nil
 	}
-	return fmt.Errorf("%s already serves a WordPress site before this one has started: %s", addr, s.remedy())
+	return fmt.Errorf("%s is already serving a WordPress site before this one has started: %s", addr, s.remedy())
 }
 
 // showsUploads tells whether the web server has this site's uploads.

@@ -97,7 +97,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 		errs = append(errs, Metadata.Wrong("post_regex", "%w", err))
 	}
 	if s.url, err = url.Parse(v.String("url")); err != nil || s.url.Host == "" || (s.url.Scheme != "http" && s.url.Scheme != "https") {
-		errs = append(errs, Metadata.Wrong("url", "%q is not a valid address of a site; write it like http://blog.example.org", v.String("url")))
+		errs = append(errs, Metadata.Wrong("url", "%q is not a valid site address; expected a URL such as http://blog.example.org", v.String("url")))
 	}
 	if !tablePrefix.MatchString(s.db.prefix) {
 		errs = append(errs, Metadata.Wrong("table_prefix", "%q: use letters, digits and underscores", s.db.prefix))
@@ -106,7 +106,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 		errs = append(errs, Metadata.Wrong("address", "fpm is also set: use only one of them"))
 	}
 	if s.install && s.adminPassword == "" && op.Action == resources.ActionStart {
-		errs = append(errs, Metadata.Wrong("admin_password", "it is needed to install: set it (crm resource secret set)"))
+		errs = append(errs, Metadata.Wrong("admin_password", "required to install the site; set it (crm resource secret set)"))
 	}
 	if len(errs) > 0 {
 		return s, ocferr.With(resources.ErrConfigured, errors.Join(errs...))
@@ -200,7 +200,7 @@ func await(ctx context.Context, f func(context.Context) error) error {
 
 func (s site) stop() error {
 	if err := os.Remove(s.secretFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("secret file of wordpress: %w", err)
+		return fmt.Errorf("wordpress secret file: %w", err)
 	}
 	return nil
 }
@@ -267,7 +267,7 @@ func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 	}
 	if len(others) > 0 && op.Action == resources.ActionMonitor {
 		slices.Sort(others)
-		return ocferr.Errorf(resources.Degraded, "WordPress %s is here, %s: bring all nodes to one version", here, strings.Join(others, ", "))
+		return ocferr.Errorf(resources.Degraded, "this node has WordPress %s, but %s; install the same version on all nodes", here, strings.Join(others, ", "))
 	}
 	return nil
 }
@@ -279,11 +279,11 @@ var versionLine = regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([^'"]+)['"]`)
 func (s site) version() (string, error) {
 	text, err := os.ReadFile(filepath.Join(s.docroot, "wp-includes/version.php"))
 	if err != nil {
-		return "", ocferr.Errorf(resources.ErrInstalled, "site files: %w; is WordPress installed, is its file system mounted?", err)
+		return "", ocferr.Errorf(resources.ErrInstalled, "site files: %w; is WordPress installed, and is its file system mounted?", err)
 	}
 	m := versionLine.FindSubmatch(text)
 	if m == nil {
-		return "", ocferr.Errorf(resources.ErrInstalled, "%s/wp-includes/version.php names no version", s.docroot)
+		return "", ocferr.Errorf(resources.ErrInstalled, "%s/wp-includes/version.php contains no version", s.docroot)
 	}
 	return string(m[1]), nil
 }

@@ -20,7 +20,7 @@ var (
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
 	ErrBusy = errors.New("too many results are waiting to be recorded: try again")
 	// ErrOccupied: the announced resource may already run here, with other parameters.
-	ErrOccupied = errors.New("the resource may still run here with other parameters: stop it first")
+	ErrOccupied = errors.New("the resource may still be running here with other parameters: stop it first")
 	// ErrClosed: Run has not begun or has ended.
 	ErrClosed = errors.New("the executor is not running")
 	// ErrInvalid: the order names no resource, no action or a negative time.

@@ -205,7 +205,7 @@ func (r *Report) interrupted(found string) {
 	r.Interrupted = true
 	r.Result = resources.Result{
 		Status: resources.StatusError, Code: resources.ErrGeneric,
-		Reason: "interrupted by a restart of the daemon: not known whether it took effect" + found,
+		Reason: "interrupted by a restart of the daemon; it is not known whether it took effect" + found,
 	}
 }
 
@@ -223,9 +223,9 @@ func (m *machine) conclude(j *job, probed resources.Result, now time.Time) bool 
 	rep := j.cut.report(now)
 	found := j.cut.tookEffect(j.res.role)
 	if found {
-		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "the daemon was restarted during it; a probe found that it took effect"}
+		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "the daemon was restarted during the operation; a probe found that it took effect"}
 	} else {
-		rep.interrupted(strings.TrimSuffix(fmt.Sprintf("; a probe after it answered %d: %s", probed.Code, probed.Reason), ": "))
+		rep.interrupted(strings.TrimSuffix(fmt.Sprintf("; a later probe returned %d: %s", probed.Code, probed.Reason), ": "))
 	}
 	m.report(rep)
 	return found

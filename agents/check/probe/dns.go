@@ -53,5 +53,5 @@ func (q *question) dnsReply(reply *dns.Msg) (answer, error) {
 			return answer{text: clip(text)}, nil
 		}
 	}
-	return answer{}, fmt.Errorf("none of %d records matches regex", len(reply.Answer))
+	return answer{}, fmt.Errorf("none of the %d records matches regex", len(reply.Answer))
 }

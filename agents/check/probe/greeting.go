@@ -25,7 +25,7 @@ func (q *question) mysqlGreeting(ctx context.Context) (answer, error) {
 	}
 	size := int(header[0]) | int(header[1])<<8 | int(header[2])<<16
 	if size > maxAnswer {
-		return answer{}, fmt.Errorf("a greeting of %d bytes: this is not a MySQL server", size)
+		return answer{}, fmt.Errorf("not a MySQL server: its greeting claims to be %d bytes long", size)
 	}
 	packet := make([]byte, size)
 	if _, err := io.ReadFull(conn, packet); err != nil {
@@ -39,22 +39,22 @@ func (q *question) mysqlGreeting(ctx context.Context) (answer, error) {
 // of the client/server protocol).
 func mysqlHandshake(packet []byte) (answer, error) {
 	if len(packet) == 0 {
-		return answer{}, errors.New("an empty greeting: this is not a MySQL server")
+		return answer{}, errors.New("not a MySQL server: it sent an empty greeting")
 	}
 	switch body := packet[1:]; packet[0] {
 	case 9, 10:
 		version, _, ok := bytes.Cut(body, []byte{0})
 		if !ok {
-			return answer{}, errors.New("a greeting without a version: this is not a MySQL server")
+			return answer{}, errors.New("not a MySQL server: it sent a greeting without a version")
 		}
 		return answer{text: clip("version " + string(version))}, nil
 	case 0xff:
 		if len(body) < 2 {
-			return answer{}, errors.New("an error without a number: this is not a MySQL server")
+			return answer{}, errors.New("not a MySQL server: it sent an error packet with no error code")
 		}
 		return answer{}, fmt.Errorf("error %d: %s", binary.LittleEndian.Uint16(body), body[2:])
 	}
-	return answer{}, fmt.Errorf("a greeting of type %d: this is not a MySQL server", packet[0])
+	return answer{}, fmt.Errorf("not a MySQL server: it sent a greeting of type %d", packet[0])
 }
 
 // pgsqlStartup asks as nobody in particular. Whoever asks for a password, or
@@ -75,7 +75,7 @@ func (q *question) pgsqlStartup(ctx context.Context) (answer, error) {
 	}
 	size := binary.BigEndian.Uint32(header[1:])
 	if size < 4 || size > maxAnswer {
-		return answer{}, fmt.Errorf("an answer of type %q and %d bytes: this is not a PostgreSQL server", header[0], size)
+		return answer{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q and length %d", header[0], size)
 	}
 	message := make([]byte, size-4)
 	if _, err := io.ReadFull(conn, message); err != nil {
@@ -95,7 +95,7 @@ func pgsqlAnswer(kind byte, message []byte) (answer, error) {
 		return says("accepts connections")
 	case 'E':
 	default:
-		return answer{}, fmt.Errorf("an answer of type %q: this is not a PostgreSQL server", kind)
+		return answer{}, fmt.Errorf("not a PostgreSQL server: it sent a message of type %q", kind)
 	}
 	state, text := "", ""
 	for field := range bytes.SplitSeq(message, []byte{0}) {

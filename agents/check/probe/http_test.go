@@ -109,7 +109,7 @@ func TestHTTPS(t *testing.T) {
 
 	for spec, want := range map[string]string{
 		"https verify ca-file=/nonexistent":            "option ca-file: open /nonexistent",
-		"https verify ca-file=" + emptyIn(t.TempDir()): "no certificate in PEM form",
+		"https verify ca-file=" + emptyIn(t.TempDir()): "no PEM certificate found",
 	} {
 		parsed, err := check.Parse(spec)
 		if err != nil {

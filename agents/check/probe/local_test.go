@@ -109,8 +109,8 @@ func TestNewRefuses(t *testing.T) {
 		target netip.AddrPort
 		want   string
 	}{
-		{"tcp", netip.MustParseAddrPort("192.0.2.7:0"), "check tcp of 192.0.2.7:0: no port: write port=…"},
-		{"tcp port=1", netip.AddrPort{}, "no address: name the server or write connect-to=…"},
+		{"tcp", netip.MustParseAddrPort("192.0.2.7:0"), "check tcp of 192.0.2.7:0: no port: set port=…"},
+		{"tcp port=1", netip.AddrPort{}, "no address: specify a server or set connect-to=…"},
 		{"ping source=192.0.2.1", v6, "option source: 192.0.2.1 is not in the server's address family"},
 	} {
 		spec, err := check.Parse(c.spec)

@@ -85,10 +85,10 @@ func (q *question) address(target netip.AddrPort) error {
 		port = 1 // it has none
 	}
 	if !addr.IsValid() {
-		return errors.New("no address: name the server or write connect-to=…")
+		return errors.New("no address: specify a server or set connect-to=…")
 	}
 	if port == 0 {
-		return errors.New("no port: write port=…")
+		return errors.New("no port: set port=…")
 	}
 	if q.Source.IsValid() && q.Source.Is4() != q.server.Addr().Is4() {
 		return fmt.Errorf("option source: %s is not in the server's address family", q.Source)

@@ -239,7 +239,7 @@ func TestDNS(t *testing.T) {
 		{"dns", true, "1 records"},
 		{"dns name=www.example.org type=A", true, "2 records"},
 		{"dns name=www.example.org. type=A regex=192.0.2.81$", true, "192.0.2.81"},
-		{"dns name=www.example.org type=A regex=192.0.2.99$", false, "none of 2 records matches regex"},
+		{"dns name=www.example.org type=A regex=192.0.2.99$", false, "none of the 2 records matches regex"},
 		{"dns name=strange.example.org type=A regex=192.0.2.82", true, "192.0.2.82"},
 		{"dns name=large.example.org type=TXT", true, "0 records"},
 		{"dns name=empty.example.org type=A", false, "no record for empty.example.org A"},

@@ -115,7 +115,7 @@ func (q *question) secure() error {
 	}
 	q.tls.RootCAs = x509.NewCertPool()
 	if !q.tls.RootCAs.AppendCertsFromPEM(pem) {
-		return fmt.Errorf("option ca-file: no certificate in PEM form in %s", q.CAFile)
+		return fmt.Errorf("option ca-file: no PEM certificate found in %s", q.CAFile)
 	}
 	return nil
 }
@@ -134,11 +134,11 @@ func (q *question) password() (string, error) {
 	case q.PasswordEnv != "":
 		var ok bool
 		if secret, ok = os.LookupEnv(q.PasswordEnv); !ok {
-			return "", fmt.Errorf("option password-env: the environment has no %s", q.PasswordEnv)
+			return "", fmt.Errorf("option password-env: environment variable %s is not set", q.PasswordEnv)
 		}
 	}
 	if strings.ContainsAny(secret, "\r\n\x00") {
-		return "", errors.New("the password has more than one line: no server accepts that")
+		return "", errors.New("the password must not contain more than one line")
 	}
 	return secret, nil
 }

@@ -77,7 +77,7 @@ func TestStreams(t *testing.T) {
 
 		{"mysql", "mysql", say("\x0a\x00\x00\x00\x0a8.0.1\x00xxx"), true, "version 8.0.1"},
 		{"mysql, full", "mysql", say("\x0b\x00\x00\x00\xff\x10\x04Too many"), false, "error 1040: Too many"},
-		{"mysql, other protocol", "mysql", say("SSH-2.0-x\r\n"), false, "this is not a MySQL server"},
+		{"mysql, other protocol", "mysql", say("SSH-2.0-x\r\n"), false, "not a MySQL server: it"},
 		{"mysql, hush", "mysql timeout=100ms", hush, false, silent},
 		{"mysql, drip", "mysql timeout=100ms", drip("\xff\x00\x00\x00\x0a"), false, silent},
 
@@ -85,7 +85,7 @@ func TestStreams(t *testing.T) {
 		{"pgsql, unknown user", "pgsql", say("E\x00\x00\x00\x0eC28000\x00Mno\x00\x00"), true, "accepts connections"},
 		{"pgsql, no such database", "pgsql", say("E\x00\x00\x00\x0eC3D000\x00Mno\x00\x00"), true, "accepts connections"},
 		{"pgsql, starting", "pgsql", say("E\x00\x00\x00\x10C57P03\x00Mwait\x00\x00"), false, "error 57P03: wait"},
-		{"pgsql, other protocol", "pgsql", say("HTTP/1.0 400 Bad\r\n"), false, "this is not a PostgreSQL server"},
+		{"pgsql, other protocol", "pgsql", say("HTTP/1.0 400 Bad\r\n"), false, "not a PostgreSQL server: it sent"},
 		{"pgsql, drip", "pgsql timeout=100ms", drip("R\x00\x00\x80\x00"), false, silent},
 
 		{"http, other protocol", "http", asked(say("220 mail\r\n")), false, "malformed HTTP"},

@@ -72,7 +72,7 @@ func (d Daemon) named() (proc.Process, bool) {
 // taken is an error if the pid file is another server's.
 func (d Daemon) taken() error {
 	if p, ok := d.named(); ok && d.Match(p) == Foreign {
-		return fmt.Errorf("the pid file %s belongs to %s, which runs with another configuration: stop and disable that server, or give this one a pid file of its own",
+		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this one a pid file of its own",
 			d.PIDFile, proc.Describe(p))
 	}
 	return nil
@@ -97,7 +97,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 		return master, nil
 	}
 	if n := len(proc.Select(d.left(ctx, proc.ReadPIDFile(d.PIDFile)))); n > 0 {
-		return proc.Process{}, fmt.Errorf("the master process of %s is gone, %d of its workers are left", d.Name, n)
+		return proc.Process{}, fmt.Errorf("the master process of %s is gone, but %d of its workers are still running", d.Name, n)
 	}
 	if err := d.taken(); err != nil {
 		return proc.Process{}, ocferr.With(resources.NotRunning, err)
@@ -144,7 +144,7 @@ func (d Daemon) Stop(ctx context.Context, quit unix.Signal, graceful time.Durati
 		if p.PID != session && ctx.Err() == nil { // it has forked into the background since the first look
 			return d.Stop(ctx, quit, graceful)
 		}
-		return fmt.Errorf("%s (%d) does not exit", d.Name, p.PID)
+		return fmt.Errorf("%s (%d) did not exit", d.Name, p.PID)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ type TakenError struct {
 }
 
 func (e TakenError) Error() string {
-	return fmt.Sprintf("another server, %s, listens at %s: stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
+	return fmt.Sprintf("another server, %s, is listening on %s; stop and disable that server, or correct the address", proc.Describe(e.By), e.Addr)
 }
 
 // listener is a listening TCP socket; its name is that of its descriptors in /proc.

@@ -85,7 +85,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 		if master, running := d.Running(ctx); running {
 			missed = 0
 			if err := works(ctx, master); err != nil {
-				return fmt.Errorf("%s was started but does not answer: %w", d.Name, err)
+				return fmt.Errorf("%s was started but is not responding: %w", d.Name, err)
 			}
 			return nil
 		}

@@ -82,14 +82,14 @@ func Ask(ctx context.Context, listen string, q Request) (Response, error) {
 		return Response{}, err
 	}
 	if _, err := conn.Write(message); err != nil {
-		return Response{}, fmt.Errorf("ask %s: %w", listen, err)
+		return Response{}, fmt.Errorf("query %s: %w", listen, err)
 	}
 	r, err := Read(conn)
 	if err != nil {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer in time: %w", context.Cause(ctx))
 		}
-		return r, fmt.Errorf("ask %s: %w", listen, err)
+		return r, fmt.Errorf("query %s: %w", listen, err)
 	}
 	return r, nil
 }
@@ -161,7 +161,7 @@ func Read(r io.Reader) (Response, error) {
 			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if head[0] != version {
-			return Response{}, errors.New("the answer is not FastCGI")
+			return Response{}, errors.New("the response is not FastCGI")
 		}
 		content := make([]byte, binary.BigEndian.Uint16(head[4:]))
 		if _, err := io.ReadFull(in, content); err != nil {
@@ -171,7 +171,7 @@ func Read(r io.Reader) (Response, error) {
 			return Response{}, fmt.Errorf("the response is truncated: %w", err)
 		}
 		if out.Len()+errs.Len()+len(content) > maxAnswer {
-			return Response{}, fmt.Errorf("the answer is longer than %d bytes", maxAnswer)
+			return Response{}, fmt.Errorf("the response is longer than %d bytes", maxAnswer)
 		}
 		switch head[1] {
 		case stdout:
@@ -196,13 +196,13 @@ func parse(answer []byte, errs string) (Response, error) {
 	in := bufio.NewReader(bytes.NewReader(answer))
 	header, err := textproto.NewReader(in).ReadMIMEHeader()
 	if err != nil {
-		return r, fmt.Errorf("header of the answer: %w", err)
+		return r, fmt.Errorf("response header: %w", err)
 	}
 	r.Header = http.Header(header)
 	if s := header.Get("Status"); s != "" {
 		code, _, _ := strings.Cut(s, " ")
 		if r.Status, err = strconv.Atoi(code); err != nil || r.Status < 100 || r.Status > 999 {
-			return r, fmt.Errorf("status %q of the answer is not a number", s)
+			return r, fmt.Errorf("response status %q is not a number", s)
 		}
 	}
 	r.Body, err = io.ReadAll(in)

@@ -59,7 +59,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 	case exit.Code != 0:
 		return fmt.Errorf("get %s with %s: exit %d: %s", t.page, t.client[0], exit.Code, exit.Complaint())
 	case !t.match.Match(exit.Stdout):
-		return fmt.Errorf("get %s with %s: the answer does not match %q", t.page, t.client[0], t.match)
+		return fmt.Errorf("get %s with %s: the response does not match %q", t.page, t.client[0], t.match)
 	}
 	return nil
 }
@@ -155,14 +155,14 @@ func parseTests(text string) (tests []keywords, err error) {
 		case word == "test" && open == nil:
 			open = keywords{}
 		case open == nil:
-			return nil, fmt.Errorf("line %d: a test begins with \"test NAME\"", number)
+			return nil, fmt.Errorf("line %d: a test must begin with \"test NAME\"", number)
 		case word == "end":
 			tests, open = append(tests, open), nil
 			continue
 		case again:
 			return nil, fmt.Errorf("line %d: a second %q in one test: is the previous test missing its \"end\"?", number, word)
 		case !slices.Contains(allKeywords, word):
-			return nil, fmt.Errorf("line %d: it does not begin with \"end\" or one of %q", number, allKeywords)
+			return nil, fmt.Errorf("line %d: expected \"end\" or one of %q", number, allKeywords)
 		}
 		open[word] = strings.TrimSpace(line[len(word):])
 	}
@@ -170,7 +170,7 @@ func parseTests(text string) (tests []keywords, err error) {
 	case open != nil:
 		return nil, fmt.Errorf("test %s has no \"end\"", open["test"])
 	case tests == nil:
-		return nil, errors.New("it has no test")
+		return nil, errors.New("no tests are defined")
 	}
 	return tests, nil
 }

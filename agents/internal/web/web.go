@@ -47,7 +47,7 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
-		return errors.New("the URL of a page cannot be parsed") // the cause quotes it
+		return errors.New("the page URL cannot be parsed") // the cause quotes it
 	}
 	if u := req.URL.User; u != nil {
 		password, _ := u.Password()
@@ -73,7 +73,7 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 		return fmt.Errorf("get %s: %w", page, err)
 	}
 	if !want.Match(body) {
-		return fmt.Errorf("get %s: the answer does not match %q", page, want)
+		return fmt.Errorf("get %s: the response does not match %q", page, want)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func Alive(ctx context.Context, addr string) error {
 		req := &http.Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}, Header: http.Header{}}
 		resp, err := t.RoundTrip(req.WithContext(ctx))
 		if err != nil {
-			return fmt.Errorf("ask %s: %w", addr, err)
+			return fmt.Errorf("query %s: %w", addr, err)
 		}
 		return resp.Body.Close()
 	}

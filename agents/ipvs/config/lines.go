@@ -28,7 +28,7 @@ type word struct {
 // lines splits a text into statements. A bad quote ends the reading.
 func lines(text string) ([]line, error) {
 	if len(text) > maxText {
-		return nil, fmt.Errorf("%d bytes of configuration: at most %d", len(text), maxText)
+		return nil, fmt.Errorf("the configuration is %d bytes long; the limit is %d", len(text), maxText)
 	}
 	var typed strings.Builder // without a word processor's quotation marks
 	for l := range strings.Lines(text) {
@@ -100,7 +100,7 @@ func readWord(text string) (w word, rest string, err error) {
 			w.name = b.String()
 			b.Reset()
 		case c < ' ' && c != '\t' && c != '\r' || c == 0x7f:
-			return w, "", fmt.Errorf("a control character (0x%02x): remove it", c)
+			return w, "", fmt.Errorf("unexpected control character (0x%02x); remove it", c)
 		default:
 			b.WriteByte(c)
 		}

@@ -46,7 +46,7 @@ func Options() []Option {
 var virtualOptions = []option{
 	{"family", false, "address family of the marked packets: ipv4 (default) or ipv6", on(func(v *virtual, s string) (err error) {
 		if !v.IsMark() {
-			return fmt.Errorf("it is only for fwmark services: leave it out")
+			return fmt.Errorf("only valid for fwmark services; remove it")
 		}
 		v.Family, err = table.ParseFamily(s)
 		return err
@@ -70,7 +70,7 @@ var virtualOptions = []option{
 	})},
 	{"engine", false, "persistence engine: sip", on(func(v *virtual, s string) error {
 		if strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" || s == "" || len(s) > 15 {
-			return fmt.Errorf("%q is not the name of an engine: use sip", s)
+			return fmt.Errorf("%q is not a valid persistence engine; use sip", s)
 		}
 		v.Engine = s
 		return nil
@@ -244,7 +244,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 		last, _ := netip.ParseAddr(to)
 		for _, a := range []netip.Addr{first, last} {
 			if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() || table.FamilyOf(a) != family || last.Less(first) {
-				return nil, fmt.Errorf("%q is neither a unicast address of the service's family (%s) nor a range of them: write ADDRESS or FIRST-LAST", part, family)
+				return nil, fmt.Errorf("%q is neither a unicast address of the service's family (%s) nor a range of them; expected ADDRESS or FIRST-LAST", part, family)
 			}
 		}
 		for a := first; !last.Less(a); a = a.Next() {
@@ -252,7 +252,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 				return nil, fmt.Errorf("%s is given twice: remove one", a)
 			}
 			if all = append(all, a); len(all) > maxLocal {
-				return nil, fmt.Errorf("there are more than %d addresses: give fewer", maxLocal)
+				return nil, fmt.Errorf("too many addresses; the limit is %d", maxLocal)
 			}
 		}
 	}
@@ -271,7 +271,7 @@ func argv(s string) ([]string, error) {
 func number(s string, most int) (int, error) {
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 0 || n > most {
-		return 0, fmt.Errorf("%q: give a number from 0 to %d", s, most)
+		return 0, fmt.Errorf("%q: expected a number from 0 to %d", s, most)
 	}
 	return n, nil
 }
@@ -279,7 +279,7 @@ func number(s string, most int) (int, error) {
 func threshold(s string) (uint32, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("%q: give a number of connections", s)
+		return 0, fmt.Errorf("%q is not a valid connection count", s)
 	}
 	return uint32(n), nil
 }

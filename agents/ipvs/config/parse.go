@@ -80,13 +80,13 @@ func (p *parser) take(l line) {
 	case "sysctl":
 		p.takeSysctls(l)
 	default:
-		p.problem(l.number, "%q is not known: a line begins with virtual, check, real, sorry, timeouts or sysctl", kind)
+		p.problem(l.number, "unknown keyword %q; a line must begin with virtual, check, real, sorry, timeouts or sysctl", kind)
 	}
 }
 
 func (p *parser) takeSysctls(l line) {
 	if len(l.words) == 1 {
-		p.problem(l.number, "sysctl without a setting: write one, as in sysctl net.ipv4.vs.sloppy_tcp=1")
+		p.problem(l.number, "sysctl needs a setting, as in sysctl net.ipv4.vs.sloppy_tcp=1")
 	}
 	for _, w := range l.words[1:] {
 		if err := checkSysctl(w); err != nil {
@@ -100,11 +100,11 @@ func (p *parser) takeSysctls(l line) {
 // checkSysctl allows only network settings: a director must not change others.
 func checkSysctl(w word) error {
 	if w.name == "" || w.value == "" {
-		return fmt.Errorf("sysctl %q: write NAME=VALUE", w.name+w.value)
+		return fmt.Errorf("sysctl %q: expected NAME=VALUE", w.name+w.value)
 	}
 	for part := range strings.SplitSeq(w.name, ".") {
 		if part == "" || strings.Contains(part, "/") {
-			return fmt.Errorf("sysctl %q: write the name with dots, as in net.ipv4.vs.sloppy_tcp", w.name)
+			return fmt.Errorf("sysctl %q: use dots in the name, as in net.ipv4.vs.sloppy_tcp", w.name)
 		}
 	}
 	if !strings.HasPrefix(w.name, "net.") {
@@ -120,7 +120,7 @@ func (p *parser) takeVirtual(l line) {
 	p.virtual, p.real = v, nil
 	rest := l.words[1:]
 	if len(rest) < 2 || rest[0].name != "" || rest[1].name != "" {
-		p.problem(l.number, "which service? Write virtual tcp 192.0.2.10:80, or virtual fwmark 7")
+		p.problem(l.number, "missing service; expected something like virtual tcp 192.0.2.10:80, or virtual fwmark 7")
 		return
 	}
 	key, err := parseKey(rest[0].value, rest[1].value)
@@ -150,7 +150,7 @@ func parseKey(kind, where string) (table.Key, error) {
 	if kind == "fwmark" {
 		mark, err := strconv.ParseUint(where, 0, 32)
 		if err != nil || mark == 0 {
-			return table.Key{}, fmt.Errorf("fwmark %q: give a number from 1 to 4294967295", where)
+			return table.Key{}, fmt.Errorf("fwmark %q: expected a number from 1 to 4294967295", where)
 		}
 		return table.MarkKey(uint32(mark), table.IPv4), nil
 	}
@@ -160,7 +160,7 @@ func parseKey(kind, where string) (table.Key, error) {
 	}
 	addr, err := netip.ParseAddrPort(where)
 	if err != nil || addr.Addr().Zone() != "" {
-		return table.Key{}, fmt.Errorf("%q is not an address and port: write 192.0.2.10:80 or [2001:db8::10]:80", where)
+		return table.Key{}, fmt.Errorf("%q is not an address and port, such as 192.0.2.10:80 or [2001:db8::10]:80", where)
 	}
 	return table.AddrKey(proto, addr), nil
 }
@@ -168,11 +168,11 @@ func parseKey(kind, where string) (table.Key, error) {
 func (p *parser) takeReal(l line) {
 	v := p.virtual
 	if v == nil {
-		p.problem(l.number, "a real server before any virtual service: put a \"virtual\" line above it")
+		p.problem(l.number, "a real server appears before any virtual service; put a \"virtual\" line above it")
 		return
 	}
 	if len(l.words) < 2 || l.words[1].name != "" {
-		p.problem(l.number, "which server? Write real 10.0.0.11:80")
+		p.problem(l.number, "missing server address; expected something like real 10.0.0.11:80")
 		return
 	}
 	v.Reals = append(v.Reals, Real{Line: l.number, Server: v.server, Inhibit: v.inhibit, Quiet: v.Quiet})
@@ -203,7 +203,7 @@ func parseServer(s string, port uint16) (netip.AddrPort, error) {
 	}
 	a, err := netip.ParseAddrPort(s)
 	if err != nil || a.Addr().Zone() != "" {
-		return netip.AddrPort{}, fmt.Errorf("%q is not an address: write 10.0.0.11:80 or [fd00::11]:80", s)
+		return netip.AddrPort{}, fmt.Errorf("invalid address %q: expected IP or IP:PORT, such as 10.0.0.11:80 or [fd00::11]:80", s)
 	}
 	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()), nil
 }
@@ -212,13 +212,13 @@ func (p *parser) takeSorry(l line) {
 	v := p.virtual
 	switch {
 	case v == nil:
-		p.problem(l.number, "a sorry server before any virtual service: put a \"virtual\" line above it, or use the parameter sorry")
+		p.problem(l.number, "a sorry server appears before any virtual service; put a \"virtual\" line above it, or use the parameter sorry")
 		return
 	case v.Sorry != nil:
-		p.problem(l.number, "a second sorry server for %s: remove one", v.Key)
+		p.problem(l.number, "more than one sorry server for %s; remove one", v.Key)
 		return
 	case len(l.words) < 2 || l.words[1].name != "":
-		p.problem(l.number, "which server? Write sorry 127.0.0.1:80")
+		p.problem(l.number, "missing server address; expected something like sorry 127.0.0.1:80")
 		return
 	}
 	addr, err := parseServer(l.words[1].value, v.Addr.Port())
@@ -236,7 +236,7 @@ func (p *parser) takeSorry(l line) {
 // service when it stands before the first one.
 func (p *parser) takeCheck(l line) {
 	if p.virtual == nil {
-		p.problem(l.number, "a check before any virtual service: put a \"virtual\" line above it, or use the parameter check_defaults")
+		p.problem(l.number, "a check appears before any virtual service; put a \"virtual\" line above it, or use the parameter check_defaults")
 		return
 	}
 	spec, err := p.defaults.Check.Parse(l.rest)
@@ -319,7 +319,7 @@ func (p *parser) validate(v *virtual) {
 			p.problem(v.Line, "sorry: %w", err)
 		}
 		if first, twice := seen[v.Sorry.Addr]; twice {
-			p.problem(v.Line, "the sorry server %s of %s is also the real server of line %d: leave one", v.Sorry.Addr, v.Key, first)
+			p.problem(v.Line, "the sorry server %s of %s is also a real server, on line %d; remove one", v.Sorry.Addr, v.Key, first)
 		}
 	}
 	if len(v.Local) > 0 && len(v.Servers()) > 0 && !v.Translates() {
@@ -356,13 +356,13 @@ func (p *parser) options(l line, words []word, known []option, of any) {
 			for _, o := range known {
 				names = append(names, o.name)
 			}
-			p.problem(l.number, "%s has no option %q: it has %s", l.words[0].value, name, strings.Join(names, " "))
+			p.problem(l.number, "%s has no option %q; valid options are %s", l.words[0].value, name, strings.Join(names, " "))
 			continue
 		case seen[name]:
 			p.problem(l.number, "option %s is given twice: remove one", name)
 			continue
 		case bare && !known[i].flag:
-			p.problem(l.number, "option %s has no value: write %s=…", name, name)
+			p.problem(l.number, "option %s has no value; expected %s=…", name, name)
 			continue
 		}
 		seen[name] = true
@@ -380,7 +380,7 @@ func (p *parser) options(l line, words []word, known []option, of any) {
 func duration(s string) (time.Duration, error) {
 	d, err := resources.ParseTime(s)
 	if err == nil && d%time.Second != 0 {
-		err = fmt.Errorf("%q: give whole seconds", s)
+		err = fmt.Errorf("%q: expected whole seconds", s)
 	}
 	return d, err
 }

@@ -180,7 +180,7 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		return Status{}, err
 	}
 	if _, err := conn.Write(append(line, '\n')); err != nil {
-		return Status{}, fmt.Errorf("ask the director's process: %w", err)
+		return Status{}, fmt.Errorf("query the director's process: %w", err)
 	}
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)
@@ -188,11 +188,11 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		if err = lines.Err(); err == nil {
 			err = fs.ErrClosed
 		}
-		return Status{}, fmt.Errorf("ask the director's process: %w", errors.Join(ErrNoProcess, err))
+		return Status{}, fmt.Errorf("query the director's process: %w", errors.Join(ErrNoProcess, err))
 	}
 	var a Answer
 	if err := json.Unmarshal(lines.Bytes(), &a); err != nil {
-		return Status{}, fmt.Errorf("answer of the director's process: %w", err)
+		return Status{}, fmt.Errorf("reply from the director's process: %w", err)
 	}
 	if a.Error != "" {
 		return Status{}, errors.New(a.Error)

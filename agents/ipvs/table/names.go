@@ -222,7 +222,7 @@ func (f TunnelFlags) String() string { return nameOf(checksums, f) }
 
 // ParseTunnelFlags reads nocsum, csum or remcsum.
 func ParseTunnelFlags(s string) (TunnelFlags, error) {
-	return parse(checksums, "checksum of a tunnel", s)
+	return parse(checksums, "tunnel checksum", s)
 }
 
 var checksums = []name[TunnelFlags]{{NoChecksum, "nocsum"}, {Checksum, "csum"}, {RemoteChecksum, "remcsum"}}

@@ -225,7 +225,7 @@ func TestValidate(t *testing.T) {
 	}{
 		{"right", func(*Virtual) {}, ""},
 		{"mapped port", func(v *Virtual) { v.Servers[0].Forward, v.Servers[0].Addr = Masquerade, ap("10.0.0.1:8080") }, ""},
-		{"another port", func(v *Virtual) { v.Servers[0].Addr = ap("10.0.0.1:8080") }, "write :80, or use forward=masq"},
+		{"another port", func(v *Virtual) { v.Servers[0].Addr = ap("10.0.0.1:8080") }, "specify :80, or use forward=masq"},
 		{"every port", func(v *Virtual) { v.Key = AddrKey(TCP, ap("192.0.2.10:0")) }, "add persistent=300"},
 		{"family", func(v *Virtual) { v.Key = six }, "use forward=tun"},
 		{"family in a tunnel", func(v *Virtual) { v.Key, v.Servers[0].Forward = six, Tunneling }, ""},
@@ -234,7 +234,7 @@ func TestValidate(t *testing.T) {
 		{"one packet", func(v *Virtual) { v.Flags = OnePacket }, "UDP only"},
 		{"thresholds", func(v *Virtual) { v.Servers[0].Lower, v.Servers[0].Upper = 5, 3 }, "above the upper"},
 		{"lower alone", func(v *Virtual) { v.Servers[0].Lower = 5 }, "add upper="},
-		{"weight", func(v *Virtual) { v.Servers[0].Weight = 65536 }, "give 0 to 65535"},
+		{"weight", func(v *Virtual) { v.Servers[0].Weight = 65536 }, "expected 0 to 65535"},
 		{"gue", func(v *Virtual) { v.Servers[0].Forward, v.Servers[0].Tunnel = Tunneling, Tunnel{Type: GUE} }, "add tunnel-port"},
 		{"tunnel of dr", func(v *Virtual) { v.Servers[0].Tunnel = Tunnel{Type: GRE} }, "only for forward=tun"},
 		{"ipip checksum", func(v *Virtual) { v.Servers[0].Forward, v.Servers[0].Tunnel = Tunneling, Tunnel{Flags: Checksum} }, "no checksums"},

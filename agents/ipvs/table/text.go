@@ -25,9 +25,9 @@ func ParseMask(s string, f Family) (uint32, error) {
 		return binary.BigEndian.Uint32(b[:]), nil
 	}
 	if f == IPv6 {
-		return 0, fmt.Errorf("mask %q: for IPv6 give a prefix length from 1 to 128", s)
+		return 0, fmt.Errorf("mask %q: for IPv6, use a prefix length from 1 to 128", s)
 	}
-	return 0, fmt.Errorf("mask %q: for IPv4 give a netmask such as 255.255.255.0, or a prefix length from 1 to 32", s)
+	return 0, fmt.Errorf("mask %q: for IPv4, use a netmask such as 255.255.255.0, or a prefix length from 1 to 32", s)
 }
 
 // MaskText is the mask as ipvsadm shows it: dotted for IPv4, a length for IPv6.

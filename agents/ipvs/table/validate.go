@@ -36,17 +36,17 @@ func (s Service) Validate() error {
 	}
 	switch {
 	case s.IsMark() && (s.Addr.IsValid() || s.Protocol != 0):
-		problem("it has a mark and an address: give one of them")
+		problem("both a mark and an address are set; use only one of them")
 	case !s.IsMark() && !s.Addr.IsValid():
-		problem("it has neither a mark nor an address: give one, such as tcp 192.0.2.10:80")
+		problem("neither a mark nor an address is set; specify one, such as tcp 192.0.2.10:80")
 	case !s.IsMark() && s.Addr.Port() == 0 && s.Persistent == 0:
-		problem("port 0 is every port, and only for a persistent service: add persistent=300")
+		problem("port 0 (all ports) is only for a persistent service; add persistent=300")
 	}
 	if _, err := ParseScheduler(string(s.Scheduler)); err != nil {
 		problem("%w", err)
 	}
 	if s.Persistent < 0 || s.Persistent > MaxPersistent || s.Persistent%time.Second != 0 {
-		problem("persistent %s: give whole seconds, at most %d", s.Persistent, MaxPersistent/time.Second)
+		problem("persistent %s: expected whole seconds, at most %d", s.Persistent, MaxPersistent/time.Second)
 	}
 	if s.Persistent == 0 && s.Engine != "" {
 		problem("engine %s is only for a persistent service: add persistent=300", s.Engine)
@@ -55,13 +55,13 @@ func (s Service) Validate() error {
 		problem("a mask is only for a persistent service: add persistent=300")
 	}
 	if s.Family == IPv6 && s.Mask > 128 {
-		problem("mask %d: for IPv6 give a prefix length from 1 to 128", s.Mask)
+		problem("mask %d: for IPv6, use a prefix length from 1 to 128", s.Mask)
 	}
 	if s.Flags&OnePacket != 0 && s.Protocol != UDP && !s.IsMark() {
-		problem("one-packet scheduling is for UDP only: leave ops out")
+		problem("one-packet scheduling is for UDP only; remove ops")
 	}
 	if extra := s.Flags &^ (OnePacket | SchedMask); extra != 0 {
-		problem("flags %#x are the kernel's own: leave them out", uint32(extra))
+		problem("flags %#x are reserved for the kernel; remove them", uint32(extra))
 	}
 	return errors.Join(errs...)
 }
@@ -74,11 +74,11 @@ func (s Service) ValidateServer(r Server) error {
 	}
 	r.Forward = r.Forward.InKernel()
 	if !r.Addr.IsValid() || r.Addr.Addr().Zone() != "" {
-		problem("it is not an address: write 10.0.0.11:80 or [fd00::11]:80")
+		problem("invalid address; expected IP or IP:PORT, such as 10.0.0.11:80 or [fd00::11]:80")
 		return errors.Join(errs...)
 	}
 	if f := FamilyOf(r.Addr.Addr()); f != s.Family && r.Forward != Tunneling {
-		problem("it is %s and the service %s: use forward=tun, or an address of the same family", f, s.Family)
+		problem("the server is %s but the service is %s; use forward=tun, or an address of the same family", f, s.Family)
 	}
 	switch port := s.Addr.Port(); {
 	case s.IsMark() || port == 0:
@@ -86,12 +86,12 @@ func (s Service) ValidateServer(r Server) error {
 			problem("with %s the port cannot be changed: leave the port out", r.Forward)
 		}
 	case r.Addr.Port() == 0:
-		problem("it has no port: add :%d", port)
+		problem("missing port; add :%d", port)
 	case r.Addr.Port() != port && r.Forward != Masquerade:
-		problem("with %s the port cannot be changed: write :%d, or use forward=masq", r.Forward, port)
+		problem("with %s the port cannot be changed; specify :%d, or use forward=masq", r.Forward, port)
 	}
 	if r.Weight < 0 || r.Weight > MaxWeight {
-		problem("weight %d: give 0 to %d", r.Weight, MaxWeight)
+		problem("weight %d: expected 0 to %d", r.Weight, MaxWeight)
 	}
 	if r.Lower > 0 && r.Upper == 0 {
 		problem("a lower threshold without an upper one does nothing: add upper=")
@@ -99,7 +99,7 @@ func (s Service) ValidateServer(r Server) error {
 		problem("the lower threshold %d is above the upper one, %d: make it smaller", r.Lower, r.Upper)
 	}
 	if r.Forward != DirectRouting && r.Forward != Tunneling && r.Forward != Masquerade {
-		problem("forwarding %s is the kernel's own: use dr, tun or masq", r.Forward)
+		problem("forwarding %s is reserved for the kernel; use dr, tun or masq", r.Forward)
 	}
 	if err := r.validateTunnel(); err != nil {
 		problem("%w", err)

@@ -163,7 +163,7 @@ func serverLife(s bench) {
 	s.does(s.store, site, "start", 0)
 	s.does(s.store, site, "monitor", 0)
 	s.run(s.store, "pkill -x rpc.mountd; while pgrep -x rpc.mountd; do sleep 0.1; done")
-	if out := s.does(s.store, nfsd, "monitor", 1); !strings.Contains(out, "rpc.mountd does not run") {
+	if out := s.does(s.store, nfsd, "monitor", 1); !strings.Contains(out, "rpc.mountd is not running") {
 		s.Errorf("without rpc.mountd: %s", out)
 	}
 	s.does(s.store, nfsd, "start", 0)
