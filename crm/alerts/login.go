@@ -55,7 +55,7 @@ const (
 // Each of them gives the password away to a listener, CRAM-MD5 by a dictionary attack, so all need TLS unless the server is on this machine.
 func login(s *smtp.Client, ehlo string, local bool, user, password string) error {
 	if _, encrypted := s.TLSConnectionState(); !encrypted && !local {
-		return errors.New("the password is not sent over an unencrypted connection: use a port with TLS (587 or 465), without tls=no")
+		return errors.New("refusing to send the password over an unencrypted connection: use a port with TLS (587 or 465), without tls=no")
 	}
 	_, list := extension(s, ehlo, "AUTH")
 	err := fmt.Errorf("the server offers %s, but PLAIN, LOGIN or CRAM-MD5 is required; if the server needs no login, omit user", cmp.Or(OneLine(list), "no authentication"))
@@ -109,7 +109,7 @@ func (a *answers) Start(*smtp.ServerInfo) (string, []byte, error) { return a.mec
 
 func (a *answers) Next(_ []byte, _ bool) ([]byte, error) {
 	if len(a.later) == 0 {
-		return nil, errors.New("the server asks for more than a user name and a password")
+		return nil, errors.New("the server asked for more than a user name and a password")
 	}
 	answer := a.later[0]
 	a.later = a.later[1:]

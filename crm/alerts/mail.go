@@ -75,7 +75,7 @@ func addresses(t Target, host string) (from, to *mail.Address, err error) {
 func server(t Target) (host, port string, err error) {
 	given := cmp.Or(t.Params["server"], "localhost")
 	if host, port, err = hostPort(given, "25"); err != nil {
-		return "", "", fmt.Errorf("server=%q is neither a host nor HOST:PORT", given)
+		return "", "", fmt.Errorf("server=%q is not valid: expected HOST or HOST:PORT", given)
 	}
 	return host, port, nil
 }

@@ -30,7 +30,7 @@ func ofServer(node, resource string, c director.Change) Event {
 	case c.Server != "":
 		e.Desc = fmt.Sprintf("Real server %s of %s has failed", c.Server, c.Service)
 	case c.Up:
-		e.Desc = fmt.Sprintf("Service %s has its quorum again", c.Service)
+		e.Desc = fmt.Sprintf("Service %s has regained quorum", c.Service)
 	default:
 		e.Desc = fmt.Sprintf("Service %s has lost its quorum", c.Service)
 	}
@@ -54,7 +54,7 @@ type Servers struct {
 func (s Servers) Handler() http.Handler {
 	return api.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
 		if len(r.Changes) > MaxReport {
-			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%d changes: at most %d can be reported at once", len(r.Changes), MaxReport)}
+			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}
 		for _, c := range r.Changes {
 			s.Tell(ofServer(s.Node, r.Resource, c))

@@ -54,7 +54,7 @@ func receiver(t Target) (host string, port uint16, err error) {
 		port = uint16(n)
 	}
 	if err != nil || host == "" || port == 0 || strings.ContainsAny(host, " /") {
-		return "", 0, fmt.Errorf("%q is neither a host nor HOST:PORT; use an address such as 192.0.2.9", t.Recipient)
+		return "", 0, fmt.Errorf("invalid address %q: expected HOST or HOST:PORT, such as 192.0.2.9", t.Recipient)
 	}
 	return host, port, nil
 }
@@ -116,7 +116,7 @@ func notify(ctx context.Context, c Call) error {
 	case err != nil:
 		return err
 	case answer && reply.Error != gosnmp.NoError:
-		return fmt.Errorf("%s answers %v", host, reply.Error)
+		return fmt.Errorf("%s returned %v", host, reply.Error)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func post(ctx context.Context, c Call) error {
 		return nil
 	}
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-	err = fmt.Errorf("the server answers %s: %s", answer.Status, OneLine(strings.ToValidUTF8(redact.Blotter(c.Recipient).Replace(string(text)), "?")))
+	err = fmt.Errorf("the server returned %s: %s", answer.Status, OneLine(strings.ToValidUTF8(redact.Blotter(c.Recipient).Replace(string(text)), "?")))
 	if wait, told := retryAfter(answer.Header, time.Now()); told && (answer.StatusCode == http.StatusTooManyRequests || answer.StatusCode == http.StatusServiceUnavailable) {
 		return busyError{err, wait}
 	}

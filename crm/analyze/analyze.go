@@ -79,7 +79,7 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 // New prepares a study of a document: it is brought to rest first, on paper.
 func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	if o.Depth < 1 || o.Depth > 2 {
-		return nil, fmt.Errorf("depth %d: give 1 or 2, the number of nodes lost together", o.Depth)
+		return nil, fmt.Errorf("invalid depth %d: expected 1 or 2 (the number of nodes that fail at the same time)", o.Depth)
 	}
 	waiting := waits(root, now)
 	rounds := simulate.Settle(root, now, settleRounds)
@@ -95,7 +95,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	for _, id := range plan.Status.NodesByName {
 		n := &plan.Status.Nodes[id]
 		if n.Kind == status.Remote {
-			s.leftOut = append(s.leftOut, "the loss of remote node "+n.Name+" (a failure of its connection is studied)")
+			s.leftOut = append(s.leftOut, "the loss of remote node "+n.Name+" (a failure of its connection is analyzed)")
 		}
 		if n.IsRemote() && n.State == nil {
 			s.unused = append(s.unused, n.Name)
@@ -110,7 +110,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	}
 	for _, id := range plan.Status.Listing {
 		if r := &plan.Status.Resources[id]; r.Bundle != nil && r.Bundle.Member != status.NoRes {
-			s.leftOut = append(s.leftOut, "failures of what runs in the containers of "+r.ID+" (those of the containers are studied)")
+			s.leftOut = append(s.leftOut, "failures of what runs in the containers of "+r.ID+" (failures of the containers themselves are analyzed)")
 		}
 	}
 	if s.members == 2 && !o.KeepQuorum {

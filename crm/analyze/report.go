@@ -122,10 +122,10 @@ func (r Report) String() string {
 	}
 	w.Flush()
 	if len(more) > 0 {
-		fmt.Fprintf(&b, "\nNot in the table, but in -o json: %s.\n", strings.Join(more, ", "))
+		fmt.Fprintf(&b, "\nNot shown (use -o json to see them): %s.\n", strings.Join(more, ", "))
 	}
 	if harmless > 0 {
-		fmt.Fprintf(&b, "\nOther failures of resources, which stop nothing and leave nothing unprotected: %d.\n", harmless)
+		fmt.Fprintf(&b, "\nOther resource failures, which stop nothing and leave nothing unprotected: %d.\n", harmless)
 	}
 	if r.Pair != "" {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
@@ -134,7 +134,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nWithout fencing, these start elsewhere only %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
 	}
 	for _, what := range r.LeftOut {
-		fmt.Fprintf(&b, "\nNot studied: %s.\n", what)
+		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)
 	}
 	if r.Stopping == 0 {
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")

@@ -254,7 +254,7 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 	defer resp.Body.Close()
 	e := &Error{}
 	if json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(e) != nil || e.Message == "" {
-		e = &Error{Code: CodeSoftware, Message: fmt.Sprintf("%s answered %s to %s %s", c.name, resp.Status, method, path)}
+		e = &Error{Code: CodeSoftware, Message: fmt.Sprintf("%s returned %s for %s %s", c.name, resp.Status, method, path)}
 	}
 	return nil, e
 }

@@ -174,12 +174,12 @@ func ReadAnswer(from string, resp *http.Response, limit int64, out any) error {
 	if resp.StatusCode != http.StatusOK {
 		e := &Error{}
 		if json.Unmarshal(b, e) != nil || e.Message == "" {
-			return &Error{Code: CodeProtocol, Message: fmt.Sprintf("%s answers %s: it may run a different release", from, resp.Status)}
+			return &Error{Code: CodeProtocol, Message: fmt.Sprintf("%s returned %s; it may be running a different release", from, resp.Status)}
 		}
 		return e
 	}
 	if out != nil && json.Unmarshal(b, out) != nil {
-		return &Error{Code: CodeProtocol, Message: fmt.Sprintf("the response from %s cannot be read: it may run a different release", from)}
+		return &Error{Code: CodeProtocol, Message: fmt.Sprintf("the response from %s cannot be parsed; the node may be running a different release", from)}
 	}
 	return nil
 }

@@ -51,8 +51,8 @@ func TestAskNode(t *testing.T) {
 		{"b", "/twice", count{1}, 0, "broken", CodeError},
 		{"b", "/twice", map[string]int{"M": 1}, 0, `unknown field "M"`, CodeUsage},
 		{"b", "/twice", strings.Repeat("x", 200), 0, "request body", CodeUsage},
-		{"b", "/never", count{4}, 0, "node b answers 404 Not Found: it may run a different release", CodeProtocol},
-		{"b", "/odd", count{4}, 0, "the response from node b cannot be read: it may run a different release", CodeProtocol},
+		{"b", "/never", count{4}, 0, "node b returned 404 Not Found; it may be running a different release", CodeProtocol},
+		{"b", "/odd", count{4}, 0, "the response from node b cannot be parsed; the node may be running a different release", CodeProtocol},
 		{"c", "/twice", count{4}, 0, "node c does not answer: no route", CodeError},
 		{"b", "/twice", make(chan int), 0, "ask b: ", CodeError},
 	} {

@@ -129,7 +129,7 @@ func eventQuery(v url.Values) (q EventQuery, err error) {
 	at := func(name string) (t time.Time) {
 		if text := v.Get(name); text != "" && err == nil {
 			if t, err = time.Parse(time.RFC3339, text); err != nil {
-				err = &Error{Code: CodeUsage, Message: fmt.Sprintf("%s=%q is not a time such as 2026-03-09T04:05:06Z", name, text)}
+				err = &Error{Code: CodeUsage, Message: fmt.Sprintf("%s=%q is not a valid time; use the form 2026-03-09T04:05:06Z", name, text)}
 			}
 		}
 		return t
@@ -137,11 +137,11 @@ func eventQuery(v url.Values) (q EventQuery, err error) {
 	q = EventQuery{Since: at("since"), Until: at("until"), Node: v.Get("node"), Resource: v.Get("resource"), After: v.Get("after")}
 	if text := v.Get("last"); text != "" && err == nil {
 		if q.Last, err = strconv.Atoi(text); err != nil || q.Last < 1 {
-			err = &Error{Code: CodeUsage, Message: fmt.Sprintf("last=%q is not a number of events", text)}
+			err = &Error{Code: CodeUsage, Message: fmt.Sprintf("last=%q is not a valid event count", text)}
 		}
 	}
 	if index, _ := eventID(q.After); q.After != "" && index == 0 && err == nil {
-		err = &Error{Code: CodeUsage, Message: fmt.Sprintf("after=%q is not the id of an event", q.After)}
+		err = &Error{Code: CodeUsage, Message: fmt.Sprintf("after=%q is not a valid event ID", q.After)}
 	}
 	return q, err
 }

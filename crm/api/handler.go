@@ -49,7 +49,7 @@ func (h Handler) Routes() http.Handler {
 	answer("GET "+PathSettle, func(r *http.Request) (any, error) {
 		timeout, err := time.ParseDuration(r.FormValue("timeout"))
 		if err != nil {
-			return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("timeout %q is not a duration such as 30s", r.FormValue("timeout"))}
+			return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("timeout %q is not a valid duration, such as 30s", r.FormValue("timeout"))}
 		}
 		return b.Settle(r.Context(), timeout)
 	})
@@ -182,7 +182,7 @@ func (h Handler) note(r *http.Request, err error) {
 func (h Handler) watch(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.FormValue("after"), 10, 64)
 	if err != nil && r.FormValue("after") != "" {
-		h.reply(w, r, nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("after=%q is not an index", r.FormValue("after"))})
+		h.reply(w, r, nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("after=%q is not a valid index", r.FormValue("after"))})
 		return
 	}
 	stream(w, h.Backend.Watch(r.Context(), after))
@@ -207,7 +207,7 @@ func Decode[T any](from io.Reader) (T, error) {
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&in); err != nil {
 		if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("request body: more than %d bytes: split it into smaller requests", long.Limit)}
+			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("the request body is larger than %d bytes; split it into smaller requests", long.Limit)}
 		}
 		return in, &Error{Code: CodeUsage, Message: "request body: " + err.Error()}
 	}

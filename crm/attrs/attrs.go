@@ -174,7 +174,7 @@ func expand(value, current string) (string, error) {
 	case strings.HasPrefix(value, "value+="):
 		n, err := number(value[len("value+="):])
 		if err != nil {
-			return "", fmt.Errorf("%q: want value++ or value+=NUMBER", value)
+			return "", fmt.Errorf("invalid increment %q: expected value++ or value+=NUMBER", value)
 		}
 		step = n
 	default:

@@ -95,7 +95,7 @@ func Readdress(d *Dir, changed Addresses, user string, now time.Time) (report Re
 	all := d.Addresses()
 	for _, node := range slices.Sorted(maps.Keys(changed)) {
 		if all[node] == nil {
-			return Report{}, refuse(api.CodeNoSuch, "there is no node %s; this node knows %s", node, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
+			return Report{}, refuse(api.CodeNoSuch, "there is no node %s; known nodes: %s", node, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 		}
 		report.Done = append(report.Done, fmt.Sprintf("Node %s is at %s.", node, strings.Join(changed[node], ", ")))
 	}

@@ -151,7 +151,7 @@ func checkNode(name, addr string) error {
 	}
 	a, err := netip.ParseAddrPort(addr)
 	if err != nil || a.Port() == 0 || a.Addr().IsUnspecified() {
-		return refuse(api.CodeUsage, "address %q: give the ip:port at which other nodes reach this one, such as 192.168.1.11:%d", addr, DefaultPort)
+		return refuse(api.CodeUsage, "invalid address %q: expected the IP:PORT at which other nodes can reach this one, such as 192.168.1.11:%d", addr, DefaultPort)
 	}
 	return nil
 }

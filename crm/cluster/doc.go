@@ -29,7 +29,7 @@ const (
 // Compatible says whether a node that speaks protocol can be in one cluster with this one.
 func Compatible(protocol int) error {
 	if protocol < ProtocolMin || protocol > Protocol {
-		return fmt.Errorf("it speaks protocol %d, but this node supports %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
+		return fmt.Errorf("the other node uses protocol %d, but this node supports %d to %d: install the same release on all nodes", protocol, ProtocolMin, Protocol)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (s *Server) askable(first string) []string {
 // admit answers Enter.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if from := asker(ctx); from != e.Name {
-		return enterReply{}, refuse(api.CodeConfig, "node %s asks to be admitted as %s", from, e.Name)
+		return enterReply{}, refuse(api.CodeConfig, "node %s asked to be admitted as %s", from, e.Name)
 	}
 	dc, self := s.o.Host.DC()
 	if !self {
@@ -262,7 +262,7 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	s.o.Log.Info("node removed", "node", node)
 	done := []string{"Node " + node + " was removed from the cluster and its certificate is revoked."}
 	for _, l := range late {
-		done = append(done, "Node "+l.node+" does not answer; if it is still a member, it will be notified when it is back.")
+		done = append(done, "Node "+l.node+" is not responding; if it is still a member, it will be notified when it is back.")
 	}
 	return Report{Done: done}, nil
 }

@@ -231,7 +231,7 @@ func (s *Server) welcome(ctx context.Context, r joinRequest) (joinReply, error) 
 	case refused && refusal.Code == api.CodeProtocol: // an earlier release: it answers only the new node itself
 		return joinReply{Redirect: issuer.Addr}, nil
 	case err != nil && !refused:
-		s.o.Log.Warn("join refused: the node that issued the token does not answer", "peer", issuer.Name, "err", err)
+		s.o.Log.Warn("join refused: the node that issued the token is not responding", "peer", issuer.Name, "err", err)
 		return joinReply{}, errNotKnown
 	}
 	return reply, err

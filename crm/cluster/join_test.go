@@ -86,7 +86,7 @@ func TestJoinRefusals(t *testing.T) {
 		{"name in use", good, "n2", nil, api.CodeExists, "crm cluster remove n2"},
 		{"bad name", good, "-n3", nil, api.CodeUsage, "is not a valid node name"},
 		{"address in use", good, "n3", func(o *JoinOptions) { o.Addr = a.fabric.Addr() }, api.CodeExists, "node n1 already has the address"},
-		{"no address", good, "n3", func(o *JoinOptions) { o.Addr = "0.0.0.0:1" }, api.CodeUsage, "give the ip:port"},
+		{"no address", good, "n3", func(o *JoinOptions) { o.Addr = "0.0.0.0:1" }, api.CodeUsage, "expected the IP:PORT"},
 		{"clock", good, "n3", func(o *JoinOptions) { o.Now = func() time.Time { return w.now().Add(-3 * time.Hour) } }, api.CodeConfig, "differ by 3h0m0s"},
 		{"nobody there", good, "n3", func(o *JoinOptions) { o.Host = freeAddr(t) }, api.CodeNotConnected, "is systoled running there"},
 		{"in a cluster already", good, "n3", func(o *JoinOptions) { o.Dir = a.dir.Path() }, api.CodeExists, "already contains a cluster"},
@@ -170,7 +170,7 @@ func TestSecondMachineOfANameIsRefused(t *testing.T) {
 		t.Errorf("n2 with a new store: %v", err)
 	}
 	err = b.server.Enter(t.Context(), Entrant{Name: "n7", Addr: id.Addr, RaftID: "n7/1", Protocol: Protocol})
-	wantRefusal(t, err, api.CodeConfig, "node n2 asks to be admitted as n7")
+	wantRefusal(t, err, api.CodeConfig, "node n2 asked to be admitted as n7")
 }
 
 // A node that a recovery dropped is in the CIB still, and joins again.

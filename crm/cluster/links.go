@@ -100,11 +100,11 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 		}
 	}
 	if r.Remove && len(list.Silent) > 0 {
-		return nil, refuse(api.CodeUnsafe, "refused: %s does not answer or runs an older release, and might be cut off without this link; start, upgrade or remove it first", strings.Join(list.Silent, ", "))
+		return nil, refuse(api.CodeUnsafe, "refused: %s is not responding or is running an older release, and might be cut off without this link; start, upgrade or remove it first", strings.Join(list.Silent, ", "))
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Addrs)) {
 		if all[node] == nil {
-			return nil, refuse(api.CodeNoSuch, "node %s is not in the cluster, does not answer, or runs an older release: see \"crm cluster link list\"", node)
+			return nil, refuse(api.CodeNoSuch, "node %s is not in the cluster, is not responding, or is running an older release: see \"crm cluster link list\"", node)
 		}
 		if !r.Remove {
 			all[node] = append(all[node], r.Addrs[node]...)

@@ -32,7 +32,7 @@ func TestNoLinkIsRemovedThatANodeNeeds(t *testing.T) {
 	}
 	list.Silent = []string{"c"}
 	_, err = list.after(LinkRequest{Addresses{"a": {two}}, true})
-	wantRefusal(t, err, api.CodeUnsafe, "c does not answer")
+	wantRefusal(t, err, api.CodeUnsafe, "c is not responding")
 }
 
 func TestEachBreakAndRepairIsReportedOnce(t *testing.T) {

@@ -242,7 +242,7 @@ func TestStatusNamesALostQuorum(t *testing.T) {
 	if st.Voters != 2 || st.Majority != 2 || st.Online != 2 || !st.HasCAKey || st.DC != "n1" {
 		t.Errorf("status: %+v", st)
 	}
-	if len(st.Warnings) != 1 || !strings.Contains(st.Warnings[0], "Two nodes vote") {
+	if len(st.Warnings) != 1 || !strings.Contains(st.Warnings[0], "Only two nodes are voters") {
 		t.Errorf("warnings: %q", st.Warnings)
 	}
 	w.dc = ""

@@ -152,7 +152,7 @@ func (s *Server) pull(ctx context.Context) error {
 	})
 	s.removed.Store(refused > 0 && heard == 0)
 	if s.removed.Load() {
-		return fmt.Errorf("every reachable node refuses this node: %w", transport.ErrRevoked)
+		return fmt.Errorf("every reachable node rejected this node: %w", transport.ErrRevoked)
 	}
 	return errors.Join(s.believe(ctx, newest), s.o.Dir.learn(issued))
 }
@@ -216,7 +216,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 				describeLate(late), i+1, len(steps), step.name)
 		}
 		for _, l := range late {
-			report.Done = append(report.Done, fmt.Sprintf("Step %s: node %s does not answer; it will fetch the new keys when it is back.", step.name, l.node))
+			report.Done = append(report.Done, fmt.Sprintf("Step %s: node %s is not responding; it will fetch the new keys when it is back.", step.name, l.node))
 		}
 	}
 	what := "cluster key"

@@ -147,16 +147,16 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		}
 	}
 	if joined > 2 && st.Voters == 2 {
-		add("Two nodes vote, but %d have joined, so the cluster is not a pair: the loss of a voter may stop the cluster. Bring the other nodes online, so that they get a vote, or remove them.", joined)
+		add("Only two nodes are voters, but %d have joined, so the cluster is not a pair: the loss of a voter may stop the cluster. Bring the other nodes online, so that they get a vote, or remove them.", joined)
 	}
 	for _, name := range st.Outside {
 		add("Node %s has joined but is not in the cluster yet: start systoled there, or revoke its certificate: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
-		add("The certificate of node %s expires on %s and renewing it fails: see the log of systoled. The expiry does not stop anything.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
+		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when it expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if now.Before(cert.NotBefore) {
-		add("The certificate of node %s is valid only from %s: the clock is wrong; set it (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))
+		add("The certificate for node %s is not valid until %s, so the clock is wrong. Set the clock (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if st.CAEnds.Sub(now) < renewBefore {
 		add("The cluster's CA expires on %s: run \"crm cluster rotate-keys --ca\".", st.CAEnds.UTC().Format(time.DateOnly))

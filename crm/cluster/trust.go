@@ -43,7 +43,7 @@ func parseTrust(b []byte) (Trust, error) {
 	}
 	for _, k := range t.Keys {
 		if len(k) != transport.KeySize {
-			return Trust{}, fmt.Errorf("trust: a cluster key has %d bytes, want %d", len(k), transport.KeySize)
+			return Trust{}, fmt.Errorf("trust: a cluster key has %d bytes, expected %d", len(k), transport.KeySize)
 		}
 	}
 	_, err := t.certificates()

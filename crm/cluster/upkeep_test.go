@@ -92,7 +92,7 @@ func TestCertificatesRenewThemselves(t *testing.T) {
 func TestExpiredCertificateIsRenewed(t *testing.T) {
 	w, a, b, c := three(t)
 	w.pass(3 * certLife)
-	if got := c.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "The certificate of node n3 expires on") }) {
+	if got := c.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "The certificate for node n3 expires on") }) {
 		t.Errorf("warnings: %q", got)
 	}
 	if err := c.server.keep(t.Context()); err != nil { // n3 has no CA key: it asks n1, itself expired
@@ -116,7 +116,7 @@ func TestWarnThirtyDaysAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := warnings(st, a.dir.Trust(), a.dir.Certificate(), a.dir.Certificate().NotAfter.Add(-r.left))
-		has := slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "renewing it fails") })
+		has := slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "could not be renewed") })
 		if has != r.want {
 			t.Errorf("%v before the end: warnings %q", r.left, got)
 		}
@@ -188,7 +188,7 @@ func TestRotationStopsForAnAbsentNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 does not answer; it will fetch the new keys") {
+	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 is not responding; it will fetch the new keys") {
 		t.Errorf("report: %q", report.Done)
 	}
 	// n3 comes back with keys nobody uses any more, and fetches the new ones.

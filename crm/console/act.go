@@ -83,7 +83,7 @@ var versionShape = regexp.MustCompile(`^[0-9]+\.[0-9]+(\.[0-9]+)?$`)
 func (w Wish) args(root *cib.Element) ([]string, error) {
 	deed, known := deeds[w.Do]
 	if !known {
-		return nil, errors.New("this console cannot do that; load the page again")
+		return nil, errors.New("this console does not support that action; reload the page")
 	}
 	args := slices.Clone(deed)
 	for i, a := range args {
@@ -100,7 +100,7 @@ func (w Wish) args(root *cib.Element) ([]string, error) {
 			args[i] = w.Node
 		case theVersion:
 			if !versionShape.MatchString(w.Version) {
-				return nil, errors.New("that is not a version of the configuration")
+				return nil, errors.New("invalid configuration version")
 			}
 			args[i] = w.Version
 		}
@@ -124,7 +124,7 @@ type asking struct {
 // wish reads and checks the wish of a request.
 func (s *Server) wish(r *http.Request) (a asking, err error) {
 	if err := json.NewDecoder(r.Body).Decode(&a.Wish); err != nil {
-		return a, errors.New("the request cannot be read; load the page again")
+		return a, errors.New("the request is not valid; reload the page")
 	}
 	if a.seen, err = s.look(r.Context(), sight{}); err != nil {
 		return a, err
@@ -212,7 +212,7 @@ func (s *Server) act(r *http.Request, x *session) (any, error) {
 	} else {
 		out, err = s.deed(r.Context(), a.args...)
 	}
-	s.Log.Info("asked for at the console", "user", x.name, "command", a.command(), "err", err)
+	s.Log.Info("requested from the console", "user", x.name, "command", a.command(), "err", err)
 	return Answer{a.command(), lines(out)}, err
 }
 

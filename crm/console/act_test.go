@@ -165,10 +165,10 @@ func TestQuestions(t *testing.T) {
 		"/node?node=nothing":                    "there is no node nothing",
 		"/node?node=web-2":                      `"address":"[2001:db8::2]:7737"`,
 		"/node?node=web-1":                      "the BMC does not answer",
-		"/events?since=3:00":                    "is not a time",
+		"/events?since=3:00":                    "is not a valid time",
 		"/load":                                 `"node":"web-1"`,
 		"/directors":                            `"reason":"answers\u003cb\u003e500`,
-		"/diff?from=x&to=0.1":                   "not a version",
+		"/diff?from=x&to=0.1":                   "invalid configuration version",
 	} {
 		if _, text := p.ask(http.MethodGet, path, nil, nil); !strings.Contains(strings.NewReplacer(" ", "", "\n", "").Replace(text), strings.ReplaceAll(want, " ", "")) {
 			t.Errorf("%s: %.400s", path, text)

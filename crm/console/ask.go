@@ -57,7 +57,7 @@ func (s *Server) diff(r *http.Request, _ *session) (any, error) {
 	for _, name := range []string{"from", "to"} {
 		v := r.FormValue(name)
 		if !versionShape.MatchString(v) {
-			return nil, errors.New("that is not a version of the configuration")
+			return nil, errors.New("invalid configuration version")
 		}
 		args = append(args, v)
 	}

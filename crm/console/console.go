@@ -100,7 +100,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if err := http.NewCrossOriginProtection().Check(r); err != nil {
-			refuse(w, http.StatusForbidden, "this request comes from another site")
+			refuse(w, http.StatusForbidden, "this request came from another site")
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
@@ -138,14 +138,14 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		s.Log.Warn("nobody can sign in to the console", "err", err)
-		refuse(w, http.StatusServiceUnavailable, "systoled does not answer on this node; try again, or another node")
+		refuse(w, http.StatusServiceUnavailable, "systoled is not responding on this node; try again, or use another node")
 		return
 	case wait > 0:
 		refuse(w, http.StatusTooManyRequests, fmt.Sprintf("too many attempts; try again in %.0f min", math.Ceil(wait.Minutes())))
 		return
 	case hash == nil:
 		s.Log.Warn("wrong name or password at the console", "from", r.RemoteAddr)
-		refuse(w, http.StatusUnauthorized, "name or password is wrong")
+		refuse(w, http.StatusUnauthorized, "incorrect name or password")
 		return
 	}
 	x := s.sessions.begin(in.Name, hash, time.Now())
@@ -222,7 +222,7 @@ func (s *Server) signedIn(f func(*http.Request, *session) (any, error)) http.Han
 			return
 		}
 		if r.Method != http.MethodGet && r.Header.Get(tokenHeader) != x.token {
-			refuse(w, http.StatusForbidden, "this request did not come from the console's own page; load it again")
+			refuse(w, http.StatusForbidden, "this request did not come from the console's own page; reload the page")
 			return
 		}
 		out, err := f(r.WithContext(as(r.Context(), x.name)), x)

@@ -17,7 +17,7 @@ import (
 func TestSigningInAndOut(t *testing.T) {
 	p := open(t)
 	for _, who := range []map[string]string{{"name": "alice", "password": "guess"}, {"name": "bob", "password": alicesPassword}, {"name": "../x", "password": ""}, {}} {
-		if status, text := p.ask(http.MethodPost, "/session", who, nil); status != http.StatusUnauthorized || !strings.Contains(text, "name or password is wrong") {
+		if status, text := p.ask(http.MethodPost, "/session", who, nil); status != http.StatusUnauthorized || !strings.Contains(text, "incorrect name or password") {
 			t.Errorf("%v: %d %s", who, status, text)
 		}
 	}

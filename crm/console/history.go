@@ -34,7 +34,7 @@ func (s *Server) events(r *http.Request, _ *session) (any, error) {
 	}
 	for name, limit := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
 		if text := r.FormValue(name); text != "" && limit.UnmarshalText([]byte(text)) != nil {
-			return nil, fmt.Errorf("%s=%q is not a time such as 2026-03-09T04:05:06Z", name, text)
+			return nil, fmt.Errorf("%s=%q is not a valid time; use the form 2026-03-09T04:05:06Z", name, text)
 		}
 	}
 	all, err := s.Daemon.Events(r.Context(), q)

@@ -185,10 +185,10 @@ func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node
 
 // tasks are what agents do, as people say it of a resource on a node.
 var tasks = map[string]string{
-	string(resources.ActionStart): "starts", string(resources.ActionStop): "stops", string(resources.ActionMonitor): "is checked",
-	string(resources.ActionPromote): "is promoted", string(resources.ActionDemote): "is demoted", string(resources.ActionNotify): "is told what happens",
-	string(resources.ActionMigrateTo): "moves away from", string(resources.ActionMigrateFrom): "moves to",
-	string(resources.ActionReload): "reloads", string(resources.ActionReloadAgent): "reloads",
+	string(resources.ActionStart): "is starting", string(resources.ActionStop): "is stopping", string(resources.ActionMonitor): "is being checked",
+	string(resources.ActionPromote): "is being promoted", string(resources.ActionDemote): "is being demoted", string(resources.ActionNotify): "is being notified",
+	string(resources.ActionMigrateTo): "is migrating from", string(resources.ActionMigrateFrom): "is migrating to",
+	string(resources.ActionReload): "is reloading", string(resources.ActionReloadAgent): "is reloading",
 }
 
 func workOf(t api.TransitionStatus) Work {
@@ -201,7 +201,7 @@ func workOf(t api.TransitionStatus) Work {
 		switch task := tasks[a.Task]; {
 		case a.Resource == "" && a.Task == "stonith":
 			s.Text = a.Node + " is being fenced"
-		case strings.HasPrefix(task, "moves"):
+		case strings.HasPrefix(task, "is migrating"):
 			s.Text = a.Resource + " " + task + " " + a.Node
 		case task != "":
 			s.Text = a.Resource + " " + task + " on " + a.Node

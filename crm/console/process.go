@@ -46,7 +46,7 @@ func Run(crm cli.Program) cli.Program {
 		listen, dir := fs.String("listen", "", ""), fs.String("dir", "", "")
 		life := os.NewFile(lifeline, "lifeline")
 		if _, err := life.Stat(); err != nil || fs.Parse(args) != nil || *listen == "" {
-			stdio.Errorf("systoled starts this when systole.conf says where the console is served: console = [::]:7738")
+			stdio.Errorf("systoled starts this process when a console address is set in systole.conf, such as console = [::]:7738")
 			return int(exit.Usage)
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -83,7 +83,7 @@ func (s *Server) serve(ctx context.Context, address, dir string) error {
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
-	s.Log.Info("the console is served", "addr", l.Addr().String(), "certificate", fingerprint(first))
+	s.Log.Info("serving the console", "addr", l.Addr().String(), "certificate", fingerprint(first))
 	if err := srv.ServeTLS(netutil.LimitListener(l, maxConnections), "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

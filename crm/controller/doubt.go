@@ -104,7 +104,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
 		if s.doubt != outnumbered {
-			c.log(Warn, "not fencing yet: this DC does not hear a majority of the voters, although they are alive; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)
+			c.log(Warn, "not fencing yet: this DC is not receiving heartbeats from a majority of the voters, although they are alive; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)
 		}
 		return outnumbered
 	case s.doubt == asking:
@@ -131,9 +131,9 @@ func (c *Controller) spare(node string) {
 		if s.Target != node || s.online || !c.run.Awaits(s.ID) {
 			continue
 		}
-		c.logEvent(Info, "not fenced: the node answers", "target", node)
+		c.logEvent(Info, "not fenced: the node is responding", "target", node)
 		if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
-			c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " answers again, so it is not fenced"})
+			c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
 		}
 		c.want("node " + node + " answers")
 		c.confirm(s.ID, transition.ActionFailed)

@@ -247,7 +247,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		unseen := c.lifeOf(name) == unheard
 		switch s, known := c.desired(name); {
 		case unseen && name == c.node:
-			out = append(out, name+": is waiting for its own lease")
+			out = append(out, name+": waiting for its own lease")
 		case unseen && fences && !c.record(name).Seen && now.Before(c.grace):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):
@@ -269,7 +269,7 @@ func (c *Controller) unprovenSoon() []string {
 	var out []string
 	for name, m := range c.nodes {
 		if m.life.unproven() && !m.proofBy.IsZero() && !c.fencing() {
-			out = append(out, name+": is lost, and may still be running resources")
+			out = append(out, name+": lost, and may still be running resources")
 		}
 	}
 	slices.Sort(out)

@@ -100,7 +100,7 @@ func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
 	case strings.Contains(name, "terminate") && r.Attribute(command.AttrTerminateFor) != "":
 		return origin{r.Attribute(command.AttrTerminateFor), r.Name}, true
 	case name == "terminate" && set:
-		return origin{"an administrator asked for the fencing of node " + r.Name, r.Name}, true
+		return origin{"an administrator requested fencing of node " + r.Name, r.Name}, true
 	case strings.HasPrefix(name, "master-"):
 		return origin{text: fmt.Sprintf("the promotion score of %s on %s changed", strings.TrimPrefix(name, "master-"), r.Name)}, false
 	case counts(name):
@@ -128,7 +128,7 @@ func resultNews(r command.NodeRecord, resource string, op command.Operation) (o 
 	case unordered && done && code == resources.OK:
 		return origin{"node " + r.Name + " gave up its resources", r.Name}, true
 	case done && code == key.TargetRC:
-		return says("%s of %s ended on %s"), false
+		return says("%s of %s completed on %s"), false
 	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):
 		return says("%[2]s was found running on %[3]s"), true
 	case action == "asyncmon":

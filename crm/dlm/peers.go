@@ -56,7 +56,7 @@ func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error
 	return errors.Join(api.FromAll(others, func(node string) error {
 		var has bool
 		if err := api.AskNode(ctx, s.cfg.Peers, node, pathHas, maxMessage, space, &has); err != nil {
-			return fmt.Errorf("it is not known whether %s has it mounted; that node must be online and run this release, or be off (%w)", node, err)
+			return fmt.Errorf("cannot determine whether %s has the file system mounted; that node must be online and running this release, or powered off (%w)", node, err)
 		}
 		if has {
 			return fmt.Errorf("node %s has it mounted without this cluster's controld: unmount it there", node)

@@ -96,7 +96,7 @@ func (s *story) dc(before, after *cib.CIB) {
 	}
 	for n := range after.Section("nodes").Each("node") {
 		if n.ID() == id {
-			s.tell(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is the DC now: it decides for the cluster", n.Get("uname"))
+			s.tell(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is the DC now and coordinates the cluster", n.Get("uname"))
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (s *story) states(before, after *cib.CIB) {
 		}
 		name := is.Name
 		s.tell(api.HistoryEvent{Kind: api.EventNode, Nodes: []string{name}},
-			"Node %s is proved silent: its lease, and the time to stop everything, are over. What it ran may start elsewhere", name)
+			"Node %s is now considered stopped: its lease has expired and it has had time to stop everything. Its resources can start elsewhere", name)
 	}
 }
 
@@ -121,7 +121,7 @@ func (s *story) happened(a alerts.Event) {
 		e.Kind, e.Left = api.EventNode, a.Left()
 		text := a.Text()
 		if by := s.proofBy(a.Node); e.Warning && by != "" {
-			text += ": it does not answer or does not work. " + by
+			text += ": it is not responding or not working properly. " + by
 		}
 		s.tell(e, "%s", text)
 	case alerts.Fencing:
@@ -136,7 +136,7 @@ func (s *story) happened(a alerts.Event) {
 		e.Kind, e.Attribute = api.EventAttribute, a.Attribute
 		switch {
 		case a.Attribute == "shutdown" && a.Desc != "deleted":
-			s.tell(e, "Node %s is to leave: what it runs moves away first", a.Node)
+			s.tell(e, "Node %s is about to leave; its resources will be moved away first", a.Node)
 		case inner(a.Attribute):
 		case redact.Named(a.Attribute) && a.Desc != "deleted":
 			s.tell(e, "Attribute %s of node %s was set", a.Attribute, a.Node)
@@ -149,7 +149,7 @@ func (s *story) happened(a alerts.Event) {
 // proofBy says what is waited for until what a lost node ran may start elsewhere.
 func (s *story) proofBy(node string) string {
 	if command.RecordOf(s.cib, node).Unproven {
-		return "What it ran starts elsewhere when it is proved silent"
+		return "Its resources will start elsewhere once its lease has expired and they have had time to stop"
 	}
 	return ""
 }

@@ -48,7 +48,7 @@ func TestStory(t *testing.T) {
 		entry command.Entry
 		want  string
 	}{
-		{change(cib.OpModify, "", "", `<cib dc-uuid="1"/>`), "dc: Node a is the DC now: it decides for the cluster"},
+		{change(cib.OpModify, "", "", `<cib dc-uuid="1"/>`), "dc: Node a is the DC now and coordinates the cluster"},
 		{change(cib.OpModify, "crm_config", "", `<nvpair id="opt-1" value="true"/>`), `change: alice (crm on a) set stonith-enabled to "true"`},
 		{change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="val3"/>`), "change: alice (crm on a) changed test_passwd of db"},
 		{change(cib.OpModify, "resources", "", `<primitive id="db"><meta_attributes id="db-m"><nvpair id="db-role" name="target-role" value="Stopped"/></meta_attributes></primitive>`), `change: alice (crm on a) set target-role of db to "Stopped"`},
@@ -66,9 +66,9 @@ func TestStory(t *testing.T) {
 			"resource! monitor of db failed on a: not running: no answer from port 3306"},
 		{command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: "db", FailedOnly: true}}, "change: alice (crm on a) cleaned up the failures of db"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "unproven": "true"}}},
-			"node! Node a is lost: it does not answer or does not work. What it ran starts elsewhere when it is proved silent"},
+			"node! Node a is lost: it is not responding or not working properly. Its resources will start elsewhere once its lease has expired and they have had time to stop"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Clear: true, Set: map[string]string{"unproven": ""}}},
-			"node: Node a is proved silent: its lease, and the time to stop everything, are over. What it ran may start elsewhere"},
+			"node: Node a is now considered stopped: its lease has expired and it has had time to stop everything. Its resources can start elsewhere"},
 		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "pingd", Value: "0"}, {Name: "fail-count-db#start_0", Value: "1"}, {Name: "master-db", Value: "5"}}}, User: "root"},
 			`attribute: Attribute pingd of node b is now "0", by root (crm on a)`},
 		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "db-password", Value: "val5"}}}},

@@ -58,7 +58,7 @@ func NewRecorder(keep Storage, log *slog.Logger) *Recorder {
 	}
 	old, err := keep.Load()
 	if err != nil {
-		log.Warn("old events are lost on this node; fetching them from the other nodes", "err", err)
+		log.Warn("old events are missing on this node; fetching them from the other nodes", "err", err)
 	}
 	r.add(old)
 	return r
@@ -159,7 +159,7 @@ func (r *Recorder) record(events []api.HistoryEvent) []api.HistoryEvent {
 		err = r.keep.Append(fresh)
 	}
 	if err != nil && !r.failed {
-		r.log.Warn("events are not kept on this node's disk", "err", err)
+		r.log.Warn("events cannot be saved to this node's disk", "err", err)
 	}
 	r.failed = err != nil
 	return fresh

@@ -77,21 +77,21 @@ func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best
 	forbidding := slices.DeleteFunc(slices.Clone(a.Reasons), func(r Reason) bool { return r.Score != "-INFINITY" && r.Score != "" })
 	switch {
 	case a.Chosen && e.Role > status.RoleStopped:
-		a.Verdict = "it is to be here"
+		a.Verdict = "it is placed here"
 	case a.Chosen:
-		a.Verdict = "it is here, and is to stop"
+		a.Verdict = "it is here, but will be stopped"
 	case len(forbidding) > 0:
 		a.Verdict = "it cannot be here: " + texts(forbidding)
 	case n.Score < 0:
 		a.Verdict = "its score is negative, " + a.Score
 	case e.Node == "":
-		a.Verdict = "it could be here, but is not to run"
+		a.Verdict = "it could run here, but will not be started"
 	case n.Score < best:
-		a.Verdict = fmt.Sprintf("its score is %s, and %s on %s", a.Score, score.Score(best), e.Node)
+		a.Verdict = fmt.Sprintf("its score is %s, compared with %s on %s", a.Score, score.Score(best), e.Node)
 	case n.Score > best:
-		a.Verdict = fmt.Sprintf("its score is %s, more than on %s, but something else decides", a.Score, e.Node)
+		a.Verdict = fmt.Sprintf("its score is %s, higher than on %s, but another factor takes precedence", a.Score, e.Node)
 	default:
-		a.Verdict = fmt.Sprintf("its score is %s, the same as on %s, which comes before", a.Score, e.Node)
+		a.Verdict = fmt.Sprintf("its score is %s, the same as on %s, which wins the tie", a.Score, e.Node)
 	}
 	return a
 }
@@ -166,11 +166,11 @@ func (t *teller) place(name string) string {
 	slices.SortFunc(at, status.CompareNames)
 	switch {
 	case len(at) == 0:
-		return ", which is to be nowhere"
+		return ", which is not placed on any node"
 	case len(at) > 3:
-		return fmt.Sprintf(", which is to be on %d nodes", len(at))
+		return fmt.Sprintf(", which is placed on %d nodes", len(at))
 	}
-	return ", which is to be on " + strings.Join(at, ", ")
+	return ", which is placed on " + strings.Join(at, ", ")
 }
 
 // primitives are the primitives among resources and all that is in them.
@@ -249,7 +249,7 @@ func (t *teller) restraints(id status.ResID) []string {
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	switch {
 	case s.Options.Maintenance:
-		say("The whole cluster is in maintenance: nothing is touched.")
+		say("The whole cluster is in maintenance, so no resources are started or stopped.")
 	case s.Options.StopAll:
 		say("Property stop-all-resources is true.")
 	case s.Options.Fencing && !s.HaveFencing:
@@ -270,7 +270,7 @@ func (t *teller) restraints(id status.ResID) []string {
 	switch {
 	case s.Options.Maintenance: // said already
 	case r.Blocked:
-		say("A failure of %s blocks it until that is cleaned up%s.", r.ID, t.lastFailure(id, s.CurrentNode(id)))
+		say("%s is blocked until its failure is cleaned up%s.", r.ID, t.lastFailure(id, s.CurrentNode(id)))
 	case r.Maintenance:
 		say("%s is in maintenance.", r.ID)
 	case !r.Managed:

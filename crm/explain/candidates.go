@@ -123,7 +123,7 @@ func (m *maker) dependencies() []string {
 
 func (m *maker) cluster() {
 	if m.s.Options.Maintenance {
-		m.add(undo, withProperty("maintenance-mode", "false"), "end the maintenance of the cluster", "crm maintenance off")
+		m.add(undo, withProperty("maintenance-mode", "false"), "take the cluster out of maintenance", "crm maintenance off")
 	}
 	if m.s.Options.StopAll {
 		m.add(undo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
@@ -141,9 +141,9 @@ func (m *maker) ofNodes(only string) {
 		}
 		if n.Standby && !n.StandbyOnFail {
 			if m.transient(n, "standby") {
-				m.add(undo, withTransient(n.Name, "standby", "off"), "end the standby of "+n.Name, "crm node online "+n.Name+" reboot")
+				m.add(undo, withTransient(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name+" reboot")
 			} else {
-				m.add(undo, withNodeAttribute(n.Name, "standby", "off"), "end the standby of "+n.Name, "crm node online "+n.Name)
+				m.add(undo, withNodeAttribute(n.Name, "standby", "off"), "end standby for "+n.Name, "crm node online "+n.Name)
 			}
 		}
 		if name, more := m.capacity(id); name != "" {
@@ -151,7 +151,7 @@ func (m *maker) ofNodes(only string) {
 			m.add(dangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" to "+n.Name+", then tell the cluster (or stop something else there)", "crm node utilization "+n.Name+" set "+name+" "+to)
 		}
 		if n.Maintenance {
-			m.add(undo, withNodeAttribute(n.Name, "maintenance", "off"), "end the maintenance of "+n.Name, "crm node ready "+n.Name)
+			m.add(undo, withNodeAttribute(n.Name, "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)
 		}
 	}
 }
@@ -195,7 +195,7 @@ func (m *maker) ofResource(name string) {
 		m.add(undo, withMeta(owner, "is-managed", "true", "maintenance"), "let the cluster manage "+owner, "crm resource manage "+owner)
 	}
 	if cib.True(r.Meta["maintenance"]) {
-		m.add(undo, withMeta(owner, "maintenance", "false"), "end the maintenance of "+owner, "crm resource maintenance "+owner+" off")
+		m.add(undo, withMeta(owner, "maintenance", "false"), "end maintenance for "+owner, "crm resource maintenance "+owner+" off")
 	}
 	if r.Stickiness > 0 {
 		m.add(prefer, withMeta(name, "resource-stickiness", "0"), "let "+name+" move freely", "crm resource meta "+name+" set resource-stickiness 0")
@@ -229,7 +229,7 @@ func (m *maker) failures(only string) {
 				if count <= 0 && !(r.Failed && r.ActiveOn(n)) || only != "" && node != only && !r.ActiveOn(n) {
 					continue
 				}
-				m.add(undo, cleanedUp(r.BaseID, node, m.q.Now), "forget the failures of "+r.BaseID+" on "+node+" (once their cause is gone)",
+				m.add(undo, cleanedUp(r.BaseID, node, m.q.Now), "clean up the failures of "+r.BaseID+" on "+node+" (after fixing the cause)",
 					"crm resource cleanup "+r.BaseID+" "+node)
 			}
 		}
@@ -249,7 +249,7 @@ func (m *maker) ofConstraints(node string) {
 			}
 			if model.ByHand(c.Source) {
 				at := model.NodeOf(c.Source)
-				m.add(undo, cleared(c.Resource, at), "take back the move or ban of "+c.Resource+" ("+id+")", "crm resource clear "+c.Resource+" "+at)
+				m.add(undo, cleared(c.Resource, at), "clear the move or ban of "+c.Resource+" ("+id+")", "crm resource clear "+c.Resource+" "+at)
 				continue
 			}
 			m.raise(c, node)

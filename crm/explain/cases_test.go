@@ -25,15 +25,15 @@ func TestGivenCases(t *testing.T) {
 		{"coloc-attr", "group_test1", "power720-4", "location location_t12 -INFINITY",
 			"echo 'location location_t12 group_test1 1: power720-4' | crm configure load update -"},
 		{"bug-lf-2435", "dummy3", "c21.chepkov.lan", "colocation only-one -INFINITY", "crm configure delete only-one"},
-		{"colocate-unmanaged-group", "grpTest", "", "colocation colocation-grpTest-prmStateful-clone-INFINITY -INFINITY (with prmStateful-clone, which is to be nowhere)",
+		{"colocate-unmanaged-group", "grpTest", "", "colocation colocation-grpTest-prmStateful-clone-INFINITY -INFINITY (with prmStateful-clone, which is not placed on any node)",
 			"crm configure delete colocation-grpTest-prmStateful-clone-INFINITY"},
 		{"asymmetric", "vpool_ip_poolA", "", "nothing allows the resource there", "crm configure location vpool_ip_poolA-on-puma1 vpool_ip_poolA 0: puma1"},
 		{"bug-5014-A-stop-B-started", "ClusterIP", "", "target-role -INFINITY", "crm resource start ClusterIP"},
 		{"bug-lf-1852", "fs_mysql_ip", "mysql-01", "colocation group_on_drbd0 -INFINITY (with ms-drbd0", "crm resource meta fs_mysql_ip set resource-stickiness 0"},
 		{"bug-lf-2160", "clone-dom0-iscsi1", "cardhu", "", "crm resource meta clone-dom0-iscsi1 set clone-max 3"},
 		{"anti-colocation-order", "group1", "", "the node is in standby", "crm node online node1"},
-		{"bug-cl-5170", "svc", "", "colocation colo_tomcat_nms -INFINITY (with cl_tomcat_nms, which is to be on TCS-2)", "crm resource cleanup d_tomcat_nms TCS-2"},
-		{"coloc-optional-promoted-dependent-moves-2", "coloc_primary", "fastvm-fedora39-22", "its score is 1, and INFINITY on fastvm-fedora39-23",
+		{"bug-cl-5170", "svc", "", "colocation colo_tomcat_nms -INFINITY (with cl_tomcat_nms, which is placed on TCS-2)", "crm resource cleanup d_tomcat_nms TCS-2"},
+		{"coloc-optional-promoted-dependent-moves-2", "coloc_primary", "fastvm-fedora39-22", "its score is 1, compared with INFINITY on fastvm-fedora39-23",
 			"crm resource clear coloc_primary fastvm-fedora39-23"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

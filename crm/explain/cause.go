@@ -87,11 +87,11 @@ func (t *teller) event(a *scheduler.Action) string {
 	case r.Failed:
 		return r.ID + " has failed"
 	case s.IsDisabled(a.Resource):
-		return r.ID + " is not to run (target-role)"
+		return r.ID + " is disabled (target-role)"
 	case !r.Managed:
 		return r.ID + " is not managed"
 	case r.Kind == model.Primitive && to == status.NoNode:
-		return r.ID + " can run nowhere"
+		return r.ID + " cannot run anywhere"
 	case a.Reason != "":
 		return r.ID + ": " + a.Reason
 	case r.Kind != model.Primitive:

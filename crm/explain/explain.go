@@ -117,7 +117,7 @@ func Ask(q Question) (Answer, error) {
 	subject := find(result.Status, q.Resource)
 	if len(subject) == 0 {
 		if e := cib.FindID(q.Root.Path("configuration", "resources"), q.Resource); e != nil && cib.IsResource(e.Name()) {
-			return Answer{}, exit.Errorf(exit.NoSuch, "the %s %s has nothing that could run; crm verify says what it lacks", e.Name(), q.Resource)
+			return Answer{}, exit.Errorf(exit.NoSuch, "the %s %s contains nothing that can run; crm verify shows what is missing", e.Name(), q.Resource)
 		}
 		return Answer{}, exit.Errorf(exit.NoSuch, "there is no resource %q", q.Resource)
 	}

@@ -23,7 +23,7 @@ type Finding struct {
 }
 
 // unknownCause is said when nothing better is known. No case that needs it is known.
-const unknownCause = "something it needs is missing"
+const unknownCause = "a prerequisite is not met"
 
 // findings are what a person should know first; of one node, why the resource is not there. Resources that run as they should
 // have none.
@@ -97,7 +97,7 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	case to == status.NoNode:
 		state, causes = "is to stop", append(causes, t.everywhere(id)...)
 		if clone := &s.Resources[s.Top(id)]; causes == nil && clone.Clone != nil {
-			causes = []string{fmt.Sprintf("%s has as many instances as it may (clone-max %d, clone-node-max %d)", clone.ID, clone.Clone.Max, clone.Clone.NodeMax)}
+			causes = []string{fmt.Sprintf("%s already has its maximum number of instances (clone-max %d, clone-node-max %d)", clone.ID, clone.Clone.Max, clone.Clone.NodeMax)}
 		}
 	case !planned:
 		state = "is stopped"
@@ -275,9 +275,9 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	}
 	switch {
 	case !ok:
-		return "the agent of " + t.name(id) + " has given it no promotion score; it does so when the instance is fit to be promoted"
+		return "the agent of " + t.name(id) + " has not set a promotion score; it sets one when the instance is ready to be promoted"
 	case strings.HasPrefix(said, "-"):
-		return "the agent of " + t.name(id) + " has given it the promotion score " + said
+		return "the agent of " + t.name(id) + " has set the promotion score to " + said
 	}
 	var about []string
 	for _, c := range s.Config.Constraints {
@@ -293,9 +293,9 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 		}
 	}
 	if about == nil {
-		return "something else forbids it"
+		return "promotion is blocked, but the cause could not be determined"
 	}
-	return strings.Join(about, ", ") + " forbids it"
+	return strings.Join(about, ", ") + " prevents promotion"
 }
 
 func (t *teller) granted(ticket string) bool {

@@ -53,7 +53,7 @@ func (t *teller) obstacle(id status.ResID, n status.NodeID) (o obstacle, ok bool
 	}
 	if host := hostOf(t.result.Status, node); host != status.NoRes && t.goes[host] == status.NoNode {
 		why := t.everywhere(host)
-		return obstacle{text: node.Name + " lives in " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
+		return obstacle{text: node.Name + " is hosted by " + t.name(host) + ", which cannot run (" + strings.Join(why, "; ") + ")", of: host}, len(why) > 0
 	}
 	best := nothing
 	for _, source := range t.refusals(id, n) {
@@ -113,7 +113,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	case strings.HasPrefix(source, "ticket "):
 		return obstacle{text: source, kind: missingTicket}, own
 	case strings.HasPrefix(source, "failed too often"):
-		why := "has failed for good"
+		why := "has failed permanently"
 		if count, _ := t.ev.FailCount(id, n, true, true, nil); count < int32(score.Infinity) {
 			why = fmt.Sprintf("has failed too often (migration-threshold %d)", t.result.Status.Resources[id].MigrationThreshold)
 		}
@@ -122,7 +122,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 		return obstacle{text: t.room(id, n)}, own
 	}
 	if source == "resource-discovery=exclusive elsewhere" {
-		return obstacle{text: "a location with resource-discovery=exclusive keeps " + name + " to other nodes"}, own
+		return obstacle{text: "a location with resource-discovery=exclusive restricts " + name + " to other nodes"}, own
 	}
 	for _, lost := range []string{"no ticket ", "loss of ticket "} {
 		if ticket, is := strings.CutPrefix(source, lost); is {
@@ -335,7 +335,7 @@ func (t *teller) lastFailure(id status.ResID, n status.NodeID) string {
 		op, how := f.Op.Get("operation"), "failed"
 		switch {
 		case f.Op.Get("op-status") == fmt.Sprint(int(ocf.StatusTimeout)):
-			how = "took too long"
+			how = "timed out"
 		case op == string(ocf.ActionMonitor) && f.Op.Get("rc-code") == fmt.Sprint(int(ocf.NotRunning)):
 			how = "found it stopped"
 		}
@@ -371,5 +371,5 @@ func (t *teller) room(id status.ResID, n status.NodeID) string {
 	if name, need, free := t.lacking(id, n); name != "" {
 		return fmt.Sprintf("%s needs %s %d, and only %d is free", t.name(id), name, need, free)
 	}
-	return "there is no room for " + t.name(id) + " and all that must be with it"
+	return "there is no room for " + t.name(id) + " and the resources that must run with it"
 }

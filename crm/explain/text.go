@@ -76,11 +76,11 @@ func (a Answer) remedies(b *strings.Builder) {
 		case n == "" && a.Incomplete:
 			write(b, "", "None of the changes tried would start it, but not all possible changes were tried.")
 		case n == "":
-			write(b, "", "No single change starts it.")
+			write(b, "", "No single change would start it.")
 		case a.Incomplete:
 			write(b, "", "None of the changes tried would move it to "+n+", but not all possible changes were tried.")
 		default:
-			write(b, "", "No single change brings it to "+n+".")
+			write(b, "", "No single change would move it to "+n+".")
 		}
 	}
 }

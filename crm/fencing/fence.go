@@ -39,7 +39,7 @@ type Request struct {
 }
 
 // ErrNoDevice: nothing is configured that can fence the target.
-var ErrNoDevice = errors.New("no fence device can reach it; configure one, or check that the node is off and confirm that: stonith_admin --confirm NODE")
+var ErrNoDevice = errors.New("no fence device can reach it; configure one, or check that the node is off and then run stonith_admin --confirm NODE")
 
 // Fence runs one request to its end: nil is the devices' word that the target is
 // down (or, for "on", up). It blocks for as long as delays and retries take.
@@ -167,7 +167,7 @@ func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
 	case status && f.tellsApart(ctx, d):
 		return true, nil
 	}
-	return false, errors.New("set pcmk_host_list to the nodes that the device can fence: it cannot list them itself")
+	return false, errors.New("set pcmk_host_list to the nodes that the device can fence, because the device cannot list them itself")
 }
 
 // tellsApart says whether a device that knows the target does not know a name that nobody has. It asks

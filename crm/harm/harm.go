@@ -151,9 +151,9 @@ func (u Unfenced) Sentence() string {
 	case len(u.Data) == 0:
 		return ""
 	case u.Accepted != "":
-		return u.Cause() + ", so two may write the data of " + strings.Join(u.Data, ", ") + " at once; accepted on " + u.Accepted
+		return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once; accepted on " + u.Accepted
 	}
-	return u.Cause() + ", so two may write the data of " + strings.Join(u.Data, ", ") + " at once: " + u.Remedy()
+	return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once: " + u.Remedy()
 }
 
 // Cause says why two nodes may run a resource at once.
@@ -170,5 +170,5 @@ func (u Unfenced) Remedy() string {
 	if u.Everything {
 		safe = "use a fence device and two-node-takeover=fenced or addresses"
 	}
-	return safe + ", or accept it by the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
+	return safe + ", or accept the risk by setting the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
 }

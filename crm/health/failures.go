@@ -83,7 +83,7 @@ func (c *cluster) failures() {
 		}
 		switch nodes := c.places(v); {
 		case nodes != nil:
-			p.Cause = sentences(p.Cause, "It runs on "+some(nodes)+" now")
+			p.Cause = sentences(p.Cause, "It is running on "+some(nodes)+" now")
 		case !slices.ContainsFunc(v.instances, c.wanted): // it stays the problem that it was before somebody took it in hand
 			p.Kind, p.Handling, p.Cause = problem.Down, problem.Deliberate, sentences(p.Cause, "It is stopped or unmanaged, so the cluster does not recover it")
 		}
@@ -159,7 +159,7 @@ func (c *cluster) degraded() {
 			node := &c.s.Nodes[r.Active[0]]
 			for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
 				if op.Interval() > 0 && isDegraded(op) && !slices.Contains(p.Nodes, node.Name) {
-					p.Nodes, reasons = append(p.Nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gives no reason"))
+					p.Nodes, reasons = append(p.Nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gave no reason"))
 				}
 			}
 		}

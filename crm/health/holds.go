@@ -10,7 +10,7 @@ import (
 // This file finds what somebody has done for the moment, and may forget to take back.
 
 func (c *cluster) holds() {
-	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "%s ends that."}
+	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
 	switch {
 	case c.s.Options.Maintenance:
 		held.Summary, held.Cause = "The cluster is in maintenance", "It does not monitor or recover anything"
@@ -29,10 +29,10 @@ func (c *cluster) holds() {
 		}
 		moved = append(moved, l.Resource)
 		p := problem.Problem{Kind: problem.Moved, Subject: l.Resource, Severity: problem.Warning, Handling: problem.Deliberate, Nodes: []string{l.Node},
-			Summary: "The move of " + l.Resource + " was not taken back", Cause: "The constraint " + l.ID + " moves it back whenever its node returns",
+			Summary: "The move of " + l.Resource + " has not been cleared", Cause: "The constraint " + l.ID + " moves it back whenever its node returns",
 			Command: "crm resource clear " + l.Resource, Remedy: "%s lets the cluster choose its node again."}
 		if l.Score == "-INFINITY" {
-			p.Summary, p.Cause = "The ban of "+l.Resource+" was not taken back", "The constraint "+l.ID+" keeps it from failing over to that node"
+			p.Summary, p.Cause = "The ban of "+l.Resource+" has not been cleared", "The constraint "+l.ID+" keeps it from failing over to that node"
 		}
 		if r, ok := c.s.Resource(l.Resource); ok {
 			for _, leaf := range c.leaves(r) {

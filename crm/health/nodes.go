@@ -38,19 +38,19 @@ func (c *cluster) noQuorum() {
 			p.Resources = append(p.Resources, v.name)
 		}
 	}
-	here := c.Node + " has stopped everything, and starts nothing"
+	here := c.Node + " has stopped everything, and will not start anything"
 	if runs != nil {
-		here = c.Node + " still runs " + some(runs) + ", and starts nothing"
+		here = c.Node + " is still running " + some(runs) + ", but will not start anything"
 	}
 	p.Summary, p.Nodes = "Node "+c.Node+" has no quorum", append([]string{c.Node}, c.Silent...)
-	p.Cause = sentences(why, here, "What other nodes run is shown as it was last known")
+	p.Cause = sentences(why, here, "Resources on other nodes are shown in their last known state")
 	c.add(p)
 }
 
 func (c *cluster) pairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: fmt.Sprintf("Node %s of the pair has lost %s, and waits for proof that it is off", r.Node, r.Peer),
+		Summary: fmt.Sprintf("Node %s of the pair has lost %s, and is waiting for proof that it is off", r.Node, r.Peer),
 		Cause:   r.Sentence(), Nodes: []string{r.Node, r.Peer}, Command: "stonith_admin --confirm " + r.Peer}
 	for _, v := range c.services {
 		if slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice && !c.servesOn(v, r.Node) {
@@ -102,7 +102,7 @@ func (c *cluster) unfenced(n *status.Node) {
 		p.Remedy = "Repair the fence device, or make sure that " + n.Name + " is off and run %s."
 		tried = "Fencing has failed: " + f.Reason
 		if f.GivenUp {
-			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was given up after %d attempts: %s", f.Failures, f.Reason)
+			p.Handling, tried = problem.NeedsPerson, fmt.Sprintf("Fencing was abandoned after %d attempts: %s", f.Failures, f.Reason)
 		}
 	case c.s.CanFence(n.Index):
 		p.Remedy, p.Command = "", ""
@@ -119,7 +119,7 @@ func (c *cluster) unfenced(n *status.Node) {
 	}
 	waits := ""
 	if p.Resources != nil {
-		waits = subject(p.Resources, "waits", "wait") + " for that, and cannot start elsewhere"
+		waits = subject(p.Resources, "is", "are") + " blocked and cannot start elsewhere yet"
 	}
 	p.Cause = sentences(why, tried, waits)
 	c.add(p)
@@ -157,7 +157,7 @@ func (c *cluster) offline(n *status.Node) {
 		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
 	}
 	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
-		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, the site is down"
+		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, all services go down"
 	}
 	p.Cause = sentences(why, left)
 	c.add(p)

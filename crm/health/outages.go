@@ -116,7 +116,7 @@ func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Fa
 	if p.Cause = sentence(strings.Join(others, "; ")); failed == nil || len(causes) > 0 && len(others) == len(causes) {
 		return nil
 	}
-	p.Cause = sentences(o.describeAll(failed), p.Cause, "The cluster does not try it again before the failures are cleaned up or expire")
+	p.Cause = sentences(o.describeAll(failed), p.Cause, "The cluster will not retry until the failures are cleaned up or expire")
 	p.Command, p.Remedy = "crm resource cleanup "+r.BaseID, fixAndClean
 	return failed
 }

@@ -172,8 +172,8 @@ type Resignation string
 
 // The reasons.
 const (
-	HearsNoMajority   Resignation = "a majority of the voters answers this node over TCP, but not over UDP"
-	ReachesNoMajority Resignation = "a majority of the voters answers this node over UDP, but not over TCP"
+	HearsNoMajority   Resignation = "a majority of the voters is responding to this node over TCP, but not over UDP"
+	ReachesNoMajority Resignation = "a majority of the voters is responding to this node over UDP, but not over TCP"
 	HasNoLease        Resignation = "this node has no lease of its own, because it has not stopped all its resources"
 )
 

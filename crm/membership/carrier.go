@@ -33,7 +33,7 @@ var _ memberlist.NodeAwareTransport = (*carrier)(nil)
 // newCarrier starts two goroutines, pumpPackets and pumpStreams; Shutdown ends them.
 func newCarrier(f transport.Fabric) (*carrier, error) {
 	if _, err := netip.ParseAddrPort(f.Addr()); err != nil {
-		return nil, fmt.Errorf("fabric address %q is not ip:port", f.Addr())
+		return nil, fmt.Errorf("invalid cluster address %q: expected IP:PORT", f.Addr())
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	c := &carrier{

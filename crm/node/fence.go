@@ -64,7 +64,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 		f.heart.fenced(r.Target, done.Run)
 		succeeded(command.Fencing{At: time.Now(), Cause: cmp.Or(reason, "an administrator asked for it"), By: done.By})
 	case errors.Is(err, fencing.ErrNoDevice) && f.partner.Needs(r.Target):
-		err = fmt.Errorf("%w; in a pair only a device that cuts the power or resets the machine counts", err)
+		err = fmt.Errorf("%w; in a pair, only a device that cuts the power or resets the machine counts as fencing", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
 			err = fmt.Errorf("%w, and %w", err, failure)

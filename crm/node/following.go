@@ -98,7 +98,7 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 
 // troubles are the sentences, with the node, the DC, and the port and address in question.
 var troubles = [...]string{
-	lease.Deaf:        "Node %[1]s sends heartbeats, but does not hear the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
+	lease.Deaf:        "Node %[1]s is sending heartbeats, but receiving none from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
 	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
 	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",

@@ -94,7 +94,7 @@ func (o *overview) describePair(s *api.Status) {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
 	} else if r.Facts.Older {
-		s.Warnings = append(s.Warnings, "Node "+r.Peer+" runs an earlier release, so the two nodes are not a pair yet, and the loss of either stops the cluster: upgrade it.")
+		s.Warnings = append(s.Warnings, "Node "+r.Peer+" is running an older release, so two-node failover is not available yet. If either node fails, the cluster will stop. Upgrade "+r.Peer+".")
 	}
 	s.Faults = append(s.Faults, o.discarded()...)
 }

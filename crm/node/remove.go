@@ -59,7 +59,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		case lost.IsZero():
 			lost = time.Now()
 		case time.Since(lost) >= proofWait+proofDue(s.CIB, name):
-			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still run resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove it", name, name)}
+			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still be running resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove it", name, name)}
 		}
 		select {
 		case <-s.Next:
@@ -84,7 +84,7 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 	if len(unmanaged) == 0 {
 		return nil
 	}
-	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("%s runs on %s and is unmanaged, so the cluster would not stop it: make it managed first (crm resource manage, crm maintenance off)", strings.Join(unmanaged, ", "), name)}
+	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("%s is running on %s and is unmanaged, so the cluster would not stop it: make it managed first (crm resource manage, crm maintenance off)", strings.Join(unmanaged, ", "), name)}
 }
 
 // proofDue is how long after its loss a node is proved silent without fencing; 0 if waiting does not prove it.

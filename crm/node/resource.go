@@ -60,7 +60,7 @@ func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.Re
 				e = d.gateway.userEntry(ctx, command.KindResult, "crm_resource")
 				e.Results = []command.Result{failedByHand(c, node, target, op.Agent)}
 			default:
-				return reply, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("verb %q is unknown", r.Verb)}
+				return reply, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("unknown verb %q", r.Verb)}
 			}
 			p, err := d.gateway.write(ctx, e)
 			if err != nil {

@@ -26,7 +26,7 @@ const grantWait = 10 * time.Minute
 // before; [Node.RestartObstacle] says what it waits for. The only voter of a cluster need not ask, nor a node that has nothing to lose.
 func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	if pause <= 0 || pause > lease.MaxRestart {
-		return fmt.Errorf("a restart may take up to %v, not %v", lease.MaxRestart, pause)
+		return fmt.Errorf("the restart time is limited to %v, but %v was requested", lease.MaxRestart, pause)
 	}
 	if len(d.store.Voters().Without(d.name)) == 0 {
 		d.log.Info("restarting without a restart grant: this node is the only voter, so no other node could start its resources")
@@ -37,7 +37,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
 		case d.partner.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
-			d.log.Info("restarting without a restart grant: no DC answers this node")
+			d.log.Info("restarting without a restart grant: no DC is responding to this node")
 			return nil
 		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
@@ -84,7 +84,7 @@ func (d *departure) nothingToLose() bool {
 // RestartObstacle says why the DC does not grant a restart now, as far as this node can tell.
 func (d *departure) RestartObstacle() string {
 	if d.right.Remaining() == 0 {
-		return "no DC answers this node"
+		return "no DC is responding to this node"
 	}
 	c := d.cib()
 	for _, s := range d.store.Servers() {

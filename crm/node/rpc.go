@@ -43,7 +43,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		return fmt.Errorf("%s to %s: %w", path, node, errUnknownRequest)
 	default:
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-		return fmt.Errorf("%s answered %s to %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
+		return fmt.Errorf("%s returned %s for %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
 	}
 	if out == nil {
 		// The connection can be used again only if the answer was read to its end.
@@ -55,7 +55,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 }
 
 // errUnknownRequest means that the node runs an older release, which does not have this request.
-var errUnknownRequest = errors.New("the node runs an older release that does not support this request")
+var errUnknownRequest = errors.New("the node is running an older release that does not support this request")
 
 // maxMessage is the largest message between nodes in bytes: the largest log entry as JSON.
 const maxMessage = 32 << 20

@@ -87,11 +87,11 @@ func (r Report) Sentence() string {
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s continues alone."
 	case s == Meeting:
-		text = "%[1]s hears %[2]s again. Resources that run on both nodes are stopped first."
+		text = "%[1]s is in contact with %[2]s again. Resources that run on both nodes are stopped first."
 	case s == Overruled:
 		text = "%[1]s and %[2]s have both continued alone. %[1]s stops its resources, saves its configuration and rejoins %[2]s."
 	case s == Isolated:
-		text = "%[1]s reaches neither %[2]s nor a tie-breaker, so it does not fence and takes nothing over: check its network."
+		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence or take over any resources; check its network."
 		if f.Takeover > Nothing {
 			text += " It gives up " + takes[f.Takeover] + "."
 		}

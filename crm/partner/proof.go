@@ -76,7 +76,7 @@ func (p *Partner) fence(ctx context.Context, peer string) {
 	for pause := retryAfter; ; pause = min(2*pause, longestFencePause) {
 		err := p.mark(noteProbe, true)
 		if err != nil {
-			err = fmt.Errorf("it was not tried, because this machine cannot write to its disk: %w", err)
+			err = fmt.Errorf("fencing was not attempted, because this machine cannot write to its disk: %w", err)
 		} else if ctx.Err() == nil {
 			err = p.cfg.Fence(ctx, peer, reason)
 		}

@@ -109,7 +109,7 @@ func (r *Result) Reason(a *Action) string {
 	}
 	for i := range r.Status.Nodes {
 		if n := &r.Status.Nodes[i]; n.Pending && a.Resource != status.NoRes && !r.Status.Resources[a.Resource].Known.Has(n.Index) {
-			return n.Name + " is still joining, and has not said what runs there"
+			return n.Name + " is still joining, and has not yet reported which resources it is running"
 		}
 	}
 	return ""

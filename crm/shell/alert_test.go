@@ -99,7 +99,7 @@ func TestLvsTell(t *testing.T) {
 	if status, out := crm(down+"\n"+up+"\n", "lvs", "tell", "director"); status != 0 || out != "" {
 		t.Errorf("status %d: %s", status, out)
 	}
-	want := []string{"director: Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed: connection refused", "director: Service tcp 192.0.2.10:80 has its quorum again"}
+	want := []string{"director: Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed: connection refused", "director: Service tcp 192.0.2.10:80 has regained quorum"}
 	if !slices.Equal(a.told, want) {
 		t.Errorf("told %q, want %q", a.told, want)
 	}

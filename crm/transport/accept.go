@@ -204,7 +204,7 @@ func (s *Secure) configFor(tr *trust, hello *tls.ClientHelloInfo) (*tls.Config, 
 		cfg.NextProtos = append(cfg.NextProtos, alpn(p))
 	}
 	if len(hello.SupportedProtos) == 0 {
-		return nil, errors.New("the peer did not say which protocol it wants")
+		return nil, errors.New("the peer did not specify a protocol")
 	}
 	return cfg, nil
 }

@@ -67,5 +67,5 @@ func ParseAddr(text string, defaultPort uint16) (string, error) {
 	if ip := a.Addr().Unmap(); err == nil && a.Port() != 0 && !ip.IsUnspecified() && !ip.IsMulticast() && len(ip.Zone()) <= maxZone && !strings.ContainsAny(ip.Zone(), "[]:%") {
 		return netip.AddrPortFrom(ip, a.Port()).String(), nil
 	}
-	return "", fmt.Errorf("%q is not a valid address of a node; write IP or IP:PORT, such as 192.168.1.11 or [fd00::11]:%d", text, defaultPort)
+	return "", fmt.Errorf("invalid node address %q: expected IP or IP:PORT, such as 192.168.1.11 or [fd00::11]:%d", text, defaultPort)
 }

@@ -122,9 +122,9 @@ func (v verdict) err() error {
 	case refusedRevoked:
 		return ErrDisowned
 	case refusedBusy:
-		return errors.New("the peer does not accept connections of this kind now: it may still be starting")
+		return errors.New("the peer is not accepting connections of this kind; it may still be starting")
 	}
-	return fmt.Errorf("the peer gave an unknown answer (%d): it may run an incompatible version", v)
+	return fmt.Errorf("the peer sent an unknown response (%d); it may be running an incompatible version", v)
 }
 
 func verdictOf(err error) verdict {

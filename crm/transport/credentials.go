@@ -38,7 +38,7 @@ var (
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("another node answers at this address")
 
-	errApart = errors.New("the cluster has continued without this node, so the node stays out of it")
+	errApart = errors.New("the cluster has continued without this node, so the node cannot rejoin")
 )
 
 // NodeOf returns the node that a certificate was issued for, and the trust generation in which it was issued.
@@ -47,7 +47,7 @@ var (
 func NodeOf(cert *x509.Certificate) (name string, generation uint64, err error) {
 	digits, ok := strings.CutPrefix(cert.Subject.SerialNumber, "g")
 	if !ok || cert.Subject.CommonName == "" {
-		return "", 0, fmt.Errorf("certificate %q is not the certificate of a Systole node", cert.Subject)
+		return "", 0, fmt.Errorf("certificate %q is not a Systole node certificate", cert.Subject)
 	}
 	generation, err = strconv.ParseUint(digits, 10, 64)
 	if err != nil {
@@ -108,7 +108,7 @@ func (c *Credentials) validate() error {
 	}
 	for _, k := range c.Keys {
 		if len(k) != KeySize {
-			return fmt.Errorf("cluster key has %d bytes, want %d", len(k), KeySize)
+			return fmt.Errorf("cluster key has %d bytes, expected %d", len(k), KeySize)
 		}
 	}
 	_, err := c.Verify(c.Certificate.Leaf)

@@ -29,7 +29,7 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	}
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
-		return fmt.Errorf("send to %q: not an ip:port address", addr)
+		return fmt.Errorf("send to %q: invalid address, expected IP:PORT", addr)
 	}
 	packet := make([]byte, 1, 1+sealOverhead+len(payload))
 	packet[0] = byte(ch)

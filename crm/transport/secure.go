@@ -88,7 +88,7 @@ func Open(o Options) (*Secure, error) {
 	sender := newSender(o.Credentials.Certificate.Leaf.Subject.CommonName)
 	bind, err := netip.ParseAddrPort(o.Bind)
 	if err != nil {
-		return nil, fmt.Errorf("transport: bind %q is not ip:port", o.Bind)
+		return nil, fmt.Errorf("transport: invalid bind address %q: expected IP:PORT", o.Bind)
 	}
 	first, err := openPort(bind)
 	if err != nil {

@@ -92,7 +92,7 @@ func TestDialRefusals(t *testing.T) {
 		{"another node", ca.node("a"), "c", ProtoRPC, ErrWrongNode, "it is b"},
 		{"server of another cluster", foreign.node("a"), "b", ProtoRPC, ErrWrongCluster, "dial b at"},
 		{"dialler of another cluster", trusting, "b", ProtoRPC, ErrWrongCluster, "the peer refuses this node"},
-		{"nobody listens", ca.node("a"), "b", ProtoRaft, nil, "does not accept connections of this kind"},
+		{"nobody listens", ca.node("a"), "b", ProtoRaft, nil, "is not accepting connections of this kind"},
 	}
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
@@ -450,7 +450,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 	ca := newTestCA(t)
 	taken := open(t, ca.node("a"))
 	rows := []struct{ bind, text string }{
-		{"localhost", "not ip:port"},
+		{"localhost", "expected IP:PORT"},
 		{taken.Addr(), "another systoled may be running"},
 		{"192.0.2.1:0", "this machine does not have this address"},
 	}

@@ -38,7 +38,7 @@ tests:
       - {series: 'ha_cluster_corosync_quorate{instance="w1"}', values: 1x300}
       - {series: 'ha_cluster_pacemaker_fail_count{instance="w1", node="a", resource="db"}', values: 0+1x10 0x290}
       - {series: 'systole_problem{instance="w1", id="moved:db", kind="moved", severity="warning", handling="deliberate"}', values: 1x300}
-      - {series: 'systole_problem_info{instance="w1", id="moved:db", summary="The move of db was not taken back", details="Clear it."}', values: 1x300}
+      - {series: 'systole_problem_info{instance="w1", id="moved:db", summary="The move of db has not been cleared", details="Clear it."}', values: 1x300}
     alert_rule_test:
       - alertname: ClusterNodeLost
         eval_time: 2m
@@ -66,4 +66,4 @@ tests:
         eval_time: 5h
         exp_alerts:
           - exp_labels: {cluster: wiki, id: "moved:db", kind: moved, severity: warning}
-            exp_annotations: {summary: The move of db was not taken back, remedy: Clear it.}
+            exp_annotations: {summary: The move of db has not been cleared, remedy: Clear it.}

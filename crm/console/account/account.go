@@ -24,7 +24,7 @@ const shape = `^[A-Za-z0-9_][A-Za-z0-9._@-]{0,63}$`
 // Check refuses a name that cannot be an account's.
 func Check(name string) error {
 	if ok, err := regexp.MatchString(shape, name); err != nil || !ok {
-		return exit.Errorf(exit.Usage, "%q cannot be the name of an account: use up to 64 letters, digits and . _ @ -", name)
+		return exit.Errorf(exit.Usage, "%q is not a valid account name: use up to 64 letters, digits and . _ @ -", name)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ export const configuration = {
   draw: (all, p, { q = "" }) => {
     const found = all.filter((x) => q.toLowerCase().split(/\s+/).every((w) => x.toLowerCase().includes(w)));
     return [
-      title("Configuration", `Version ${p.version}, in the language of crm configure. Secrets are masked.`),
+      title("Configuration", `Version ${p.version}, in crm configure syntax. Secrets are masked.`),
       el("div", { class: "tools" }, el("input", { type: "search", name: "q", value: q, placeholder: "Search the configuration", "aria-label": "Search the configuration", autocapitalize: "none" })),
       el("div", { class: "sheet statements" }, found.length ? found.map(statement) : el("p", { class: "none" }, "Nothing matches."))];
   },
@@ -26,7 +26,7 @@ export const configuration = {
 export const history = {
   version: () => state.picture.version,
   load: () => ask("GET", "/history"),
-  draw: (all) => [title("History", "Changes of the configuration, newest first. Going back is a new change."),
+  draw: (all) => [title("History", "Configuration changes, newest first. Reverting is recorded as a new change."),
     table(["Version", "Time", "Who", "What", ""], all.map((c, i) => row(c.version, when(c.time), c.user,
       [c.what, el("div", { class: c.what ? "soft" : null }, c.origin, !c.what && c.comment && c.comment !== "patch" && `: ${c.comment}`)],
       (i > 0 || all[1]) && button("Details", { class: "small", "data-version": c.version, "data-before": all[i + 1]?.version, "data-past": i > 0 }))), "cards")],

@@ -41,7 +41,7 @@ function confirm(wish) {
   const typed = el("input", { autocomplete: "off", autocapitalize: "none", spellcheck: "false" });
   typed.addEventListener("input", () => { yes.disabled = typed.value.trim() !== name; });
   open(`Is ${name} really off?`,
-    (p) => p.nodes.find((n) => n.name === name)?.online && box("bad", el("b", {}, `${name} still answers the cluster, so it is not off.`)),
+    (p) => p.nodes.find((n) => n.name === name)?.online && box("bad", el("b", {}, `${name} is still responding to the cluster, so it is not off.`)),
     box("bad", el("p", {}, el("b", {}, `If ${name} is still running, this can destroy data.`), ` The cluster will take your word for it, and immediately start the resources of ${name} elsewhere. ` +
       "Two machines may then write to the same disk or database.")),
     el("p", {}, "Confirm only if you have switched the machine off yourself, or have seen at its BMC or PDU that it is off. A machine that does not answer may only be cut off from the network."),
@@ -58,7 +58,7 @@ async function act(wish, pressed) {
     else open("Done", null, sentences(answer.lines));
   } catch (e) {
     if (e instanceof Unanswered) open("No answer", null, box("warn", "This node did not answer. The change may or may not have been made: look at the history on another node."));
-    else open("This has failed", null, box("bad", e.message));
+    else open("The action failed", null, box("bad", e.message));
   }
 }
 

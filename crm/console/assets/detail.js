@@ -14,7 +14,7 @@ const heading = (text, ...more) => el("div", { class: "heading" }, el("h3", {}, 
 const facts = (pairs) => el("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) => [el("dt", { class: "soft" }, name), el("dd", {}, value)]));
 
 const lastEvents = (about) => area("Last events", get("/events", { ...about, last: 6 }), (got) =>
-  [heading("Last events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All of them")), brief(got.events, "None is on record.")]);
+  [heading("Last events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All of them")), brief(got.events, "None recorded.")]);
 
 // openResource shows a resource, on one node if that is given. whyFirst is for people who come from its problem.
 function openResource(resource, node, whyFirst) {
@@ -115,7 +115,7 @@ addEventListener("click", (e) => {
   const b = e.target.closest?.("button");
   const { resource, node, whatIf, why } = b?.dataset ?? {};
   if (whatIf !== undefined) b.parentNode.replaceWith(area("What if", ask("GET", "/failures"), (r) =>
-    [heading("If it fails here for good"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
+    [heading("If it fails here permanently"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
   else if (resource) openResource(resource, node, why !== undefined);
   else if (node) openNode(node);
 });

@@ -7,7 +7,7 @@ import { when } from "./time.js";
 const service = (node, v) => [
   el("div", {}, el("h2", {}, !v.quorum && [sign("bad"), " "], v.service),
     el("p", { class: "soft" }, `Balanced by ${node} (${v.scheduler}). Weight ${v.alive} is up, ${v.needed} is needed${v.quorum ? "" : ": not enough"}.` +
-      (v.sorry ? ` The sorry server ${v.sorry} answers.` : "") + (v.panic ? " Too many are down: checks are not believed." : ""))),
+      (v.sorry ? ` The sorry server ${v.sorry} is handling requests.` : "") + (v.panic ? " Too many servers are down, so health checks are being ignored." : ""))),
   table(["Real server", "Checks", "Weight", "Connections"], (v.servers ?? []).map((s) => row(
     [s.server, s.node && el("div", { class: "soft" }, s.node)],
     [s.state !== "up" && [sign(s.state === "down" ? "bad" : "warn"), " "], s.state, s.since && ` since ${when(s.since)}`, s.state !== "up" && s.reason && el("div", {}, s.reason)],
@@ -16,9 +16,9 @@ const service = (node, v) => [
 // What there is to say of the directors beside the services of the active ones.
 const remarks = (n) => [
   n.error && [sign("warn"), ` The status of the directors on ${n.node} is unknown: ${n.error}`],
-  ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} does not answer: ${d.why}`]),
+  ...(n.silent ?? []).map((d) => [sign("bad"), ` ${d.resource} on ${n.node} is not responding: ${d.why}`]),
   ...n.directors.filter((d) => d.problem).map((d) => [sign("bad"), ` ${d.resource} on ${n.node}: ${d.problem}`]),
-  ...n.directors.filter((d) => d.role !== "active").map((d) => `${d.resource} stands by on ${n.node}.`),
+  ...n.directors.filter((d) => d.role !== "active").map((d) => `${d.resource} is on standby on ${n.node}.`),
 ].filter(Boolean);
 
 export const load = {
@@ -31,6 +31,6 @@ export const load = {
     got.problem && el("p", { class: "box warn" }, got.problem),
     got.nodes.map((n) => n.directors.filter((d) => d.role === "active").map((d) => (d.services ?? []).map((v) => service(n.node, v)))),
     el("ul", {}, got.nodes.flatMap(remarks).map((r) => el("li", {}, r))),
-    el("h2", {}, "What each node is to take"),
+    el("h2", {}, "Target load for each node"),
     table(["Node", "Takes", "Why"], got.weights.map((w) => row(w.node, w.drain ? [sign("warn"), " nothing new"] : w.set ? `weight ${w.number}` : "its configured weight", w.why ?? "")))],
 };

@@ -19,7 +19,7 @@ export async function ask(method, path, body, within = patience) {
     headers: { "Content-Type": "application/json", "X-Systole-Token": state.token },
     body: body === undefined ? undefined : JSON.stringify(body),
     signal: AbortSignal.timeout(within),
-  }).catch(() => { throw new Unanswered("This node does not answer."); });
+  }).catch(() => { throw new Unanswered("This node is not responding."); });
   const out = await answer.json();
   if (answer.status === 401 && path !== "/session") dispatchEvent(new Event("signed-out"));
   if (!answer.ok) throw new Error(out.error);

@@ -52,26 +52,26 @@ func (p *Placement) why(r status.ResID, nodes []NodeExplanation) string {
 	case rsc.Orphan:
 		return "it is no longer configured"
 	case !p.Managed(r) && at != status.NoNode:
-		return "it is not managed, so it stays"
+		return "it is not managed, so it stays where it is"
 	case !p.Managed(r):
 		return "it is not managed, so it is not started"
 	case s.Options.StopAll:
-		return "everything is to stop (stop-all-resources)"
+		return "all resources must stop (stop-all-resources)"
 	case at != status.NoNode:
 		return chosen(s.Nodes[at].Name, nodes)
 	}
 	var all []string
 	for _, n := range nodes {
-		reason := "something else decides"
+		reason := "ruled out by another factor"
 		if len(n.Refusals) > 0 {
 			reason = n.Refusals[0]
 		}
 		all = append(all, n.Node+": "+reason)
 	}
 	if all == nil {
-		return "there is no node"
+		return "there are no nodes"
 	}
-	return "no node can have it: " + strings.Join(all, "; ")
+	return "no node can run it: " + strings.Join(all, "; ")
 }
 
 // chosen says why the best node is the best.
@@ -100,7 +100,7 @@ func refusals(n *status.Node, e *NodeExplanation) []string {
 	}
 	switch {
 	case n.Unproven:
-		add(true, "the node is lost, and nothing proves that it has stopped")
+		add(true, "the node is lost, and there is no proof that it has stopped")
 	case n.Unclean:
 		add(true, "the node is unclean")
 	case n.Shutdown:

@@ -257,7 +257,7 @@ func (l *life) rekeyWithout(away, other *netlab.Node) {
 func (l *life) leaveAndReturn(a, c *netlab.Node) {
 	l.crm(c, "-F", "cluster", "leave")
 	s := l.await(a, "c is out", func(s status) bool { return s.online() == "a b" && len(s.Nodes) == 2 })
-	if slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "Two nodes vote") }) {
+	if slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "Only two nodes are voters") }) {
 		l.Errorf("a pair is warned of its two votes: %q", s.Warnings)
 	}
 	l.ended(c)
@@ -277,7 +277,7 @@ func (l *life) loseAndRecover(a, b, c *netlab.Node) {
 			return strings.Contains(w, "crm cluster recover --lost b --lost c")
 		})
 	})
-	if out := l.crm(a, "status"); !strings.Contains(out, "What other nodes run is shown as it was last known") {
+	if out := l.crm(a, "status"); !strings.Contains(out, "Resources on other nodes are shown in their last known state") {
 		l.Errorf("crm status without quorum:\n%s", out)
 	}
 	if out := l.crm(a, "cluster", "status"); strings.Count(out, "OFFLINE") != 2 {

@@ -39,7 +39,7 @@ func TestFencingIsGivenUp(t *testing.T) {
 	s := begin(t, 3, "b", `primitive power stonith:fence_dummy params pcmk_host_list="a b c" type=fail power_timeout=1
 property stonith-enabled=true stonith-max-attempts=2 stonith-action=off`)
 	s.Node("a").PowerCut()
-	p := told{summary: "Node a cannot be fenced", cause: "given up after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := told{summary: "Node a cannot be fenced", cause: "abandoned after 2 attempts", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.eventually("crm health on c", func() string { return s.crm("c", "health") }, p.cause)
 	s.crm("b", "-F", "node", "clearstate", "a")
