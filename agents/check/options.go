@@ -215,7 +215,7 @@ var options = []option{
 // Reference is the manual of kinds and options: two lists in Markdown.
 func Reference() string {
 	var b strings.Builder
-	b.WriteString("Kinds:\n\n")
+	b.WriteString("The following kinds of check are available:\n\n")
 	for _, k := range kinds {
 		fmt.Fprintf(&b, "- `%s`: %s.", k.kind, k.doc)
 		var own []string
@@ -230,11 +230,11 @@ func Reference() string {
 			own = append(own, text)
 		}
 		if len(own) > 0 {
-			fmt.Fprintf(&b, " Own options: %s.", strings.Join(own, ", "))
+			fmt.Fprintf(&b, " Options for this kind: %s.", strings.Join(own, ", "))
 		}
 		b.WriteString("\n")
 	}
-	b.WriteString("\nOptions:\n\n")
+	b.WriteString("\nThe options have the following meanings:\n\n")
 	s := defaults(TCP)
 	for _, o := range options {
 		fmt.Fprintf(&b, "- `%s`: %s.", o.name, o.doc)

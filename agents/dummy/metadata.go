@@ -33,13 +33,13 @@ var dummyMeta = resources.Metadata{
 }
 
 var statefulMeta = resources.Metadata{
-	Name: "Stateful", Version: "1.0", API: "1.0", Short: "Can be promoted", Long: "A resource with two roles that only records its current role. For tests and examples.",
+	Name: "Stateful", Version: "1.0", API: "1.0", Short: "A promotable dummy resource", Long: "A resource with two roles that only records its current role. For tests and examples.",
 	Parameters: []resources.Parameter{stateParam, sleepParam},
 	Actions:    actions("promote", "demote", "notify"),
 }
 
 var delayMeta = resources.Metadata{
-	Name: "Delay", Version: "1.0", API: "1.0", Short: "Takes its time", Long: "A slow dummy resource",
+	Name: "Delay", Version: "1.0", API: "1.0", Short: "A slow dummy resource", Long: "A dummy resource whose operations are deliberately slow. For tests and examples.",
 	Parameters: []resources.Parameter{
 		stateParam,
 		{Name: "startdelay", Type: resources.ParamTime, Default: "20", Short: "Start", Long: "How long the start takes."},

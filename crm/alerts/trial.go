@@ -24,12 +24,14 @@ type Trial struct {
 	Deliver       func(context.Context, Call) error
 }
 
-// Outcome is what came of one test event.
+// Outcome is the result of sending a test event to one recipient.
 type Outcome struct {
-	Alert     string `json:"alert"`
-	Recipient string `json:"recipient"` // id; the alert's without one
+	Alert string `json:"alert"`
+	// Recipient is the ID of the recipient, or of the alert if it has no recipient.
+	Recipient string `json:"recipient"`
 	Node      string `json:"node"`
-	Error     string `json:"error,omitempty"` // "" when it was delivered
+	// Error is the reason why delivery failed; empty if the event was delivered.
+	Error string `json:"error,omitempty"`
 }
 
 // Handler answers [Test] below AdminPrefix.

@@ -56,10 +56,12 @@ type Study struct {
 	pair    *pair.Settings // nil unless there are two members
 }
 
-// Wait is what a cluster without fencing does not start elsewhere before a lost node must have stopped it.
+// Wait is a failover delay in a cluster without fencing. The listed resources start elsewhere only after the lost node
+// is certain to have stopped them.
 type Wait struct {
-	Node      string   `json:"node"`
-	Bound     string   `json:"bound"` // as in "24.03s"
+	Node string `json:"node"`
+	// Bound is the length of the delay, such as "24.03s".
+	Bound     string   `json:"bound"`
 	Resources []string `json:"resources"`
 }
 
@@ -137,12 +139,13 @@ func (s *Study) divide(plan *scheduler.Result) {
 
 // Scenario is one thing that may go wrong.
 type Scenario struct {
-	// Lost are nodes that vanish at the same moment.
+	// Lost are the nodes that are lost simultaneously in this scenario.
 	Lost []string `json:"lost,omitempty"`
-	// Failed is a resource that fails for good on the node On: its monitor reports an error, and to start it again
-	// there fails too.
+	// Failed is the resource that fails permanently on one node in this scenario: its monitor reports an error, and
+	// restarting it on that node fails too.
 	Failed string `json:"failed,omitempty"`
-	On     string `json:"on,omitempty"`
+	// On is the node on which the resource fails.
+	On string `json:"on,omitempty"`
 }
 
 // String is a few words: "loss of a, b", "failure of web on a".
@@ -177,23 +180,24 @@ func (s *Study) Scenarios() []Scenario {
 	return out
 }
 
-// Outcome is what became of a scenario.
+// Outcome is the predicted result of one failure scenario.
 type Outcome struct {
 	Scenario
-	// Quorum tells whether what is left has it.
+	// Quorum is true if the remaining nodes have quorum.
 	Quorum bool `json:"quorum"`
-	// Stops are the resources that run nowhere any more; Demotes those of which no instance is promoted any more.
-	Stops   []string `json:"stops,omitempty"`
+	// Stops are the resources that would no longer run anywhere.
+	Stops []string `json:"stops,omitempty"`
+	// Demotes are the resources that would no longer have a promoted instance.
 	Demotes []string `json:"demotes,omitempty"`
 	Moves   []Move   `json:"moves,omitempty"`
-	// Promotes are the promoted roles that go to other nodes.
+	// Promotes are the promoted roles that would move to other nodes.
 	Promotes []Move `json:"promotes,omitempty"`
-	// Unprotected are the resources that the loss of one more node would stop. It is known for the loss of one node,
-	// and of a resource that failed.
+	// Unprotected are the resources that would stop if one more node were lost. They are calculated only for scenarios in
+	// which a single node or resource fails.
 	Unprotected []string `json:"unprotected,omitempty"`
 }
 
-// Move is a resource, or its promoted role, that is on other nodes than before.
+// Move is a resource, or its promoted role, that would move to different nodes.
 type Move struct {
 	Resource string   `json:"resource"`
 	From     []string `json:"from,omitempty"`

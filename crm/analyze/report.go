@@ -8,20 +8,25 @@ import (
 	"text/tabwriter"
 )
 
-// Report is the whole study. Its JSON form is stable.
+// Report is the result of a failure analysis.
+//
+// Its JSON form is stable.
 type Report struct {
 	Nodes     []string `json:"nodes"`
 	Resources int      `json:"resources"`
 	Depth     int      `json:"depth"`
-	// Outcomes are those of every scenario up to the depth, in the order of [Study.Scenarios].
+	// Outcomes are the results of all failure scenarios up to the given depth.
+	//
+	// They are in the order of [Study.Scenarios].
 	Outcomes []Outcome `json:"outcomes"`
-	// Stopping counts the outcomes that stop or demote something.
+	// Stopping is the number of outcomes in which a resource is stopped or demoted.
 	Stopping int `json:"stopping"`
-	// Waits are what starts elsewhere late, because nothing but time proves the loss of a node.
+	// Waits are the failovers that are delayed because, without fencing, the cluster must wait until the lost node has
+	// stopped its resources.
 	Waits []Wait `json:"waits,omitempty"`
-	// Pair says what the loss of a node does in a cluster of two.
+	// Pair is a description of what happens when a two-node cluster loses a node.
 	Pair string `json:"pair,omitempty"`
-	// LeftOut are things that may go wrong too, and were not studied.
+	// LeftOut are other possible failures that were not analyzed.
 	LeftOut []string `json:"left_out,omitempty"`
 }
 

@@ -34,31 +34,35 @@ const (
 	EventProblem   EventKind = "problem"   // a problem has opened, become graver, or is over
 )
 
-// HistoryEvent is one thing that happened in the cluster, in a sentence. All nodes have the same events with the same
-// ids.
+// HistoryEvent is an entry in the cluster's event history. All nodes have the same events, with the same IDs.
 type HistoryEvent struct {
-	// ID is INDEX.N: the place in the log, and the number among the events of that
-	// place. See [CompareEvents].
+	// ID is an identifier of the form INDEX.N, where INDEX is the position in the replicated log and N numbers the events
+	// at that position.
+	//
+	// See [CompareEvents].
 	ID   string    `json:"id"`
 	Time time.Time `json:"time"`
 	Kind EventKind `json:"kind"`
-	// Warning says that a person must know: a loss, a fencing, a failure, a blocked resource.
+	// Warning is true if the event needs attention, such as a lost node, a fencing action, a failure or a blocked
+	// resource.
 	Warning bool `json:"warning,omitempty"`
-	// Text is the whole sentence, on one line. It may have what agents and people wrote.
+	// Text is a one-line description of the event. It may include text supplied by agents or users.
 	Text string `json:"text"`
-	// User is who asked for it; empty if the cluster did it by itself.
+	// User is the user who requested the action; empty if the cluster acted on its own.
 	User string `json:"user,omitempty"`
-	// Nodes, Resources (ids of primitives), Objects (ids of anything else in the configuration) and
-	// Attribute (a node's transient attribute) are what Text names.
-	Nodes     []string `json:"nodes,omitempty"`
+	// Nodes are the nodes mentioned in the text.
+	Nodes []string `json:"nodes,omitempty"`
+	// Resources are the IDs of the primitives mentioned in the text.
 	Resources []string `json:"resources,omitempty"`
-	Objects   []string `json:"objects,omitempty"`
-	Attribute string   `json:"attribute,omitempty"`
-	// Problem is set for the kind "problem".
+	// Objects are the IDs of any other configuration objects mentioned in the text.
+	Objects []string `json:"objects,omitempty"`
+	// Attribute is the transient node attribute mentioned in the text.
+	Attribute string `json:"attribute,omitempty"`
+	// Problem is the problem being reported, for events of the kind "problem".
 	Problem *problem.Problem `json:"problem,omitempty"`
-	// Left says that the node of an event of the kind "node" has left in good order.
+	// Left is true if the node left the cluster cleanly, for events of the kind "node".
 	Left bool `json:"left,omitempty"`
-	// Affected are the resources that may have been running on the node that an event of a node or of a fencing is about.
+	// Affected are the resources that may have been running on the node, for node and fencing events.
 	Affected []string `json:"affected,omitempty"`
 }
 

@@ -105,77 +105,85 @@ type CIBReply struct {
 // Status is what the answering node knows about the cluster. It does not repeat what is in the CIB.
 type Status struct {
 	Cluster string `json:"cluster"`
-	Node    string `json:"node"` // the answering node
-	NodeID  string `json:"node_id"`
-	Version string `json:"version"` // of the program
-	// DC is empty while there is none; then Quorum is false too.
+	// Node is the name of the node that was queried.
+	Node   string `json:"node"`
+	NodeID string `json:"node_id"`
+	// Version is the version of Systole on this node.
+	Version string `json:"version"`
+	// DC is the name of the DC. If there is no DC, it is empty and quorum is false.
 	DC     string `json:"dc"`
 	Term   uint64 `json:"term"`
 	Quorum bool   `json:"quorum"`
-	Index  uint64 `json:"index"` // applied here
+	// Index is the index of the last log entry applied on this node.
+	Index  uint64 `json:"index"`
 	Uptime Millis `json:"uptime_ms"`
 
-	// Lease of this node: how long it may still run resources; 0 when ended.
+	// LeaseRemaining is the time left on this node's lease, during which it may run resources; 0 if the lease has expired.
 	LeaseRemaining Millis `json:"lease_remaining_ms"`
-	// RestartGrant is how long the node may still be away under a restart
-	// grant; 0 without one.
+	// RestartGrant is the time that this node's daemon has left to restart under a restart grant; 0 if it has no grant.
 	RestartGrant Millis `json:"restart_grant_ms,omitempty"`
 
-	Nodes      []NodeStatus     `json:"nodes"` // sorted by name
+	// Nodes are the cluster's nodes, sorted by name.
+	Nodes      []NodeStatus     `json:"nodes"`
 	Transition TransitionStatus `json:"transition"`
-	// Pair is nil unless the cluster is one.
+	// Pair is the state of the pair, in a two-node cluster only.
 	Pair *PairStatus `json:"pair,omitempty"`
-	// Warnings are complete sentences with their remedy.
+	// Warnings are the current warnings, as complete sentences that include the fix.
 	Warnings []string `json:"warnings,omitempty"`
-	// Faults are those of the warnings that say that a machine does not work or soon will not, or that it has stopped an unmanaged resource.
+	// Faults are the subset of the warnings that report a machine that has failed, is about to fail, or has stopped an
+	// unmanaged resource.
 	Faults []string `json:"faults,omitempty"`
-	// ReadOnly says that the user may not change anything.
+	// ReadOnly is true if the user is not allowed to change anything.
 	ReadOnly bool `json:"read_only,omitempty"`
-	// Restricted says that the user may not change everything, and so may not fence.
+	// Restricted is true if the user lacks full write access, and therefore cannot fence nodes.
 	Restricted bool `json:"restricted,omitempty"`
 }
 
-// PairStatus is how the answering machine of a pair stands to the other.
+// PairStatus is the state of a two-node cluster, as seen by the node that was queried.
 type PairStatus struct {
 	Peer string `json:"peer"`
-	// State is "together", "waiting", "alone", "alone without proof" or "leaving".
+	// State is one of "together", "waiting", "alone", "alone without proof" or "leaving".
 	State string `json:"state"`
-	// Sentence says the same for people, and what the next failure would do or what they can do.
+	// Sentence is a human-readable description of the state, including what the next failure would cause or what an
+	// administrator can do.
 	Sentence string `json:"sentence"`
-	// Trouble says that a person must know; the sentence is among the warnings then.
+	// Trouble is true if the state needs attention. In that case, the description also appears among the warnings.
 	Trouble bool `json:"trouble,omitempty"`
 }
 
 // String is the state and the sentence, as a line of a status has them.
 func (p PairStatus) String() string { return p.State + " - " + p.Sentence }
 
-// NodeStatus is one node as the answering node sees it now.
+// NodeStatus is the current state of a node, as seen by the node that was queried.
 type NodeStatus struct {
 	Name    string `json:"name"`
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	Online  bool   `json:"online"` // the DC hears its beats; on other nodes, what the CIB says
-	Voter   bool   `json:"voter"`
-	Witness bool   `json:"witness,omitempty"`
-	// Gossip is the node's state according to memberlist: "alive", "suspect", "dead", "left", "". It is only shown.
+	// Online is true if the DC is receiving the node's heartbeats. Nodes other than the DC take this value from the CIB.
+	Online  bool `json:"online"`
+	Voter   bool `json:"voter"`
+	Witness bool `json:"witness,omitempty"`
+	// Gossip is the node's state according to the gossip protocol: "alive", "suspect", "dead", "left" or empty. It is for
+	// information only.
 	Gossip string `json:"gossip,omitempty"`
-	// LastBeat is how long ago the DC last heard it; -1 when unknown here.
+	// LastBeat is the time since the DC last heard from the node; -1 if the queried node does not know.
 	LastBeat Millis `json:"last_beat_ms"`
-	// Trouble says in a sentence why the node does not work although it answers.
+	// Trouble is a sentence that explains why the node is not working even though it responds.
 	Trouble string `json:"trouble,omitempty"`
-	// Stalled is for how long that trouble has lasted.
+	// Stalled is the length of time for which the node has not been working.
 	Stalled Millis `json:"stalled_ms,omitempty"`
 	Version string `json:"version,omitempty"`
-	// Links has an entry for each address of the node.
+	// Links are the links to the node, one for each of its addresses.
 	Links []LinkStatus `json:"links,omitempty"`
-	// CertificateExpires is zero when not known here.
+	// CertificateExpires is the expiry time of the node's certificate, if the queried node knows it.
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
 }
 
-// LinkStatus is the link from the answering node to one address of a node.
+// LinkStatus is the state of the link from the queried node to one address of another node.
 type LinkStatus struct {
 	Address string `json:"address"`
-	State   string `json:"state"` // up, down, no-udp, no-tcp, small-packets-only or unknown
+	// State is one of up, down, no-udp, no-tcp, small-packets-only or unknown.
+	State string `json:"state"`
 }
 
 // TransitionState is what the DC does now.
@@ -189,27 +197,32 @@ const (
 	TransitionIdle    TransitionState = "idle"
 )
 
-// TransitionStatus describes the running or last transition.
+// TransitionStatus is the status of the current transition, or of the last one if none is in progress.
 type TransitionStatus struct {
-	State   TransitionState `json:"state"`
-	ID      int             `json:"id"`
-	Trigger string          `json:"trigger,omitempty"` // why it was planned
-	// Pending are the actions in flight, as "RSC_op_interval on NODE".
+	State TransitionState `json:"state"`
+	ID    int             `json:"id"`
+	// Trigger is the reason why the transition was planned.
+	Trigger string `json:"trigger,omitempty"`
+	// Pending are the actions in progress, in the form "RSC_op_interval on NODE".
 	Pending []string `json:"pending,omitempty"`
-	// Awaited are the same actions, in the order in which they were ordered.
+	// Awaited are the details of the actions in progress, in the order in which they were issued.
 	Awaited []Awaited `json:"awaited,omitempty"`
-	// Waiting names what a waiting DC waits for.
+	// Waiting is a list of what the DC is waiting for, if anything.
 	Waiting []string `json:"waiting,omitempty"`
-	Input   string   `json:"input,omitempty"` // name of the saved scheduler input
+	// Input is the name of the saved scheduler input.
+	Input string `json:"input,omitempty"`
 }
 
-// Awaited is an action in flight.
+// Awaited is an action in progress.
 type Awaited struct {
-	Node     string `json:"node"`
-	Resource string `json:"resource,omitempty"` // empty for what is done to a node
-	Task     string `json:"task"`               // "start", "stonith"
-	// Since is when it was ordered, Until when it counts as failed: by the DC's clock.
+	Node string `json:"node"`
+	// Resource is the affected resource; empty for an action on a node.
+	Resource string `json:"resource,omitempty"`
+	// Task is the name of the action, such as "start" or "stonith".
+	Task string `json:"task"`
+	// Since is the time when the action was issued, by the DC's clock.
 	Since time.Time `json:"since"`
+	// Until is the time when the action will be considered failed, by the DC's clock.
 	Until time.Time `json:"until"`
 }
 
@@ -351,42 +364,44 @@ type FenceDevice struct {
 	Level int `json:"level,omitempty"`
 }
 
-// Timing has the times derived from detect-within, and what was measured on this node.
+// Timing is the set of timings derived from detect-within, together with measurements taken on this node.
 type Timing struct {
 	DetectWithin Millis             `json:"detect_within_ms"`
 	Derived      []TimingValue      `json:"derived"`
 	Measured     []TimingValue      `json:"measured"`
 	Inequalities []TimingInequality `json:"inequalities"`
-	// Realtime says how the process is scheduled and locked, in one sentence.
+	// Realtime is a one-sentence description of the daemon's scheduling priority and memory locking.
 	Realtime string `json:"realtime"`
-	// Smallest is the smallest detect-within that the measurements allow.
+	// Smallest is the lowest value of detect-within that the measurements support.
 	Smallest Millis `json:"smallest_detect_within_ms"`
 }
 
-// TimingValue is a named duration: "beat", "lease", "node-lease", "round trip p99", …
+// TimingValue is a named duration, such as "beat", "lease", "node-lease" or "round trip p99".
 type TimingValue struct {
 	Name  string `json:"name"`
 	Value Millis `json:"value_ms"`
 }
 
-// TimingInequality is one rule for the times, I1 to I14, in words and with its numbers.
+// TimingInequality is one of the rules (I1 to I14) that the timings must satisfy, described with its current values.
 type TimingInequality struct {
-	Name    string `json:"name"`
-	Text    string `json:"text"`
-	Holds   bool   `json:"holds"`
-	Warning bool   `json:"warning,omitempty"` // the cluster is safe, but slower or weaker than it should be
-	// Remedy says what makes a broken rule hold, if Text does not.
+	Name  string `json:"name"`
+	Text  string `json:"text"`
+	Holds bool   `json:"holds"`
+	// Warning is true if the cluster is still safe, but slower or less resilient than it should be.
+	Warning bool `json:"warning,omitempty"`
+	// Remedy is the fix for a violated rule, unless the text already includes it.
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Change is one configuration change in the history, newest first.
+// Change is an entry in the configuration history, which lists the newest change first.
 type Change struct {
 	Version string    `json:"version"`
 	Index   uint64    `json:"index"`
 	Time    time.Time `json:"time"`
 	User    string    `json:"user"`
-	Origin  string    `json:"origin"` // "crm configure on a"
-	Comment string    `json:"comment,omitempty"`
+	// Origin is the command and node that made the change, such as "crm configure on a".
+	Origin  string `json:"origin"`
+	Comment string `json:"comment,omitempty"`
 }
 
 // InputFile is one saved scheduler input.

@@ -52,23 +52,28 @@ type Report struct {
 	Done []string `json:"done"`
 }
 
-// Status is the administration's part of "crm cluster status".
+// Status is the membership and certificate information shown by crm cluster status.
 type Status struct {
-	Cluster    string    `json:"cluster"`
-	ClusterID  string    `json:"cluster_id"`
-	Node       string    `json:"node"`
-	DC         string    `json:"dc"`      // "" while there is none
-	Members    []Member  `json:"members"` // by name
-	Voters     int       `json:"voters"`
-	Majority   int       `json:"majority"`
-	Online     int       `json:"voters_online"`
-	Outside    []string  `json:"outside,omitempty"` // nodes with a valid certificate that are not members
-	CertEnds   time.Time `json:"certificate_ends"`  // of the answering node
+	Cluster   string `json:"cluster"`
+	ClusterID string `json:"cluster_id"`
+	Node      string `json:"node"`
+	// DC is the name of the DC; empty if there is none.
+	DC string `json:"dc"`
+	// Members are the cluster members, sorted by name.
+	Members  []Member `json:"members"`
+	Voters   int      `json:"voters"`
+	Majority int      `json:"majority"`
+	Online   int      `json:"voters_online"`
+	// Outside are the nodes that have a valid certificate but are not members.
+	Outside []string `json:"outside,omitempty"`
+	// CertEnds is the expiry time of the queried node's certificate.
+	CertEnds   time.Time `json:"certificate_ends"`
 	CAEnds     time.Time `json:"ca_ends"`
 	KeyAge     int       `json:"key_age_days"`
 	Generation uint64    `json:"trust_generation"`
 	HasCAKey   bool      `json:"has_ca_key"`
-	Warnings   []string  `json:"warnings,omitempty"` // whole sentences with their remedy
+	// Warnings are the current warnings, as complete sentences that include the fix.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Token makes a one-time token for one more node.

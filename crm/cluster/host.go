@@ -5,16 +5,18 @@ import (
 	"time"
 )
 
-// Member is one configured node, as the CIB, raft's configuration and the DC's beats tell.
+// Member is a configured node, described by data from the CIB, the Raft configuration and the DC's heartbeats.
 type Member struct {
-	Name    string `json:"name"`
-	Addr    string `json:"addr"` // "ip:port" of its fabric
+	Name string `json:"name"`
+	// Addr is the address for cluster traffic, in the form "ip:port".
+	Addr    string `json:"addr"`
 	RaftID  string `json:"raft_id"`
 	Voter   bool   `json:"voter"`
 	Witness bool   `json:"witness,omitempty"`
-	// Online is the DC's word, not gossip's; Since is when it last changed.
-	Online bool      `json:"online"`
-	Since  time.Time `json:"since,omitzero"`
+	// Online is true if the DC considers the node online, regardless of the gossip protocol.
+	Online bool `json:"online"`
+	// Since is the time when the node last went online or offline.
+	Since time.Time `json:"since,omitzero"`
 }
 
 // Entrant is a node that asks the DC to be taken into the cluster, or back

@@ -25,12 +25,14 @@ type Network interface {
 	Use(addrs []string) error
 }
 
-// LinkStatus is one link, as the node at its near end sees it.
+// LinkStatus is the state of a link between two nodes, as seen by the source node.
 type LinkStatus struct {
-	From  string `json:"from"`
-	To    string `json:"to"`
-	Addr  string `json:"addr"`  // of To
-	State string `json:"state"` // up, down, no-udp, no-tcp, small-packets-only or unknown
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Addr is the address of the destination node.
+	Addr string `json:"addr"`
+	// State is one of up, down, no-udp, no-tcp, small-packets-only or unknown.
+	State string `json:"state"`
 }
 
 // LinkList is the answer of "crm cluster link list".

@@ -11,134 +11,140 @@ import (
 	"systole/resources"
 )
 
-// Board is a view as a value: what programs read as JSON, and what live displays are drawn
-// from. Its JSON form is stable.
+// Board is a snapshot of the cluster's status.
+//
+// Programs read it as JSON, and live displays are drawn from it. Its JSON form is stable.
 type Board struct {
-	// Updated is the moment of the view.
+	// Updated is the time when the snapshot was taken.
 	Updated time.Time `json:"updated"`
-	// Version is the CIB's: admin_epoch.epoch.num_updates.
+	// Version is the CIB version, in the form admin_epoch.epoch.num_updates.
 	Version string `json:"version"`
-	// DC is the node that decides, empty while there is none.
+	// DC is the name of the DC; empty if there is none.
 	DC     string `json:"dc"`
 	Quorum bool   `json:"quorum"`
-	// Maintenance: the cluster keeps its hands off everything.
+	// Maintenance is true if the whole cluster is in maintenance mode.
 	Maintenance bool `json:"maintenance"`
-	// StopAll: the property stop-all-resources keeps everything stopped.
+	// StopAll is true if the cluster option stop-all-resources is keeping all resources stopped.
 	StopAll bool `json:"stop_all"`
-	// Danger is a sentence about data that nothing protects, empty when there is none.
+	// Danger is a warning about unprotected data; empty if there is no such data.
 	Danger string `json:"danger"`
-	// Nodes are in the order of their names, digits as numbers.
+	// Nodes are the nodes, sorted by name. Numbers within names are compared numerically.
 	Nodes []NodeState `json:"nodes"`
-	// Resources are in the order of the configuration, a group or clone before its members.
+	// Resources are the resources, in configuration order. A group or clone comes before its members.
 	Resources []ResourceState `json:"resources"`
-	// Failures are the failed operations that are still remembered.
+	// Failures are the failed operations that are still on record.
 	Failures []Operation `json:"failures"`
-	// FailCounts are those above 0.
+	// FailCounts are the fail counts that are greater than 0.
 	FailCounts []FailCount `json:"fail_counts"`
-	// Fencing is the history of fencing, newest first; FencingKnown is false where it could not be had.
-	Fencing      []Fencing `json:"fencing"`
-	FencingKnown bool      `json:"fencing_known"`
-	// Bans are the constraints in force that keep a resource off a node.
+	// Fencing is the fencing history, newest first.
+	Fencing []Fencing `json:"fencing"`
+	// FencingKnown is false if the fencing history could not be retrieved.
+	FencingKnown bool `json:"fencing_known"`
+	// Bans are the active constraints that keep a resource off a node.
 	Bans    []Ban         `json:"bans"`
 	Tickets []TicketState `json:"tickets"`
 }
 
-// NodeState is one node.
+// NodeState is the current state of a node.
 type NodeState struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Kind is member, remote or guest.
+	// Kind is one of member, remote or guest.
 	Kind string `json:"kind"`
-	// State is crm_mon's word: "online", "standby", "OFFLINE", "UNCLEAN (offline)".
+	// State is the state as crm_mon shows it, such as "online", "standby", "OFFLINE" or "UNCLEAN (offline)".
 	State  string `json:"state"`
 	Online bool   `json:"online"`
-	// Clean is false while nobody knows what the node runs.
+	// Clean is false while the cluster does not know what is running on the node.
 	Clean       bool `json:"clean"`
 	Standby     bool `json:"standby"`
 	Maintenance bool `json:"maintenance"`
-	// Leaving: the node has asked to stop, and what it runs goes elsewhere first.
+	// Leaving is true if the node is shutting down and its resources are being moved off it first.
 	Leaving bool `json:"leaving"`
-	// Why says what made the node unclean.
+	// Why is the reason why the node is unclean.
 	Why string `json:"why,omitempty"`
-	// ProofBy is when a lost node is known to run nothing any more, where time alone proves it.
+	// ProofBy is the time by which a lost node is certain to have stopped its resources, if the cluster relies on waiting
+	// to establish that.
 	ProofBy time.Time `json:"proof_by,omitzero"`
-	// Attributes are the permanent and transient ones together.
+	// Attributes are the node's attributes, both permanent and transient.
 	Attributes map[string]string `json:"attributes"`
 }
 
-// ResourceState is one configured resource.
+// ResourceState is the current state of a resource.
 type ResourceState struct {
 	ID string `json:"id"`
-	// Kind is primitive, group, clone or bundle.
+	// Kind is one of primitive, group, clone or bundle.
 	Kind string `json:"kind"`
-	// In is the group, clone or bundle it is a member of, empty for none.
+	// In is the group, clone or bundle that contains the resource; empty if there is none.
 	In string `json:"in"`
-	// Agent is a primitive's, as ocf:systole:IPaddr2.
+	// Agent is the resource agent of a primitive, such as ocf:systole:IPaddr2.
 	Agent string `json:"agent,omitempty"`
-	// Disabled: its target-role keeps it stopped.
+	// Disabled is true if the resource's target-role keeps it stopped.
 	Disabled bool `json:"disabled"`
-	// Managed is false while the cluster keeps its hands off it.
+	// Managed is false if the resource is unmanaged, so that the cluster does not start or stop it.
 	Managed bool `json:"managed"`
-	// Removed: it is no longer configured, and still known on some node.
+	// Removed is true if the resource has been deleted from the configuration, but a node still has a record of it.
 	Removed bool `json:"removed"`
-	// Instances are a primitive's, one for each place where one is. What runs nowhere has one without a node.
+	// Instances are the instances of a primitive, one for each node on which it is active. A primitive that is not running
+	// anywhere has one instance with no node.
 	Instances []InstanceState `json:"instances"`
 }
 
-// InstanceState is a primitive at one place.
+// InstanceState is the state of one instance of a primitive.
 type InstanceState struct {
-	// ID is the instance's own, as web:1 in a clone.
+	// ID is the ID of the instance, such as web:1 in a clone.
 	ID string `json:"id"`
-	// Node is where it is, empty for nowhere.
+	// Node is the node on which the instance is active; empty if there is none.
 	Node string `json:"node"`
-	// Role is Started, Stopped, Promoted or Unpromoted.
+	// Role is one of Started, Stopped, Promoted or Unpromoted.
 	Role string `json:"role"`
-	// Doing is the operation in progress, as start, empty for none.
+	// Doing is the operation in progress, such as start; empty if there is none.
 	Doing  string `json:"doing"`
 	Failed bool   `json:"failed"`
-	// Blocked: after a failure the cluster leaves it alone until somebody cleans up.
+	// Blocked is true if the instance has failed and the cluster will not act on it until it is cleaned up.
 	Blocked bool `json:"blocked"`
 }
 
-// Operation is something an agent was asked to do, as its node remembers it.
+// Operation is a resource operation, as recorded in a node's operation history.
 type Operation struct {
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
-	// Operation is the agent's action; a monitor without interval is a probe.
+	// Operation is the agent action. A monitor with no interval is a probe.
 	Operation string `json:"operation"`
-	// Interval is that of a recurring operation, in milliseconds.
+	// Interval is the interval of a recurring operation, in milliseconds.
 	Interval int64 `json:"interval_ms"`
-	// Call numbers the operations of a node.
+	// Call is the sequence number of the operation on its node.
 	Call int `json:"call"`
-	// Result says what came back in a few words, Reason what the agent said to it.
+	// Result is a short description of the result.
 	Result string `json:"result"`
+	// Reason is the exit reason reported by the agent.
 	Reason string `json:"reason"`
-	// Time is when the result was first this one.
+	// Time is the time when the operation first returned this result.
 	Time time.Time `json:"time,omitzero"`
 }
 
-// FailCount is how often a resource has failed on a node.
+// FailCount is the number of times that a resource has failed on a node.
 type FailCount struct {
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
-	// Count is 1000000 after a failure that forbids the node for good.
+	// Count is the number of failures, or 1000000 after a failure that bans the resource from the node outright.
 	Count int `json:"count"`
-	// Threshold is the count that moves the resource away, 1000000 for never.
+	// Threshold is the fail count at which the resource is moved off the node; 1000000 means never.
 	Threshold int       `json:"threshold"`
 	Last      time.Time `json:"last,omitzero"`
 }
 
-// Fencing is one entry of the fencing history.
+// Fencing is an entry in the fencing history.
 type Fencing struct {
 	Target string `json:"target"`
-	// Action is reboot, off or on.
+	// Action is one of reboot, off or on.
 	Action string `json:"action"`
-	// State is pending, success or failed.
+	// State is one of pending, success or failed.
 	State string `json:"state"`
-	// By is the node whose device did it.
+	// By is the node that ran the fence device.
 	By string `json:"by"`
-	// Client and Origin are the program that asked, and its node.
-	Client    string    `json:"client"`
+	// Client is the program that requested the fencing.
+	Client string `json:"client"`
+	// Origin is the node from which the request came.
 	Origin    string    `json:"origin"`
 	Reason    string    `json:"reason"`
 	Completed time.Time `json:"completed,omitzero"`
@@ -146,21 +152,21 @@ type Fencing struct {
 
 // Ban is a constraint that keeps a resource off a node.
 type Ban struct {
-	// ID is the constraint's.
+	// ID is the ID of the constraint.
 	ID       string `json:"id"`
 	Resource string `json:"resource"`
 	Node     string `json:"node"`
 	Score    string `json:"score"`
-	// PromotedOnly: only the promoted role is kept off.
+	// PromotedOnly is true if the ban applies only to the promoted role.
 	PromotedOnly bool `json:"promoted_only"`
 }
 
-// TicketState is a ticket of a site.
+// TicketState is the state of a ticket, which allows a site to run resources.
 type TicketState struct {
 	ID      string `json:"id"`
 	Granted bool   `json:"granted"`
 	Standby bool   `json:"standby"`
-	// Since is when it was last granted.
+	// Since is the time when the ticket was last granted.
 	Since time.Time `json:"last_granted,omitzero"`
 }
 

@@ -35,74 +35,83 @@ type Question struct {
 	Tries int
 }
 
-// Answer is what there is to say. Its JSON form is stable.
+// Answer is an explanation of where a resource runs, or why it does not run.
+//
+// Its JSON form is stable.
 type Answer struct {
 	Resource string `json:"resource"`
-	// Pair is the sentence of a machine of a pair that lacks its peer. The caller adds it, because the CIB does not have it.
+	// Pair is a sentence that describes the state of a two-node cluster when the peer is missing.
+	//
+	// The caller adds it, because it is not in the CIB.
 	Pair string `json:"pair,omitempty"`
-	// Problems are the open problems of a running cluster that affect the resource. The caller adds them too.
+	// Problems are the current problems that affect the resource, in a live cluster only.
+	//
+	// The caller adds them too.
 	Problems []problem.Problem `json:"problems,omitempty"`
-	// Findings are what to know first: what is the matter, or changes now, and why. None if all is as it should be.
+	// Findings are the main conclusions: what is wrong or about to change, and why. There are none if all is well.
 	Findings []Finding `json:"findings,omitempty"`
-	// Accounts are one for each primitive the resource consists of, instances included.
+	// Accounts are the details for each primitive in the resource, including each clone instance.
 	Accounts []Account `json:"accounts"`
-	// Blocking are sentences about what keeps the resource from running.
+	// Blocking are sentences that describe what prevents the resource from running.
 	Blocking []string `json:"blocking,omitempty"`
-	// Fencings are the nodes that the resource waits for.
+	// Fencings are the nodes that must be fenced before the resource can proceed.
 	Fencings []Fencing `json:"fencings,omitempty"`
-	// Suggestions are verified single changes, at most one for each aim.
+	// Suggestions are the suggested changes, at most one per goal. Each is a single change that has been verified by
+	// simulation.
 	Suggestions []Suggestion `json:"suggestions,omitempty"`
-	// Unsolved are the nodes (of which "" means any) to which no single change was found to lead.
+	// Unsolved are the nodes for which the search found no single change that would place the resource there. An empty
+	// string means any node.
 	Unsolved []string `json:"unsolved,omitempty"`
-	// Incomplete tells that the search was ended by its bound.
+	// Incomplete is true if the search for suggestions reached its limit before it finished.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
 
-// Account is what there is to say about one primitive.
+// Account is an explanation of the placement of one primitive.
 type Account struct {
 	Resource string `json:"resource"`
-	// Now says where it is, as a list: "Started on a".
+	// Now is a list of the primitive's current roles and locations, such as "Started on a".
 	Now []string `json:"now"`
-	// Planned are the changes the cluster would order now.
+	// Planned are the changes that the cluster would make now.
 	Planned []string `json:"planned,omitempty"`
-	// Node is where it is to be, "" for nowhere.
+	// Node is the node chosen for the primitive; empty if there is none.
 	Node string `json:"node,omitempty"`
-	// Why says what decided about the node, RoleWhy what decided about the role, if anything special did.
-	Why     string        `json:"why"`
+	// Why is the deciding factor in the choice of node.
+	Why string `json:"why"`
+	// RoleWhy is the deciding factor in the choice of role, if there was a specific one.
 	RoleWhy string        `json:"role_why,omitempty"`
 	Nodes   []NodeAccount `json:"nodes"`
 }
 
-// NodeAccount is a primitive's relation to one node.
+// NodeAccount is an assessment of one node as a location for a primitive.
 type NodeAccount struct {
 	Node string `json:"node"`
-	// Score is the one decided with, "" where the resource may not be at all.
+	// Score is the score on which the decision was based; empty if the resource is not allowed on the node at all.
 	Score  string `json:"score,omitempty"`
 	Chosen bool   `json:"chosen,omitempty"`
-	// Verdict says why it is not there (or that it is to be), in one clause.
+	// Verdict is a short phrase that says why the node was not chosen, or that it was.
 	Verdict string `json:"verdict"`
-	// Reasons are what made the score.
+	// Reasons are the factors that contributed to the score.
 	Reasons []Reason `json:"reasons,omitempty"`
 }
 
-// Reason is one thing that made a score or forbids a node.
+// Reason is a factor that contributes to a node's score or rules the node out.
 type Reason struct {
-	// Source is the id of the constraint, or a few words.
+	// Source is the ID of the constraint, or a short description of any other factor.
 	Source string `json:"source"`
-	// Score is what it gives or takes, "" where it forbids in another way.
+	// Score is the amount added to or subtracted from the score; empty if the factor rules the node out by other means.
 	Score string `json:"score,omitempty"`
 	Text  string `json:"text"`
 }
 
-// Suggestion is one verified change.
+// Suggestion is a suggested change that has been verified by simulation.
 type Suggestion struct {
-	// Node is where the resource will be by it.
+	// Node is the node on which the resource will run after the change.
 	Node string `json:"node"`
-	// Promoted tells that an instance will be promoted there.
+	// Promoted is true if an instance will be promoted on that node.
 	Promoted bool `json:"promoted,omitempty"`
-	// Command is what to type.
+	// Command is the command that makes the change.
 	Command string `json:"command"`
-	// Text says what the command changes.
+	// Text is a description of what the command changes.
 	Text string `json:"text"`
 
 	apply edit

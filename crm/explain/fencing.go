@@ -8,10 +8,11 @@ import (
 	"systole/crm/transition"
 )
 
-// Fencing is a node that must be known to be off before the resource can go on.
+// Fencing is a node that must be fenced, or confirmed to be off, before the resource can proceed.
 type Fencing struct {
 	Node string `json:"node"`
-	// Command tells the cluster that the node is off. It is safe only after a person has made sure of that.
+	// Command is the command that confirms that the node is off. It is safe to run only after an administrator has checked
+	// the machine.
 	Command string `json:"command"`
 }
 

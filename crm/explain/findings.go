@@ -12,13 +12,14 @@ import (
 	"systole/crm/status"
 )
 
-// Finding is what is the matter with resources, or changes for them now, and why.
+// Finding is a problem or pending change that affects one or more resources, with its causes.
 type Finding struct {
-	// Resources are those to which the same happens for the same causes.
+	// Resources are the resources that are affected in the same way and for the same reasons.
 	Resources []string `json:"resources"`
-	// State says what: "cannot start".
+	// State is a short description of their state, such as "cannot start".
 	State string `json:"state"`
-	// Causes are sentences. One that holds for some nodes begins with their names.
+	// Causes are the causes, one sentence each. A cause that applies only to some nodes begins with the names of those
+	// nodes.
 	Causes []string `json:"causes"`
 }
 

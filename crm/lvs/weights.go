@@ -26,12 +26,13 @@ const (
 	AttrWeight = "lvs-weight" // a number, instead of the configured one
 )
 
-// Weight is what one node is to take.
+// Weight is the drain state and weight override of a node.
 type Weight struct {
 	Node  string `json:"node"`
 	Drain bool   `json:"drain"`
-	// Set says that Number stands instead of the configured weight.
-	Set    bool   `json:"set"`
+	// Set is true if the configured weight is overridden.
+	Set bool `json:"set"`
+	// Number is the weight to use instead of the configured weight.
 	Number int    `json:"number,omitempty"`
 	Why    string `json:"why,omitempty"`
 }

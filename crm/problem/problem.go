@@ -68,27 +68,35 @@ func (h Handling) Sentence() string {
 	}[h]
 }
 
-// Problem is one thing that is wrong. Its JSON form is stable. Its texts are single lines, and may have what agents and people wrote.
+// Problem is a problem that has been detected in the cluster. Each text field is a single line, and may include text
+// supplied by agents or users.
+//
+// Its JSON form is stable.
 type Problem struct {
 	Kind Kind `json:"kind"`
-	// Subject is the node, resource, link or alert that the problem is about; empty for the whole cluster.
+	// Subject is the node, resource, link or alert that has the problem; empty if the problem applies to the whole
+	// cluster.
 	Subject string `json:"subject,omitempty"`
-	// SeenBy is set if only that node can see the problem. All nodes find the others in the CIB.
+	// SeenBy is the node that detected the problem, if no other node can see it. It is empty for problems that every node
+	// can find in the CIB.
 	SeenBy   string   `json:"seen_by,omitempty"`
 	Severity Severity `json:"severity"`
 	Handling Handling `json:"handling"`
-	// Summary is the headline, without a full stop: "www runs nowhere".
+	// Summary is a headline with no final period, such as "www runs nowhere".
 	Summary string `json:"summary"`
-	// Cause is the first cause in whole sentences, with the agent's own words.
+	// Cause is the root cause, in complete sentences, including any message from the agent.
 	Cause string `json:"cause,omitempty"`
-	// Remedy says what a person can do, in whole sentences. Command is the command in it.
-	Remedy  string `json:"remedy,omitempty"`
+	// Remedy is advice on how to fix the problem, in complete sentences.
+	Remedy string `json:"remedy,omitempty"`
+	// Command is the command that the remedy recommends.
 	Command string `json:"command,omitempty"`
-	// Nodes and Resources (ids of primitives) are all that are affected.
-	Nodes     []string `json:"nodes,omitempty"`
+	// Nodes are the affected nodes.
+	Nodes []string `json:"nodes,omitempty"`
+	// Resources are the IDs of the affected primitives.
 	Resources []string `json:"resources,omitempty"`
-	// Since is when it began; zero if that is not known. Until is set only in the announcement that it is over.
+	// Since is the time when the problem began, if known.
 	Since time.Time `json:"since,omitzero"`
+	// Until is the time when the problem ended. It is set only in the notification that the problem is resolved.
 	Until time.Time `json:"until,omitzero"`
 }
 

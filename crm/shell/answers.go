@@ -98,17 +98,20 @@ func resourceOperations(ctx context.Context, c *call) ([]display.Operation, erro
 	return v.Operations(), nil
 }
 
-// pair is one attribute, parameter or count that was asked for.
+// pair is the name and value of the requested attribute, parameter or fail count.
 type pair struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// finding is what verify found.
+// finding is an error or warning found while verifying the configuration.
 type finding struct {
-	Severity string `json:"severity"` // error or warning
-	Object   string `json:"object"`   // id of the object, empty for the whole
-	Message  string `json:"message"`  // what is wrong, and what to do
+	// Severity is either error or warning.
+	Severity string `json:"severity"`
+	// Object is the ID of the affected object; empty if the finding applies to the whole configuration.
+	Object string `json:"object"`
+	// Message is a description of the problem and how to fix it.
+	Message string `json:"message"`
 }
 
 func findings(found []verify.Finding) ([]finding, error) {
@@ -141,13 +144,17 @@ func editedFindings(ctx context.Context, c *call) ([]finding, error) {
 	return findings(verify.Check(ctx, e.root(), c.agents))
 }
 
-// planned is something the cluster would do.
+// planned is an action that the cluster would take.
 type planned struct {
-	Action   string `json:"action"`   // Start, Stop, Move, Promote…
-	Resource string `json:"resource"` // or the node that is fenced
-	Detail   string `json:"detail"`   // where, as "a -> b"
-	Reason   string `json:"reason"`
-	Blocked  bool   `json:"blocked"` // it would, if it could
+	// Action is the type of action, such as Start, Stop, Move or Promote.
+	Action string `json:"action"`
+	// Resource is the affected resource or, for a fencing action, the node to be fenced.
+	Resource string `json:"resource"`
+	// Detail is the location of the action, such as "a -> b".
+	Detail string `json:"detail"`
+	Reason string `json:"reason"`
+	// Blocked is true if the action is needed but cannot be carried out.
+	Blocked bool `json:"blocked"`
 }
 
 func plan(root *cib.Element, now time.Time) []planned {
@@ -180,12 +187,14 @@ func editedPlan(ctx context.Context, c *call) ([]planned, error) {
 	return plan(e.root(), c.now()), nil
 }
 
-// allocation is what a resource gets for a node at one stage of the scheduler.
+// allocation is the score of a resource on a node at one stage of scheduling.
 type allocation struct {
 	Resource string `json:"resource"`
-	Node     string `json:"node"`  // empty for an instance that is nowhere
-	Stage    string `json:"stage"` // as crm_simulate -s names it
-	Score    string `json:"score"`
+	// Node is the node that the score applies to; empty for an instance that is not assigned to a node.
+	Node string `json:"node"`
+	// Stage is the name of the stage, as shown by crm_simulate -s.
+	Stage string `json:"stage"`
+	Score string `json:"score"`
 }
 
 func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
@@ -231,11 +240,12 @@ func (c *call) captured(ctx context.Context, text func(context.Context, *call) e
 	return strings.TrimRight(b.String(), "\n"), err
 }
 
-// object is one statement of the configuration.
+// object is a configuration object, such as a resource or a constraint.
 type object struct {
-	ID   string `json:"id"`
-	Kind string `json:"kind"` // primitive, group, location, property…
-	// Text is what crm configure takes; secrets are masked in it.
+	ID string `json:"id"`
+	// Kind is the type of object, such as primitive, group, location or property.
+	Kind string `json:"kind"`
+	// Text is the definition in crm configure syntax, with secrets masked.
 	Text string `json:"text"`
 }
 
@@ -288,10 +298,11 @@ func resourceConstraints(ctx context.Context, c *call) ([]object, error) {
 	}), err
 }
 
-// nodeAddress is where a node is reached.
+// nodeAddress is the network address of a node.
 type nodeAddress struct {
-	Node    string `json:"node"`
-	Address string `json:"address"` // empty where it is not known
+	Node string `json:"node"`
+	// Address is the node's address; empty if it is unknown.
+	Address string `json:"address"`
 }
 
 // ticketAnswer is site ticket show and time.

@@ -15,10 +15,11 @@ import (
 	"systole/crm/exit"
 )
 
-// clusterAnswer is what the answering node and the administration know of the cluster.
+// clusterAnswer is the state of the cluster and its membership, as seen by the node that was queried.
 type clusterAnswer struct {
 	api.Status
-	Admin *cluster.Status `json:"administration,omitempty"` // absent where it does not answer
+	// Admin is the membership and certificate information; absent if it is unavailable.
+	Admin *cluster.Status `json:"administration,omitempty"`
 }
 
 // clusterStatus says who is in the cluster and how it is.

@@ -371,16 +371,19 @@ func configureSchema(ctx context.Context, c *call) error {
 	})
 }
 
-// property is an option of the cluster.
+// property is a cluster option.
 type property struct {
-	Name  string `json:"name"`
-	Value string `json:"value"` // in force: what is set, else the default
+	Name string `json:"name"`
+	// Value is the effective value: the configured value if there is one, otherwise the default.
+	Value string `json:"value"`
 	Set   bool   `json:"set"`
-	// Default, Type, Values and Short are empty for a name that the cluster gives no meaning.
-	Default string   `json:"default"`
-	Type    string   `json:"type"`
-	Values  []string `json:"values"` // those allowed, where they are few
-	Short   string   `json:"short"`
+	// Default is the default value. For an option that the cluster does not recognize, the default, type, allowed values
+	// and description are all empty.
+	Default string `json:"default"`
+	Type    string `json:"type"`
+	// Values are the allowed values, if the option has a fixed set of them.
+	Values []string `json:"values"`
+	Short  string   `json:"short"`
 }
 
 // configureGetProperty is one property, or all that there are.

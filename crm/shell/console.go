@@ -35,12 +35,13 @@ func consoleCommands() []*command {
 	}
 }
 
-// consoleAccount is somebody who may sign in to the web console.
+// consoleAccount is a user account for the web console.
 type consoleAccount struct {
 	Name string `json:"name"`
-	// PasswordSet is when the password was last set.
+	// PasswordSet is the time when the password was last set.
 	PasswordSet time.Time `json:"password_set"`
-	// Roles are those of the acl_target with this name, without those of the system's groups.
+	// Roles are the roles assigned by the acl_target with the same name. Roles granted through Unix groups are not
+	// included.
 	Roles []string `json:"roles"`
 }
 

@@ -13,11 +13,11 @@ import (
 
 // This file shows the list of problems: as "crm health", below the status, and above an explanation.
 
-// healthAnswer is what crm health says.
+// healthAnswer is the output of crm health.
 type healthAnswer struct {
-	// State is OK, WARNING, CRITICAL or UNKNOWN, for the exit statuses 0 to 3.
+	// State is one of OK, WARNING, CRITICAL or UNKNOWN, which correspond to exit statuses 0 to 3.
 	State string `json:"state"`
-	// Summary is that of the worst problem, or why the state is not known.
+	// Summary is the summary of the most severe problem, or the reason why the state is unknown.
 	Summary  string            `json:"summary"`
 	Problems []problem.Problem `json:"problems"`
 }

@@ -96,10 +96,11 @@ func configureDiff(ctx context.Context, c *call) ([]difference, error) {
 	return c.differences(ctx, from, to)
 }
 
-// difference is an object that two configurations do not have alike.
+// difference is an object that differs between two configurations.
 type difference struct {
-	ID     string `json:"id"`
-	Before string `json:"before"` // its text in the older one, empty where it is not in it
+	ID string `json:"id"`
+	// Before is the object's text in the older configuration; empty if the object did not exist there.
+	Before string `json:"before"`
 	After  string `json:"after"`
 }
 

@@ -44,7 +44,7 @@ var substitutes = []substitute{
 	{"cluster init", "-s --sbd-device -S --enable-sbd -w --watchdog", "there is no sbd: set watchdog in systole.conf, or configure a fence device"},
 	{"cluster init", "-A --admin-ip", "add the address afterwards: `crm template vip`"},
 	{"cluster init", "--qnetd-hostname --qdevice-port --qdevice-algo --qdevice-tie-breaker --qdevice-tls --qdevice-heuristics --qdevice-heuristics-mode", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
-	{"cluster init", "-o --ocfs2-device -C --cluster-lvm2 -m --mount-point", "there is no cluster-wide locking: mount a local file system on one node at a time and export it with NFS"},
+	{"cluster init", "-o --ocfs2-device -C --cluster-lvm2 -m --mount-point", "OCFS2 and shared volume groups are not supported: use GFS2, or mount a local file system on one node at a time and export it with NFS"},
 	{"cluster init", "--no-overwrite-sshkey", "no ssh key is generated: leave it out"},
 	{"cluster init", "-q --quiet", beQuiet},
 	{"cluster join", "-q --quiet", beQuiet},
@@ -107,8 +107,8 @@ func dashed(name string) string {
 // CrmshPage is the page of the reference that lists the substitutes.
 func CrmshPage() string {
 	var b strings.Builder
-	b.WriteString("# Words of crmsh that crm does not have\n\nFor each of these, `crm` prints the advice shown and exits with status 64. " +
-		"[Differences in the supported commands](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| after | words | instead |\n|---|---|---|\n")
+	b.WriteString("# Unsupported crmsh commands and options\n\nIf you use one of these crmsh commands or options, `crm` prints the advice shown and exits with status 64. " +
+		"See also the [differences in the supported commands](../operating/crmsh-pcs.md#where-crm-differs-from-crmsh).\n\n| context | command or option | advice |\n|---|---|---|\n")
 	for _, s := range substitutes {
 		b.WriteString("| `" + strings.TrimSpace("crm "+s.after) + "` | `" + strings.ReplaceAll(s.words, " ", "`, `") + "` | " + cell(s.advice) + " |\n")
 	}

@@ -35,11 +35,12 @@ func nodeAddresses(args []string, self string) (cluster.Addresses, error) {
 	return all, nil
 }
 
-// linkAnswer has the links after "list", and what was done after "add" and "remove".
+// linkAnswer is the output of crm cluster link: the links for "list", or the changes made by "add" and "remove".
 type linkAnswer struct {
-	Links  []cluster.LinkStatus `json:"links,omitempty"`
-	Silent []string             `json:"silent,omitempty"` // nodes that did not say how they see their links
-	Done   []string             `json:"done,omitempty"`
+	Links []cluster.LinkStatus `json:"links,omitempty"`
+	// Silent are the nodes that did not report the state of their links.
+	Silent []string `json:"silent,omitempty"`
+	Done   []string `json:"done,omitempty"`
 }
 
 func clusterLink(ctx context.Context, c *call) (none linkAnswer, _ error) {

@@ -16,10 +16,10 @@ import (
 	"systole/crm/lvs/directors"
 )
 
-// directorStatus is what a director says, and where it is.
+// directorStatus is the status of an LVS director, and the node on which it runs.
 type directorStatus struct {
 	control.Status
-	// Node is where the director is; absent for one on this node that was asked without the daemon.
+	// Node is the node on which the director runs; absent if a local director was queried directly, without the daemon.
 	Node string `json:"node,omitempty"`
 	here bool
 }

@@ -50,7 +50,7 @@ func noOption(word string) error {
 	return exit.Errorf(exit.Usage, "%q is not a preference; use force, sort-elements or wait", word)
 }
 
-// preferences are what options changes for a session.
+// preferences are the session preferences that are set with crm options.
 type preferences struct {
 	Force  bool `json:"force"`
 	Sorted bool `json:"sort_elements"`

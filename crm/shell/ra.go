@@ -13,10 +13,10 @@ import (
 	"systole/resources"
 )
 
-// agentClass is a class of agents.
+// agentClass is a resource agent class, such as ocf or systemd.
 type agentClass struct {
 	Class string `json:"class"`
-	// Providers are those of OCF agents; other classes have none.
+	// Providers are the providers in this class. Only the ocf class has providers.
 	Providers []string `json:"providers"`
 }
 
@@ -80,9 +80,10 @@ var documents = map[string]options.Daemon{
 	string(options.Manager): options.Manager, string(options.Fencer): options.Fencer,
 }
 
-// agentInfo is an agent's description of itself.
+// agentInfo is the metadata reported by a resource agent.
 type agentInfo struct {
-	Agent      string           `json:"agent"` // as ocf:systole:IPaddr2
+	// Agent is the full name of the agent, such as ocf:systole:IPaddr2.
+	Agent      string           `json:"agent"`
 	Short      string           `json:"short"`
 	Long       string           `json:"long"`
 	Parameters []agentParameter `json:"parameters"`
@@ -91,18 +92,19 @@ type agentInfo struct {
 	metadata *resources.Metadata
 }
 
-// agentParameter is what can be configured.
+// agentParameter is a parameter that a resource agent accepts.
 type agentParameter struct {
-	Name     string   `json:"name"`
-	Type     string   `json:"type"`
-	Required bool     `json:"required"`
-	Default  string   `json:"default"`
-	Values   []string `json:"values"` // those allowed, where they are few
-	Short    string   `json:"short"`
-	Long     string   `json:"long"`
+	Name     string `json:"name"`
+	Type     string `json:"type"`
+	Required bool   `json:"required"`
+	Default  string `json:"default"`
+	// Values are the allowed values, if the parameter has a fixed set of them.
+	Values []string `json:"values"`
+	Short  string   `json:"short"`
+	Long   string   `json:"long"`
 }
 
-// agentOperation is an operation with the times that the agent advises.
+// agentOperation is an operation that an agent supports, with its recommended timeout and interval.
 type agentOperation struct {
 	Name     string `json:"name"`
 	Timeout  string `json:"timeout"`

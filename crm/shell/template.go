@@ -78,21 +78,24 @@ func templateFlags(fs *pflag.FlagSet) {
 	fs.Bool("force", false, "overwrite existing files")
 }
 
-// siteTemplate is an example site with its variables.
+// siteTemplate is a site template and its variables.
 type siteTemplate struct {
 	Name      string         `json:"name"`
 	Short     string         `json:"short"`
 	Variables []siteVariable `json:"variables"`
 }
 
-// siteVariable is something of which each site has its own.
+// siteVariable is a template variable, whose value is specific to each site.
 type siteVariable struct {
-	Name    string `json:"name"`
-	Default string `json:"default"` // {name} in it is another variable's value
+	Name string `json:"name"`
+	// Default is the default value, in which {name} stands for the value of another variable.
+	Default string `json:"default"`
 	Meaning string `json:"meaning"`
 	Kind    string `json:"kind"`
-	When    string `json:"when,omitempty"`    // in which sites it has a use, if not in all
-	Example bool   `json:"example,omitempty"` // the default is only an example: in a cluster the value is found, or asked for
+	// When is the condition under which the variable is used; empty if it is always used.
+	When string `json:"when,omitempty"`
+	// Example is true if the default is only an example. In a live cluster, the real value is detected or prompted for.
+	Example bool `json:"example,omitempty"`
 }
 
 func templateForm(t *template.Template) siteTemplate {

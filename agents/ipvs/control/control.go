@@ -119,39 +119,48 @@ type Setup struct {
 
 // Status is everything about the process (stable JSON).
 type Status struct {
-	Resource   string    `json:"resource"`
-	PID        int       `json:"pid"`
-	Since      time.Time `json:"since"` // the process runs
+	Resource string `json:"resource"`
+	PID      int    `json:"pid"`
+	// Since is the time when the director process started.
+	Since      time.Time `json:"since"`
 	Role       Role      `json:"role"`
 	Promotable bool      `json:"promotable"`
-	Ready      bool      `json:"ready"` // every service has a server, or every check a result
-	// Warm: a standby knows the connections of the active one, as far as that can be told.
-	Warm     bool               `json:"warm"`
-	Problem  string             `json:"problem,omitempty"` // why the kernel is not as it should be
-	Looked   time.Time          `json:"looked"`            // at the kernel, last
-	Repairs  int                `json:"repairs"`           // differences somebody else made
-	Feed     string             `json:"feed"`              // state of the connection with the cluster
+	// Ready is true if every service has either a usable server or a result from all of its health checks.
+	Ready bool `json:"ready"`
+	// Warm is true if this standby director has a copy of the active director's connections, as far as can be determined.
+	Warm bool `json:"warm"`
+	// Problem is the reason why the kernel's state does not match the configuration.
+	Problem string `json:"problem,omitempty"`
+	// Looked is the time when the kernel's state was last checked.
+	Looked time.Time `json:"looked"`
+	// Repairs is the number of corrections made after something else changed the kernel's state.
+	Repairs int `json:"repairs"`
+	// Feed is the state of the director's connection to the cluster.
+	Feed     string             `json:"feed"`
 	Services []director.Virtual `json:"services"`
 	Daemons  []Daemon           `json:"daemons,omitempty"`
 	Settings []Setting          `json:"settings,omitempty"`
-	Events   []Event            `json:"events,omitempty"` // the last ones
+	// Events are the most recent events.
+	Events []Event `json:"events,omitempty"`
 }
 
-// Daemon is a sync daemon that runs.
+// Daemon is a running IPVS connection synchronization daemon.
 type Daemon struct {
 	State     string `json:"state"`
 	Interface string `json:"interface"`
 	ID        int    `json:"id"`
 }
 
-// Setting is a kernel setting the director has made.
+// Setting is a kernel parameter that the director has set.
 type Setting struct {
-	Name   string `json:"name"` // "net.ipv4.ip_forward"
-	Value  string `json:"value"`
-	Former string `json:"former"` // comes back at stop
+	// Name is the name of the parameter, such as "net.ipv4.ip_forward".
+	Name  string `json:"name"`
+	Value string `json:"value"`
+	// Former is the previous value, which is restored when the director stops.
+	Former string `json:"former"`
 }
 
-// Event is something that happened.
+// Event is a timestamped message from the director's list of recent events.
 type Event struct {
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`

@@ -5,40 +5,53 @@ import (
 	"time"
 )
 
-// Virtual is a service's state, for people and tools (stable JSON).
+// Virtual is the state of a virtual service, as reported by its director.
+//
+// Its JSON form is stable.
 type Virtual struct {
-	Service   string   `json:"service"` // "tcp 192.0.2.10:80"
-	Scheduler string   `json:"scheduler"`
-	Quorum    bool     `json:"quorum"`
-	Alive     int      `json:"alive"`           // sum of the weights that live
-	Needed    int      `json:"needed"`          // the quorum
-	Panic     bool     `json:"panic,omitempty"` // checks are not believed
-	Sorry     string   `json:"sorry,omitempty"` // the sorry server that answers
-	Servers   []Server `json:"servers"`
-	FullNAT   *FullNAT `json:"fullnat,omitempty"` // if a server has forward=fullnat
+	// Service is the name of the service, such as "tcp 192.0.2.10:80".
+	Service   string `json:"service"`
+	Scheduler string `json:"scheduler"`
+	Quorum    bool   `json:"quorum"`
+	// Alive is the total weight of the healthy servers.
+	Alive int `json:"alive"`
+	// Needed is the total weight required for quorum.
+	Needed int `json:"needed"`
+	// Panic is true if health check results are being ignored because too many servers have failed.
+	Panic bool `json:"panic,omitempty"`
+	// Sorry is the sorry server, if it is in use.
+	Sorry   string   `json:"sorry,omitempty"`
+	Servers []Server `json:"servers"`
+	// FullNAT is the source address translation, if any server has forward=fullnat.
+	FullNAT *FullNAT `json:"fullnat,omitempty"`
 }
 
-// FullNAT is how the source of a service's connections is translated.
+// FullNAT is the source address translation that is applied to a service's connections.
 type FullNAT struct {
-	Backend string       `json:"backend"`         // nftables or iptables
-	Local   []netip.Addr `json:"local,omitempty"` // the addresses in use; without any, that of the outgoing device
+	// Backend is either nftables or iptables.
+	Backend string `json:"backend"`
+	// Local is the list of source addresses in use. If it is empty, the address of the outgoing interface is used.
+	Local []netip.Addr `json:"local,omitempty"`
 }
 
-// Server is a real server's state.
+// Server is the state of a real server, as reported by its director.
 type Server struct {
-	Server  string `json:"server"` // "10.0.0.11:80"
+	// Server is the address and port of the server, such as "10.0.0.11:80".
+	Server  string `json:"server"`
 	Node    string `json:"node,omitempty"`
 	Forward string `json:"forward"`
 	State   string `json:"state"`
-	// Reason is what the check that decides said last.
+	// Reason is the latest message from the health check that determines the server's state.
 	Reason     string    `json:"reason,omitempty"`
 	Since      time.Time `json:"since,omitzero"`
 	Configured int       `json:"configured"`
-	Weight     int       `json:"weight"` // in the table
-	InTable    bool      `json:"in_table"`
-	Drained    string    `json:"drained,omitempty"` // by whom: cluster, operator
-	Active     uint32    `json:"active"`
-	Inactive   uint32    `json:"inactive"`
+	// Weight is the server's current weight in the kernel's IPVS table.
+	Weight  int  `json:"weight"`
+	InTable bool `json:"in_table"`
+	// Drained is the source of the request to drain the server: cluster or operator.
+	Drained  string `json:"drained,omitempty"`
+	Active   uint32 `json:"active"`
+	Inactive uint32 `json:"inactive"`
 }
 
 // States of a server.

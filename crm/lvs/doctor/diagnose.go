@@ -31,7 +31,7 @@ const (
 	NodeUnknown   Fault = "node-unknown"   // it could not be looked at
 )
 
-// Finding is one fault of one node, with what to do.
+// Finding is a load balancing fault found on a node, and how to fix it.
 type Finding struct {
 	Fault  Fault  `json:"fault"`
 	Node   string `json:"node,omitempty"`

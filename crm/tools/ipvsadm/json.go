@@ -6,7 +6,9 @@ import (
 	"systole/agents/ipvs/table"
 )
 
-// State is everything the kernel knows of IPVS, for programs (stable JSON).
+// State is the complete IPVS state of the kernel.
+//
+// Its JSON form is stable.
 type State struct {
 	Version     string       `json:"version"`
 	Timeouts    Timeouts     `json:"timeouts"`
@@ -15,26 +17,28 @@ type State struct {
 	Connections []Connection `json:"connections,omitempty"`
 }
 
-// Timeouts are in seconds.
+// Timeouts are the IPVS connection timeouts, in seconds.
 type Timeouts struct {
 	TCP    int `json:"tcp"`
 	TCPFin int `json:"tcpfin"`
 	UDP    int `json:"udp"`
 }
 
-// Daemon is a sync daemon.
+// Daemon is an IPVS connection synchronization daemon.
 type Daemon struct {
 	State     string `json:"state"`
 	Interface string `json:"interface"`
 	SyncID    int    `json:"syncid"`
 }
 
-// Service is a virtual service.
+// Service is a virtual service in the kernel's IPVS table.
 type Service struct {
-	Service    string   `json:"service"` // "tcp 192.0.2.10:80", "fwmark 7"
-	Scheduler  string   `json:"scheduler"`
-	Flags      []string `json:"flags,omitempty"`
-	Persistent int      `json:"persistent,omitempty"` // seconds
+	// Service is the protocol and address, or the firewall mark, such as "tcp 192.0.2.10:80" or "fwmark 7".
+	Service   string   `json:"service"`
+	Scheduler string   `json:"scheduler"`
+	Flags     []string `json:"flags,omitempty"`
+	// Persistent is the persistence timeout, in seconds.
+	Persistent int      `json:"persistent,omitempty"`
 	Mask       string   `json:"mask,omitempty"`
 	Engine     string   `json:"engine,omitempty"`
 	OnePacket  bool     `json:"one_packet,omitempty"`
@@ -42,10 +46,11 @@ type Service struct {
 	Servers    []Server `json:"servers"`
 }
 
-// Server is a real server.
+// Server is a real server in the kernel's IPVS table.
 type Server struct {
-	Server     string   `json:"server"`
-	Forward    string   `json:"forward"` // masq, tun, dr, local
+	Server string `json:"server"`
+	// Forward is the forwarding method: masq, tun, dr or local.
+	Forward    string   `json:"forward"`
 	Tunnel     string   `json:"tunnel,omitempty"`
 	Weight     int      `json:"weight"`
 	Upper      uint32   `json:"upper,omitempty"`
@@ -56,7 +61,7 @@ type Server struct {
 	Counters   Counters `json:"counters"`
 }
 
-// Counters are totals, and rates per second.
+// Counters are traffic statistics, as totals and as rates per second.
 type Counters struct {
 	Conns         uint64 `json:"connections"`
 	InPackets     uint64 `json:"in_packets"`
@@ -70,15 +75,16 @@ type Counters struct {
 	OutByteRate   uint64 `json:"out_byte_rate"`
 }
 
-// Connection is a line of the connection table.
+// Connection is an entry in the IPVS connection table.
 type Connection struct {
 	Protocol string `json:"protocol"`
 	Client   string `json:"client"`
 	Virtual  string `json:"virtual"`
 	Server   string `json:"server"`
 	State    string `json:"state"`
-	Expires  int    `json:"expires"` // seconds
-	Synced   bool   `json:"synced,omitempty"`
+	// Expires is the number of seconds until the entry expires.
+	Expires int  `json:"expires"`
+	Synced  bool `json:"synced,omitempty"`
 }
 
 // State reads the kernel; connections only when they are wanted.

@@ -22,9 +22,9 @@ func answers() (string, error) {
 	commands := shell.Answers()
 	a := answerPage{comments: map[string]map[string]string{}, described: map[reflect.Type]bool{}}
 	var b strings.Builder
-	b.WriteString("# JSON answers\n\nEvery `crm` command that shows something prints it as JSON with `-o json`, at the end of the command. The form is stable: fields may be added, none is renamed or taken away.\n" +
-		"No list is null. Times are in RFC 3339 and UTC. The values of parameters whose names say that they are secret are `******`. The exit status is the command's usual one, and errors go to standard error.\n\n" +
-		"    crm status -o json | jq -r '.resources[].instances[] | select(.failed) | .id'\n\n| command | answer |\n|---|---|\n")
+	b.WriteString("# JSON output\n\nAppend `-o json` to any `crm` command that displays information to get its output as JSON. The format is stable: fields may be added, but they are never renamed or removed.\n" +
+		"Lists are never null. Times are in UTC, in RFC 3339 format. If a parameter's name marks it as a secret, its value is shown as `******`. The exit status is the same as without `-o json`, and errors go to standard error.\n\n" +
+		"    crm status -o json | jq -r '.resources[].instances[] | select(.failed) | .id'\n\n| command | output |\n|---|---|\n")
 	for _, path := range slices.Sorted(maps.Keys(commands)) {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", path, a.name(commands[path]))
 	}
@@ -54,7 +54,7 @@ func (a *answerPage) name(t reflect.Type) string {
 	case reflect.Slice, reflect.Array:
 		return "list of " + a.name(t.Elem())
 	case reflect.Map:
-		return "object of " + a.name(t.Elem())
+		return "map of " + a.name(t.Elem())
 	case reflect.Bool:
 		return "boolean"
 	case reflect.String:
@@ -86,7 +86,7 @@ func (a *answerPage) describe(t reflect.Type) (string, error) {
 		return "", err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| field | type | |\n|---|---|---|\n", heading(t), about)
+	fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| field | type | description |\n|---|---|---|\n", heading(t), about)
 	err = a.fields(&b, t)
 	return b.String(), err
 }
@@ -117,7 +117,7 @@ func (a *answerPage) fields(b *strings.Builder, t reflect.Type) error {
 	return nil
 }
 
-// comment returns the comment of a type or of one of its fields, on one line.
+// comment returns the description of a type or of one of its fields, on one line.
 func (a *answerPage) comment(t reflect.Type, field string) (string, error) {
 	path := strings.TrimPrefix(t.PkgPath(), "systole/")
 	if a.comments[path] == nil {
@@ -135,16 +135,29 @@ func (a *answerPage) comment(t reflect.Type, field string) (string, error) {
 		}
 	}
 	if field == "" {
-		return a.comments[path][t.Name()], nil
+		return description(t.Name(), a.comments[path][t.Name()]), nil
 	}
-	return a.comments[path][t.Name()+"."+field], nil
+	return description(field, a.comments[path][t.Name()+"."+field]), nil
 }
 
+// description removes the Go identifier from the start of a doc comment: "Ban is a constraint" becomes "A constraint".
+// A comment that does not begin with "NAME is" or "NAME are" is returned unchanged.
+func description(name, comment string) string {
+	for _, verb := range []string{" is ", " are "} {
+		if rest, ok := strings.CutPrefix(comment, name+verb); ok && rest != "" {
+			return strings.ToUpper(rest[:1]) + rest[1:]
+		}
+	}
+	return comment
+}
+
+// collect stores the first paragraph of each type and field comment. Later paragraphs are meant for Go programmers.
 func collect(tree *ast.File, into map[string]string) {
 	words := func(groups ...*ast.CommentGroup) string {
 		var all []string
 		for _, g := range groups {
-			all = append(all, strings.Fields(g.Text())...)
+			first, _, _ := strings.Cut(g.Text(), "\n\n")
+			all = append(all, strings.Fields(first)...)
 		}
 		return strings.Join(all, " ")
 	}

@@ -77,7 +77,7 @@ func toolsPage(bin string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	rows := [][]string{{"tool", "for"}}
+	rows := [][]string{{"tool", "purpose"}}
 	for _, name := range names {
 		help, err := output(bin, name, "--help")
 		if err != nil {
@@ -86,8 +86,8 @@ func toolsPage(bin string) (string, error) {
 		about, _ := split(name, help)
 		rows = append(rows, []string{code(name), about})
 	}
-	return "# Tools with the names of other programs\n\nScripts, agents and other shells call them. Their options and what they print are those of Pacemaker 2.1.5, Corosync and ipvsadm 1.31. " +
-		"`--help` and `man` explain each. They work on the running cluster, or on a file that `CIB_file` names.\n\n" + table(rows...), nil
+	return "# Compatibility tools\n\nSystole provides these tools for the scripts, agents and cluster shells that depend on them. Their options and output match those of Pacemaker 2.1.5, Corosync and ipvsadm 1.31. " +
+		"For details, run a tool with `--help` or see its man page. The tools operate on the live cluster or, if `CIB_file` is set, on the file that it names.\n\n" + table(rows...), nil
 }
 
 // split separates the line that says what a tool is for from the rest of its help text.
@@ -140,21 +140,21 @@ func toolPage(name, help string) string {
 			p.line(roff(line))
 		}
 	}
-	p.line(".SH ENVIRONMENT\n.TP\n.B CIB_file\nWork on the CIB in this file instead of the running cluster.\n.TP\n.B SYSTOLE_SOCKET\nThe socket of the daemon to ask.")
-	p.line(".SH EXIT STATUS\n0 on success. crm_error \\-\\-list \\-\\-exit lists the others.\n.SH SEE ALSO\n.BR crm (8),\n.BR systoled (8)")
+	p.line(".SH ENVIRONMENT\n.TP\n.B CIB_file\nWork on the CIB in this file instead of the running cluster.\n.TP\n.B SYSTOLE_SOCKET\nThe path of the daemon's socket.")
+	p.line(".SH EXIT STATUS\n0 on success. crm_error \\-\\-list \\-\\-exit lists the other exit statuses.\n.SH SEE ALSO\n.BR crm (8),\n.BR systoled (8)")
 	return p.String()
 }
 
 // daemonPage makes the manual page systoled(8).
 func daemonPage(help string) string {
 	p := page{}
-	p.head("systoled", "the daemon of a cluster node")
+	p.head("systoled", "the Systole cluster daemon")
 	p.line(`.SH SYNOPSIS
 .B systoled
 [options]
 .SH DESCRIPTION
-systoled runs on every node of a cluster. It agrees with the others on what runs where, and starts, watches and stops the services of this node.
-systemd starts it once the machine is in a cluster; see "crm cluster init" and "crm cluster join" in
+systoled runs on every node of a cluster. The daemons agree on which services run where, and each one starts, monitors and stops the services on its own node.
+systemd starts the daemon once the machine belongs to a cluster; see "crm cluster init" and "crm cluster join" in
 .BR crm (8).
 .SH OPTIONS`)
 	for line := range strings.Lines(help) {
@@ -168,17 +168,17 @@ systemd starts it once the machine is in a cluster; see "crm cluster init" and "
 	p.line(`.SH SIGNALS
 .TP
 .B SIGTERM
-The node leaves in good order: its services move away first. A second one ends the daemon at once.
+Move the node's services to other nodes, then leave the cluster cleanly. A second SIGTERM makes the daemon exit immediately.
 .TP
 .B SIGHUP
-The daemon waits for its turn and is replaced by the program that is installed now. What it runs goes on running. "systemctl reload systoled" does this.
+Replace the daemon with the currently installed version while its services keep running. Nodes reload one at a time, so the daemon may have to wait for its turn. "systemctl reload systoled" does this.
 .SH FILES`)
 	for _, o := range conf.Options() {
 		if strings.HasPrefix(o.Default, "/") {
 			p.line(".TP\n.I " + roff(o.Default) + "\n" + roff(o.Help))
 		}
 	}
-	p.line(".TP\n.I " + roff(conf.Path) + "\nThe configuration.\n.SH ENVIRONMENT\n.TP\n.B SYSTOLE_CONF\nThe configuration file, unless an option names one.\n.SH EXIT STATUS")
+	p.line(".TP\n.I " + roff(conf.Path) + "\nThe configuration file.\n.SH ENVIRONMENT\n.TP\n.B SYSTOLE_CONF\nThe path of the configuration file, unless one is given on the command line.\n.SH EXIT STATUS")
 	for _, c := range []exit.Code{exit.OK, exit.Error, exit.Usage, exit.Config} {
 		p.line(fmt.Sprintf(".TP\n.B %d\n%s", int(c), roff(c.String())))
 	}

@@ -82,9 +82,9 @@ func confPage() string {
 	for _, o := range conf.Options() {
 		rows = append(rows, []string{code(o.Key + " = " + o.Value), code(o.Default), o.Help})
 	}
-	return "# systole.conf\n\nThe daemon reads " + code(conf.Path) + " when it starts. The file may be missing, and so may every key. " +
+	return "# systole.conf\n\nThe daemon reads " + code(conf.Path) + " when it starts. The file is optional, and so is every setting in it. " +
 		"Cluster-wide settings are listed under [cluster options](options.md).\n\n" + table(rows...) +
-		"\nAfter a change: `systemctl reload systoled`.\n"
+		"\nAfter you change the file, run `systemctl reload systoled`.\n"
 }
 
 // described returns the description of a parameter with its allowed values.
@@ -117,27 +117,27 @@ func optionsPage() string {
 		p, _ := options.Property(name)
 		properties = append(properties, p)
 	}
-	return "# Options in the configuration\n\n## The cluster\n\n`crm configure property NAME=VALUE` sets them for all nodes.\n\n" + parameters("option", properties) +
-		"\n## Resources\n\n`meta NAME=VALUE` in a resource, or `crm configure rsc_defaults NAME=VALUE` for all.\n\n" + parameters("attribute", options.MetaAttributeTable()) +
-		"\n## Operations\n\n`op monitor NAME=VALUE` in a resource, or `crm configure op_defaults NAME=VALUE` for all.\n\n" + parameters("attribute", options.OperationAttributeTable()) +
-		"\n## Fence devices\n\n`params NAME=VALUE` of any fence device, besides those of its agent (`crm ra info stonith:AGENT`).\n\n" + parameters("parameter", options.DeviceParameters())
+	return "# Configuration options\n\n## The cluster\n\nThese options apply to the whole cluster. Set them with `crm configure property NAME=VALUE`.\n\n" + parameters("option", properties) +
+		"\n## Resources\n\nSet these meta attributes with `meta NAME=VALUE` in a resource's definition. To set a default for all resources, use `crm configure rsc_defaults NAME=VALUE`.\n\n" + parameters("attribute", options.MetaAttributeTable()) +
+		"\n## Operations\n\nSet these attributes on an operation in a resource's definition, as in `op monitor NAME=VALUE`. To set a default for all operations, use `crm configure op_defaults NAME=VALUE`.\n\n" + parameters("attribute", options.OperationAttributeTable()) +
+		"\n## Fence devices\n\nEvery fence device accepts these parameters; set them with `params NAME=VALUE`. To list the additional parameters of a specific agent, run `crm ra info stonith:AGENT`.\n\n" + parameters("parameter", options.DeviceParameters())
 }
 
 func directorPage() string {
 	lines := map[string]string{
-		"virtual":  "`virtual tcp ADDRESS:PORT`, `udp`, `sctp` or `fwmark NUMBER` begins a service",
-		"real":     "`real ADDRESS:PORT` adds a server to the service above it",
-		"sorry":    "`sorry ADDRESS:PORT` names the server that answers when no other does",
-		"timeouts": "`timeouts` sets how long the kernel remembers connections",
+		"virtual":  "`virtual tcp ADDRESS:PORT` defines a virtual service. You can use `udp` or `sctp` instead of `tcp`, or match a firewall mark with `virtual fwmark NUMBER`",
+		"real":     "`real ADDRESS:PORT` adds a real server to the preceding virtual service",
+		"sorry":    "`sorry ADDRESS:PORT` defines a fallback server, which is used when the service loses its quorum of real servers",
+		"timeouts": "`timeouts` sets how long the kernel keeps idle connections in its table",
 	}
 	var b strings.Builder
-	b.WriteString("# Services of the IPVS director\n\nThe parameter `services` of [ocf:systole:ipvs](agents/ipvs.md), or the file it names, has one line for each thing. " +
-		"A line `check …` asks the servers for their [health](checks.md). [LVS](../lvs.md) has examples.\n")
+	b.WriteString("# Services of the IPVS director\n\nVirtual services are defined in the `services` parameter of [ocf:systole:ipvs](agents/ipvs.md), or in a configuration file, with one statement per line. " +
+		"A `check` line defines a [health check](checks.md) for the real servers. See [LVS](../lvs.md) for examples.\n")
 	rows := [][]string{}
 	line := ""
 	flush := func() {
 		if line != "" {
-			b.WriteString("\n## " + line + "\n\n" + lines[line] + ". Its options:\n\n" + table(rows...))
+			b.WriteString("\n## " + line + "\n\n" + lines[line] + ". The statement accepts these options:\n\n" + table(rows...))
 		}
 	}
 	for _, o := range config.Options() {
@@ -152,7 +152,7 @@ func directorPage() string {
 }
 
 func checksPage() string {
-	return "# Health checks\n\nA check is one line, for servers of the [director](lvs.md): a kind, and options as `name=value`.\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference()
+	return "# Health checks\n\nThe [director](lvs.md) uses health checks to monitor its real servers. Each check is a single line that gives the kind of check, followed by options in the form `name=value`:\n\n    check http path=/ interval=1s timeout=1s\n\n" + check.Reference()
 }
 
 func exitPage() string {
@@ -160,8 +160,8 @@ func exitPage() string {
 	for c := range exit.Codes() {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
-	return "# Exit statuses\n\nAll command line tools end with one of these. `crm_error --exit 105` prints the meaning of one.\n" +
-		"`crm health` has [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). `crm import`, `crm analyze failures` and `crm lvs doctor` end with 113 when they have found something, and `crm -w` when [a change did not have its effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
+	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below. To look up a status, run a command such as `crm_error --exit 105`.\n" +
+		"The exception is `crm health`, which uses [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). `crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` does so if [a change did not have the intended effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
 func metricsPage() string {
@@ -171,8 +171,8 @@ func metricsPage() string {
 	for _, f := range all {
 		rows = append(rows, []string{code(f.Name), code(strings.Join(f.Labels, "`, `")), f.Help})
 	}
-	return "# Metrics\n\nEach node serves them to Prometheus at the address of `metrics` in [systole.conf](systole.conf.md), path `/metrics`. The names that begin with `ha_cluster_` are " +
-		"those of ha_cluster_exporter, so its dashboards work. The usual series of Go programs and processes come with them.\n\n" + table(rows...)
+	return "# Metrics\n\nEach node serves Prometheus metrics at the path `/metrics`, on the address given by the `metrics` setting in [systole.conf](systole.conf.md). Metrics that begin with `ha_cluster_` have the same names as " +
+		"in ha_cluster_exporter, so dashboards made for that exporter work with Systole. The standard Go runtime and process metrics are also exported.\n\n" + table(rows...)
 }
 
 // agentPages adds a page for each native agent, and a page that lists them.
@@ -192,8 +192,8 @@ func agentPages(pages map[string]string) error {
 		rows = append(rows, []string{"[ocf:systole:" + name + "](agents/" + name + ".md)", m.Short})
 		pages["agents/"+name+".md"] = agentPage(name, m)
 	}
-	pages["agents.md"] = "# Agents\n\nThese are part of the program. They take the parameters of the agents of the same name in `ocf:heartbeat`, and stand in for them where " +
-		"those are not installed. Any other agent of OCF, LSB or systemd works too: `crm ra list ocf` shows what is there, `crm ra info AGENT` explains it.\n\n" + table(rows...)
+	pages["agents.md"] = "# Agents\n\nThese agents are built into Systole. An agent that has the same name as an `ocf:heartbeat` agent accepts the same parameters, and is used in its place if " +
+		"the `ocf:heartbeat` agent is not installed. You can also use any other OCF agent, LSB script or systemd unit. `crm ra list ocf` lists the available OCF agents, and `crm ra info AGENT` describes an agent.\n\n" + table(rows...)
 	return nil
 }
 
@@ -204,12 +204,12 @@ func agentPage(name string, m *resources.Metadata) string {
 	} else {
 		text += parameters("parameter", m.Parameters)
 	}
-	rows := [][]string{{"operation", "time-out", "interval"}}
+	rows := [][]string{{"operation", "timeout", "interval"}}
 	for _, a := range m.Actions {
 		if a.Name == "meta-data" || a.Name == "validate-all" {
 			continue
 		}
 		rows = append(rows, []string{strings.TrimSpace(a.Name + " " + a.Role), a.Timeout, a.Interval})
 	}
-	return text + "\n## Operations\n\nWith the times that the agent advises:\n\n" + table(rows...)
+	return text + "\n## Operations\n\nThe agent supports these operations, and recommends the timeouts and intervals shown:\n\n" + table(rows...)
 }
