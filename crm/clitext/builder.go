@@ -99,7 +99,7 @@ func (b *builder) ident(s *scan, what string) (string, error) {
 		id = value
 	}
 	if !validID(id) {
-		return "", errorAt(w, "%q is not a valid id; begin with a letter or _ and use only letters, digits, - _ and .", id)
+		return "", errorAt(w, "%q is not a valid id; begin with a letter or _ and use only letters, digits, dots, - and _", id)
 	}
 	return id, b.claim(w, id)
 }

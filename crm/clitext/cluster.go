@@ -136,7 +136,7 @@ func (d *Draft) optionsID(s *scan, keyword string) string {
 func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	id := b.draft.optionsID(s, keyword)
 	if !validID(id) {
-		return nil, errorAt(s.words[0], "%q is not a valid id for a set; use letters, digits, - _ and .", id)
+		return nil, errorAt(s.words[0], "%q is not a valid id for a set; use letters, digits, dots, - and _", id)
 	}
 	e, err := b.nvsetBody(s, cib.New(tag, "id", id))
 	if err != nil {
@@ -245,7 +245,7 @@ func (b *builder) tag(s *scan) (*cib.Element, error) {
 	}
 	id := strings.TrimSuffix(w.text, ":")
 	if !validID(id) {
-		return nil, errorAt(w, "%q is not a valid id; use letters, digits, - _ and .", id)
+		return nil, errorAt(w, "%q is not a valid id; use letters, digits, dots, - and _", id)
 	}
 	if err := b.claim(w, id); err != nil {
 		return nil, err
