@@ -180,9 +180,9 @@ func TestRecover(t *testing.T) {
 			}})
 		return err
 	}
-	wantRefusal(t, try("n2", "n3"), api.CodeUnsafe, "refused: n2, n3 answers")
+	wantRefusal(t, try("n2", "n3"), api.CodeUnsafe, "still responding: n2, n3.")
 	b.stop()
-	wantRefusal(t, try("n2", "n3"), api.CodeUnsafe, "refused: n3 answers")
+	wantRefusal(t, try("n2", "n3"), api.CodeUnsafe, "still responding: n3.")
 	c.stop()
 	wantRefusal(t, try("n2"), api.CodeUnsafe, "--lost n3")
 	wantRefusal(t, try(), api.CodeUnsafe, "--lost n2 --lost n3")

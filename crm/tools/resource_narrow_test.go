@@ -108,7 +108,7 @@ rsc_defaults $id=cib-bootstrap-options-batch-limit priority=2
 }
 
 func TestAnInstanceIsNotMoved(t *testing.T) {
-	newSite(t, shop).play(CrmResource, step{"-r db:0 -B -N a", 2, "name db"})
+	newSite(t, shop).play(CrmResource, step{"-r db:0 -B -N a", 2, "specify db instead"})
 }
 
 func TestStackInACircle(t *testing.T) {
