@@ -24,6 +24,7 @@ func Scheduler() Planner {
 		known = status.Memory{} // a run that panics leaves nothing half done for the next
 		r := scheduler.Schedule(c.Root(), now, scheduler.Options{Memory: &memory})
 		known = memory
+		awaitProbes(r.Graph, r.Status)
 		return audited(Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents()}, r.Status), nil
 	}
 }

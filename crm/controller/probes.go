@@ -1,0 +1,90 @@
+package controller
+
+import (
+	"slices"
+
+	"systole/crm/status"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file keeps a cleanup from disturbing healthy resources. A resource without history counts as stopped, so the plan starts it
+// and restarts its dependents. Its probe may find it running, which aborts that plan.
+
+// awaitProbes makes the stop or demotion of a healthy resource wait for the probes of every resource whose start precedes its own
+// start or promotion. The scheduler's graph, like Pacemaker's, has such waits only for stops, and only along a chain of starts:
+// not through a promotion, and not inside a cloned group. The graph must not be shared yet.
+func awaitProbes(g *transition.Graph, s *status.Status) {
+	synapses := make(map[transition.ActionID]*transition.Synapse, len(g.Synapses))
+	next := map[transition.ActionID][]transition.ActionID{}
+	var probes []*transition.Action
+	starts, held := map[string][]transition.ActionID{}, map[string][]*transition.Synapse{} // by resource
+	for i := range g.Synapses {
+		x := &g.Synapses[i]
+		a := x.Action
+		synapses[a.ID] = x
+		for _, input := range x.Inputs {
+			next[input] = append(next[input], a.ID)
+		}
+		switch {
+		case a.Kind != transition.KindResource:
+		case a.Task == string(resources.ActionMonitor) && a.Interval() == 0:
+			probes = append(probes, a)
+		case a.Task == string(resources.ActionStart):
+			starts[a.Resource.ID] = append(starts[a.Resource.ID], a.ID)
+		case disturbs(a):
+			held[a.Resource.ID] = append(held[a.Resource.ID], x)
+		}
+	}
+	for i := range s.Resources { // a recovery does not wait
+		if r := &s.Resources[i]; r.Failed {
+			delete(held, r.ID)
+			delete(held, r.BaseID)
+		}
+	}
+	if len(held) == 0 {
+		return
+	}
+	for _, probe := range probes {
+		// What the probe itself waits for cannot wait for the probe.
+		earlier := reachable([]transition.ActionID{probe.ID}, func(id transition.ActionID) []transition.ActionID {
+			if x := synapses[id]; x != nil {
+				return x.Inputs
+			}
+			return nil
+		})
+		for id := range reachable(starts[probe.Resource.ID], func(id transition.ActionID) []transition.ActionID { return next[id] }) {
+			a := synapses[id].Action
+			up := a.Task == string(resources.ActionStart) || a.Task == string(resources.ActionPromote)
+			if a.Kind != transition.KindResource || !up || a.Resource.ID == probe.Resource.ID {
+				continue
+			}
+			for _, x := range held[a.Resource.ID] {
+				if !earlier[x.Action.ID] && !slices.Contains(x.Inputs, probe.ID) {
+					x.Inputs = append(slices.Clip(x.Inputs), probe.ID)
+				}
+			}
+		}
+	}
+}
+
+// disturbs says whether an action is a stop, a demotion, or a notification that announces a change.
+func disturbs(a *transition.Action) bool {
+	if a.Task == string(resources.ActionNotify) {
+		return a.Meta("notify_type") == "pre"
+	}
+	return a.Task == string(resources.ActionStop) || a.Task == string(resources.ActionDemote)
+}
+
+// reachable returns the actions that are one or more steps away from the given ones.
+func reachable(from []transition.ActionID, step func(transition.ActionID) []transition.ActionID) map[transition.ActionID]bool {
+	seen := map[transition.ActionID]bool{}
+	for queue := slices.Clone(from); len(queue) > 0; queue = queue[1:] {
+		for _, id := range step(queue[0]) {
+			if !seen[id] {
+				seen[id], queue = true, append(queue, id)
+			}
+		}
+	}
+	return seen
+}

@@ -1,0 +1,91 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"systole/crm/cib"
+	"systole/crm/transition"
+	"systole/integration/scheduler/world"
+)
+
+// beforeProbes plans for a cluster, and returns what the nodes are told to do while no probe has answered.
+func beforeProbes(t *testing.T, text string) (done []string) {
+	t.Helper()
+	root, err := world.Parse("property stonith-enabled=false\nrsc_defaults resource-stickiness=100\n" + text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := cib.FromRoot(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := Scheduler()(c, world.Now)
+	if err != nil || len(p.Faults) > 0 {
+		t.Fatal(err, p.Faults)
+	}
+	run := transition.NewRun(p.Graph)
+	walk := func(hold bool) {
+		for started := true; started; {
+			started = false
+			for a := range run.Ready(world.Now) {
+				started = true
+				if hold && a.Kind == transition.KindResource && a.Task != transition.TaskCancel && a.Interval() == 0 {
+					done = append(done, a.Task+" "+a.Resource.ID+" "+a.Node)
+				}
+				if !hold || a.Task != "monitor" || a.Interval() > 0 {
+					run.Confirm(a.ID, transition.Succeeded)
+				}
+			}
+		}
+	}
+	walk(true)
+	for _, probe := range run.InFlight() {
+		run.Confirm(probe.Action.ID, transition.Succeeded)
+	}
+	if walk(false); run.State() != transition.Complete {
+		t.Errorf("the transition is %v, want it complete", run.State())
+	}
+	slices.Sort(done)
+	return done
+}
+
+// The history of db on node a was cleared.
+func TestDependentsWaitForProbeAfterCleanup(t *testing.T) {
+	const (
+		db = "primitive db ocf:pacemaker:Stateful\nclone dbs db meta promotable=true notify=true\n" +
+			"@op b db start 0\n@attr a master-db 10\n@attr b master-db 5\n"
+		x = "primitive x ocf:pacemaker:Dummy\n@op a x start 0\n@op b x monitor 7\n"
+		y = "primitive y ocf:pacemaker:Dummy\n@op a y start 0\n@op b y monitor 7\n"
+		p = "primitive p ocf:pacemaker:Stateful\nclone ps p meta promotable=true notify=true\n" +
+			"@op a p promote 0\n@op b p start 0\n@attr a master-p 10\n@attr b master-p 5\n"
+	)
+	for name, text := range map[string]string{
+		"primitive after promote":  db + x + "order o Mandatory: dbs:promote x:start\ncolocation c inf: x dbs:Promoted\n",
+		"primitive that moves":     db + x + "order o Mandatory: dbs:promote x:start\ncolocation c inf: x dbs:Promoted\nlocation l dbs role=Promoted 1000: b\n",
+		"primitive after start":    db + x + "order o Mandatory: dbs x\n",
+		"group after promote":      db + x + y + "group g x y\norder o Mandatory: dbs:promote g:start\n",
+		"clone after promote":      db + x + "clone xs x meta clone-max=1\norder o Mandatory: dbs:promote xs:start\n",
+		"promotable after start":   db + p + "order o Mandatory: dbs ps\n",
+		"promotable after promote": db + p + "order o Mandatory: dbs:promote ps:start\n",
+		"promotion after promote":  db + p + "order o Mandatory: dbs:promote ps:promote\n",
+		"member of a cloned group": "primitive db ocf:pacemaker:Dummy\n@op b db monitor 7\n" + x + "group g db x\nclone gs g meta clone-max=1\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := slices.DeleteFunc(beforeProbes(t, text), func(s string) bool { return s == "notify db b" })
+			if !slices.Equal(got, []string{"monitor db a"}) {
+				t.Errorf("before the probe has answered: %q, want the probe alone", got)
+			}
+		})
+	}
+	for name, text := range map[string]string{
+		"unrelated": db + x + "location l x -inf: a\n",
+		"failed":    db + x + "@op a x monitor 1 interval=10s\norder o Mandatory: dbs:promote x:start\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := beforeProbes(t, text); !slices.Contains(got, "stop x a") {
+				t.Errorf("before the probe has answered: %q, want the stop of x too", got)
+			}
+		})
+	}
+}
