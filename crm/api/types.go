@@ -352,6 +352,9 @@ type FenceEvent struct {
 	Reason    string    `json:"reason,omitempty"`
 	Requested time.Time `json:"requested"`
 	Completed time.Time `json:"completed,omitzero"`
+	// Cancelled says that the cluster called the fencing off before a device had answered; Reason says why. State is
+	// "failed" then, because the fencing proves nothing and earlier releases know no other state.
+	Cancelled bool `json:"cancelled,omitempty"`
 }
 
 // FenceDevice is a configured device.

@@ -140,6 +140,8 @@ type Fencing struct {
 	Action string `json:"action"`
 	// State is one of pending, success or failed.
 	State string `json:"state"`
+	// Cancelled is true if the state is failed only because the cluster called the fencing off.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// By is the node that ran the fence device.
 	By string `json:"by"`
 	// Client is the program that requested the fencing.
@@ -195,7 +197,7 @@ func (v *View) Board() Board {
 	b.FailCounts = append(b.FailCounts, v.boardFailCounts()...)
 	for _, e := range v.Fencing {
 		b.Fencing = append(b.Fencing, Fencing{
-			Target: e.Target, Action: e.Action, State: fenceStates[e.State], By: e.Delegate,
+			Target: e.Target, Action: e.Action, State: fenceStates[e.State], Cancelled: e.State == FenceCancelled, By: e.Delegate,
 			Client: e.Client, Origin: e.Origin, Reason: e.Reason, Completed: e.Completed.UTC(),
 		})
 	}

@@ -98,6 +98,17 @@ func TestFencingSections(t *testing.T) {
 			t.Errorf("sections %b (-want +got):\n%s", c.show, diff)
 		}
 	}
+	for show, want := range map[Show]string{
+		ShowFencingFailed:    "",
+		ShowFencingSucceeded: "Fencing History:\n  * reboot of b for systoled@a last cancelled at 2026-11-20 07:30:00Z (b is back)\n",
+	} {
+		v := view(t, "well.xml")
+		v.Fencing, v.Options.Show = []FenceEvent{{Action: "reboot", Target: "b", Client: "systoled", Origin: "a", State: FenceCancelled, Reason: "b is back", Completed: at}}, show
+		var b strings.Builder
+		if err := v.Text(&b); err != nil || strings.TrimSpace(b.String()) != strings.TrimSpace(want) {
+			t.Errorf("a cancelled fencing in sections %b: %q, %v", show, b.String(), err)
+		}
+	}
 	v := view(t, "well.xml")
 	v.Fencing, v.Options.Show = events, ShowFencing
 	var b strings.Builder

@@ -222,14 +222,14 @@ func (v *View) OneLine() (text string, ok bool) {
 // fencingSections tell of failed, pending and past fencing, as far as asked for.
 func (v *View) fencingSections() []Section {
 	if v.shows(ShowFencingSucceeded) && v.shows(ShowFencingFailed) && v.shows(ShowFencingPending) {
-		return []Section{v.fencing("Fencing History", FencePending, FenceFailed, FenceDone)}
+		return []Section{v.fencing("Fencing History", FencePending, FenceFailed, FenceDone, FenceCancelled)}
 	}
 	var all []Section
 	if v.shows(ShowFencingFailed) {
 		all = append(all, v.fencing("Failed Fencing Actions", FenceFailed))
 	}
 	if v.shows(ShowFencingSucceeded) {
-		all = append(all, v.fencing("Fencing History", FenceDone))
+		all = append(all, v.fencing("Fencing History", FenceDone, FenceCancelled))
 	}
 	if v.shows(ShowFencingPending) {
 		all = append(all, v.fencing("Pending Fencing Actions", FencePending))
@@ -270,13 +270,16 @@ func (v *View) fenceText(e FenceEvent) string {
 	if !v.Options.FencingFull {
 		text += " last"
 	}
-	if e.State == FenceDone {
+	switch e.State {
+	case FenceDone:
 		text += " successful"
-	} else {
+	case FenceCancelled:
+		text += " cancelled"
+	default:
 		text += " failed"
 	}
 	text += " at " + v.isotime(e.Completed)
-	if e.State == FenceFailed && e.Reason != "" {
+	if e.State != FenceDone && e.Reason != "" {
 		text += " (" + e.Reason + ")"
 	}
 	return text

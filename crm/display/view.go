@@ -108,9 +108,11 @@ const (
 	FencePending FenceState = iota
 	FenceDone
 	FenceFailed
+	FenceCancelled // called off before a device had answered
 )
 
-var fenceStates = [...]string{FencePending: "pending", FenceDone: "success", FenceFailed: "failed"}
+// fenceStates are the values in XML and JSON. Scripts know only three, and a cancelled fencing has not succeeded.
+var fenceStates = [...]string{FencePending: "pending", FenceDone: "success", FenceFailed: "failed", FenceCancelled: "failed"}
 
 // FenceEvent is one entry of the fencing history.
 type FenceEvent struct {

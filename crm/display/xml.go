@@ -383,7 +383,7 @@ func (v *View) fencingElement() *cib.Element {
 	if v.FencingUnknown {
 		return all.With("status", "102")
 	}
-	want := []Show{FencePending: ShowFencingPending, FenceDone: ShowFencingSucceeded, FenceFailed: ShowFencingFailed}
+	want := []Show{FencePending: ShowFencingPending, FenceDone: ShowFencingSucceeded, FenceFailed: ShowFencingFailed, FenceCancelled: ShowFencingSucceeded}
 	for _, f := range v.Fencing {
 		if !v.shows(want[f.State]) {
 			continue

@@ -1,6 +1,7 @@
 package fencing
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,23 @@ const (
 	Success = "success"
 	Failed  = "failed"
 )
+
+// Cancelled is the outcome of a fencing that was called off before a device had answered. Its text says why. Like every
+// error, it proves nothing about the target.
+type Cancelled string
+
+func (c Cancelled) Error() string { return string(c) }
+
+// OnlyBecause says whether cause is all that went wrong in an error of [Fence], so that no device has failed by itself.
+func OnlyBecause(err, cause error) bool {
+	switch e := err.(type) {
+	case interface{ Unwrap() []error }:
+		return !slices.ContainsFunc(e.Unwrap(), func(err error) bool { return !OnlyBecause(err, cause) })
+	case interface{ Unwrap() error }:
+		return OnlyBecause(e.Unwrap(), cause)
+	}
+	return err != nil && errors.Is(err, cause)
+}
 
 // historyKept bounds the events kept (Pacemaker's fencer keeps 500).
 const historyKept = 500
@@ -43,6 +61,7 @@ func (h *History) Begin(e Event) (end func(delegate string, err error, at time.T
 		e.Delegate, e.Completed, e.State = delegate, at, Success
 		if err != nil {
 			e.State, e.Reason = Failed, err.Error()
+			_, e.Cancelled = err.(Cancelled)
 		}
 	}
 }

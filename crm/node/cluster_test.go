@@ -79,6 +79,7 @@ type world struct {
 	hang   string                     // the call that only its time-out ends
 	meta   string                     // metadata of every agent
 	device func(target string)        // what the fence device does before it answers; may be nil
+	mute   atomic.Bool                // the fence device acts, but does not answer
 	during func(resources.Op)         // what an agent does first; may be nil
 	limit  time.Duration              // the timeout of the last fencing
 	alerts []string                   // "a mail: node b lost": who told whom what
@@ -151,12 +152,16 @@ func (w *world) Kill(_ context.Context, op resources.Op) error {
 }
 
 // Fence implements Fencer: it switches a machine off.
-func (w *world) Fence(_ context.Context, c fencing.Call) resources.Result {
+func (w *world) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	if c.Action == "status" {
 		return resources.Result{Code: 2} // off
 	}
 	if w.device != nil {
 		w.device(c.Target)
+	}
+	if w.mute.Load() {
+		<-ctx.Done()
+		return resources.Result{Status: resources.StatusCancelled}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

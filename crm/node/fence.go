@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"systole/crm/alerts"
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/effective"
 	"systole/crm/fencing"
 	"systole/crm/redact"
+	"systole/crm/wake"
 	"systole/resources"
 )
 
@@ -23,6 +25,9 @@ import (
 
 // byWatchdog appears in the fencing history in place of the node that did it, if the target's own watchdog did.
 const byWatchdog = "watchdog"
+
+// ownClient is the client of the fencings that the cluster itself has begun.
+const ownClient = "systoled"
 
 // fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
 type fences struct {
@@ -35,6 +40,7 @@ type fences struct {
 	post       func(controller.Event) // to the driver
 	tell       func(alerts.Event)
 	remember   func(command.Told)
+	cancelled  *wake.Queue[command.Told] // events that wait for a DC
 
 	history fencing.History
 	turns   fencing.Turns
@@ -57,6 +63,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	end := f.history.Begin(e)
 	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}
 	succeeded := f.partner.Witness(r.Target)
+	boot, heard := f.partner.Heard(r.Target)
 	delegate, err := f.byDevices(ctx, f.cib(), r)
 	switch {
 	case done.On:
@@ -72,6 +79,11 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 			delegate, err = byWatchdog, nil
 		}
 	}
+	if client == ownClient && !done.On && ctx.Err() != nil && fencing.OnlyBecause(err, context.Cause(ctx)) {
+		err = f.whyCancelled(ctx, r.Target, boot, heard)
+		f.cancelled.Post(command.Told{Kind: string(api.EventFencing), Time: time.Now(), Nodes: []string{r.Target},
+			Text: fmt.Sprintf("Fencing of %s (%s) was cancelled: %v", r.Target, r.Action, err)})
+	}
 	end(delegate, err, time.Now())
 	if done.OK = err == nil; !done.OK {
 		done.Reason = err.Error()
@@ -80,6 +92,33 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 		}
 	}
 	return done, delegate
+}
+
+// whyCancelled says why the cluster has called a fencing off. boot and heard are what the partner knew of the target when it began.
+func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, heard bool) fencing.Cancelled {
+	why := "the state of the cluster changed"
+	switch newest, lately := f.partner.Heard(target); {
+	case boot != 0 && newest > boot:
+		why = target + " rebooted and came back"
+	case context.Cause(ctx) != context.Canceled: // only the end of a term has a cause
+		why = f.name + " lost the DC role"
+	case lately && !heard:
+		why = target + " was heard again"
+	}
+	return fencing.Cancelled(why + " before the fence device answered")
+}
+
+// tellOfCancelled writes the events of cancelled fencings. Each waits for a DC, because there is usually none at that moment.
+func (f *fences) tellOfCancelled(ctx context.Context) {
+	for told := range f.cancelled.Batches(ctx) {
+		e := f.gateway.entry(command.KindTold)
+		e.Ignorable, e.Told = true, told
+		if _, err := f.gateway.write(ctx, e); err != nil {
+			for _, t := range told {
+				f.log.Info(t.Text)
+			}
+		}
+	}
 }
 
 // fenceByWatchdog gives a node no more leases and waits until its watchdog has reset it.

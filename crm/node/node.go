@@ -208,7 +208,7 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, run := range []func(context.Context){
 		n.keeper.Run, n.partner.Run, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
 		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
-		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.lookout.run,
+		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.fences.tellOfCancelled, n.api.lookout.run,
 	} {
 		wait.Go(func() { run(ctx) })
 	}

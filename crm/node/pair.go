@@ -45,7 +45,7 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 				return errors.New("a witness runs no resources, so it must not fence the other node")
 			}
 			r := fencing.Request{Target: target, Action: strings.TrimPrefix(optionsOf(n.cib()).Text("stonith-action"), "power")}
-			if done, _ := n.api.fences.fenceNode(ctx, r, "systoled", reason); !done.OK {
+			if done, _ := n.api.fences.fenceNode(ctx, r, ownClient, reason); !done.OK {
 				return errors.New(done.Reason)
 			}
 			return nil

@@ -14,6 +14,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cluster"
 	"systole/crm/command"
+	"systole/crm/controller"
 	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/integration/sim/fabric"
@@ -748,6 +749,56 @@ func TestPairRefusesOrdersOutOfScope(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The peer is back before the device has answered. That is no failure of the device, and no proof either.
+func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
+	for _, tc := range []struct {
+		name, why string
+		lose      func(c *testCluster, b *testNode)
+		reboots   bool
+	}{
+		{"power cut", "b rebooted and came back before the fence device answered", func(_ *testCluster, b *testNode) { b.powerOff() }, true},
+		{"cut cable", "b was heard again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
+		{"on request", "b rebooted and came back before the fence device answered", func(c *testCluster, b *testNode) {
+			dc := c.dc()
+			dc.driver.fence(controller.Fence{Target: "b", Action: "reboot"})
+			time.Sleep(100 * time.Millisecond)
+			b.powerOff()
+		}, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, a, b := couple(t)
+				c.world.mute.Store(true)
+				tc.lose(c, b)
+				a.reaches(pair.Waiting)
+				time.Sleep(7 * time.Second)
+				if tc.reboots {
+					b.start(nil)
+				}
+				c.net.HealAll()
+				c.together()
+				time.Sleep(2 * time.Second)
+				list := a.api.fences.history.List("b")
+				if len(list) == 0 || list[0].Reason != tc.why {
+					t.Errorf("history: %+v", list)
+				}
+				for _, e := range list {
+					if e.State != "failed" || !e.Cancelled || strings.Contains(e.Reason, "context") {
+						t.Errorf("history: %+v", e)
+					}
+				}
+				for _, n := range []*testNode{a, b} {
+					story := strings.Join(n.story(t), "\n")
+					if !strings.Contains(story, "Fencing of b (reboot) was cancelled: "+tc.why) || strings.Contains(story, "was fenced") {
+						t.Errorf("the events on %s:\n%s", n.name, story)
+					}
+				}
+				c.neverTwice()
+			})
+		})
+	}
 }
 
 // The device answers so late that its target has booted and is in the pair again.

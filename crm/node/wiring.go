@@ -132,7 +132,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	slow.MaxConnsPerHost = 0
 	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	fences := &fences{self: me, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
-		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember}
+		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: wake.NewQueue[command.Told]()}
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}

@@ -43,8 +43,24 @@ func (p *Partner) witness(node string, byHand bool) func(command.Fencing) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	known := controller.Boot(max(p.ear.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), node).Incarnation))
+	known := p.boot(node)
 	return func(f command.Fencing) { p.change(func() { p.proof = &proof{known, f, byHand} }) }
+}
+
+// boot is the peer's newest boot that a pulse or the log has told of. It needs the lock.
+func (p *Partner) boot(peer string) uint64 {
+	return controller.Boot(max(p.ear.Last.Incarnation, command.RecordOf(p.view(p.cfg.Store.Snapshot()), peer).Incarnation))
+}
+
+// Heard returns the newest known boot of a node, and whether the node is the peer and has been heard within detect-within.
+// It is for messages only.
+func (p *Partner) Heard(node string) (boot uint64, lately bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if node != p.peer || p.state == pair.Unpaired {
+		return 0, false
+	}
+	return p.boot(node), p.ear.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
 }
 
 // Confirm takes an administrator's word that the peer is off, and returns when this machine is alone.

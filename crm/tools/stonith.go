@@ -224,6 +224,9 @@ func fenceLine(e api.FenceEvent) string {
 	case "success":
 		return fmt.Sprintf("%s of %s successful: delegate=%s, client=%s, origin=%s, completed='%s'", e.Action, e.Target, e.Delegate, e.Client, e.Origin, e.Completed.Format("2006-01-02 15:04:05Z07:00"))
 	}
+	if e.Cancelled {
+		return fmt.Sprintf("%s of %s cancelled: client=%s, origin=%s, completed='%s' (%s)", e.Action, e.Target, e.Client, e.Origin, e.Completed.Format("2006-01-02 15:04:05Z07:00"), e.Reason)
+	}
 	return fmt.Sprintf("%s of %s failed: delegate=%s, client=%s, origin=%s, completed='%s'", e.Action, e.Target, e.Delegate, e.Client, e.Origin, e.Completed.Format("2006-01-02 15:04:05Z07:00"))
 }
 

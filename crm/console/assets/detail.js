@@ -97,8 +97,8 @@ const fencingsShown = 5;
 
 function nodeDetails({ kind, member: m, attributes, fencings, fencings_unknown: unknown }) {
   const fencing = (f) => ({
-    time: f.completed ?? f.requested, warning: f.state !== "success",
-    text: `${f.action}: ${f.state}${f.delegate ? ", by " + f.delegate : ""}${f.reason ? ": " + f.reason : ""}`,
+    time: f.completed ?? f.requested, warning: f.state !== "success" && !f.cancelled,
+    text: `${f.action}: ${f.cancelled ? "cancelled" : f.state}${f.delegate ? ", by " + f.delegate : ""}${f.reason ? ": " + f.reason : ""}`,
   });
   const newest = (fencings ?? []).map(fencing).sort((a, b) => new Date(b.time) - new Date(a.time)).slice(0, fencingsShown);
   return [

@@ -228,10 +228,12 @@ func (m Model) troubles() []Line {
 	at := m.moment
 	var out []Line
 	for _, f := range m.facts.Board.Fencing {
-		switch f.State {
-		case "pending":
+		switch {
+		case f.State == "pending":
 			out = append(out, line(Alert, fmt.Sprintf(" fencing of %s (%s) is in progress, requested by %s", f.Target, f.Action, f.Origin)))
-		case "failed":
+		case f.Cancelled:
+			out = append(out, line(Plain, fmt.Sprintf(" %sfencing of %s was cancelled: %s", at(f.Completed), f.Target, f.Reason)))
+		case f.State == "failed":
 			out = append(out, line(Alert, fmt.Sprintf(" %sfencing of %s FAILED: %s", at(f.Completed), f.Target, f.Reason)))
 		}
 	}

@@ -205,6 +205,9 @@ func fenceEvent(e api.FenceEvent) display.FenceEvent {
 		state = display.FenceDone
 	case "failed":
 		state = display.FenceFailed
+		if e.Cancelled {
+			state = display.FenceCancelled
+		}
 	}
 	return display.FenceEvent{
 		Action: e.Action, Target: e.Target, Client: e.Client, Origin: e.Origin,
