@@ -9,6 +9,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/exit"
 	"systole/crm/model"
+	"systole/crm/problem"
 	"systole/crm/scheduler"
 	"systole/crm/simulate"
 	"systole/crm/status"
@@ -127,6 +128,16 @@ func TestUnknownNames(t *testing.T) {
 		q.Root, q.Now = root, now
 		if _, err := Ask(q); exit.Of(err) != exit.NoSuch {
 			t.Errorf("%s %s: %v, want exit status %d", q.Resource, q.Node, err, exit.NoSuch)
+		}
+	}
+}
+
+func TestAnswerDoesNotRecommendItself(t *testing.T) {
+	down := problem.Problem{Summary: "db runs nowhere", Command: "crm explain db", Remedy: `"crm explain db" shows which change would start it.`}
+	for resource, want := range map[string]bool{"db": false, "app": true} {
+		text := Answer{Resource: resource, Problems: []problem.Problem{down}}.String()
+		if !strings.Contains(text, down.Summary) || strings.Contains(text, down.Remedy) != want {
+			t.Errorf("crm explain %s:\n%s", resource, text)
 		}
 	}
 }

@@ -15,6 +15,9 @@ const width = 80
 func (a Answer) String() string {
 	var b strings.Builder
 	for _, p := range a.Problems {
+		if p.Command == "crm explain "+a.Resource { // the reader has just run that
+			p.Remedy = ""
+		}
 		b.WriteString(p.String() + "\n")
 	}
 	if !strings.Contains(b.String(), a.Pair) {
