@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/internal/ocferr"
 	"systole/resources"
 )
 
@@ -121,4 +122,28 @@ func TestCreationObeysTheSettings(t *testing.T) {
 			t.Errorf("its log begins with %q, %v", at, err)
 		}
 	})
+}
+
+func TestDemoteSaysThatTheServerDied(t *testing.T) {
+	dir := socketDir(t)
+	r := replica{server: server{datadir: dir, pidfile: filepath.Join(dir, "pid"), socket: filepath.Join(dir, "sock"), log: "error.log"}}
+	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || strings.Contains(err.Error(), "died") {
+		t.Errorf("after a clean shutdown: %v", err)
+	}
+	if err := os.WriteFile(r.pidfile, []byte("99999999\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || !strings.Contains(err.Error(), "had died (it crashed or was killed); see error.log") {
+		t.Errorf("after a crash: %v", err)
+	}
+}
+
+func TestMissingDataDirectoryIsNotCreated(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	for create, says := range map[bool]string{false: "is its file system mounted?", true: "create the directory with install -d -o u -g g " + dir} {
+		err := server{datadir: dir, user: "u", group: "g", create: create}.prepare(t.Context())
+		if !ocferr.Is(err, resources.ErrInstalled) || !strings.HasSuffix(err.Error(), says) || exists(dir) {
+			t.Errorf("enable_creation=%t: %v", create, err)
+		}
+	}
 }

@@ -108,8 +108,12 @@ func judge(f Facts) (v Verdict, err error) {
 	}
 	line := lineage(f, last, known)
 	if !slices.ContainsFunc(line, func(i Instance) bool { return i.Node == f.Self }) {
-		if !f.Accept || len(line) > 0 {
-			return Verdict{}, fmt.Errorf("%s does not hold the history of promotion %d of %s: it must follow that first", f.Self, last.Term, node)
+		lacks := fmt.Sprintf("%s may lack writes that %s accepted as primary", f.Self, node)
+		switch {
+		case len(line) > 0: // accept_data_loss does not apply
+			return Verdict{}, fmt.Errorf("%s; %s has newer data and must be promoted instead", lacks, line[0].Node)
+		case !f.Accept:
+			return Verdict{}, fmt.Errorf("%s; repair the database on %s, or set accept_data_loss=true to accept losing those writes", lacks, node)
 		}
 		line, v.Loss = f.Instances, true
 	}

@@ -118,7 +118,13 @@ func TestJudge(t *testing.T) {
 		{name: "and nobody has all", instances: []string{"b 1 x 0-1-8"},
 			notes: map[string]string{"a": "demoted term=1 nonce=x at=0-1-9"}, says: "no available instance has reached"},
 		{name: "of an older term", instances: []string{"b 1 x 0-1-8", "c 2 y 0-3-9"},
-			notes: map[string]string{"a": "primary term=1 nonce=x at= gen=0 with=", "c": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, says: "does not hold the history of promotion 2"},
+			notes: map[string]string{"a": "primary term=1 nonce=x at= gen=0 with=", "c": "primary term=2 nonce=y at=0-1-8 gen=0 with="},
+			says:  "b may lack writes that c accepted as primary; c has newer data and must be promoted instead"},
+		{name: "it missed a promotion, and the primary is gone", instances: []string{"b 1 x 0-1-8"},
+			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="},
+			says:  "b may lack writes that a accepted as primary; repair the database on a, or set accept_data_loss=true"},
+		{name: "and those writes are given up", instances: []string{"b 1 x 0-1-8"}, accept: true,
+			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, source: "b", says: "accept_data_loss is set"},
 		{name: "the record was deleted", instances: []string{"b 1 x 0-1-8"}, says: "record of promotion 1 is missing"},
 	} {
 		f := Facts{Self: "b", Notes: map[string]Note{}, Accept: c.accept}

@@ -73,7 +73,10 @@ func (s server) arguments() []string {
 
 // prepare makes what the server does not make itself.
 func (s server) prepare(ctx context.Context) error {
-	if _, err := os.Stat(s.datadir); err != nil {
+	if _, err := os.Stat(s.datadir); s.create && errors.Is(err, fs.ErrNotExist) { // never made here: an unmounted disk would get an empty database
+		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory %s does not exist: mount its file system or, for a new database, create the directory with install -d -o %s -g %s %[1]s",
+			s.datadir, s.user, s.group)
+	} else if err != nil {
 		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory: %w; is its file system mounted?", err)
 	}
 	owner, err := s.owner()
@@ -191,9 +194,14 @@ const askWithin = 5 * time.Second
 // tableName is what test_table may be.
 var tableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 
-// absent is the error of a server that does not run.
+// absent is the error of a server that does not run. It names a crash, because the demotion that begins the recovery fails
+// with this error too, and replaces the monitor's failure in the status.
 func (s server) absent() error {
-	return ocferr.With(resources.NotRunning, cmp.Or(s.stranger(), fmt.Errorf("no server process in %s", s.pidfile)))
+	why := fmt.Errorf("no server process in %s", s.pidfile)
+	if exists(s.pidfile) { // a clean shutdown and a stop both remove it
+		why = fmt.Errorf("the database server had died (it crashed or was killed); see %s and the kernel log", s.log)
+	}
+	return ocferr.With(resources.NotRunning, cmp.Or(s.stranger(), why))
 }
 
 // monitor finds the server, has it answer, and proves that it is the configured one.
