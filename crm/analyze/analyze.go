@@ -54,6 +54,7 @@ type Study struct {
 	waits   []Wait
 	leftOut []string
 	pair    *pair.Settings // nil unless there are two members
+	devices []string       // the fence devices
 }
 
 // Wait is a failover delay in a cluster without fencing. The listed resources start elsewhere only after the lost node
@@ -93,6 +94,11 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	s := &Study{root: root, now: now, options: o, present: placed(plan), number: map[string]int{}, waits: waiting}
 	for i, name := range s.present.names {
 		s.number[name] = i
+	}
+	for i := range plan.Status.Resources {
+		if r := &plan.Status.Resources[i]; r.FenceDevice && !slices.Contains(s.devices, r.BaseID) {
+			s.devices = append(s.devices, r.BaseID)
+		}
 	}
 	for _, id := range plan.Status.NodesByName {
 		n := &plan.Status.Nodes[id]

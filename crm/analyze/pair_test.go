@@ -30,3 +30,21 @@ location l3 own 100: b
 		}
 	}
 }
+
+func TestFenceDevicesAreNotServices(t *testing.T) {
+	const site = `primitive vip IPaddr2
+primitive fence-a stonith:fence_x
+primitive fence-b stonith:fence_x
+location la fence-a -inf: a
+location lb fence-b -inf: b
+property stonith-enabled=true
+`
+	for more, want := range map[string]string{
+		"":                        "No service stops in any of these scenarios. A fence device stops in 4 of 5; to ignore that, use --except fence-a,fence-b.",
+		"location lv vip -inf: a": "Something stops in 5 of 5 scenarios.",
+	} {
+		if _, r := study(t, cluster(t, []string{"a", "b"}, site+more), Options{Depth: 1}); !strings.Contains(r.String(), want) {
+			t.Errorf("%q: want %q:\n%s", more, want, r)
+		}
+	}
+}

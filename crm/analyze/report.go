@@ -28,12 +28,15 @@ type Report struct {
 	Pair string `json:"pair,omitempty"`
 	// LeftOut are other possible failures that were not analyzed.
 	LeftOut []string `json:"left_out,omitempty"`
+
+	// Devices are the fence devices among the resources.
+	Devices []string `json:"-"`
 }
 
 // Report joins the outcomes of all scenarios, given in their order. Stops and demotions of the resources in except do
 // not count.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
-	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth}
+	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
 	if s.pair != nil {
 		r.Pair = s.pair.Outlook()
 	}
@@ -141,9 +144,13 @@ func (r Report) String() string {
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)
 	}
-	if r.Stopping == 0 {
+	switch {
+	case r.Stopping == 0:
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")
-	} else {
+	case r.Devices != nil && !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(without(o.Stops, r.Devices))+len(o.Demotes) > 0 }):
+		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops in %d of %d; to ignore that, use --except %s.\n",
+			r.Stopping, len(r.Outcomes), strings.Join(r.Devices, ","))
+	default:
 		fmt.Fprintf(&b, "\nSomething stops in %d of %d scenarios.\n", r.Stopping, len(r.Outcomes))
 	}
 	return b.String()
