@@ -27,7 +27,7 @@ var kinds = []struct {
 	{MySQL, 3306, "the server's greeting is not an error; if user is set, a query must return a row"},
 	{PgSQL, 5432, "the server reports that it accepts connections; if user is set, a query must return a row"},
 	{Ping, 0, "an ICMP echo request is answered"},
-	{UDP, 0, "a datagram causes no ICMP error within the timeout; if expect is set, the response must match it"},
+	{UDP, 0, "sends a datagram, and passes if no ICMP error comes back within the timeout; with the option expect, it needs a matching response"},
 	{Script, 0, "a program exits with 0; its environment has CHECK_ADDRESS, CHECK_PORT and CHECK_TIMEOUT (seconds), and {address} and {port} in args are replaced"},
 	{File, 0, "a local file contains 0 or is missing; if weight is set, the number in the file is instead multiplied by it and added to the server's weight"},
 }

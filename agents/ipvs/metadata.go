@@ -56,7 +56,7 @@ sysctl net.NAME=VALUE …
 
 Example: virtual tcp 192.0.2.10:80 scheduler=wrr forward=dr persistent=50; check http path=/health; real 10.0.0.11:80 weight=2 node=web-1; real 10.0.0.12:80 node=web-2
 
-TCP servers without a check get check tcp. All other servers need an explicit check; use check none to leave them unchecked.
+The real servers of a TCP service default to "check tcp". All others need an explicit check; use "check none" to disable checking.
 `)
 	line := ""
 	for _, o := range config.Options() {

@@ -23,7 +23,7 @@ func (u *upgrader) settings(conf *Element) *Element {
 		case e.name == "op_defaults":
 			var sets []*Element
 			if e, sets = takePairs(e, named("requires")); sets != nil {
-				u.lose("requires in op_defaults has no equivalent: set it in rsc_defaults")
+				u.lose("the attribute requires is no longer supported in op_defaults; set it in rsc_defaults instead")
 			}
 		case e.name == "rsc_defaults":
 			e = u.isolation(u.intolerance(e))

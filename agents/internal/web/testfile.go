@@ -57,7 +57,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 	case err != nil:
 		return err
 	case exit.Code != 0:
-		return fmt.Errorf("get %s with %s: exit %d: %s", t.page, t.client[0], exit.Code, exit.Complaint())
+		return fmt.Errorf("cannot fetch %s: %s exited with status %d: %s", t.page, t.client[0], exit.Code, exit.Complaint())
 	case !t.match.Match(exit.Stdout):
 		return fmt.Errorf("get %s with %s: the response does not match %q", t.page, t.client[0], t.match)
 	}

@@ -177,7 +177,7 @@ func (t *translator) do(at importer.Place, c command) error {
 	case "start-daemon":
 		return t.daemon(at, c)
 	case "zero", "list", "save", "restore", "help", "stop-daemon":
-		t.report.Needless(at, "this command adds nothing to the table")
+		t.report.Needless(at, "this command adds no IPVS rules")
 		return nil
 	}
 	key, addr, err := t.serviceKey(at, c)

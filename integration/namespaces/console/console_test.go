@@ -88,7 +88,7 @@ func TestConsole(t *testing.T) {
 	do(p.Press("Tab"))
 	do(p.Type("a wrong password"))
 	do(p.Press("Enter"))
-	do(p.Await(ctx, `document.querySelector("#sign-in-error").textContent.includes("wrong")`))
+	do(p.Await(ctx, `document.querySelector("#sign-in-error").textContent.includes("incorrect name or password")`))
 	do(p.Type(password)) // this replaces the selected text
 	do(p.Press("Enter"))
 	do(p.Await(ctx, fmt.Sprintf(`document.querySelectorAll(".board tbody tr").length === %d`, resources-1))) // the group is folded
