@@ -26,9 +26,9 @@ var Metadata = resources.Metadata{
 	Name: "script", Version: "1.0", API: "1.1",
 	Short: "Runs your own start, stop and check programs",
 	Long: "Runs one program when the resource starts on a node, another when it stops, and a check program at every monitor operation. In a group, the start and stop programs act as hooks that run when the group starts and stops. " +
-		"In a clone with the attribute parameter set, the check result is stored in a node attribute that location rules can use: location web-by-disk web rule -inf: not_defined disk or disk eq 0. " +
+		"If you clone the resource and set attribute=disk, for example, each node stores its check result in the node attribute disk. A location rule can then use it, such as \"location web-by-disk web rule -inf: not_defined disk or disk eq 0\". " +
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. " +
-		"When a node is lost, the resource starts on another node although the stop program has not run on the lost one, and your programs must tolerate that. A service that must never run on two nodes at once needs its own agent.",
+		"If a node is lost, the resource starts on another node even though the stop program never ran on the lost node. Your programs must be able to handle this. A service that must never run on two nodes at once needs its own agent.",
 	Parameters: []resources.Parameter{
 		{Name: "start", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the resource starts", Long: "The start operation waits for the command until shortly before the timeout. After that the command keeps running in the background, even during a later stop or a restart of systoled. A nonzero exit status is logged but does not fail the start."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the resource stops", Long: "The stop operation waits for the command until shortly before the timeout. After that the command keeps running in the background. A nonzero exit status is logged but does not fail the stop."},

@@ -241,7 +241,7 @@ func (d *departure) deliverResults(ctx context.Context) {
 // stopAlone stops everything on this node without the DC.
 func (d *departure) stopAlone(ctx context.Context) error {
 	if err := d.exec.StopAll(ctx, "the daemon is leaving"); err != nil {
-		return fmt.Errorf("stop everything on %s: %w", d.name, err)
+		return fmt.Errorf("could not stop all resources on %s: %w", d.name, err)
 	}
 	return d.sayLeaving(ctx)
 }

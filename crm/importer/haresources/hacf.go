@@ -108,7 +108,7 @@ func (t *translator) pingNodes(at importer.Place, hosts []string) {
 			addr, err = t.src.Names(host)
 		}
 		if err != nil {
-			t.report.Changed(at, "add the address of %s to the property two-node-tiebreaker", host)
+			t.report.Changed(at, "the name could not be resolved, so you must add the address of %s to the property two-node-tiebreaker", host)
 			continue
 		}
 		t.tieBreakers = append(t.tieBreakers, addr.String())
