@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"systole/crm/cib"
+	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/integration/scheduler/world"
 )
@@ -87,5 +88,28 @@ func TestDependentsWaitForProbeAfterCleanup(t *testing.T) {
 				t.Errorf("before the probe has answered: %q, want the stop of x too", got)
 			}
 		})
+	}
+}
+
+// A stop that the probe waits for must not wait for the probe, or the transition would never begin.
+func TestAwaitProbesClosesNoCycle(t *testing.T) {
+	step := func(id transition.ActionID, resource, task string, inputs ...transition.ActionID) transition.Synapse {
+		a := &transition.Action{ID: id, Kind: transition.KindResource, Task: task, Resource: &transition.Resource{ID: resource}}
+		return transition.Synapse{Action: a, Inputs: inputs}
+	}
+	g := &transition.Graph{Synapses: []transition.Synapse{
+		step(1, "ip", "stop"),
+		step(2, "web", "stop"),
+		step(3, "db", "monitor", 1),
+		step(4, "db", "start", 3),
+		step(5, "ip", "start", 1, 4),
+		step(6, "web", "start", 2, 4),
+	}}
+	awaitProbes(g, &status.Status{})
+	if got := g.Synapses[0].Inputs; len(got) > 0 {
+		t.Errorf("the stop of ip waits for %v, although the probe waits for that stop", got)
+	}
+	if got := g.Synapses[1].Inputs; !slices.Equal(got, []transition.ActionID{3}) {
+		t.Errorf("the stop of web waits for %v, want the probe", got)
 	}
 }
