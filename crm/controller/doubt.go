@@ -148,9 +148,17 @@ func (c *Controller) doubtful(target string, h Hearing) bool {
 		return true
 	}
 	return slices.ContainsFunc(command.NodeNames(c.cib), func(other string) bool {
-		return other != target && other != c.node && !h.hears(other) && !c.record(other).Gone() &&
-			(h.silence(other)-silence).Abs() < h.DetectWithin/2
+		if other == target || other == c.node || c.record(other).Gone() {
+			return false
+		}
+		return c.lostWithin(h.DetectWithin/2, target, other) || !h.hears(other) && (h.silence(other)-silence).Abs() < h.DetectWithin/2
 	})
+}
+
+// lostWithin says whether two nodes were lost within some time of each other, even if one of them is back by now.
+func (c *Controller) lostWithin(d time.Duration, one, other string) bool {
+	a, b := c.nodes[one], c.nodes[other]
+	return a != nil && b != nil && a.losses > 0 && b.losses > 0 && a.lostAt.Sub(b.lostAt).Abs() < d
 }
 
 // minority says whether the DC hears less than a majority of the voters. The DC lease proves that a majority is alive, so

@@ -69,6 +69,21 @@ func TestWhoAnswersIsSpared(t *testing.T) {
 	}
 }
 
+// When the network returns, one node is always heard before the other. The other still gets its second chance.
+func TestFirstAnswerDoesNotEndTheDoubtAboutOthers(t *testing.T) {
+	for apart, wait := range map[time.Duration]time.Duration{detectWithin / 8: detectWithin, detectWithin * 3 / 4: 0} {
+		s := suspecting(t, wasLate)
+		s.pass(apart)
+		s.step(NodeLost{Node: "c"})
+		s.commit()
+		s.hearing.Punctual, s.hearing.Ages["b"] = time.Minute, 0
+		s.next(chain("stonith c"))
+		s.step(NodeReady{Node: "b", Incarnation: 65536})
+		s.commit()
+		s.fencesAfter(wait)
+	}
+}
+
 // Beats alone do not spare a node. They only give it more time to get ready.
 func TestWhoAnswersAndDoesNotGetReadyIsFenced(t *testing.T) {
 	s := suspecting(t, wasLate)

@@ -25,6 +25,7 @@ type member struct {
 	loadAt        time.Time // when the node said so
 
 	losses    int       // how often it was lost
+	lostAt    time.Time // when it was last lost
 	lossCause string    // what was seen of the last loss
 	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
 	// ran is what a lost node may have been running; see owner.go.
@@ -92,7 +93,7 @@ func (c *Controller) cancelOldRecords(node string) {
 func (c *Controller) nodeLost(e NodeLost) {
 	m := c.member(e.Node)
 	m.turn(isLost)
-	m.losses++
+	m.losses, m.lostAt = m.losses+1, c.now
 	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it has not answered since "+c.now.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
 	if e.Proof > 0 {
 		m.proofBy = c.now.Add(e.Proof + time.Second - 1)
