@@ -15,9 +15,9 @@ import (
 
 // cluster is where stories begin.
 type cluster struct {
-	name     string
-	recorded bool
-	load     func() (story, error)
+	name string
+	kind kind
+	load func() (story, error)
 }
 
 // largest is the size in bytes above which the reference takes too long for a recorded cluster.
@@ -38,7 +38,7 @@ func recorded(dir string) (out []cluster, err error) {
 		if info, err := f.Info(); err != nil || info.Size() > largest {
 			continue
 		}
-		out = append(out, cluster{strings.TrimSuffix(f.Name(), ".xml"), true, func() (story, error) {
+		out = append(out, cluster{strings.TrimSuffix(f.Name(), ".xml"), recordedKind, func() (story, error) {
 			text, err := os.ReadFile(filepath.Join(dir, "xml", f.Name()))
 			if err != nil {
 				return story{}, err
@@ -66,7 +66,7 @@ func asInTheReference(root *cib.Element) *cib.Element {
 func drawnClusters(seed uint64, count int) (out []cluster) {
 	for i := range count {
 		name := fmt.Sprint("drawn-", i)
-		out = append(out, cluster{name: name, load: func() (story, error) {
+		out = append(out, cluster{name: name, kind: drawnKind, load: func() (story, error) {
 			root, err := world.Parse(rapid.Custom(world.Draw).Example(dice(fmt.Sprint(name, ".", seed)).Int()))
 			return story{root: root, now: world.Now}, err
 		}})
@@ -78,7 +78,7 @@ func drawnClusters(seed uint64, count int) (out []cluster) {
 func randomClusters(seed uint64, count int) (out []cluster) {
 	for i := range count {
 		name := fmt.Sprint("random-", i)
-		out = append(out, cluster{name: name, load: func() (story, error) {
+		out = append(out, cluster{name: name, kind: randomKind, load: func() (story, error) {
 			root, err := world.Parse(configure(dice(fmt.Sprint(name, ".", seed))))
 			if err != nil {
 				return story{}, err

@@ -125,7 +125,7 @@ const (
 	alike outcome = iota
 	different
 	faulty     // ours gave no plan, or one that crm/audit objects to
-	unanswered // the reference gave none, or is no oracle for the cluster
+	unanswered // the reference gave none
 )
 
 // difference is the result of a comparison: the first view that differs, with "-" before the reference's lines and "+" before ours.
@@ -133,6 +133,8 @@ type difference struct {
 	outcome outcome
 	view    view
 	lines   []string
+
+	restless bool // the cluster is [restless]
 }
 
 // linesShown is enough to recognize a difference; the kept CIB shows the rest.
@@ -166,20 +168,19 @@ func (j *judge) compare(s story) (difference, error) {
 	if objections := audit.Check(r.Status, r.Graph); len(objections) > 0 {
 		return difference{outcome: faulty, lines: []string{"unsafe: " + objections[0].Text}}, nil
 	}
-	if restless(r) {
-		return difference{outcome: unanswered}, nil
-	}
 	want, _, err := j.reference.ask(file, s.now)
 	if want == nil || err != nil {
 		return difference{outcome: unanswered}, err
 	}
-	return differ(want, got, j.depth), nil
+	d := differ(want, got, j.depth)
+	d.restless = restless(r)
+	return d, nil
 }
 
 func differ(want, got *answer, depth view) difference {
 	for v := range depth + 1 {
 		if lines := append(surplus("- ", want[v], got[v]), surplus("+ ", got[v], want[v])...); len(lines) > 0 {
-			return difference{different, v, lines}
+			return difference{outcome: different, view: v, lines: lines}
 		}
 	}
 	return difference{}

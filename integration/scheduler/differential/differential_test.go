@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 
@@ -79,7 +80,7 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 	}
 }
 
-func TestOnlyInterleavedClonesThatAvoidOthersAreLeftOut(t *testing.T) {
+func TestOnlyInterleavedClonesThatAvoidOthersAreRestless(t *testing.T) {
 	for text, want := range map[string]bool{
 		"clone bs b meta interleave=true\ncolocation c -inf: bs as\n": true,
 		"clone bs b meta interleave=true\ncolocation c inf: bs as\n":  false,
@@ -91,6 +92,24 @@ func TestOnlyInterleavedClonesThatAvoidOthersAreLeftOut(t *testing.T) {
 		}
 		if got := restless(scheduler.Schedule(root, world.Now, scheduler.Options{})); got != want {
 			t.Errorf("restless is %t for\n%s", got, text)
+		}
+	}
+}
+
+func TestEachKindMustReachTheFloor(t *testing.T) {
+	good := &tally{plans: 10000, alike: 10000}
+	for name, c := range map[string]struct {
+		all  tallies
+		pass bool
+	}{
+		"nothing":                {tallies{}, false},
+		"one kind is too low":    {tallies{randomKind: good, recordedKind: {plans: 10, alike: 9}}, false},
+		"the rest are overruled": {tallies{recordedKind: {plans: 10, alike: 9, overruled: 1}}, true},
+		"restless ones differ":   {tallies{randomKind: good, restlessKind: {plans: 1, overruled: 1}}, true},
+		"a restless one crashed": {tallies{randomKind: good, restlessKind: {plans: 1, faults: 1}}, false},
+	} {
+		if err := c.all.report(io.Discard, 99); (err == nil) != c.pass {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

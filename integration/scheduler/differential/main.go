@@ -32,11 +32,11 @@ type trial struct {
 	reduce bool
 	out    io.Writer
 
-	plans, alike, disputed, faults, leftOut int
+	tallies tallies
 }
 
 func run(args []string, out io.Writer) error {
-	t := trial{out: out}
+	t := trial{out: out, tallies: tallies{}}
 	f := flag.NewFlagSet("differential", flag.ContinueOnError)
 	reference := f.String("reference", "", "the other crm_simulate: a `program`, or the root directory of a Debian that has it")
 	ours := f.String("ours", "bin/crm_simulate", "our `program`")
@@ -77,14 +77,7 @@ func run(args []string, out io.Writer) error {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	percent := func(of int) float64 { return 100 * float64(t.alike) / float64(max(of, 1)) }
-	share := percent(t.plans - t.disputed)
-	fmt.Fprintf(out, "%d of %d plans alike (%.2f %%), %d crashed or unsafe; %d left out\n", t.alike, t.plans, percent(t.plans), t.faults, t.leftOut)
-	fmt.Fprintf(out, "%d differ where the reference is overruled; %.2f %% of the others are alike\n", t.disputed, share)
-	if t.plans == 0 || t.faults > 0 || share < *floor {
-		return fmt.Errorf("wanted: at least %.1f %% alike, and none that crashed or is unsafe", *floor)
-	}
-	return nil
+	return t.tallies.report(out, *floor)
 }
 
 // try compares the plans for one cluster. A recorded one is left out if the two differ before anything has happened: what was recorded
@@ -94,15 +87,15 @@ func (t *trial) try(c cluster) error {
 	if err != nil {
 		return err
 	}
-	if c.recorded {
+	if c.kind == recordedKind {
 		if d, err := t.compare(start); err != nil || d.outcome == different || d.outcome == unanswered {
-			t.leftOut++
+			t.tallies.of(c.kind).leftOut++
 			return err
 		}
 	}
 	for i := range t.each {
 		name := fmt.Sprintf("%s.%d.%d", c.name, t.seed, i)
-		if err := t.score(name, start.unfold(dice(name))); err != nil {
+		if err := t.score(name, c.kind, start.unfold(dice(name))); err != nil {
 			return err
 		}
 	}
@@ -110,30 +103,37 @@ func (t *trial) try(c cluster) error {
 }
 
 // score compares the plans at the end of a story, and reports a difference.
-func (t *trial) score(name string, s story) error {
+func (t *trial) score(name string, k kind, s story) error {
 	d, err := t.compare(s)
 	if err != nil {
 		return err
 	}
-	switch d.outcome {
-	case unanswered:
-		t.leftOut++
+	if d.restless {
+		k = restlessKind
+	}
+	count := t.tallies.of(k)
+	if d.outcome == unanswered {
+		count.leftOut++
 		return nil
+	}
+	count.plans++
+	switch d.outcome {
 	case alike:
-		t.plans++
-		t.alike++
+		count.alike++
 		return nil
 	case faulty:
-		t.faults++
+		count.faults++
 	case different:
+		if d.restless {
+			count.overruled++
+			return nil
+		}
 		if why, err := t.overruled(s); why != "" {
-			t.plans++
-			t.disputed++
+			count.overruled++
 			fmt.Fprintf(t.out, "%s: overruled: %s\n", name, why)
 			return err
 		}
 	}
-	t.plans++
 	if t.reduce {
 		if s, d, err = t.smallest(s, d); err != nil {
 			return err
