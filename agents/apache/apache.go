@@ -124,7 +124,7 @@ func (s server) launch(ctx context.Context) error {
 
 func (s server) run(ctx context.Context, c process.Command) error {
 	if err := s.makeDirectories(); err != nil {
-		return fmt.Errorf("directory for apache: %w", err)
+		return fmt.Errorf("cannot create a directory for apache: %w", err)
 	}
 	c.Path, c.Env = s.program, s.env
 	_, err := daemon.Run(ctx, c)

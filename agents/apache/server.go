@@ -92,7 +92,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 		s.page, err = web.OnServer(s.page, s.url, "")
 	}
 	if err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "%s: Listen: %w", s.configfile, err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "%s: cannot use the Listen directive: %w", s.configfile, err)
 	}
 	return s, nil
 }
@@ -148,11 +148,11 @@ func staysInForeground(define string) bool {
 // readFiles reads the environment and the configuration.
 func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 	if _, err := os.Stat(s.program); err != nil {
-		return fmt.Errorf("apache binary: %w", err)
+		return fmt.Errorf("cannot find the apache binary: %w", err)
 	}
 	text, err := os.ReadFile(s.configfile)
 	if err != nil {
-		return fmt.Errorf("apache configuration: %w", err)
+		return fmt.Errorf("cannot read the apache configuration: %w", err)
 	}
 	if s.env, err = source(ctx, envfiles, filepath.Dir(s.configfile)); err != nil {
 		return fmt.Errorf("parameter envfiles of apache: %w", err)

@@ -35,13 +35,13 @@ var Metadata = resources.Metadata{
 	Name: "controld", Version: "1.0", API: "1.0",
 	Short: "Lets a node mount GFS2",
 	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced, and serves POSIX locks. " +
-		"Run it as a clone, and start each Filesystem of type gfs2 after it. It needs fencing that powers a node off or resets it. " +
+		"Run it as a clone, and order each Filesystem resource with fstype=gfs2 after it. The agent needs fencing that powers a node off or resets it. " +
 		"It needs neither Corosync nor dlm_controld, so it always runs in place of ocf:pacemaker:controld.",
 	Parameters: []resources.Parameter{
 		{Name: "args", Type: resources.ParamString, Short: "Options of dlm_controld",
-			Long: "Accepted for compatibility. -s and -q, with 0 or 1, are accepted: the cluster's own startup fencing and quorum apply. Other options are refused."},
+			Long: "Accepted for compatibility. Only the options -s and -q are allowed, with the value 0 or 1. They have no effect, because the cluster's own startup fencing and quorum settings apply."},
 		{Name: "daemon", Type: resources.ParamString, Default: foreignDaemon, Short: "Daemon that this agent replaces",
-			Long: "Accepted for compatibility. It must be dlm_controld, which is not started."},
+			Long: "Accepted for compatibility. The value must be dlm_controld, but the agent does not start that daemon."},
 		{Name: "allow_stonith_disabled", Type: resources.ParamBoolean, Default: "false", Short: "Start without fencing",
 			Long: "Accepted for compatibility. It must be false."},
 	},

@@ -241,7 +241,7 @@ func (m mirror) promote(ctx context.Context) error {
 			return err
 		}
 		if err := s.unfit(); err != nil {
-			return fmt.Errorf("%s is not promoted: %w", m.name, err)
+			return fmt.Errorf("%s cannot be promoted: %w", m.name, err)
 		}
 		refused := m.role(ctx, primary, m.name, s)
 		if refused == nil {
@@ -303,7 +303,7 @@ func (m mirror) monitor(ctx context.Context) error {
 		m.whole(ctx, s)
 	}
 	if slices.Contains(s.Suspended, "user") {
-		return ocferr.Errorf(resources.DegradedPromoted, "I/O on %s is suspended until you run drbdadm resume-io %[1]s", m.name)
+		return ocferr.Errorf(resources.DegradedPromoted, "I/O on %s is suspended until you run \"drbdadm resume-io %[1]s\"", m.name)
 	}
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }
@@ -333,7 +333,7 @@ func (m mirror) tell(ctx context.Context, score int, delay time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, tellWithin)
 	defer cancel()
 	if err := m.cfg.Score(ctx, m.op, score, delay); err != nil {
-		m.cfg.Log.Warn("promotion score not set", "rsc", m.op.Resource, "err", err)
+		m.cfg.Log.Warn("cannot set the promotion score", "rsc", m.op.Resource, "err", err)
 	}
 }
 

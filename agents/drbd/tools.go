@@ -65,7 +65,7 @@ func (t Tools) version() (string, error) {
 	}
 	f := strings.Fields(string(text))
 	if len(f) < 2 || f[0] != "version:" {
-		return "", fmt.Errorf("%s says %.40q; expected a DRBD version, such as \"version: 8.4.11\"", t.Kernel, text)
+		return "", fmt.Errorf("%s contains %.40q; expected a DRBD version, such as \"version: 8.4.11\"", t.Kernel, text)
 	}
 	return f[1], nil
 }

@@ -85,7 +85,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return failed(err)
 	}
 	if a.meta.Name == "Dummy" && op.Action == resources.ActionStart && v.String("fail_start_on") != "" && v.String("fail_start_on") == op.Node {
-		return resources.Result{Code: resources.ErrGeneric, Reason: "told to fail on " + op.Node}
+		return resources.Result{Code: resources.ErrGeneric, Reason: "told to fail on " + op.Node + " by the fail_start_on parameter"}
 	}
 	return a.act(ctx, op, name, state)
 }

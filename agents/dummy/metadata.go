@@ -6,9 +6,9 @@ var all = []*resources.Metadata{&dummyMeta, &statefulMeta, &delayMeta}
 
 var (
 	stateParam = resources.Parameter{Name: "state", Type: resources.ParamString, Unique: true,
-		Short: "State file", Long: "The file that records that the resource is running; by default, a file named for the instance."}
+		Short: "State file", Long: "The file that records that the resource is running; by default, a file named after the resource instance."}
 	sleepParam = resources.Parameter{Name: "op_sleep", Type: resources.ParamTime, Default: "0",
-		Short: "Duration of every operation", Long: "How long every operation takes."}
+		Short: "How long every operation takes", Long: "How long every operation takes"}
 )
 
 // actions are the ones that every agent here has, and those named.
@@ -26,7 +26,7 @@ var dummyMeta = resources.Metadata{
 	Name: "Dummy", Version: "1.0", API: "1.0", Short: "Does nothing", Long: "A resource that only records that it is running. For tests and examples.",
 	Parameters: []resources.Parameter{
 		stateParam, sleepParam,
-		{Name: "fake", Type: resources.ParamString, Default: "dummy", Short: "Any text", Long: "A parameter to change."},
+		{Name: "fake", Type: resources.ParamString, Default: "dummy", Short: "Any text", Long: "The value has no effect; change it to test how the cluster handles a parameter change."},
 		{Name: "fail_start_on", Type: resources.ParamString, Short: "Node to fail on", Long: "Name of a node on which the start fails."},
 	},
 	Actions: actions("migrate_to", "migrate_from", "reload"),
@@ -42,9 +42,9 @@ var delayMeta = resources.Metadata{
 	Name: "Delay", Version: "1.0", API: "1.0", Short: "A slow dummy resource", Long: "A dummy resource whose operations are deliberately slow. For tests and examples.",
 	Parameters: []resources.Parameter{
 		stateParam,
-		{Name: "startdelay", Type: resources.ParamTime, Default: "20", Short: "Start", Long: "How long the start takes."},
-		{Name: "stopdelay", Type: resources.ParamTime, Default: "30", Short: "Stop", Long: "How long the stop takes."},
-		{Name: "mondelay", Type: resources.ParamTime, Default: "30", Short: "Monitor", Long: "How long a recurring monitor takes."},
+		{Name: "startdelay", Type: resources.ParamTime, Default: "20", Short: "Start delay", Long: "How long the start takes."},
+		{Name: "stopdelay", Type: resources.ParamTime, Default: "30", Short: "Stop delay", Long: "How long the stop takes."},
+		{Name: "mondelay", Type: resources.ParamTime, Default: "30", Short: "Monitor delay", Long: "How long a recurring monitor takes."},
 	},
 	Actions: actions(),
 }

@@ -69,7 +69,7 @@ func (c Config) Find(typ string) (*Agent, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("fence agent %s is not installed: there is no %s", typ, path)
 	case err != nil:
-		return nil, fmt.Errorf("fence agent %s: %w", typ, err)
+		return nil, fmt.Errorf("cannot access the fence agent %s: %w", typ, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
 		return nil, fmt.Errorf("fence agent %s: %s is not executable", typ, path)
 	}
@@ -105,10 +105,10 @@ func (a *Agent) metadata(ctx context.Context) (*resources.Metadata, []byte, erro
 		err = fmt.Errorf("exit %d: %s", exit.Code, lastLine(exit))
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("metadata of %s: %w", a.typ, err)
+		return nil, nil, fmt.Errorf("cannot get the metadata of %s: %w", a.typ, err)
 	}
 	if meta, err = resources.ParseMetadata(exit.Stdout); err != nil {
-		return nil, nil, fmt.Errorf("metadata of %s: %w", a.typ, err)
+		return nil, nil, fmt.Errorf("cannot parse the metadata of %s: %w", a.typ, err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,7 +122,7 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 func (a *Agent) exec(ctx context.Context, input string, urgent bool) (process.Exit, error) {
 	exit, err := process.Run(ctx, process.Command{Path: a.path, Env: environment, Stdin: []byte(input), Urgent: urgent})
 	if err == nil && exit.Killed {
-		err = fmt.Errorf("did not finish in time: %w", context.Cause(ctx))
+		err = fmt.Errorf("the fence agent did not finish in time: %w", context.Cause(ctx))
 	}
 	return exit, err
 }
@@ -213,7 +213,7 @@ func Input(meta *resources.Metadata, c Call) (string, error) {
 	var errs []error
 	line := func(name, value string) {
 		if strings.ContainsAny(name+value, "\n\r\x00") || strings.ContainsAny(name, "= ") {
-			errs = append(errs, fmt.Errorf("parameter %q of %s: name or value cannot be written on one line", name, meta.Name))
+			errs = append(errs, fmt.Errorf("parameter %q of %s: the name or value cannot be written on one line", name, meta.Name))
 			return
 		}
 		b.WriteString(name + "=" + value + "\n")

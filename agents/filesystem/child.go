@@ -47,7 +47,7 @@ func (a *Agent) try(ctx context.Context, args ...string) (string, error) {
 }
 
 // errHangs means that the operation did not end in time.
-var errHangs = errors.New("it hangs")
+var errHangs = errors.New("the operation hangs")
 
 // Child is the main function of the child. agents.RunChild calls it. It returns the exit status.
 func Child() int {
@@ -141,7 +141,7 @@ func readSome(path string) error {
 	}
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return fmt.Errorf("open %s: %w", path, err)
+		return fmt.Errorf("cannot open %s: %w", path, err)
 	}
 	defer unix.Close(fd)
 	buf, err := unix.Mmap(-1, 0, firstBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned, as O_DIRECT wants it
@@ -149,7 +149,7 @@ func readSome(path string) error {
 		return err
 	}
 	if _, err := unix.Read(fd, buf); err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
+		return fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	return nil
 }

@@ -107,15 +107,15 @@ func read(params map[string]string) (config, error) {
 	switch c.kind() {
 	case onTree:
 		if !filepath.IsAbs(c.device) {
-			problem("device", "%q is not the absolute path of a directory, which options %q require", c.device, strings.Join(c.options, ","))
+			problem("device", "%q is not the absolute path of a directory, as the mount options %q require", c.device, strings.Join(c.options, ","))
 		}
 	case onBlock, onCluster:
 		if _, tagged := c.tag(); !tagged && !filepath.IsAbs(c.device) {
-			problem("device", "%q is neither a path nor UUID=…, LABEL=…", c.device)
+			problem("device", "%q is not a path, UUID=… or LABEL=…", c.device)
 		}
 	case onNetwork:
 		if strings.HasPrefix(c.fstype, "nfs") && !strings.Contains(c.device, ":/") {
-			problem("device", "%q is not HOST:/PATH", c.device)
+			problem("device", "%q is not in the form HOST:/PATH", c.device)
 		}
 	}
 	if strings.HasPrefix(c.device, "-") {
@@ -157,5 +157,5 @@ func (c config) allowed(op resources.Op) error {
 		return nil
 	}
 	return fmt.Errorf("a clone would mount %s on several nodes at once, which destroys a file system of type %s: "+
-		"do not clone it, or set force_clones if each node has a device of its own", c.device, c.fstype)
+		"do not clone it, or set force_clones=true if each node has a device of its own", c.device, c.fstype)
 }

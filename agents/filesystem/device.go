@@ -38,7 +38,7 @@ func (c config) find(ctx context.Context) (device, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return device{}, fmt.Errorf("%s: %w", path, errNoDevice)
 	case err != nil:
-		return device{}, fmt.Errorf("device: %w", err)
+		return device{}, fmt.Errorf("cannot access the device: %w", err)
 	case info.Mode().IsRegular():
 		return device{path, loopOf(path)}, nil
 	case info.Mode()&fs.ModeType != fs.ModeDevice:
@@ -46,7 +46,7 @@ func (c config) find(ctx context.Context) (device, error) {
 	}
 	real, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		return device{}, fmt.Errorf("device: %w", err)
+		return device{}, fmt.Errorf("cannot access the device: %w", err)
 	}
 	return device{real, number(real)}, nil
 }

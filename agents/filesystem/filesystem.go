@@ -87,7 +87,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	}
 	if !c.real { // it does not exist
 		if _, err := a.try(ctx, "mkdir", c.dir); err != nil {
-			return fmt.Errorf("mount point: %w", err)
+			return fmt.Errorf("cannot create the mount point: %w", err)
 		}
 	}
 	source, hint := c.device, ""
@@ -155,7 +155,7 @@ func inNamespaces(dev string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " (that of process " + strings.Join(names, ", ") + ")"
+	return " (used by process " + strings.Join(names, ", ") + ")"
 }
 
 // check has fsck make the repairs that need no answer from a person.
@@ -166,7 +166,7 @@ func check(ctx context.Context, fstype, device string) error {
 	}
 	const repaired = 1 // fsck(8): the exit status is a sum
 	if exit.Code&^repaired != 0 {
-		return fmt.Errorf("fsck of %s: exit %d: repair it by hand: %s", device, exit.Code, exit.Text())
+		return fmt.Errorf("fsck of %s exited with status %d; repair it by hand. fsck reported: %s", device, exit.Code, exit.Text())
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	}
 	exit, err := run(ctx, "mount", append(args, "--", source, c.dir)...)
 	if err != nil {
-		return fmt.Errorf("mount %s: %w", c.device, err)
+		return fmt.Errorf("cannot mount %s: %w", c.device, err)
 	}
 	p, err := a.locate(ctx, &c)
 	if err != nil {
@@ -193,7 +193,7 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 		if mine { // a helper complained of something else, or mount was ended too late
 			_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)
 		}
-		return errors.Join(fmt.Errorf("mount %s on %s: %s%s", c.device, c.dir, complaint(exit.Text()), hint), err)
+		return errors.Join(fmt.Errorf("cannot mount %s on %s: %s%s", c.device, c.dir, complaint(exit.Text()), hint), err)
 	}
 	if err := c.sound(p.Mount); err != nil {
 		_, again := a.try(ctx, "unmount", "0", c.dir)
@@ -204,7 +204,7 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 
 // complaint makes one line of what mount said.
 func complaint(text string) string {
-	return cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(text, "dmesg(1) may have more information after failed mount system call.", "")), " "), "it failed or was killed, and printed nothing")
+	return cmp.Or(strings.Join(strings.Fields(strings.ReplaceAll(text, "dmesg(1) may have more information after failed mount system call.", "")), " "), "the command failed or was killed, and printed nothing")
 }
 
 // sound refuses a mount that came out, or has become, read-only: mount falls back
@@ -214,7 +214,7 @@ func (c config) sound(m mounts.Mount) error {
 		return fmt.Errorf("%s on %s is read-only although its options do not say so: the device is write-protected, or the kernel found errors in it", c.device, c.dir)
 	}
 	if m.Type == "gfs2" && withdrawn(m) {
-		return fmt.Errorf("GFS2 has withdrawn from %s after an error: see the kernel's log", c.device)
+		return fmt.Errorf("GFS2 has withdrawn from %s after an error: see the kernel log", c.device)
 	}
 	return nil
 }
@@ -257,7 +257,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 	}
 	if op.CheckLevel >= 20 && c.writable() {
 		if _, err := a.try(ctx, "write", c.statusFile(op)); err != nil {
-			return fmt.Errorf("write test: %w", err)
+			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
 	return nil
@@ -274,7 +274,7 @@ func (a *Agent) readTest(ctx context.Context, c config) error {
 		path = d.path
 	}
 	if _, err := a.try(ctx, "read", path); err != nil {
-		return fmt.Errorf("read test: %w", err)
+		return fmt.Errorf("the read test failed: %w", err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func printLocking(device string) error {
 	defer f.Close()
 	block := make([]byte, gfs2ProtoAt+2*gfs2NameSize)
 	if _, err := f.ReadAt(block, gfs2At); err != nil || binary.BigEndian.Uint32(block) != gfs2Magic {
-		return errors.Join(errors.New("it has no GFS2 file system"), err)
+		return errors.Join(errors.New("the device has no GFS2 file system"), err)
 	}
 	for at := gfs2ProtoAt; at < len(block); at += gfs2NameSize {
 		name, _, _ := bytes.Cut(block[at:at+gfs2NameSize], []byte{0})

@@ -7,29 +7,29 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "Filesystem", Version: "1.0", API: "1.0",
 	Short: "Mounts a file system",
-	Long: "Mounts a local, network, in-memory or bind file system. A monitor only reads the mount table, so it never hangs; " +
-		"with OCF_CHECK_LEVEL 10 it reads from the device or directory, with 20 it writes a file and reads it back. " +
+	Long: "Mounts a local, network, in-memory or bind file system. By default, a monitor only reads the mount table, so it never hangs. " +
+		"With OCF_CHECK_LEVEL=10, the monitor also reads from the device or directory. With OCF_CHECK_LEVEL=20, it also writes a file and reads it back. " +
 		"A mount that is hidden by another mount counts as failed. A stop also unmounts anything mounted inside or on top of the file system, but not mounts hidden beneath it. " +
-		"A stop kills and logs the processes that keep the file system busy, and succeeds only once it is unmounted.",
+		"Processes that keep the file system busy are logged and killed. The stop succeeds only when the file system is unmounted.",
 	Parameters: []resources.Parameter{
 		{Name: "device", Type: resources.ParamString, Required: true, Short: "What to mount",
-			Long: "A block device, UUID=…, LABEL=…, PARTUUID=…, PARTLABEL=…, -U or -L as for mount, HOST:/PATH for NFS, a directory for a bind mount, a file for a loop mount, any word for a file system without a device (tmpfs)."},
+			Long: "For a local file system, give a block device, or identify one as you would for mount(8): UUID=…, LABEL=…, PARTUUID=…, PARTLABEL=…, -U or -L. For NFS, give HOST:/PATH. For a bind mount, give a directory, and for a loop mount, a file. For a file system without a device, such as tmpfs, any word will do."},
 		{Name: "directory", Type: resources.ParamString, Required: true, Unique: true, Short: "Mount point",
 			Long: "Absolute path of the mount point. It is created if it does not exist."},
 		{Name: "fstype", Type: resources.ParamString, Required: true, Short: "Type of the file system",
-			Long: "As for mount -t: ext4, xfs, nfs, tmpfs…; none for a bind mount. gfs2 may be cloned, and needs a clone of controld that starts before it."},
+			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A gfs2 file system may be cloned, and needs a clone of the controld agent that starts before it."},
 		{Name: "options", Type: resources.ParamString, Short: "Mount options",
-			Long: "As for mount -o, separated by commas. With bind or rbind the device is a directory."},
+			Long: "Comma-separated options, as for \"mount -o\". If they include \"bind\" or \"rbind\", the device parameter must be a directory."},
 		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the status file name",
-			Long: "The write test of OCF_CHECK_LEVEL 20 writes the file PREFIX + resource + _ + node below the mount point."},
+			Long: "With OCF_CHECK_LEVEL=20, the monitor writes a test file below the mount point. The file's name consists of this prefix, the resource name, an underscore and the node name."},
 		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "Check before mounting",
-			Long: "auto checks file systems without a journal (ext2, vfat, exfat, minix); force checks any file system on a block device; no disables the check. Only repairs that are safe without confirmation are made."},
-		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for the users of the file system",
+			Long: "With \"auto\", only file systems without a journal (ext2, vfat, exfat, minix) are checked. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
+		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for processes that use the file system",
 			Long: "If true, processes that keep the file system busy get one second to exit before they are killed, and the stop gives up soon after. Otherwise they get up to a third of the stop timeout, and the unmount is retried until the timeout."},
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
 			Long: "Mounting a local file system on two nodes at once destroys it, so such a clone is refused. Set this only if every node has its own device under the same name."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "true or safe: kill them (the two are equivalent, because the search for processes cannot block). false: leave them running; the stop fails and lists them."},
+			Long: "With \"true\" or \"safe\", the agent kills these processes. The two values are equivalent, because the search for processes cannot block. With \"false\", the processes keep running, and the stop fails and lists them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

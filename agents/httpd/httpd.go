@@ -35,13 +35,13 @@ import (
 var Metadata = resources.Metadata{
 	Name: "httpd", Version: "1.0", API: "1.0",
 	Short: "A tiny web server",
-	Long:  "Serves one page, or the files of a directory, on an address and port. Every answer names the node in the header X-Served-By.",
+	Long:  "Serves one page, or the files of a directory, on an address and port. Every response names the node in the X-Served-By header.",
 	Parameters: []resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Short: "Address to listen on", Long: "IPv4 or IPv6 address; by default, all addresses of the node."},
-		{Name: "port", Type: resources.ParamInteger, Default: "80", Short: "Port", Long: "TCP port to listen on."},
+		{Name: "port", Type: resources.ParamInteger, Default: "80", Short: "TCP port to listen on", Long: "TCP port to listen on"},
 		{Name: "page", Type: resources.ParamString, Default: "served by %n\n", Short: "Text of the page", Long: "The response body; %n is replaced with the name of the node."},
-		{Name: "root", Type: resources.ParamString, Short: "Directory to serve", Long: "If set, its files are served instead of the page."},
-		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "By default, a file named for the instance."},
+		{Name: "root", Type: resources.ParamString, Short: "Directory to serve", Long: "If set, the files in this directory are served, and the page parameter is ignored."},
+		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "By default, a file named after the resource instance."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},
@@ -174,7 +174,7 @@ func (s server) begin(ctx context.Context, said *process.Transcript) error {
 	}
 	l, err := s.listen(ctx)
 	if err != nil {
-		return fmt.Errorf("httpd cannot serve on %s; is the port free and the address on this node? %w", s.addr, err)
+		return fmt.Errorf("httpd cannot serve on %s (check that the port is free and that this node has the address): %w", s.addr, err)
 	}
 	meanwhile := serve(l, handler(s.page, s.root, s.node, s.pidfile))
 	defer meanwhile.end()
@@ -251,7 +251,7 @@ func (s server) stop(ctx context.Context) error {
 		if err == nil {
 			defer h.Close()
 			if !h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: 2 * drainTime}, proc.Step{Signal: unix.SIGKILL}) {
-				return fmt.Errorf("the server (%d) did not exit", pid)
+				return fmt.Errorf("the server (process %d) did not exit", pid)
 			}
 		} else if !errors.Is(err, unix.ESRCH) {
 			return err

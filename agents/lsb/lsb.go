@@ -39,7 +39,7 @@ func (c Config) Find(name string) (*Agent, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("init script %s is not installed: there is no %s", name, path)
 	case err != nil:
-		return nil, fmt.Errorf("init script %s: %w", name, err)
+		return nil, fmt.Errorf("cannot access the init script %s: %w", name, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
 		return nil, fmt.Errorf("init script %s: %s is not executable", name, path)
 	}

@@ -43,7 +43,7 @@ func (r *replica) applyBacklog(ctx context.Context, c *session, d time.Duration)
 		}
 	}
 	if now, err := c.replication(ctx); err == nil && now.applyError != "" {
-		return fmt.Errorf("%w, and replication has stopped: %s; repair that, or set accept_data_loss=true", errBacklog, now.applyError)
+		return fmt.Errorf("%w, and replication has stopped: %s; fix the replication error, or set accept_data_loss=true", errBacklog, now.applyError)
 	}
 	return errBacklog
 }
@@ -56,7 +56,7 @@ func (r *replica) unblock(ctx context.Context, c *session) error {
 	if blocked, err := c.word(ctx, askBlocked); err != nil || blocked == "0" {
 		return err
 	}
-	r.log.Warn("disconnecting the clients: their locks keep this replica from taking over")
+	r.log.Warn("disconnecting the clients: their locks prevent this replica from taking over")
 	return c.endClients(ctx)
 }
 

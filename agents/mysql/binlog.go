@@ -37,7 +37,7 @@ func cutPoint(log io.Reader, kept gtidSet) (cut int64, err error) {
 	r := bufio.NewReader(log)
 	head, _ := r.Peek(len(logMagic) + headerSize) // a short one is refused below
 	if len(head) < len(logMagic)+headerSize || string(head[:4]) != logMagic || head[4+4] != eventDescription {
-		return 0, errors.New("it is encrypted, or not a binary log")
+		return 0, errors.New("the file is encrypted, or is not a binary log")
 	}
 	if head[4+17]&flagInUse == 0 {
 		return 0, nil // all of it is committed
@@ -65,12 +65,12 @@ func cutPoint(log io.Reader, kept gtidSet) (cut int64, err error) {
 			if !kept.has(fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), span{n, n}) {
 				cut = cmp.Or(cut, at)
 			} else if cut > 0 {
-				return 0, fmt.Errorf("the primary has the transaction at %d, but not the one at %d", at, cut)
+				return 0, fmt.Errorf("the primary has the transaction at offset %d, but not the earlier one at offset %d", at, cut)
 			}
 		case cut == 0, undoable[kind]:
 		case kind == eventQuery && bytes.Contains(body[max(0, len(body)-10):], []byte("\x00BEGIN")): // a checksum may follow
 		default:
-			return 0, fmt.Errorf("the statement at %d cannot be undone", at)
+			return 0, fmt.Errorf("the statement at offset %d cannot be undone", at)
 		}
 	}
 }

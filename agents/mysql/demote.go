@@ -25,7 +25,7 @@ func (r *replica) demote(ctx context.Context) (err error) {
 		return err
 	}
 	if err := r.farewell(ctx, c); err != nil {
-		r.log.Warn("demoted, but the cluster has no record of it: this node still counts as the last primary", "err", err)
+		r.log.Warn("the instance was demoted, but the cluster has no record of the demotion, so this node still counts as the last primary", "err", err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (r *replica) awaitHeir(ctx context.Context, p Position, kept map[string]map
 	defer cancel()
 	peers, err := r.peersOf(ctx)
 	if err != nil {
-		r.log.Warn("no known instance could have all the data", "err", err)
+		r.log.Warn("cannot list the other instances to check whether a replica has all the data", "err", err)
 	}
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

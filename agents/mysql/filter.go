@@ -51,7 +51,7 @@ func (r *replica) own(ctx context.Context, c *session) (Instance, error) {
 	self, err := c.instance(ctx, r.op.Node)
 	if self.ReadOnly {
 		if err := r.mark(self.Filter); err != nil {
-			r.log.Warn("the replica has a filter, and its data could not be marked", "err", err)
+			r.log.Warn("cannot record that this replica has a replication filter", "err", err)
 		}
 	}
 	self.Filter = cmp.Or(self.Filter, r.marked())
@@ -84,6 +84,6 @@ func (r *replica) incomplete(filter, primary string) error {
 	if filter == "" {
 		return nil
 	}
-	return fmt.Errorf("this replica has had a filter (%s) and cannot take over until it is rebuilt. Remove the filter; if it never excluded anything, remove %s too. Otherwise stop the instance; %s",
+	return fmt.Errorf("this replica has had a filter (%s) and cannot take over until it is rebuilt. Remove the filter. If the filter never excluded anything, you can remove %s instead of rebuilding. Otherwise stop the instance; %s",
 		filter, r.markFile(), r.rebuilding(cmp.Or(primary, "PRIMARY")))
 }

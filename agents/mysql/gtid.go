@@ -35,7 +35,7 @@ func ParsePosition(s string) (p Position, err error) {
 	}
 	if strings.Contains(s, ":") {
 		if p.set, err = parseSet(s); err != nil {
-			return Position{}, fmt.Errorf("position %q: %w", s, err)
+			return Position{}, fmt.Errorf("invalid GTID position %q: %w", s, err)
 		}
 		return p, nil
 	}
@@ -43,10 +43,10 @@ func ParsePosition(s string) (p Position, err error) {
 	for item := range strings.SplitSeq(s, ",") {
 		g, err := parseGTID(strings.TrimSpace(item))
 		if err != nil {
-			return Position{}, fmt.Errorf("position %q: %w", s, err)
+			return Position{}, fmt.Errorf("invalid GTID position %q: %w", s, err)
 		}
 		if _, twice := p.domains[g.Domain]; twice || len(p.domains) >= maxDomains {
-			return Position{}, fmt.Errorf("position %q: domain %d appears twice, or there are too many", s, g.Domain)
+			return Position{}, fmt.Errorf("invalid GTID position %q: domain %d appears twice, or there are too many domains", s, g.Domain)
 		}
 		p.domains[g.Domain] = g
 	}

@@ -84,7 +84,7 @@ func (s server) occupies(p proc.Process) bool {
 
 // astray says so if the server that has the data was started with another pid file or socket.
 func (s server) astray(p proc.Process) error {
-	const text = "%w: process %d is running on %s without the %s %s: stop it, and disable the unit that starts it"
+	const text = "%w: process %d is running on the data directory %s without the %s %s; stop that process, and disable the unit that starts it"
 	switch {
 	case !given(p, "pid-file", s.pidfile) && proc.ReadPIDFile(s.pidfile) != p.PID:
 		return fmt.Errorf(text, errOther, p.PID, s.datadir, "pid file", s.pidfile)
@@ -109,7 +109,7 @@ func same(a, b string) bool {
 
 // stranger says who has the pid file or the socket, while the server does not run.
 func (s server) stranger() error {
-	const remedy = "stop and disable it (units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
+	const remedy = "stop and disable that service (check units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
 	if p, ok := s.named(); ok {
 		data, _ := os.Readlink(inProc(p, "cwd")) // else it stays unnamed
 		return fmt.Errorf("%s belongs to another server, process %d with the data directory %q and not %q: %s", s.pidfile, p.PID, data, s.datadir, remedy)

@@ -140,7 +140,7 @@ func TestDemoteSaysThatTheServerDied(t *testing.T) {
 
 func TestMissingDataDirectoryIsNotCreated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	for create, says := range map[bool]string{false: "is its file system mounted?", true: "create the directory with install -d -o u -g g " + dir} {
+	for create, says := range map[bool]string{false: "is its file system mounted?", true: "run: install -d -o u -g g " + dir} {
 		err := server{datadir: dir, user: "u", group: "g", create: create}.prepare(t.Context())
 		if !ocferr.Is(err, resources.ErrInstalled) || !strings.HasSuffix(err.Error(), says) || exists(dir) {
 			t.Errorf("enable_creation=%t: %v", create, err)

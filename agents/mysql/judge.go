@@ -128,11 +128,11 @@ func judge(f Facts) (v Verdict, err error) {
 	why, err := complete(f, line, best, node, last, known)
 	if err != nil {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("%w; bring it back, or set accept_data_loss=true to accept losing data that only it has", err)
+			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true to accept losing data that only it has", err)
 		}
 		why, v.Loss = "accept_data_loss is set although "+err.Error(), true
 	}
-	v.Proof = fmt.Sprintf("%s reaches %q, the furthest of %s; %s", best.Node, v.Target, describe(line), why)
+	v.Proof = fmt.Sprintf("%s is at position %q, the most advanced of %s; %s", best.Node, v.Target, describe(line), why)
 	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
 		v.State = StateIn
 	}
@@ -191,20 +191,20 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	case !known:
 		return "", fmt.Errorf("the record of promotion %d is missing from the cluster's node attributes", best.Term)
 	case last.Role == RoleDemoted && best.reach().Covers(last.At):
-		return fmt.Sprintf("%s was demoted cleanly at %q", node, last.At), nil
+		return fmt.Sprintf("%s was demoted cleanly at position %q", node, last.At), nil
 	case present(node):
 		return fmt.Sprintf("the last primary, %s, is among them", node), nil
 	case last.Role == RoleDemoted:
-		return "", fmt.Errorf("%s was demoted at %q, which no available instance has reached", node, last.At)
+		return "", fmt.Errorf("%s was demoted at position %q, which no available instance has reached", node, last.At)
 	case len(last.With) == 0:
-		return "", fmt.Errorf("the last primary, %s, ran without a replica that confirmed its transactions, and is not available", node)
+		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging its transactions", node)
 	}
 	var in []string
 	for _, m := range last.With {
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("%s may have confirmed transactions of the last primary, %s, but is not available with them now", m.Node, node)
+			return "", fmt.Errorf("%s may have acknowledged transactions of the last primary, %s, but its copy of them is not available now", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}
@@ -213,7 +213,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 		return "", fmt.Errorf("no replica had caught up with the last primary, %s, which is not available", node)
 	}
 	slices.Sort(in)
-	return fmt.Sprintf("every write that %s confirmed was confirmed by %s first", node, strings.Join(in, " or ")), nil
+	return fmt.Sprintf("every write that %s acknowledged had first been received by %s", node, strings.Join(in, " or ")), nil
 }
 
 func describe(line []Instance) string {
@@ -240,13 +240,13 @@ func Joins(self, primary Instance) error {
 	}
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
-		return diverged("a promotion %d of its own", self.Term)
+		return diverged("a promotion (number %d)", self.Term)
 	}
 	if shared+1 == len(primary.History) {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("transactions up to %q after %q, where promotion %d of %s began,", self.Applied, next.At, next.Term, next.Node)
+		return diverged("transactions (up to %q, beyond the position %q at which promotion %d of %s began)", self.Applied, next.At, next.Term, next.Node)
 	}
 	return nil
 }

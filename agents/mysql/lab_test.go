@@ -522,7 +522,7 @@ func testFailover(t *testing.T) {
 	if got := b.word("SELECT GROUP_CONCAT(n ORDER BY n) FROM shop.t"); got != "1,2" {
 		t.Errorf("b has %q", got)
 	}
-	if !strings.Contains(c.log.String(), "every write that a confirmed was confirmed by b first") {
+	if !strings.Contains(c.log.String(), "every write that a acknowledged had first been received by b") {
 		t.Error("the proof is not in the log")
 	}
 	b.exec("INSERT INTO shop.t VALUES (3)") // alone
@@ -602,7 +602,7 @@ func testDivergedPrimaryIsKeptOut(t *testing.T) {
 
 	// Nothing proves that b has everything, and it has not.
 	c.running("b")
-	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "ran without a replica that confirmed") || !strings.Contains(res.Reason, "accept_data_loss") {
+	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "no replica was acknowledging its transactions") || !strings.Contains(res.Reason, "accept_data_loss") {
 		t.Errorf("reason %q", res.Reason)
 	}
 	if got := b.word("SELECT @@global.read_only"); !isOn(got) {

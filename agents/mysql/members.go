@@ -125,7 +125,7 @@ func outsiders(note Note, s Sight, hosts []string) error {
 		return nil
 	}
 	slices.Sort(names)
-	return fmt.Errorf("a replica outside the cluster %q is acknowledging transactions; switch semi-synchronous replication off there", names)
+	return fmt.Errorf("a replica outside the cluster (%q) is acknowledging transactions; turn off semi-synchronous replication on that replica", names)
 }
 
 // Duty is what a replica does about its membership.

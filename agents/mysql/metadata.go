@@ -7,47 +7,47 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "mysql", Version: "1.0", API: "1.0",
 	Short: "Manages a MariaDB or MySQL server",
-	Long: "Runs one server: starts it, waits until it responds, monitors its process, checks it with a real query, and shuts it down cleanly. " +
-		"Start and monitor prove that the server has the configured data directory and configuration file; another server is never stopped. " +
-		"Disable the distribution's units, including mariadb.socket. " +
-		"As a promotable clone (with notify=true and a monitor for each role) of MariaDB 10.5.9 or MySQL 8.4 and later it also manages replication by GTID: " +
-		"an instance is promoted only if it is proven to have every acknowledged write, a former primary whose data has diverged is kept out, " +
-		"and an instance is degraded while a failover would not work.",
+	Long: "Runs one MariaDB or MySQL server. The agent starts the server, waits until it responds, checks its process, sends it a real query, and shuts it down cleanly. " +
+		"Start and monitor operations verify that the server uses the configured data directory and configuration file. The agent never stops any other server. " +
+		"Disable the distribution's systemd units for the server, including mariadb.socket. " +
+		"In a promotable clone, the agent also manages GTID replication. This requires notify=true, a monitor for each role, and at least MariaDB 10.5.9 or MySQL 8.4. " +
+		"An instance is promoted only if it is proven to have every acknowledged write. A former primary whose data has diverged cannot rejoin as a replica. " +
+		"An instance is reported as degraded whenever a failover would not work.",
 	Parameters: []resources.Parameter{
 		{Name: "binary", Type: resources.ParamString, Short: "Server program",
-			Long: "The server binary; by default, the first of /usr/sbin/mariadbd, /usr/libexec/mariadbd, /usr/sbin/mysqld and /usr/libexec/mysqld that exists."},
+			Long: "By default, the agent uses the first of these that exists: /usr/sbin/mariadbd, /usr/libexec/mariadbd, /usr/sbin/mysqld, /usr/libexec/mysqld."},
 		{Name: "client_binary", Type: resources.ParamString, Default: "mysql", Short: "Client program (not used)",
 			Long: "Accepted for compatibility with existing configurations: this agent connects to the server directly."},
 		{Name: "config", Type: resources.ParamString, Default: "/etc/mysql/my.cnf", Short: "Configuration file",
-			Long: "The configuration file. If not set, the server's own defaults apply."},
+			Long: "If this parameter is not set, the server's own defaults apply."},
 		{Name: "datadir", Type: resources.ParamString, Default: "/var/lib/mysql", Unique: true, Short: "Data directory", Long: "The directory that holds the databases."},
-		{Name: "user", Type: resources.ParamString, Default: "mysql", Short: "User the server runs as", Long: "The user the server runs as."},
+		{Name: "user", Type: resources.ParamString, Default: "mysql", Short: "System user that the server runs as", Long: "System user that the server runs as"},
 		{Name: "group", Type: resources.ParamString, Default: "mysql", Short: "Group of the server's files", Long: "The group that owns the directories created for the log, pid file and socket."},
-		{Name: "log", Type: resources.ParamString, Default: "/var/log/mysql/error.log", Short: "Error log", Long: "The error log of the server."},
-		{Name: "pid", Type: resources.ParamString, Default: "/run/mysqld/mysqld.pid", Unique: true, Short: "Pid file", Long: "The pid file of the server."},
-		{Name: "socket", Type: resources.ParamString, Default: "/run/mysqld/mysqld.sock", Unique: true, Short: "Socket", Long: "The socket that the server listens on."},
+		{Name: "log", Type: resources.ParamString, Default: "/var/log/mysql/error.log", Short: "Path of the server's error log", Long: "Path of the server's error log"},
+		{Name: "pid", Type: resources.ParamString, Default: "/run/mysqld/mysqld.pid", Unique: true, Short: "Path of the server's PID file", Long: "Path of the server's PID file"},
+		{Name: "socket", Type: resources.ParamString, Default: "/run/mysqld/mysqld.sock", Unique: true, Short: "Path of the Unix socket that the server listens on", Long: "Path of the Unix socket that the server listens on"},
 		{Name: "test_table", Type: resources.ParamString, Default: "mysql.user", Short: "Table to read", Long: "The table that monitors read at check level 10 or higher."},
 		{Name: "test_user", Type: resources.ParamString, Default: "root", Short: "Database user for the agent",
 			Long: "The database user that the agent connects as, over the socket. In a promotable clone this user needs all privileges."},
-		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of test_user; not needed with socket authentication."},
+		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of the user named in test_user. It is not needed with socket authentication."},
 		{Name: "enable_creation", Type: resources.ParamBoolean, Default: "false", Short: "Create an empty database",
-			Long: "Whether to create the system tables if the data directory is empty, with config and additional_parameters. MySQL's root then has no password."},
-		{Name: "additional_parameters", Type: resources.ParamString, Short: "Additional server options", Long: "Additional server options, separated by spaces; quote values that contain spaces. They override the agent's options, but a promotable clone refuses any that could lose acknowledged transactions."},
+			Long: "Whether to create the system tables if the data directory is empty. The server options from the config and additional_parameters parameters apply. On MySQL, the new root account has no password."},
+		{Name: "additional_parameters", Type: resources.ParamString, Short: "Additional server options", Long: "Separate the options with spaces, and quote values that contain spaces. These options override the agent's own. A promotable clone refuses any option that could lose acknowledged transactions."},
 		{Name: "replication_user", Type: resources.ParamString, Default: "repl", Short: "Replication user",
 			Long: "The user that replicas connect as. The agent creates it on every instance and keeps its password up to date."},
-		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "The password of replication_user; with MySQL 32 bytes at most."},
-		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Port of the instances", Long: "The TCP port on which the instances connect to each other."},
-		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Replicate by TLS", Long: "Replicate over TLS"},
-		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA of the primary", Long: "The CA certificate that must have signed the primary's certificate."},
+		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "The password of the user named in replication_user. MySQL allows at most 32 bytes."},
+		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Replication port", Long: "The TCP port on which the instances connect to each other."},
+		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Whether to replicate over TLS", Long: "Whether to replicate over TLS"},
+		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA certificate for replication", Long: "The CA certificate that must have signed the primary's certificate."},
 		{Name: "replication_master_ssl_cert", Type: resources.ParamString, Short: "Certificate of the replica", Long: "The client certificate that the replica presents."},
 		{Name: "replication_master_ssl_key", Type: resources.ParamString, Short: "Key of the replica", Long: "The private key of the replica's certificate."},
 		{Name: "semi_sync", Type: resources.ParamBoolean, Default: "true", Short: "Use semi-synchronous replication",
 			Long: "Whether the primary acknowledges a transaction only after a replica has received it. If no replica is available, the primary continues alone and reports this. " +
-				"If this is off, or the primary was running alone, no replica takes over from a failed primary unless accept_data_loss is set."},
+				"If the primary fails while it is running alone, or with semi_sync=false, a replica takes over only if accept_data_loss=true."},
 		{Name: "accept_data_loss", Type: resources.ParamBoolean, Default: "false", Short: "Promote even if data may be lost",
 			Long: "Whether an instance may be promoted even though it may lack transactions that were acknowledged to clients."},
 		{Name: "max_slave_lag", Type: resources.ParamInteger, Default: "3600", Short: "Maximum replication lag for reads, in seconds",
-			Long: "A replica that lags by more than this many seconds loses the attribute that lets clients read from it."},
+			Long: "If a replica lags by more than this, its reader attribute (see reader_attribute) no longer marks it as readable."},
 		{Name: "evict_outdated_slaves", Type: resources.ParamBoolean, Default: "false", Short: "Fail a replica that lags", Long: "Whether the monitor fails on a replica that lags by more than max_slave_lag."},
 		{Name: "reader_attribute", Type: resources.ParamString, Default: "readable", Unique: true, Short: "Attribute for readers",
 			Long: "The node attribute that is set to 1 on nodes that clients may read from."},

@@ -113,7 +113,7 @@ func (n Note) String() string {
 func ParseNote(s string) (Note, error) {
 	n, err := parseNote(s)
 	if err != nil {
-		return Note{}, fmt.Errorf("note %q: %w; delete that node attribute only if all instances are running", s, err)
+		return Note{}, fmt.Errorf("invalid replication record %q: %w; delete that node attribute only if all instances are running", s, err)
 	}
 	return n, nil
 }
@@ -121,7 +121,7 @@ func ParseNote(s string) (Note, error) {
 func parseNote(s string) (n Note, err error) {
 	words := strings.Fields(s)
 	if len(words) == 0 {
-		return n, errors.New("it is empty")
+		return n, errors.New("the record is empty")
 	}
 	n.Role = Role(words[0])
 	if n.Role != RolePrimary && n.Role != RoleDemoted && n.Role != RoleReplica {
@@ -146,14 +146,14 @@ func parseNote(s string) (n Note, err error) {
 				err = fmt.Errorf("%q is not a state", value)
 			}
 		default:
-			err = fmt.Errorf("%q is not known", w)
+			err = fmt.Errorf("%q is not a known field", w)
 		}
 		if err != nil {
 			return n, err
 		}
 	}
 	if n.Role == RoleReplica && n.State == "" {
-		return n, errors.New("it has no state")
+		return n, errors.New("the record has no state")
 	}
 	return n, nil
 }
@@ -165,11 +165,11 @@ func parseMembers(s string) (ms []Member, err error) {
 	for item := range strings.SplitSeq(s, ",") {
 		parts := strings.Split(item, ":")
 		if len(parts) < 2 || len(parts) > 3 || parts[0] == "" || (len(parts) == 3 && parts[2] != "leaving") {
-			return nil, fmt.Errorf("%q is not a member", item)
+			return nil, fmt.Errorf("%q is not a valid replica entry", item)
 		}
 		m := Member{Node: parts[0], Leaving: len(parts) == 3}
 		if m.Gen, err = strconv.ParseUint(parts[1], 10, 64); err != nil {
-			return nil, fmt.Errorf("%q is not a member", item)
+			return nil, fmt.Errorf("%q is not a valid replica entry", item)
 		}
 		ms = append(ms, m)
 	}

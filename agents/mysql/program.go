@@ -31,7 +31,7 @@ func program(configured string) (string, error) {
 	}
 	i := slices.IndexFunc(candidates, exists)
 	if i < 0 {
-		return "", ocferr.Errorf(resources.ErrInstalled, "no server program: none of %q exists; install mariadb-server or mysql-server, or set binary", candidates)
+		return "", ocferr.Errorf(resources.ErrInstalled, "no server program: none of %q exists; install mariadb-server or mysql-server, or set the binary parameter", candidates)
 	}
 	return candidates[i], nil
 }
@@ -98,7 +98,7 @@ func (s server) overruled(ctx context.Context, op resources.Op) error {
 	}
 	set, _ := s.settings(ctx) // what cannot be read is for a start to report
 	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
-		return fmt.Errorf("%s has datadir=%s, but the server uses %s, the default of the datadir parameter; set that parameter to the one you mean", s.config, dir, s.datadir)
+		return fmt.Errorf("%s has datadir=%s, but the server uses %s, the default of the datadir parameter; set that parameter to the correct directory", s.config, dir, s.datadir)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 			r.program, productName[d], v, oldest)
 	}
 	if most := traits[d].maxPassword; len(r.peer.password) > most {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter replication_passwd of mysql: %s takes %d bytes at most; set a shorter one (crm resource secret set)", productName[d], most)
+		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter replication_passwd of mysql: %s allows at most %d bytes; set a shorter password with \"crm resource secret set\"", productName[d], most)
 	}
 	r.dialect, r.clone = d, []string{"--report-host=" + r.op.Node}
 	for _, o := range cloneOptions[d] {
@@ -165,7 +165,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if err := os.Chown(s.datadir, owner.uid, owner.gid); err != nil {
-		return fmt.Errorf("mysql data directory: %w", err)
+		return fmt.Errorf("cannot change the owner of the mysql data directory: %w", err)
 	}
 	options := slices.Concat(s.configuration(), s.args)
 	if installer != s.program {
@@ -215,7 +215,7 @@ func (s server) scriptOptions(file string) (args []string, text string) {
 func (s server) entries() (names []string, err error) {
 	entries, err := os.ReadDir(s.datadir)
 	if err != nil {
-		return nil, fmt.Errorf("mysql data directory: %w", err)
+		return nil, fmt.Errorf("cannot read the mysql data directory: %w", err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" {

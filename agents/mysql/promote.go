@@ -25,9 +25,9 @@ func (r *replica) promoteOrWait(ctx context.Context) resources.Result {
 	if !errors.Is(err, errLater) {
 		return ocferr.Result(ctx, err)
 	}
-	r.log.Warn("not promoted yet", "reason", err.Error())
+	r.log.Warn("the instance is not promoted yet", "reason", err.Error())
 	if err := r.cluster.Score(ctx, r.op, -1); err != nil {
-		r.log.Info("promotion score not removed", "err", err)
+		r.log.Info("cannot remove the promotion score", "err", err)
 	}
 	return resources.Result{Status: resources.StatusCancelled, Code: resources.ErrGeneric, Reason: err.Error()}
 }
@@ -108,7 +108,7 @@ func (r *replica) promote(ctx context.Context) error {
 		}
 	}
 	if v.Loss {
-		r.log.Warn("promoted without proof", "reason", v.Proof, "term", v.Term)
+		r.log.Warn("promoted without proof that this instance has every acknowledged write", "reason", v.Proof, "term", v.Term)
 	} else {
 		r.log.Info("promoted", "reason", v.Proof, "term", v.Term)
 	}
@@ -192,7 +192,7 @@ func (r *replica) becomePrimary(ctx context.Context, c *session, v Verdict) erro
 		return err
 	}
 	if err := c.runEvents(ctx); err != nil {
-		r.log.Warn("not all scheduled events of the former primary are enabled here", "err", err)
+		r.log.Warn("cannot enable all of the former primary's scheduled events on this server", "err", err)
 	}
 	return r.cluster.Score(ctx, r.op, scorePrimary)
 }

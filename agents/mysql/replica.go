@@ -93,7 +93,7 @@ func (r *replica) keep(ctx context.Context, n Note) error {
 // begin starts the instance read-only.
 func (r *replica) begin(ctx context.Context) error {
 	if r.peer.password == "" {
-		return ocferr.Errorf(resources.ErrConfigured, "parameter replication_passwd of mysql is required in a promotable clone: set it (crm resource secret set)")
+		return ocferr.Errorf(resources.ErrConfigured, "parameter replication_passwd of mysql is required in a promotable clone: set it with \"crm resource secret set\"")
 	}
 	set, err := r.vet(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (r *replica) begin(ctx context.Context) error {
 		return errors.Join(r.fencedOut(d, d.Primary), r.stop(context.WithoutCancel(ctx), stopGrace(r.op)))
 	}
 	if err != nil {
-		r.log.Info("not following yet", "reason", err.Error())
+		r.log.Info("this replica is not following a primary yet", "reason", err.Error())
 	}
 	return r.score(ctx)
 }
@@ -170,11 +170,11 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		r.log.Info("restarted with its whole binary log", "reason", err)
+		r.log.Info("the start that removes unacknowledged transactions failed; restarting the server with its whole binary log", "reason", err)
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
-			r.log.Info("started with its whole binary log", "reason", err)
+			r.log.Info("cannot remove unacknowledged transactions from the binary log; starting the server with the whole log", "reason", err)
 		} else if saved != "" {
 			r.log.Info("unacknowledged transactions were moved out of the binary log", "file", saved)
 		}
@@ -197,7 +197,7 @@ func (r *replica) end(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, scoreWithin)
 		defer cancel()
 		if err := r.cluster.ScoreLater(ctx, r.op, -1, soon); err != nil {
-			r.log.Info("promotion score not removed", "err", err)
+			r.log.Info("cannot remove the promotion score", "err", err)
 		}
 	}
 	return nil
@@ -216,7 +216,7 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	c := r.local()
 	defer c.Close()
 	if err := r.saveBacklog(ctx, c, time.Until(until)*3/4); err != nil {
-		r.log.Warn("stopped, although transactions that it alone has received may be lost", "err", err)
+		r.log.Warn("stopping the server, although transactions that only this replica has received may be lost", "err", err)
 	}
 	quick, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -267,7 +267,7 @@ func (r *replica) park(ctx context.Context, c *session) error {
 	if err == nil || timedOut(err) {
 		return err
 	}
-	r.log.Warn("scheduled events on this server may still write to it", "err", err)
+	r.log.Warn("scheduled events on this server may still modify its data", "err", err)
 	return nil
 }
 
@@ -346,7 +346,7 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 	defer c.Close()
 	host, port, err := net.SplitHostPort(r.address(from.Node, kept))
 	if err != nil {
-		return ocferr.Errorf(resources.ErrConfigured, "address of %s: %w", from.Node, err)
+		return ocferr.Errorf(resources.ErrConfigured, "invalid address for node %s: %w", from.Node, err)
 	}
 	// What was fetched before is thrown away in any case, and after a power cut its files may be
 	// damaged: then no CHANGE MASTER succeeds before RESET SLAVE (error 1201).
@@ -427,7 +427,7 @@ func (r *replica) notified(ctx context.Context) error {
 		return nil
 	}
 	if res := r.watchOver(ctx); !slices.Contains([]resources.Code{resources.OK, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted}, res.Code) {
-		r.log.Info("after "+r.op.Meta["notify_operation"]+" of another instance", "reason", res.Reason)
+		r.log.Info("the check of this instance failed after the "+r.op.Meta["notify_operation"]+" of another instance", "reason", res.Reason)
 	}
 	return nil // the cluster ignores it, and a monitor follows
 }
@@ -449,7 +449,7 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
-		return resources.Result{Code: resources.Degraded, Reason: "not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
+		return resources.Result{Code: resources.Degraded, Reason: "the server is not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
 	}
 	return ocferr.Result(sooner, err)
 }

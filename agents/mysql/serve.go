@@ -29,7 +29,7 @@ func (r *replica) obstacle(ctx context.Context, c *session) string {
 
 // linkAdvice is for a replica that does not reach its primary, which is most likely set as it is itself.
 func (r *replica) linkAdvice(ctx context.Context, c *session) string {
-	return cmp.Or(r.obstacle(ctx, c), "check the network, that the node's name resolves, and bind-address there")
+	return cmp.Or(r.obstacle(ctx, c), "check the network, name resolution for the primary's node, and the primary's bind-address setting")
 }
 
 // backlogWithin is how long one monitor waits for a backlog.
@@ -238,7 +238,7 @@ func (r *replica) catchUp(ctx context.Context, c *session, addr string, in Note)
 	if err := r.keep(ctx, in); err != nil {
 		return err
 	}
-	r.log.Info("holds everything that was confirmed", "from", target.String())
+	r.log.Info("this replica has caught up and now has every acknowledged write", "from", target.String())
 	return nil
 }
 

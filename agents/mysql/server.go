@@ -74,10 +74,10 @@ func (s server) arguments() []string {
 // prepare makes what the server does not make itself.
 func (s server) prepare(ctx context.Context) error {
 	if _, err := os.Stat(s.datadir); s.create && errors.Is(err, fs.ErrNotExist) { // never made here: an unmounted disk would get an empty database
-		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory %s does not exist: mount its file system or, for a new database, create the directory with install -d -o %s -g %s %[1]s",
+		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory %s does not exist: mount its file system or, for a new database, run: install -d -o %s -g %s %[1]s",
 			s.datadir, s.user, s.group)
 	} else if err != nil {
-		return ocferr.Errorf(resources.ErrInstalled, "mysql data directory: %w; is its file system mounted?", err)
+		return ocferr.Errorf(resources.ErrInstalled, "cannot access the mysql data directory: %w; is its file system mounted?", err)
 	}
 	owner, err := s.owner()
 	if err != nil {
@@ -89,14 +89,14 @@ func (s server) prepare(ctx context.Context) error {
 			continue
 		}
 		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chown(dir, owner.uid, owner.gid)); err != nil {
-			return fmt.Errorf("directory for mysql: %w", err)
+			return fmt.Errorf("cannot create a directory for mysql: %w", err)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(s.datadir, "mysql")); err == nil {
 		return nil
 	}
 	if !s.create {
-		return ocferr.Errorf(resources.ErrInstalled, "%s holds no database: is its file system mounted? Set enable_creation=true to begin with an empty one", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "%s holds no database: is its file system mounted? Set enable_creation=true to create an empty database", s.datadir)
 	}
 	return s.install(ctx, owner)
 }
@@ -197,7 +197,7 @@ var tableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 // absent is the error of a server that does not run. It names a crash, because the demotion that begins the recovery fails
 // with this error too, and replaces the monitor's failure in the status.
 func (s server) absent() error {
-	why := fmt.Errorf("no server process in %s", s.pidfile)
+	why := fmt.Errorf("the server is not running: no server process in %s", s.pidfile)
 	if exists(s.pidfile) { // a clean shutdown and a stop both remove it
 		why = fmt.Errorf("the database server had died (it crashed or was killed); see %s and the kernel log", s.log)
 	}
@@ -220,7 +220,7 @@ func (s server) monitor(ctx context.Context, level int) (dialect, error) {
 	c := s.local()
 	defer c.Close()
 	if _, err := c.word(ctx, "SELECT COUNT(*) FROM "+s.table); err != nil {
-		return d, fmt.Errorf("table %s: %w", s.table, err)
+		return d, fmt.Errorf("cannot read the table %s: %w", s.table, err)
 	}
 	return d, nil
 }
@@ -250,7 +250,7 @@ func (s server) tidy() error {
 			continue
 		}
 		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("stale pid file: %w", err)
+			return fmt.Errorf("cannot remove a stale pid file: %w", err)
 		}
 	}
 	return nil
@@ -270,7 +270,7 @@ func (s server) end(ctx context.Context, pid int, grace time.Duration) error {
 		ladder = slices.Insert(ladder, 0, proc.Step{Signal: unix.SIGTERM, Grace: grace})
 	}
 	if !h.End(ctx, ladder...) {
-		return fmt.Errorf("server %d did not exit", pid)
+		return fmt.Errorf("the server process %d did not exit", pid)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 		if err := r.keep(ctx, plan.Note); err != nil {
 			return err
 		}
-		r.log.Info("replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
+		r.log.Info("updated the list of replicas that acknowledge writes", "with", fmt.Sprint(plan.Note.With))
 	}
 	if plan.Wait != sight.Waiting {
 		if err := c.turn(ctx, waits, plan.Wait); err != nil {

@@ -57,7 +57,7 @@ func readServer(params map[string]string) (server, error) {
 	}
 	for _, ip := range s.ips {
 		if net.ParseIP(ip) == nil {
-			problem("nfs_ip", "%q is not an address", ip)
+			problem("nfs_ip", "%q is not an IP address", ip)
 		}
 	}
 	s.scope = v.String("nfs_server_scope")

@@ -38,7 +38,7 @@ func (a *Server) serves(name string) error {
 	}
 	for _, p := range found {
 		if place := a.astray(p); place != "" {
-			return fmt.Errorf("%s uses a different state directory from this server (%s), so clients could not reclaim after a failover: "+
+			return fmt.Errorf("%s uses a different state directory from this server (%s), so clients could not reclaim their locks after a failover: "+
 				"disable the unit that started it", proc.Describe(p), place)
 		}
 	}
@@ -134,7 +134,7 @@ func end(ctx context.Context, spareRivals bool, names ...string) error {
 			ended := h.End(ctx, proc.Step{Signal: unix.SIGTERM, Grace: termGrace}, proc.Step{Signal: unix.SIGKILL, Grace: killGrace})
 			h.Close()
 			if !ended {
-				return fmt.Errorf("%s (%d) did not exit", name, p.PID)
+				return fmt.Errorf("%s (process %d) did not exit", name, p.PID)
 			}
 		}
 	}

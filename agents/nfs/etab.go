@@ -39,7 +39,7 @@ func parseEtab(text string) (exports []export, err error) {
 		dir, rest, ok := strings.Cut(line, "\t")
 		client, options, open := strings.Cut(rest, "(")
 		if !ok || !open || !strings.HasSuffix(options, ")") {
-			return nil, fmt.Errorf("export table: %q is not a valid line", line)
+			return nil, fmt.Errorf("the export table has an invalid line: %q", line)
 		}
 		exports = append(exports, export{mounts.Unescape(dir), client, strings.Split(strings.TrimSuffix(options, ")"), ",")})
 	}
@@ -54,7 +54,7 @@ func (p paths) readEtab() ([]export, error) {
 	case os.IsNotExist(err):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("export table: %w", err)
+		return nil, fmt.Errorf("cannot read the export table: %w", err)
 	}
 	if n, _ := p.threads(); n == 0 && p.stale() {
 		return nil, nil
@@ -70,7 +70,7 @@ func (p paths) openEtab() error {
 	}
 	f, err := os.OpenFile(p.state("etab"), flags, 0o644)
 	if err != nil {
-		return fmt.Errorf("export table: %w", err)
+		return fmt.Errorf("cannot open the export table: %w", err)
 	}
 	return f.Close()
 }

@@ -75,7 +75,7 @@ func readExports(params map[string]string) (exports, error) {
 		problem("options", "%q contains a space or a parenthesis", v.String("options"))
 	}
 	if x.backup != "" && !filepath.IsLocal(x.backup) {
-		problem("rmtab_backup", "%q is not a path below the directory", x.backup)
+		problem("rmtab_backup", "%q is not a path below the exported directory", x.backup)
 	}
 	fsid := v.String("fsid")
 	if fsid == "root" {
@@ -102,7 +102,7 @@ func readExports(params map[string]string) (exports, error) {
 		}
 	}
 	if len(x.want) == 0 {
-		problem("directory", "directory and clientspec must each have at least one entry")
+		problem("directory", "the directory and clientspec parameters must each have at least one entry")
 	}
 	return x, errors.Join(errs...)
 }
@@ -183,7 +183,7 @@ func (a *Exporter) start(ctx context.Context, x exports) error {
 		}
 		if x.backup != "" {
 			if err := a.paths.restoreMounts(filepath.Join(want.dir, x.backup)); err != nil {
-				return fmt.Errorf("list of mounts: %w", err)
+				return fmt.Errorf("cannot restore the list of NFS 3 mounts: %w", err)
 			}
 		}
 		options := strings.TrimPrefix(x.options+","+want.options[0], ",")
@@ -226,7 +226,7 @@ func (a *Exporter) monitor(ctx context.Context, x exports, op resources.Op) erro
 func (a *Exporter) backup(x exports) error {
 	for _, want := range x.want {
 		if err := a.paths.keepMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
-			return fmt.Errorf("list of mounts: %w", err)
+			return fmt.Errorf("cannot back up the list of NFS 3 mounts: %w", err)
 		}
 	}
 	return nil
@@ -245,7 +245,7 @@ func (a *Exporter) stop(ctx context.Context, x exports) error {
 		}
 		if x.backup != "" {
 			if err := a.paths.keepMounts(want.dir, filepath.Join(want.dir, x.backup)); err != nil {
-				return fmt.Errorf("list of mounts: %w", err)
+				return fmt.Errorf("cannot back up the list of NFS 3 mounts: %w", err)
 			}
 		}
 		if err := run(ctx, "exportfs", "-u", e.spec()); err != nil {

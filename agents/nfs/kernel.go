@@ -36,7 +36,7 @@ func (p paths) threads() (int, error) {
 		return threadsOf("/proc/net/rpc/nfsd")
 	}
 	if err != nil {
-		return 0, fmt.Errorf("server threads: %w", err)
+		return 0, fmt.Errorf("cannot read the number of NFS server threads: %w", err)
 	}
 	return strconv.Atoi(strings.TrimSpace(string(text)))
 }
@@ -59,7 +59,7 @@ func threadsOf(file string) (int, error) {
 func (p paths) unlock(dir string) error {
 	err := os.WriteFile(filepath.Join(p.nfsd, "unlock_filesystem"), []byte(dir+"\n"), 0)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("release the locks on %s: %w", dir, err)
+		return fmt.Errorf("cannot release the locks on %s: %w", dir, err)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 	}
 	seconds, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
-		return fmt.Errorf("lease time: %w", err)
+		return fmt.Errorf("cannot read the NFS lease time: %w", err)
 	}
 	wait := time.NewTimer(time.Duration(seconds)*time.Second + leaseSlack)
 	defer wait.Stop()
@@ -86,7 +86,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 	case <-wait.C:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the leases of %d s had not expired yet: increase the stop timeout", seconds)
+		return fmt.Errorf("the clients' leases (%d s) have not expired yet: increase the stop timeout", seconds)
 	}
 }
 
@@ -100,10 +100,10 @@ func mounted(fstype, dir string) error {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("mount point of %s: %w", fstype, err)
+		return fmt.Errorf("cannot create the mount point of %s: %w", fstype, err)
 	}
 	if err := unix.Mount(fstype, dir, fstype, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
-		return fmt.Errorf("mount %s on %s: %w", fstype, dir, err)
+		return fmt.Errorf("cannot mount %s on %s: %w", fstype, dir, err)
 	}
 	return nil
 }

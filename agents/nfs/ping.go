@@ -32,7 +32,7 @@ func ping(ctx context.Context, addr string, version uint32) error {
 	}
 	size := binary.BigEndian.Uint32(head) &^ lastFragment
 	if size > maxAnswer {
-		return fmt.Errorf("the answer from %s has %d bytes", addr, size)
+		return fmt.Errorf("the answer from %s is too long (%d bytes)", addr, size)
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(conn, body); err != nil {
@@ -85,7 +85,7 @@ func readAnswer(b []byte, xid uint32) error {
 		return errors.New("the server's reply is truncated")
 	}
 	if status := word(); status != 0 {
-		return fmt.Errorf("the server does not serve this version (RPC status %d)", status)
+		return fmt.Errorf("the server does not serve this NFS version (RPC status %d)", status)
 	}
 	return nil
 }

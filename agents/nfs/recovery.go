@@ -75,7 +75,7 @@ func (a *Server) recall(s server) error {
 // this boot, and whoever exports it now says so again.
 func (a *Server) forgetExports() error {
 	if err := os.WriteFile(a.paths.state("etab"), nil, 0o644); err != nil {
-		return fmt.Errorf("export table: %w", err)
+		return fmt.Errorf("cannot clear the export table: %w", err)
 	}
 	return nil
 }
@@ -86,20 +86,20 @@ func (a *Server) furnish(infodir string) error {
 	for _, dir := range []string{"", "nfsdcld", "v4recovery", "sm", "sm.bak"} {
 		path := filepath.Join(infodir, dir)
 		if err := os.MkdirAll(path, 0o755); err != nil {
-			return fmt.Errorf("recovery directory: %w", err)
+			return fmt.Errorf("cannot set up the recovery directory: %w", err)
 		}
 		var st unix.Stat_t
 		if dir == "" || unix.Stat(a.paths.state(dir), &st) != nil {
 			continue
 		}
 		if err := os.Lchown(path, int(st.Uid), int(st.Gid)); err != nil {
-			return fmt.Errorf("recovery directory: %w", err)
+			return fmt.Errorf("cannot set up the recovery directory: %w", err)
 		}
 	}
 	for _, file := range []string{"rmtab", "etab"} {
 		f, err := os.OpenFile(filepath.Join(infodir, file), os.O_CREATE|os.O_RDONLY, 0o644)
 		if err != nil {
-			return fmt.Errorf("recovery directory: %w", err)
+			return fmt.Errorf("cannot set up the recovery directory: %w", err)
 		}
 		f.Close()
 	}
@@ -120,14 +120,14 @@ func (a *Server) letGo(ctx context.Context, s server) error {
 			return nil
 		}
 		if cover, covered := t.Cover(m); covered {
-			return fmt.Errorf("the recovery directory on %s is covered by %s on %s; unmount that first", a.paths.lib, cover.Source, cover.Point)
+			return fmt.Errorf("the recovery directory on %s is covered by %s on %s; remove the covering mount first", a.paths.lib, cover.Source, cover.Point)
 		}
 		next := t.Unmounts(m)[0].Point
 		switch err := unix.Unmount(next, unix.UMOUNT_NOFOLLOW); {
 		case err == nil:
 			continue
 		case !errors.Is(err, unix.EBUSY):
-			return fmt.Errorf("unmount %s: %w", next, err)
+			return fmt.Errorf("cannot unmount %s: %w", next, err)
 		}
 		select {
 		case <-ctx.Done():

@@ -43,6 +43,6 @@ func Child() int {
 		path := tool("rpc.nfsd")
 		err = syscall.Exec(path, append([]string{path}, os.Args[1:]...), environment)
 	}
-	fmt.Fprintf(os.Stderr, "start under the name %s: %v\n", os.Getenv(envScope), err)
+	fmt.Fprintf(os.Stderr, "cannot start rpc.nfsd with the server scope %s: %v\n", os.Getenv(envScope), err)
 	return 1
 }

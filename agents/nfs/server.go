@@ -78,7 +78,7 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 	case err != nil:
 		return err
 	case !running:
-		return ocferr.Errorf(resources.NotRunning, "the server has no threads")
+		return ocferr.Errorf(resources.NotRunning, "the NFS server has no threads")
 	}
 	if op.CheckLevel >= 10 {
 		return ping(ctx, "localhost:2049", 4)
@@ -104,9 +104,9 @@ func (a *Server) running(s server) (bool, error) {
 	case threads == 0:
 		return false, nil
 	case other != "":
-		return false, fmt.Errorf("%w: %s on %s, not %s: stop that server first", errAnother, other, a.paths.lib, s.infodir)
+		return false, fmt.Errorf("%w (%s is mounted on %s instead of %s); stop that server first", errAnother, other, a.paths.lib, s.infodir)
 	case !ours:
-		return false, fmt.Errorf("the server is running without %s, so it has no record of clients from before a failover", s.infodir)
+		return false, fmt.Errorf("the server is running without the recovery directory %s, so it has no record of clients from before a failover", s.infodir)
 	}
 	for _, name := range s.daemons() {
 		if err := a.serves(name); err != nil {
@@ -128,7 +128,7 @@ func (a *Server) start(ctx context.Context, s server) error {
 		return err
 	}
 	if err != nil { // in parts: what there is may look into the wrong directory
-		a.log.Warn("the server is only partly running: restarting it", "err", err)
+		a.log.Warn("the NFS server is only partly running: restarting it", "err", err)
 	}
 	if err := a.down(ctx, s); err != nil {
 		return err

@@ -91,7 +91,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 		}
 	}
 	if _, err := os.Stat(s.program); err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "nginx binary: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "cannot find the nginx binary: %w", err)
 	}
 	if s.configfile == "" {
 		built, err := s.builtIn(ctx)
@@ -102,7 +102,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	}
 	conf, err := os.ReadFile(s.configfile)
 	if err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "nginx configuration: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "cannot read the nginx configuration: %w", err)
 	}
 	s.pidfile = cmp.Or(globalPID(s.options), directive(string(conf), "pid"))
 	s.log = cmp.Or(directive(string(conf), "error_log"), usualLog)

@@ -62,7 +62,7 @@ func (c Config) Find(id resources.AgentID) (*Agent, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("agent %s is not installed: there is no %s", id, path)
 	case err != nil:
-		return nil, fmt.Errorf("agent %s: %w", id, err)
+		return nil, fmt.Errorf("cannot access the agent %s: %w", id, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:
 		return nil, fmt.Errorf("agent %s: %s is not executable", id, path)
 	}
@@ -102,7 +102,7 @@ func list(dir string, dirs bool) (names []string) {
 func (a *Agent) MetaData(ctx context.Context) ([]byte, error) {
 	res := a.Execute(ctx, resources.Op{Action: resources.ActionMetaData, Agent: a.id, Resource: a.id.Type})
 	if res.Status != resources.StatusDone || res.Code != resources.OK {
-		return nil, fmt.Errorf("metadata of %s: exit %d: %s", a.id, res.Code, cmp.Or(res.Reason, res.Output))
+		return nil, fmt.Errorf("cannot get the metadata of %s: exit %d: %s", a.id, res.Code, cmp.Or(res.Reason, res.Output))
 	}
 	return res.Stdout, nil
 }

@@ -47,7 +47,7 @@ func parseConfig(text string, open func(pattern string) ([]string, error)) (sett
 			}
 			files, err := open(value)
 			if err != nil {
-				return fmt.Errorf("include %s: %w", value, err)
+				return fmt.Errorf("cannot include %s: %w", value, err)
 			}
 			for _, f := range files {
 				if included++; included > maxIncluded {

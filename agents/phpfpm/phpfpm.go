@@ -72,10 +72,10 @@ func read(params map[string]string) (server, error) {
 	s.config = file
 	text, err := os.ReadFile(s.config)
 	if err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "php-fpm configuration: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "cannot read the php-fpm configuration: %w", err)
 	}
 	if s.settings, err = parseConfig(string(text), s.include); err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "php-fpm configuration: %w", err)
+		return s, ocferr.Errorf(resources.ErrInstalled, "cannot parse the php-fpm configuration: %w", err)
 	}
 	if pid := v.String("pid"); pid != "" && pid != s.pidfile {
 		s.pidfile, s.otherPIDFile = pid, s.pidfile
@@ -107,7 +107,7 @@ func program(configured string) (string, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("php-fpm binary: none of %q exists; install php-fpm", candidates)
+	return "", fmt.Errorf("cannot find the php-fpm binary: none of %q exists; install php-fpm", candidates)
 }
 
 func config(configured, program string) (string, error) {
@@ -121,7 +121,7 @@ func config(configured, program string) (string, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("php-fpm configuration: none of %q exists", candidates)
+	return "", fmt.Errorf("cannot find the php-fpm configuration: none of %q exists", candidates)
 }
 
 // prefix is what distributions build php-fpm with; relative names begin there.
@@ -219,7 +219,7 @@ func (s server) launch(ctx context.Context) error {
 	}
 	for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
 		if err := os.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
-			return fmt.Errorf("directory for php-fpm: %w", err)
+			return fmt.Errorf("cannot create a directory for php-fpm: %w", err)
 		}
 	}
 	c := s.command("--daemonize")
@@ -313,13 +313,13 @@ func (s server) queues(ctx context.Context) error {
 		}
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: p.statusPath, URL: p.statusPath + "?json"})
 		if err != nil {
-			return fmt.Errorf("status of pool %s: %w", p.name, err)
+			return fmt.Errorf("cannot get the status of pool %s: %w", p.name, err)
 		}
 		var status struct {
 			Queue int `json:"listen queue"`
 		}
 		if err := json.Unmarshal(r.Body, &status); err != nil {
-			return fmt.Errorf("status of pool %s: %d %q: %w", p.name, r.Status, clip(r.Body), err)
+			return fmt.Errorf("cannot parse the status of pool %s (response %d, %q): %w", p.name, r.Status, clip(r.Body), err)
 		}
 		if status.Queue > s.maxQueue {
 			return fmt.Errorf("%d requests are queued in pool %s, more than max_listen_queue", status.Queue, p.name)

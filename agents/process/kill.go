@@ -48,7 +48,7 @@ func killAll(ctx context.Context, name string, chosen func(pid int) bool) error 
 			return nil
 		}
 	}
-	return fmt.Errorf("processes of %s: %w", name, ErrStuck)
+	return fmt.Errorf("cannot kill the processes of %s: %w", name, ErrStuck)
 }
 
 // signalAll sends a signal to the chosen processes and waits for their end, at most for grace. False: there were none.

@@ -88,13 +88,13 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	cmd.Env = append(slices.Clip(cmd.Env), mark(ctx)...)
 	stdin, err := input(c.Stdin)
 	if err != nil {
-		return Exit{}, fmt.Errorf("run %s: standard input: %w", c.Path, err)
+		return Exit{}, fmt.Errorf("cannot run %s: standard input: %w", c.Path, err)
 	}
 	defer stdin.Close()
 	cmd.Stdin = stdin
 	stdout, stderr := &collector{max: MaxStdout}, &collector{max: MaxStderr, tail: true}
 	if err := errors.Join(stdout.open(&cmd.Stdout), stderr.open(&cmd.Stderr)); err != nil {
-		return Exit{}, fmt.Errorf("run %s: %w", c.Path, err)
+		return Exit{}, fmt.Errorf("cannot run %s: %w", c.Path, err)
 	}
 	if c.Lasting {
 		ctx = context.WithoutCancel(ctx)
@@ -108,7 +108,7 @@ func Run(ctx context.Context, c Command) (Exit, error) {
 	if err != nil {
 		stdout.finish()
 		stderr.finish()
-		return Exit{}, fmt.Errorf("run %s: %w", c.Path, err)
+		return Exit{}, fmt.Errorf("cannot run %s: %w", c.Path, err)
 	}
 	killed, err := await(ctx, cmd)
 	exit := Exit{Code: -1, Killed: killed, Took: time.Since(began)}
@@ -167,7 +167,7 @@ func (c Command) spawn(ctx context.Context) (*exec.Cmd, error) {
 		cmd.Stdout, cmd.Stderr = c.Said.file, c.Said.file
 	}
 	if err := c.begin(ctx, cmd); err != nil { // nil Stdin, Stdout and Stderr are /dev/null
-		return nil, fmt.Errorf("start %s: %w", c.Path, err)
+		return nil, fmt.Errorf("cannot start %s: %w", c.Path, err)
 	}
 	return cmd, nil
 }

@@ -19,13 +19,13 @@ type Transcript struct{ file *os.File }
 func NewTranscript() (*Transcript, error) {
 	fd, err := unix.MemfdCreate("output", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
 	if err != nil {
-		return nil, fmt.Errorf("file for a program's output: %w", err)
+		return nil, fmt.Errorf("cannot create a file for a program's output: %w", err)
 	}
 	file := os.NewFile(uintptr(fd), "output")
 	err = file.Truncate(MaxStderr)
 	if _, sealed := unix.FcntlInt(uintptr(fd), unix.F_ADD_SEALS, unix.F_SEAL_GROW); err != nil || sealed != nil {
 		file.Close()
-		return nil, fmt.Errorf("file for a program's output: %w", errors.Join(err, sealed))
+		return nil, fmt.Errorf("cannot create a file for a program's output: %w", errors.Join(err, sealed))
 	}
 	return &Transcript{file}, nil
 }

@@ -84,7 +84,7 @@ func refusal(err error) bool {
 func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
 	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit"}[verb]
 	if err := b.call(ctx, pid1.Path, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
-		return fmt.Errorf("%s unit %s: %w", verb, unit, err)
+		return fmt.Errorf("cannot %s unit %s: %w", verb, unit, err)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (b *systemBus) Ahead(ctx context.Context, job uint32) ([]Job, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("what job %d waits for: %w", job, err)
+		return nil, fmt.Errorf("cannot find out what systemd job %d is waiting for: %w", job, err)
 	}
 	jobs := make([]Job, len(listed))
 	for i, j := range listed {
@@ -111,7 +111,7 @@ func (b *systemBus) Ahead(ctx context.Context, job uint32) ([]Job, error) {
 
 func (b *systemBus) Kill(ctx context.Context, unit string) error {
 	if err := b.call(ctx, pid1.Path, manager+"KillUnit", []any{unit, "all", int32(unix.SIGKILL)}); err != nil {
-		return fmt.Errorf("kill the processes of unit %s: %w", unit, err)
+		return fmt.Errorf("cannot kill the processes of unit %s: %w", unit, err)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	var p map[string]dbus.Variant
 	path := dbus.ObjectPath(pid1.Path + "/unit/" + sd.PathBusEscape(unit))
 	if err := b.call(ctx, path, "org.freedesktop.DBus.Properties.GetAll", []any{""}, &p); err != nil {
-		return State{}, fmt.Errorf("state of unit %s: %w", unit, err)
+		return State{}, fmt.Errorf("cannot read the state of unit %s: %w", unit, err)
 	}
 	st := State{
 		Load: property[string](p, "LoadState"), Active: property[string](p, "ActiveState"), Description: property[string](p, "Description"),
@@ -131,7 +131,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
 	}
 	if st.Load == "" || st.Active == "" {
-		return State{}, fmt.Errorf("state of unit %s: missing from systemd's reply", unit)
+		return State{}, fmt.Errorf("the state of unit %s is missing from systemd's reply", unit)
 	}
 	if job := property[[]any](p, "Job"); len(job) > 0 {
 		st.Job, _ = job[0].(uint32)
@@ -139,7 +139,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 	if st.Active == "failed" && st.Result == "timeout" && property[string](p, "KillMode") != "process" {
 		var left [][]any
 		if err := b.call(ctx, pid1.Path, manager+"GetUnitProcesses", []any{unit}, &left); err != nil {
-			return State{}, fmt.Errorf("processes of unit %s: %w", unit, err)
+			return State{}, fmt.Errorf("cannot list the processes of unit %s: %w", unit, err)
 		}
 		st.Abandoned = len(left)
 	}
@@ -154,7 +154,7 @@ func property[T any](all map[string]dbus.Variant, name string) T {
 
 func (b *systemBus) Reload(ctx context.Context) error {
 	if err := b.call(ctx, pid1.Path, manager+"Reload", nil); err != nil {
-		return fmt.Errorf("reload systemd: %w", err)
+		return fmt.Errorf("cannot reload systemd: %w", err)
 	}
 	return nil
 }
@@ -162,7 +162,7 @@ func (b *systemBus) Reload(ctx context.Context) error {
 func (b *systemBus) UnitFiles(ctx context.Context) ([]string, error) {
 	var files []struct{ Path, State string }
 	if err := b.call(ctx, pid1.Path, manager+"ListUnitFiles", nil, &files); err != nil {
-		return nil, fmt.Errorf("list unit files: %w", err)
+		return nil, fmt.Errorf("cannot list unit files: %w", err)
 	}
 	names := make([]string, len(files))
 	for i, f := range files {

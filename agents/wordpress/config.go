@@ -27,7 +27,7 @@ const written = "// Written by ocf:systole:wordpress; changes are lost."
 func (s site) configure() error {
 	old, err := os.ReadFile(s.config)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("wordpress configuration: %w", err)
+		return fmt.Errorf("cannot read the wordpress configuration: %w", err)
 	}
 	if len(old) > 0 && !bytes.Contains(old, []byte(written)) {
 		return ocferr.Errorf(resources.ErrInstalled, "%s was not written by this agent: remove it, or specify another file in the config parameter", s.config)
@@ -37,21 +37,21 @@ func (s site) configure() error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(s.secretFile), 0o755); err != nil {
-		return fmt.Errorf("wordpress secret file: %w", err)
+		return fmt.Errorf("cannot create the directory for the wordpress secret file: %w", err)
 	}
 	if text := s.configText(); text != string(old) {
 		if err := renameio.WriteFile(s.config, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
-			return fmt.Errorf("wordpress configuration: %w", err)
+			return fmt.Errorf("cannot write the wordpress configuration: %w", err)
 		}
 	}
 	f, err := renameio.NewPendingFile(s.secretFile, renameio.WithPermissions(0o640), renameio.IgnoreUmask())
 	if err != nil {
-		return fmt.Errorf("wordpress secret file: %w", err)
+		return fmt.Errorf("cannot write the wordpress secret file: %w", err)
 	}
 	defer f.Cleanup()
 	_, err = f.WriteString(s.secretText())
 	if err := errors.Join(err, f.Chown(0, gid), f.CloseAtomicallyReplace()); err != nil {
-		return fmt.Errorf("wordpress secret file: %w", err)
+		return fmt.Errorf("cannot write the wordpress secret file: %w", err)
 	}
 	return nil
 }
@@ -120,7 +120,7 @@ func (s site) writable() error {
 		_, err = f.WriteString("written to see whether it can be\n")
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}); err != nil {
-		return fmt.Errorf("uploads are not writable by %s: %w", s.user, err)
+		return fmt.Errorf("the uploads directory is not writable by user %s: %w", s.user, err)
 	}
 	return nil
 }

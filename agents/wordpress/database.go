@@ -99,11 +99,11 @@ func (s site) installed(ctx context.Context) error {
 	has, err := s.db.hasSite(ctx, db)
 	switch {
 	case err != nil:
-		return fmt.Errorf("database: %w", err)
+		return fmt.Errorf("cannot query the database: %w", err)
 	case has:
 		return nil
 	case !s.install:
-		return fmt.Errorf("database %s has no site: install it, or set install=true", s.db.name)
+		return fmt.Errorf("database %s has no site: install WordPress in it, or set install=true", s.db.name)
 	}
 	lock := "systole." + s.db.name + "." + s.db.prefix
 	var got sql.NullInt64
@@ -112,7 +112,7 @@ func (s site) installed(ctx context.Context) error {
 		wait = int(time.Until(end).Seconds())
 	}
 	if err := db.QueryRowContext(ctx, "SELECT GET_LOCK(?, ?)", lock[:min(len(lock), 64)], wait).Scan(&got); err != nil {
-		return fmt.Errorf("database: %w", err)
+		return fmt.Errorf("cannot take the installation lock in the database: %w", err)
 	}
 	if got.Int64 != 1 {
 		return errors.New("another node is installing the site and has not finished in time")
@@ -153,11 +153,11 @@ func (s site) runInstaller(ctx context.Context) error {
 		"SITE_UID=" + strconv.Itoa(uid), "SITE_GID=" + strconv.Itoa(gid),
 	}})
 	if err != nil {
-		return fmt.Errorf("install the site: %w", err)
+		return fmt.Errorf("cannot install the site: %w", err)
 	}
 	if out := strings.TrimSpace(string(exit.Stdout)); exit.Code != 0 || out != "installed" {
 		said := strings.ReplaceAll(out+" "+strings.TrimSpace(string(exit.Stderr)), s.adminPassword, "(secret)")
-		return fmt.Errorf("install the site: %s: exit %d: %s", s.php, exit.Code, strings.ToValidUTF8(said[:min(len(said), 500)], "?"))
+		return fmt.Errorf("cannot install the site: %s: exit %d: %s", s.php, exit.Code, strings.ToValidUTF8(said[:min(len(said), 500)], "?"))
 	}
 	return nil
 }

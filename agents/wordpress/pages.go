@@ -82,7 +82,7 @@ func (p page) formHost() string {
 }
 
 func (s site) remedy() string {
-	return fmt.Sprintf("is it another server, or does the WordPress in %s not read %s?", s.docroot, s.config)
+	return fmt.Sprintf("either another server is answering, or the WordPress in %s does not read %s", s.docroot, s.config)
 }
 
 // glanceWithin bounds a question that only a working site has to answer.
@@ -103,7 +103,7 @@ func (s site) unserved(ctx context.Context) error {
 	if login, err := s.fetch(glance, "/wp-login.php"); err != nil || !login.isLogin() || s.fpm == "" && s.showsUploads(ctx) {
 		return nil
 	}
-	return fmt.Errorf("%s is already serving a WordPress site before this one has started: %s", addr, s.remedy())
+	return fmt.Errorf("%s is already serving a WordPress site although this resource has not started: %s", addr, s.remedy())
 }
 
 // showsUploads tells whether the web server has this site's uploads.
@@ -188,12 +188,12 @@ func (s site) askWeb(ctx context.Context, target *url.URL) (page, error) {
 	defer t.CloseIdleConnections()
 	resp, err := t.RoundTrip(req)
 	if err != nil {
-		return page{}, fmt.Errorf("get %s from %s: %w", target, s.address, err)
+		return page{}, fmt.Errorf("cannot get %s from %s: %w", target, s.address, err)
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxPage))
 	if err != nil {
-		return page{}, fmt.Errorf("get %s from %s: %w", target, s.address, err)
+		return page{}, fmt.Errorf("cannot get %s from %s: %w", target, s.address, err)
 	}
 	return page{resp.StatusCode, resp.Header.Get("Location"), body}, nil
 }

@@ -100,13 +100,13 @@ func (a Agent) read(op resources.Op) (site, error) {
 		errs = append(errs, Metadata.Wrong("url", "%q is not a valid site address; expected a URL such as http://blog.example.org", v.String("url")))
 	}
 	if !tablePrefix.MatchString(s.db.prefix) {
-		errs = append(errs, Metadata.Wrong("table_prefix", "%q: use letters, digits and underscores", s.db.prefix))
+		errs = append(errs, Metadata.Wrong("table_prefix", "%q is not a valid prefix; use only letters, digits and underscores", s.db.prefix))
 	}
 	if s.fpm != "" && s.address != "" {
-		errs = append(errs, Metadata.Wrong("address", "fpm is also set: use only one of them"))
+		errs = append(errs, Metadata.Wrong("address", "the fpm parameter is also set; use only one of the two"))
 	}
 	if s.install && s.adminPassword == "" && op.Action == resources.ActionStart {
-		errs = append(errs, Metadata.Wrong("admin_password", "required to install the site; set it (crm resource secret set)"))
+		errs = append(errs, Metadata.Wrong("admin_password", "required to install the site; set it with \"crm resource secret set\""))
 	}
 	if len(errs) > 0 {
 		return s, ocferr.With(resources.ErrConfigured, errors.Join(errs...))
@@ -124,7 +124,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action == resources.ActionStop: // needs the name alone
 		return ocferr.Result(ctx, s.stop())
 	case op.IsProbe() && s.active():
-		return resources.Result{Code: resources.ErrGeneric, Reason: "it was started with other parameters: " + err.Error()}
+		return resources.Result{Code: resources.ErrGeneric, Reason: "the site was started with other parameters, and the current ones cannot be used: " + err.Error()}
 	default:
 		return ocferr.Absent(op, err)
 	}
@@ -175,7 +175,7 @@ func (s site) ready(ctx context.Context) error {
 		return err
 	}
 	if err := await(ctx, s.db.ask); err != nil {
-		return fmt.Errorf("database: %w", err)
+		return fmt.Errorf("cannot query the database: %w", err)
 	}
 	if err := s.installed(ctx); err != nil {
 		return err
@@ -200,7 +200,7 @@ func await(ctx context.Context, f func(context.Context) error) error {
 
 func (s site) stop() error {
 	if err := os.Remove(s.secretFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("wordpress secret file: %w", err)
+		return fmt.Errorf("cannot remove the wordpress secret file: %w", err)
 	}
 	return nil
 }
@@ -209,13 +209,13 @@ func (s site) stop() error {
 // whole site is concerned it says degraded.
 func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.Result {
 	if !s.active() {
-		return resources.Result{Code: resources.NotRunning, Reason: "no secret file " + s.secretFile}
+		return resources.Result{Code: resources.NotRunning, Reason: "the site is not started on this node: there is no secret file " + s.secretFile}
 	}
 	if _, err := s.version(); err != nil {
 		return ocferr.Result(ctx, ocferr.With(resources.ErrGeneric, err))
 	}
 	if current, err := s.configured(); err != nil || !current {
-		return ocferr.Result(ctx, errors.Join(fmt.Errorf("%s is not as configured", s.config), err))
+		return ocferr.Result(ctx, errors.Join(fmt.Errorf("%s or its secret file does not match the resource's parameters", s.config), err))
 	}
 	if err := s.writable(); err != nil {
 		return ocferr.Result(ctx, err)
@@ -224,12 +224,12 @@ func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.R
 		return resources.Result{}
 	}
 	if err := s.db.ask(ctx); err != nil {
-		return resources.Result{Code: resources.Degraded, Reason: "database: " + err.Error()}
+		return resources.Result{Code: resources.Degraded, Reason: "cannot query the database: " + err.Error()}
 	}
 	if op.CheckLevel >= 10 {
 		if err := s.renders(ctx); err != nil {
 			if dbErr := s.db.ask(ctx); dbErr != nil { // it went away meanwhile
-				return resources.Result{Code: resources.Degraded, Reason: "database: " + dbErr.Error()}
+				return resources.Result{Code: resources.Degraded, Reason: "cannot query the database: " + dbErr.Error()}
 			}
 			return ocferr.Result(ctx, err)
 		}
@@ -279,7 +279,7 @@ var versionLine = regexp.MustCompile(`(?m)^\$wp_version\s*=\s*['"]([^'"]+)['"]`)
 func (s site) version() (string, error) {
 	text, err := os.ReadFile(filepath.Join(s.docroot, "wp-includes/version.php"))
 	if err != nil {
-		return "", ocferr.Errorf(resources.ErrInstalled, "site files: %w; is WordPress installed, and is its file system mounted?", err)
+		return "", ocferr.Errorf(resources.ErrInstalled, "cannot read the site files: %w; is WordPress installed, and is its file system mounted?", err)
 	}
 	m := versionLine.FindSubmatch(text)
 	if m == nil {

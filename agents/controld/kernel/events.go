@@ -40,12 +40,12 @@ type Events struct {
 func Listen(news func()) (*Events, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
-		return nil, fmt.Errorf("listen to the kernel's events: %w", err)
+		return nil, fmt.Errorf("cannot listen for kernel events: %w", err)
 	}
 	e := &Events{socket: os.NewFile(uintptr(fd), "uevents"), news: news, buffer: make([]byte, 16<<10), waits: map[Space]Wait{}}
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1}); err != nil {
 		e.Close()
-		return nil, fmt.Errorf("listen to the kernel's events: %w", err)
+		return nil, fmt.Errorf("cannot listen for kernel events: %w", err)
 	}
 	e.recall()
 	return e, nil

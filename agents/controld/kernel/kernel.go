@@ -38,14 +38,14 @@ func Load(ctx context.Context) error {
 			err = errors.New(exit.Text())
 		}
 		if err != nil {
-			return fmt.Errorf("the kernel has no lock manager (%w): install the package that has the modules dlm and gfs2", err)
+			return fmt.Errorf("the kernel has no lock manager (%w): install the package that provides the dlm and gfs2 kernel modules", err)
 		}
 	}
 	if _, err := os.Stat(path.Dir(clusterDir)); err == nil {
 		return nil
 	}
 	if err := unix.Mount("configfs", configfs, "configfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
-		return fmt.Errorf("mount %s: %w", configfs, err)
+		return fmt.Errorf("cannot mount %s: %w", configfs, err)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func write(file, text string) error {
 
 func remove(dir string) error {
 	if err := unix.Rmdir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("remove %s: %w", dir, err)
+		return fmt.Errorf("cannot remove %s: %w", dir, err)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func OpenRequests(file string) (*Requests, error) {
 		r.mapped, err = unix.Mmap(int(f.Fd()), 0, numberSize+requestSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("map %s: %w", file, err)
+		return nil, fmt.Errorf("cannot map %s into memory: %w", file, err)
 	}
 	if r.device, err = os.OpenFile("/dev/dlm_plock", os.O_RDWR|unix.O_NONBLOCK, 0); err != nil {
 		return nil, errors.Join(err, unix.Munmap(r.mapped))
