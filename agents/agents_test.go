@@ -80,11 +80,11 @@ func TestNativeTwinSaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	res := a.Execute(t.Context(), resources.Op{Resource: "d", Action: resources.ActionMonitor})
-	if res.Code != resources.NotRunning || !strings.Contains(res.Output, "ocf:systole:Dummy stands in for it") {
+	if res.Code != resources.NotRunning || !strings.Contains(res.Output, "ocf:systole:Dummy is used instead") {
 		t.Errorf("result %+v", res)
 	}
 	doc, err := a.MetaData(t.Context())
-	if err != nil || !strings.Contains(string(doc), "ocf:systole:Dummy stands in for it") {
+	if err != nil || !strings.Contains(string(doc), "ocf:systole:Dummy is used instead") {
 		t.Errorf("metadata %s, %v", doc, err)
 	}
 	if _, ok := r.Twin(id("ocf:heartbeat:Here")); ok {

@@ -112,7 +112,7 @@ type exitStatus int
 
 const errNoSuch exitStatus = 105
 
-func (e exitStatus) Error() string { return fmt.Sprintf("exit %d", int(e)) }
+func (e exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
 // attributeSet is an instance_attributes element.
 type attributeSet struct {
@@ -144,7 +144,7 @@ func nodeAttributes(doc []byte) (map[string]map[string]string, error) {
 		} `xml:"node"`
 	}
 	if err := xml.Unmarshal(doc, &section); err != nil {
-		return nil, fmt.Errorf("nodes of the CIB: %w", err)
+		return nil, fmt.Errorf("cannot parse the nodes section of the CIB: %w", err)
 	}
 	out := map[string]map[string]string{}
 	for _, n := range section.Nodes {
@@ -162,7 +162,7 @@ func transientAttributes(doc []byte) (map[string]map[string]string, error) {
 		} `xml:"node_state"`
 	}
 	if err := xml.Unmarshal(doc, &section); err != nil {
-		return nil, fmt.Errorf("status of the CIB: %w", err)
+		return nil, fmt.Errorf("cannot parse the status section of the CIB: %w", err)
 	}
 	out := map[string]map[string]string{}
 	for _, n := range section.Nodes {
@@ -189,7 +189,7 @@ func activeNodes(doc []byte, resource string) (active []string, err error) {
 		} `xml:"node_state"`
 	}
 	if err := xml.Unmarshal(doc, &section); err != nil {
-		return nil, fmt.Errorf("status of the CIB: %w", err)
+		return nil, fmt.Errorf("cannot parse the status section of the CIB: %w", err)
 	}
 	for _, n := range section.Nodes {
 		for _, rsc := range n.Resources {

@@ -124,7 +124,7 @@ func (r *Registry) lookupService(name string) (resources.Agent, error) {
 	}
 	script, err := r.cfg.LSB.Find(name)
 	if err != nil {
-		return nil, fmt.Errorf("service %s is not installed: no systemd unit, and %w", name, err)
+		return nil, fmt.Errorf("service %s is not installed: there is no systemd unit, and %w", name, err)
 	}
 	return script, nil
 }
@@ -266,9 +266,9 @@ type standIn struct {
 
 func (s *standIn) note() string {
 	if s.id.Type == controld.Metadata.Name {
-		return fmt.Sprintf("%s needs Corosync; %s stands in for it.", s.asked, s.id)
+		return fmt.Sprintf("%s needs Corosync; %s is used instead.", s.asked, s.id)
 	}
-	return fmt.Sprintf("%s is not installed on this node; %s stands in for it.", s.asked, s.id)
+	return fmt.Sprintf("%s is not installed on this node; %s is used instead.", s.asked, s.id)
 }
 
 // MetaData is the native agent's, with the note.

@@ -221,13 +221,13 @@ func (s Spec) validate() error {
 		problem("password-env", "password-file is also set: use only one of them")
 	}
 	if s.User == "" && (s.PasswordFile != "" || s.PasswordEnv != "") {
-		problem("user", "required with a password")
+		problem("user", "required when a password is set")
 	}
 	if s.User == "" && (s.Kind == MySQL || s.Kind == PgSQL) && (s.Database != "" || s.Query != "") {
-		problem("user", "required with a database or query")
+		problem("user", "required when the database or query option is set")
 	}
 	if !s.TLS && (s.SNI != "" || s.Verify || s.CAFile != "") {
-		problem("tls", "sni, verify and ca-file need tls=yes")
+		problem("tls", "the options sni, verify and ca-file need tls=yes")
 	}
 	if s.CAFile != "" && !s.Verify {
 		problem("ca-file", "requires verify=yes")

@@ -204,7 +204,7 @@ func (k *keeper) settle() {
 func (k *keeper) expire() {
 	for a := range k.addrs {
 		if err := k.remove(a); err != nil {
-			fmt.Fprintf(os.Stderr, "guard process: remove %v from %s: %v\n", a.Addr, a.Device, err)
+			fmt.Fprintf(os.Stderr, "guard process: cannot remove %v from %s: %v\n", a.Addr, a.Device, err)
 		}
 		k.addrs[a] = 0
 	}

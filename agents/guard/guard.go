@@ -223,7 +223,7 @@ func (g *Guard) Free(ctx context.Context, device, addr string) error {
 func parse(device, addr string) (Address, error) {
 	ip, err := netip.ParseAddr(addr)
 	if err != nil || device == "" || len(device) >= unix.IFNAMSIZ {
-		return Address{}, fmt.Errorf("guard %q on device %q: not an address on a device", addr, device)
+		return Address{}, fmt.Errorf("cannot guard %q on device %q: the address or the device name is not valid", addr, device)
 	}
 	return Address{device, ip.Unmap().WithZone("")}, nil
 }

@@ -39,7 +39,7 @@ type nft struct {
 func openNftables() (*nft, error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
-		return nil, fmt.Errorf("open netlink: %w", err)
+		return nil, fmt.Errorf("cannot open netlink: %w", err)
 	}
 	quick, err := openNetfilter()
 	if err != nil {
@@ -83,7 +83,7 @@ func (n *nft) protect(a Address) error {
 		guarded, _ := sets(t, a.Addr.Is4())
 		return n.set(guarded, a.Addr, 0)
 	}); err != nil {
-		return fmt.Errorf("guard %v on %s: %w", a.Addr, a.Device, err)
+		return fmt.Errorf("cannot guard %v on %s: %w", a.Addr, a.Device, err)
 	}
 	n.addrs[a] = true
 	return nil
@@ -122,7 +122,7 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		}
 		return n.set(guarded, a.Addr, silent)
 	}); err != nil {
-		return fmt.Errorf("stop guarding %v on %s: %w", a.Addr, a.Device, err)
+		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
 	return nil
@@ -273,12 +273,12 @@ func (n *nft) measure() error {
 		if first, ok := errors.AsType[syscall.Errno](err); ok { // the others follow from it
 			err = first
 		}
-		return fmt.Errorf("netdev family of nf_tables with ingress and egress: %w", err)
+		return fmt.Errorf("cannot create an nftables netdev table with ingress and egress hooks: %w", err)
 	}
 	if err := n.transaction(func() error {
 		return n.conn.SetAddElements(live, []nftables.SetElement{{Key: key, Timeout: tryTimeout}})
 	}); err != nil {
-		return fmt.Errorf("set elements with a timeout: %w", err)
+		return fmt.Errorf("cannot add an nftables set element with a timeout: %w", err)
 	}
 	began, seen := time.Now(), time.Duration(0) // how late it was still there
 	for wait := tryTimeout; ; wait = tryStep {
@@ -292,7 +292,7 @@ func (n *nft) measure() error {
 			return nil
 		}
 		if seen = time.Since(began) - tryTimeout; seen > mostGrain {
-			return fmt.Errorf("an element with a timeout of %v is still there %v later", tryTimeout, seen)
+			return fmt.Errorf("an nftables set element with a timeout of %v was still present %v after it should have expired", tryTimeout, seen)
 		}
 	}
 }

@@ -45,7 +45,7 @@ type remote struct {
 
 func openProcess(cfg Config) (backend, error) {
 	if cfg.Dir == "" {
-		return nil, errors.New("it needs a directory for its socket")
+		return nil, errors.New("no directory is configured for the guard's socket")
 	}
 	r := &remote{cfg: cfg, within: answerWithin, addrs: map[Address]bool{}}
 	if err := r.connect(); err != nil {
@@ -121,7 +121,7 @@ func (r *remote) tell(format string, args ...any) (string, error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		r.within = min(2*r.within, mostWithin)
 		if err := r.end(); err != nil {
-			return "", fmt.Errorf("kill the unresponsive guard process: %w", err)
+			return "", fmt.Errorf("cannot kill the unresponsive guard process: %w", err)
 		}
 	}
 	if err := r.connect(); err != nil {
@@ -168,10 +168,10 @@ func (r *remote) connect() error {
 	conn, err := net.Dial("unix", path)
 	if err != nil {
 		if err := r.spawn(path); err != nil {
-			return fmt.Errorf("start the guard process: %w", err)
+			return fmt.Errorf("cannot start the guard process: %w", err)
 		}
 		if conn, err = net.Dial("unix", path); err != nil {
-			return fmt.Errorf("reach the guard process: %w", err)
+			return fmt.Errorf("cannot reach the guard process: %w", err)
 		}
 	}
 	r.conn, r.lines = conn, bufio.NewReader(conn)

@@ -118,14 +118,14 @@ type netfilter struct {
 func openNetfilter() (*netfilter, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
 	if err != nil {
-		return nil, fmt.Errorf("open netlink: %w", err)
+		return nil, fmt.Errorf("cannot open netlink: %w", err)
 	}
 	// Answers need not repeat what was asked: they could fill the socket.
 	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_CAP_ACK, 1),
 		unix.Connect(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}))
 	if err != nil {
 		unix.Close(fd)
-		return nil, fmt.Errorf("set up netlink: %w", err)
+		return nil, fmt.Errorf("cannot set up netlink: %w", err)
 	}
 	return &netfilter{fd: fd, alone: runtime.GOMAXPROCS(0) == 1}, nil
 }
@@ -136,7 +136,7 @@ func (f *netfilter) close() error { return unix.Close(f.fd) }
 // returns, errors first. Nothing stays unread for the next batch.
 func (f *netfilter) do(batch []byte) error {
 	if err := f.send(batch); err != nil {
-		return fmt.Errorf("send to nf_tables: %w", err)
+		return fmt.Errorf("cannot send to nf_tables: %w", err)
 	}
 	var failed error
 	for answered := false; ; {
@@ -147,7 +147,7 @@ func (f *netfilter) do(batch []byte) error {
 		case errno == unix.EINTR:
 			continue
 		case errno != 0:
-			return fmt.Errorf("reply from nf_tables: %w", errno)
+			return fmt.Errorf("cannot read the reply from nf_tables: %w", errno)
 		}
 		answered = true
 		if err := refused(f.buf[:n]); err != nil && failed == nil {

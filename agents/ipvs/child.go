@@ -61,7 +61,7 @@ func child(log *slog.Logger) error {
 	}
 	if os.Getenv(envAgain) != "" {
 		k.record.Respawned = time.Now()
-		k.events.add("the process died and was restarted")
+		k.events.add("the director's process died and was restarted")
 		if err := k.record.write(path); err != nil {
 			return err
 		}

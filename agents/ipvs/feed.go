@@ -41,7 +41,7 @@ func (f feed) run(ctx context.Context) {
 		if time.Since(began) > feedAgainMost {
 			wait = feedAgain
 		}
-		f.state(fmt.Sprintf("%s ended (%v); its last weights remain in effect, and it will be restarted in %s", f.argv[0], err, wait))
+		f.state(fmt.Sprintf("%s exited (%v); its last weights remain in effect, and it will be restarted in %s", f.argv[0], err, wait))
 		select {
 		case <-ctx.Done():
 			return
@@ -96,7 +96,7 @@ func readFeed(r io.Reader, table func(map[string]director.Weight)) error {
 func parseFeed(line string) (node string, w director.Weight, err error) {
 	f := strings.Fields(line)
 	if len(f) != 2 {
-		return "", w, fmt.Errorf("the feed's line %q is not NODE WEIGHT", line)
+		return "", w, fmt.Errorf("invalid line %q in the weight feed; expected NODE WEIGHT", line)
 	}
 	switch f[1] {
 	case "-":
@@ -106,7 +106,7 @@ func parseFeed(line string) (node string, w director.Weight, err error) {
 	}
 	n, err := strconv.Atoi(f[1])
 	if err != nil || n < 0 || n > table.MaxWeight {
-		return "", w, fmt.Errorf("the feed's weight in %q is not drain, - or 0 to %d", line, table.MaxWeight)
+		return "", w, fmt.Errorf("invalid weight in line %q of the weight feed; expected \"drain\", \"-\" or a number from 0 to %d", line, table.MaxWeight)
 	}
 	return f[0], director.Weight{Set: true, N: n}, nil
 }

@@ -72,7 +72,7 @@ func runHook(ctx context.Context, hook director.Hook) error {
 	defer cancel()
 	exit, err := process.Run(ctx, process.Command{Path: hook.Argv[0], Args: hook.Argv[1:], Env: environ(hook)})
 	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("exit %d: %s", exit.Code, exit.Text())
+		err = fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
 	}
 	return err
 }

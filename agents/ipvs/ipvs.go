@@ -98,13 +98,13 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		i.setup.Tell = append(slices.Clone(a.cfg.Tell), i.name)
 	}
 	if i.setup.Services != "" && i.setup.File != "" {
-		return i, Metadata.Wrong("config", "services is also set: use only one of them")
+		return i, Metadata.Wrong("config", "the parameter services is also set: use only one of them")
 	}
 	if i.setup.Sync, err = readSync(v); err != nil {
 		return i, err
 	}
 	if i.setup.Services == "" && i.setup.File == "" && i.setup.Sync == nil {
-		return i, errors.New("ipvs has nothing to do: set the parameter services or config, or sync_interface")
+		return i, errors.New("ipvs has nothing to do: set one of the parameters services, config or sync_interface")
 	}
 	return i, nil
 }

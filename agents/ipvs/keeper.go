@@ -370,7 +370,7 @@ func (k *keeper) setRole(r control.Role) error {
 	}
 	k.wanted = nil
 	if before != r {
-		k.events.add("now " + string(r))
+		k.events.add("the director is now " + string(r))
 	}
 	k.round(time.Now())
 	if k.status.Problem != "" {

@@ -13,15 +13,15 @@ var Metadata = resources.Metadata{
 	Short: "IPVS director with health checks",
 	Long: "Manages virtual services in the kernel's IPVS table: real servers are checked, weighted, drained and removed, and the table is " +
 		"restored if something else changes it. Services that it did not create are left alone.\n\n" +
-		"In a promotable clone, the promoted instance forwards traffic and the others keep a copy of its connection table (sync_interface); colocate the " +
-		"virtual IP with the promoted instance. As a plain resource, placed before the virtual IP in a group, it forwards wherever it is started.\n\n" + manual(),
+		"In a promotable clone, the promoted instance forwards traffic and the others keep a copy of its connection table if sync_interface is set. Colocate the " +
+		"virtual IP with the promoted instance. You can also run the agent as a plain resource, placed before the virtual IP in a group; it then forwards traffic wherever it is started.\n\n" + manual(),
 	Parameters: []resources.Parameter{
-		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or config; if neither is set, the director only synchronises connections."},
+		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or the config parameter. If neither is set, the director only synchronises connections."},
 		{Name: "config", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "File with the virtual services", Long: "The file must be the same on every director. It is read again when the resource is reloaded or you run `crm lvs reload`."},
 		{Name: "check_defaults", Type: resources.ParamString, Reloadable: true, Short: "Default check options", Long: "Default options for health checks, such as: interval=1s timeout=1s rise=1 fall=3."},
-		{Name: "sorry", Type: resources.ParamString, Reloadable: true, Short: "Sorry server", Long: "Address, with or without port, of the server that answers for every service that lost its quorum and has no sorry server of its own."},
+		{Name: "sorry", Type: resources.ParamString, Reloadable: true, Short: "Sorry server", Long: "Address of the fallback server, with or without a port. It receives the traffic of any service that has lost its quorum and has no sorry server of its own."},
 		{Name: "sync_interface", Type: resources.ParamString, Reloadable: true, Short: "Interface for connection synchronisation", Long: "The interface over which the active director sends its connections to the standby, so that they survive a failover. If not set, connections are lost in a failover."},
-		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "0 to 255; each pair of directors on a network needs its own ID. A backup with ID 0 accepts messages from any master."},
+		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A backup with ID 0 accepts messages from any master."},
 		{Name: "sync_group", Type: resources.ParamString, Reloadable: true, Short: "Multicast group for synchronisation", Long: "IPv4 or IPv6 multicast address; by default, the kernel's 224.0.0.81."},
 		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "Payload size in bytes; by default, as much as fits the interface's MTU."},
 		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby whose connection table is still incomplete is promoted only if no other instance can be. The table counts as complete when it stops growing, or after this time at the latest."},
@@ -43,14 +43,14 @@ var Metadata = resources.Metadata{
 // manual is the reference of the configuration's text, made from the table the parser uses.
 func manual() string {
 	var b strings.Builder
-	b.WriteString(`The configuration has one statement per line; words are separated by spaces, # begins a comment, quotes protect spaces, ; and #:
+	b.WriteString(`The configuration has one statement per line. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:
 
 virtual tcp|udp|sctp ADDRESS:PORT [options]
 virtual fwmark NUMBER [options]
-  check KIND [options]            how the servers below are checked; several must all pass
+  check KIND [options]            checks the servers below; if there are several checks, all must pass
   real ADDRESS[:PORT] [options]   a real server of the service
     check KIND [options]          overrides the checks for this server
-  sorry ADDRESS[:PORT] [options]  answers when the quorum is lost
+  sorry ADDRESS[:PORT] [options]  fallback server, used when the quorum is lost
 timeouts [tcp=TIME] [tcpfin=TIME] [udp=TIME]
 sysctl net.NAME=VALUE …
 
@@ -62,7 +62,7 @@ The real servers of a TCP service default to "check tcp". All others need an exp
 	for _, o := range config.Options() {
 		if o.Line != line {
 			line = o.Line
-			b.WriteString("\nOptions of " + line + ":\n")
+			b.WriteString("\nOptions of the " + line + " statement:\n")
 		}
 		b.WriteString("  " + o.Name + ": " + o.Short + "\n")
 	}

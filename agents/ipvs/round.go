@@ -298,7 +298,7 @@ func (k *keeper) measure(now time.Time) error {
 	}
 	count, err := k.synced()
 	if err == nil && k.warmth.observe(count, now) {
-		k.events.add(fmt.Sprintf("warm: %d connections known", count))
+		k.events.add(fmt.Sprintf("the connection table counts as complete: %d connections synchronised", count))
 	}
 	return err
 }
@@ -344,7 +344,7 @@ func (k *keeper) remember(change func(*record)) error {
 		return nil
 	}
 	if err := next.write(k.recordPath); err != nil {
-		return fmt.Errorf("record the changes: %w", err)
+		return fmt.Errorf("cannot record the changes: %w", err)
 	}
 	k.record = next
 	return nil

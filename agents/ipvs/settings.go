@@ -146,7 +146,7 @@ func (s sysctls) read(path string) (string, error) {
 
 func (s sysctls) write(path, value string) error {
 	if err := os.WriteFile(filepath.Join(s.root, path), []byte(value+"\n"), 0o644); err != nil {
-		return fmt.Errorf("set %s=%s: %w", dotted(path), value, err)
+		return fmt.Errorf("cannot set %s=%s: %w", dotted(path), value, err)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (c *crier) add(argv, env []string, changes []director.Change) {
 	c.waiting = append(c.waiting, changes[:room]...)
 	c.mu.Unlock()
 	if over := len(changes) - room; over > 0 {
-		c.say(fmt.Sprintf("no cluster alerts will be sent for %d changes: %d are already queued", over, changesWaiting))
+		c.say(fmt.Sprintf("no cluster alerts will be sent for %d changes, because %d other changes are already queued", over, changesWaiting))
 	}
 	c.wake()
 }
@@ -121,7 +121,7 @@ func runTell(ctx context.Context, argv, env []string, lines []byte) error {
 	defer cancel()
 	exit, err := process.Run(ctx, process.Command{Path: argv[0], Args: argv[1:], Env: env, Stdin: lines})
 	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("exit %d: %s", exit.Code, exit.Text())
+		err = fmt.Errorf("exit status %d: %s", exit.Code, exit.Text())
 	}
 	return err
 }

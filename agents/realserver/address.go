@@ -22,7 +22,7 @@ const lifetimeForever = 1<<32 - 1
 func holders(ip netip.Addr) (devices []string, err error) {
 	held, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, addrs.Family(ip)) })
 	if err != nil {
-		return nil, fmt.Errorf("list addresses: %w", err)
+		return nil, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	for _, a := range held {
 		if have, ok := netip.AddrFromSlice(a.IP); !ok || have.Unmap() != ip {
@@ -53,10 +53,10 @@ func hostAddr(ip netip.Addr) *netlink.Addr {
 func hold(ip netip.Addr, device string) error {
 	link, err := netlink.LinkByName(device)
 	if err != nil {
-		return fmt.Errorf("device %s: %w", device, err)
+		return fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
 	if err := netlink.AddrAdd(link, hostAddr(ip)); err != nil && !errors.Is(err, syscall.EEXIST) {
-		return fmt.Errorf("add %v to %s: %w", ip, device, err)
+		return fmt.Errorf("cannot add %v to %s: %w", ip, device, err)
 	}
 	return nil
 }
@@ -68,11 +68,11 @@ func drop(ip netip.Addr, device string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("device %s: %w", device, err)
+		return fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
 	err = netlink.AddrDel(link, hostAddr(ip))
 	if err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.ENODEV) {
-		return fmt.Errorf("remove %v from %s: %w", ip, device, err)
+		return fmt.Errorf("cannot remove %v from %s: %w", ip, device, err)
 	}
 	return nil
 }
@@ -90,21 +90,21 @@ func raise(device string) error {
 		case "ip6tnl0":
 			made = &netlink.Ip6tnl{LinkAttrs: attrs}
 		default:
-			return fmt.Errorf("there is no device %s on this node: create it, or set nic", device)
+			return fmt.Errorf("there is no device %s on this node: create it, or set the nic parameter", device)
 		}
 		if err := netlink.LinkAdd(made); err != nil && !errors.Is(err, syscall.EEXIST) {
-			return fmt.Errorf("create %s: %w; is the kernel module ipip (ip6_tunnel for IPv6) available?", device, err)
+			return fmt.Errorf("cannot create %s: %w; is the kernel module ipip (ip6_tunnel for IPv6) available?", device, err)
 		}
 		link, err = netlink.LinkByName(device)
 	}
 	if err != nil {
-		return fmt.Errorf("device %s: %w", device, err)
+		return fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
 	if link.Attrs().Flags&net.FlagUp != 0 {
 		return nil
 	}
 	if err := netlink.LinkSetUp(link); err != nil {
-		return fmt.Errorf("set %s up: %w", device, err)
+		return fmt.Errorf("cannot set %s up: %w", device, err)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip
 	case err != nil || talker == control:
 		return netip.Addr{}, err
 	case !talker.IsValid():
-		return netip.Addr{}, errors.New("the kernel did not answer for the control address either")
+		return netip.Addr{}, errors.New("the kernel did not answer ARP even for the test interface's own address")
 	}
 	return talker, nil
 }
@@ -98,7 +98,7 @@ func probePair() (hw net.HardwareAddr, fd int, err error) {
 	removePair()
 	err = netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: askedDevice}, PeerName: askingDevice})
 	if err != nil {
-		return nil, -1, fmt.Errorf("create a veth pair: %w", err)
+		return nil, -1, fmt.Errorf("cannot create a veth pair: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -119,15 +119,15 @@ func probePair() (hw net.HardwareAddr, fd int, err error) {
 	}
 	given := &netlink.Addr{IPNet: &net.IPNet{IP: control.AsSlice(), Mask: net.CIDRMask(32, 32)}, Scope: unix.RT_SCOPE_LINK, Broadcast: net.IPv4zero.To4()}
 	if err := netlink.AddrAdd(asked, given); err != nil {
-		return nil, -1, fmt.Errorf("add %v to %s: %w", control, askedDevice, err)
+		return nil, -1, fmt.Errorf("cannot add %v to %s: %w", control, askedDevice, err)
 	}
 	const arp = unix.ETH_P_ARP<<8&0xff00 | unix.ETH_P_ARP>>8 // in network order
 	if fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0); err != nil {
-		return nil, -1, fmt.Errorf("raw socket: %w", err)
+		return nil, -1, fmt.Errorf("cannot open a raw socket: %w", err)
 	}
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: arp, Ifindex: asking.Attrs().Index}); err != nil {
 		unix.Close(fd)
-		return nil, -1, fmt.Errorf("raw socket on %s: %w", askingDevice, err)
+		return nil, -1, fmt.Errorf("cannot open a raw socket on %s: %w", askingDevice, err)
 	}
 	return asking.Attrs().HardwareAddr, fd, nil
 }
@@ -138,7 +138,7 @@ func up(device string) (netlink.Link, error) {
 		err = netlink.LinkSetUp(link)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("set %s up: %w", device, err)
+		return nil, fmt.Errorf("cannot set %s up: %w", device, err)
 	}
 	return link, nil
 }

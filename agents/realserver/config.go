@@ -56,7 +56,7 @@ func read(params map[string]string) (config, error) {
 		}
 	}
 	if len(c.vips) == 0 && c.mode != nat && v.String("vip") == "" {
-		problem("vip", "mode %s needs the virtual addresses; set this parameter", c.mode)
+		problem("vip", "mode=%s needs the virtual addresses; set this parameter", c.mode)
 	}
 	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
 		problem("nic", "%q is not a valid device name", c.nic)
@@ -65,7 +65,7 @@ func read(params map[string]string) (config, error) {
 		if c.gateway, err = netip.ParseAddr(s); err != nil {
 			problem("gateway", "%q is not an IP address", s)
 		} else if c.mode != nat {
-			problem("gateway", "only mode=nat sends replies through the director: leave it out or set mode=nat")
+			problem("gateway", "only mode=nat sends replies through the director: remove this parameter or set mode=nat")
 		}
 		c.gateway = c.gateway.Unmap()
 	}

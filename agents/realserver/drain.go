@@ -84,7 +84,7 @@ func (c config) connections() (int, error) {
 	for _, f := range []uint8{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		sockets, err := addrs.Dump(func() ([]*netlink.Socket, error) { return netlink.SocketDiagTCP(f) })
 		if err != nil {
-			return 0, fmt.Errorf("list TCP connections: %w", err)
+			return 0, fmt.Errorf("cannot list TCP connections: %w", err)
 		}
 		for _, s := range sockets {
 			ip, ok := netip.AddrFromSlice(s.ID.Source)

@@ -107,7 +107,7 @@ type book struct {
 }
 
 // errDamaged means that the earlier settings are not known any more. A stop still removes the addresses.
-var errDamaged = errors.New("is damaged (remove it; a reboot, or sysctl, restores the settings below net.ipv4.conf)")
+var errDamaged = errors.New("is damaged (remove the file, then restore the net.ipv4.conf settings with sysctl or by rebooting)")
 
 const bookName = "systole-realserver.json"
 
@@ -127,7 +127,7 @@ func peek(dir string) (ledger, error) {
 		return l, fmt.Errorf("%s %w: %w", path, errDamaged, err)
 	}
 	if l.Users == nil || l.Settings == nil {
-		return l, fmt.Errorf("%s %w: it lacks users or settings", path, errDamaged)
+		return l, fmt.Errorf("%s %w: the list of users or of settings is missing", path, errDamaged)
 	}
 	return l, nil
 }
@@ -167,13 +167,13 @@ func holdFile(ctx context.Context, path string) (*os.File, error) {
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
 			f.Close()
-			return nil, fmt.Errorf("lock %s: %w", path, err)
+			return nil, fmt.Errorf("cannot lock %s: %w", path, err)
 		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			f.Close()
-			return nil, fmt.Errorf("lock %s: another process holds it: %w", path, context.Cause(ctx))
+			return nil, fmt.Errorf("cannot lock %s: another process holds it: %w", path, context.Cause(ctx))
 		}
 	}
 }

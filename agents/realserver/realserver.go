@@ -68,7 +68,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
 		if l, unread := peek(a.cfg.Dir); (op.Action == resources.ActionStop || op.IsProbe()) && (unread != nil || l.runs(user)) {
-			return failed("it was started with other parameters: " + err.Error())
+			return failed("the resource was started with other parameters, and the current ones are not valid: " + err.Error())
 		}
 		return ocferr.Configured(err)
 	}
@@ -196,7 +196,7 @@ func (a *Agent) quieten(ctx context.Context, c config, user string) error {
 	}
 	todo := b.enter(user, needs, now, c.things()...)
 	if err := b.save(); err != nil {
-		return fmt.Errorf("record the settings to restore: %w", err)
+		return fmt.Errorf("cannot record the settings to restore: %w", err)
 	}
 	if err := write(todo); err != nil {
 		return err
@@ -310,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("%d connections left after %v", left, took)
+	return fmt.Sprintf("%d connections left open after %v", left, took)
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
@@ -332,9 +332,9 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 		}
 	}
 	if n := len(gone); n > 0 && n == len(c.local()) {
-		return resources.Result{Code: resources.NotRunning, Reason: "missing: " + strings.Join(gone, ", ")}
+		return resources.Result{Code: resources.NotRunning, Reason: "missing from this node: " + strings.Join(gone, ", ")}
 	} else if n > 0 {
-		return failed("missing: " + strings.Join(gone, ", "))
+		return failed("missing from this node: " + strings.Join(gone, ", "))
 	}
 	device, err := c.towards()
 	if err != nil {

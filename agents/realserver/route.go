@@ -78,7 +78,7 @@ func (c config) routes(device string) ([]netlink.Route, error) {
 	}
 	link, err := netlink.LinkByName(device)
 	if err != nil {
-		return nil, fmt.Errorf("device %s: %w", device, err)
+		return nil, fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
 	via := netlink.Route{
 		LinkIndex: link.Attrs().Index, Gw: c.gateway.AsSlice(), Protocol: ownProtocol,
@@ -142,12 +142,12 @@ func (c config) lead(device string) error {
 	}
 	for _, r := range routes {
 		if err := netlink.RouteReplace(&r); err != nil {
-			return fmt.Errorf("route through %v on %s: %w", c.gateway, device, err)
+			return fmt.Errorf("cannot add the route through %v on %s: %w", c.gateway, device, err)
 		}
 	}
 	for _, r := range c.rules() {
 		if err := netlink.RuleAdd(&r); err != nil && !errors.Is(err, syscall.EEXIST) {
-			return fmt.Errorf("rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
+			return fmt.Errorf("cannot add the rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
 		}
 	}
 	return nil
@@ -192,7 +192,7 @@ func (c config) routesThere() ([]netlink.Route, error) {
 		return netlink.RouteListFiltered(addrs.Family(c.gateway), filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL|netlink.RT_FILTER_GW)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list routes: %w", err)
+		return nil, fmt.Errorf("cannot list routes: %w", err)
 	}
 	return routes, nil
 }
@@ -200,7 +200,7 @@ func (c config) routesThere() ([]netlink.Route, error) {
 func (c config) rulesThere() ([]netlink.Rule, error) {
 	rules, err := addrs.Dump(func() ([]netlink.Rule, error) { return netlink.RuleList(addrs.Family(c.gateway)) })
 	if err != nil {
-		return nil, fmt.Errorf("list routing rules: %w", err)
+		return nil, fmt.Errorf("cannot list routing rules: %w", err)
 	}
 	return slices.DeleteFunc(rules, func(r netlink.Rule) bool { return r.Protocol != ownProtocol || r.Table != table(c.gateway) }), nil
 }
@@ -223,7 +223,7 @@ func (c config) removeRoutes(alone func(thing string) bool) error {
 			continue
 		}
 		if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, syscall.ENOENT) {
-			return fmt.Errorf("remove the rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
+			return fmt.Errorf("cannot remove the rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
 		}
 	}
 	if !alone(c.routing()[0]) {
@@ -235,7 +235,7 @@ func (c config) removeRoutes(alone func(thing string) bool) error {
 	}
 	for _, r := range routes {
 		if err := netlink.RouteDel(&r); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("remove the route through %v: %w", c.gateway, err)
+			return fmt.Errorf("cannot remove the route through %v: %w", c.gateway, err)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ func present(keys []string) (map[string]string, error) {
 	for _, key := range keys {
 		value, err := sysctl(key)
 		if err != nil {
-			return nil, fmt.Errorf("read kernel setting: %w", err)
+			return nil, fmt.Errorf("cannot read kernel setting: %w", err)
 		}
 		now[key] = value
 	}
@@ -35,7 +35,7 @@ func write(values map[string]string) error {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if err := os.WriteFile(filepath.Join(procSys, key), []byte(values[key]+"\n"), 0); err != nil {
-			errs = append(errs, fmt.Errorf("set %s to %s: %w", key, values[key], err))
+			errs = append(errs, fmt.Errorf("cannot set %s to %s: %w", key, values[key], err))
 		}
 	}
 	return errors.Join(errs...)

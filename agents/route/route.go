@@ -254,7 +254,7 @@ func routes(table, family int) (rs []netlink.Route, err error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("routes of table %d: %w", table, err)
+		return nil, fmt.Errorf("cannot list the routes of table %d: %w", table, err)
 	}
 	for i := range rs { // the kernel does not take a route back with the flags that it has set itself, such as linkdown
 		rs[i].Flags &= unix.RTNH_F_ONLINK
@@ -277,7 +277,7 @@ func (r route) start() error {
 	err = netlink.RouteAdd(&n)
 	switch {
 	case errors.Is(err, unix.EEXIST) && len(others) > 0:
-		return fmt.Errorf("%v: a conflicting route exists: %v: remove it", r, others[0])
+		return fmt.Errorf("%v: a conflicting route exists: %v; remove that route", r, others[0])
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
 		return ocferr.Errorf(resources.ErrInstalled, "%v: the gateway is not reachable through any device that is up", r)
 	case err != nil:

@@ -106,7 +106,7 @@ type found struct {
 func (s source) find() (f found, err error) {
 	family := familyOf(s.ip)
 	if f.addrs, err = netlink.AddrList(nil, family); err != nil {
-		return f, fmt.Errorf("addresses: %w", err)
+		return f, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	device := 0
 	for _, a := range f.addrs {
@@ -155,7 +155,7 @@ func (s source) start() error {
 	case len(f.routes) == 0:
 		return fmt.Errorf("there is no route to %v", s.to)
 	case len(f.routes) > 1:
-		return fmt.Errorf("several routes go to %v: choose one by metric or proto", s.to)
+		return fmt.Errorf("several routes go to %v: choose one with the metric or proto parameter", s.to)
 	}
 	if f.subnet != nil {
 		if err := prefer(*f.subnet, s.ip.AsSlice()); err != nil {
@@ -172,7 +172,7 @@ func prefer(r netlink.Route, src net.IP) error {
 	}
 	r.Src = src
 	if err := netlink.RouteReplace(&r); err != nil {
-		return fmt.Errorf("route to %v: set source address %v: %w", r.Dst, src, err)
+		return fmt.Errorf("route to %v: cannot set source address %v: %w", r.Dst, src, err)
 	}
 	return nil
 }

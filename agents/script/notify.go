@@ -28,9 +28,9 @@ var NotifyMetadata = resources.Metadata{
 		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "Also runs when the node starts in this state after a boot."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
 		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "Started after the command for the specific state, with two extra arguments: the new state and the value of the priority parameter."},
-		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument passed to the command in the any parameter", Long: "The value has no other effect."},
+		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument passed to the command in the \"any\" parameter", Long: "The value has no other effect."},
 		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
-			Long: "Set it with rules on the demote operation and on the monitor for the unpromoted role: op_params 1: rule uplink eq 0 unpromoted=FAULT. The value unknown is never reported to a program."},
+			Long: "Set this parameter with rules on the demote operation and on the monitor for the unpromoted role, for example \"op_params 1: rule uplink eq 0 unpromoted=FAULT\". The value \"unknown\" is never reported to a program."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

@@ -26,7 +26,7 @@ import (
 var TrackMetadata = resources.Metadata{
 	Name: "track", Version: "1.0", API: "1.1",
 	Short: "Tracks a network link or a file in a node attribute",
-	Long: "Stores a number in a node attribute that location rules can use: location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0. " +
+	Long: "Stores a number in a node attribute that location rules can use, for example \"location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0\". " +
 		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation; changes are detected immediately, regardless of the monitor interval. The resource itself does not fail.",
 	Parameters: []resources.Parameter{
 		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute that holds the number", Long: "The attribute is defined while the resource is running on the node."},
@@ -34,7 +34,7 @@ var TrackMetadata = resources.Metadata{
 		{Name: "file", Type: resources.ParamString, Short: "File to read the number from", Long: "Absolute path of a file that starts with an integer. If the file is missing or starts with anything else, the number is 0."},
 		{Name: "content", Type: resources.ParamInteger, Short: "Initial content of the file", Long: "Written when the resource starts, if the file does not exist."},
 		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, an existing file is overwritten."},
-		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither nic nor file is set. Rules can make the value depend on other attributes."},
+		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither the nic parameter nor the file parameter is set. Rules can make the value depend on other attributes."},
 		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "Useful for a rule that uses the attribute as its score. The result is limited to the range -500000 to 500000."},
 		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute keeps its value until the number has been higher for this long."},
 		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute keeps its value until the number has been lower for this long."},
@@ -94,7 +94,7 @@ func readTrack(params map[string]string) (resources.Values, error) {
 	case file != "" && !filepath.IsAbs(file):
 		err = TrackMetadata.Wrong("file", "%q is not an absolute path", file)
 	case file != "" && device != "":
-		err = TrackMetadata.Wrong("file", "set nic or file, not both")
+		err = TrackMetadata.Wrong("file", "the nic parameter is also set; set nic or file, not both")
 	case file == "" && v.String("content") != "":
 		err = TrackMetadata.Wrong("content", "requires the file parameter")
 	}

@@ -64,7 +64,7 @@ func read(params map[string]string) (config, error) {
 		}
 	}
 	if b, err := netip.ParseAddr(c.broadcast); c.broadcast != "" && c.broadcast != "+" && c.broadcast != "-" && (err != nil || !b.Is4()) {
-		problem("broadcast", "%q is not an IPv4 address, + or -", c.broadcast)
+		problem("broadcast", "%q is not an IPv4 address, \"+\" or \"-\"", c.broadcast)
 	}
 	if c.label != "" && (len(c.nic)+1+len(c.label) >= unix.IFNAMSIZ || strings.ContainsAny(c.label, " \t\n")) {
 		problem("iflabel", "%q is too long for a label: device and label together may have at most %d characters", c.label, unix.IFNAMSIZ-2)
@@ -76,7 +76,7 @@ func read(params map[string]string) (config, error) {
 	}
 	if s := v.String("preferred_lft"); s != "forever" {
 		if c.preferred, err = strconv.Atoi(s); err != nil || c.preferred < 0 {
-			problem("preferred_lft", "%q is neither a number of seconds nor forever", s)
+			problem("preferred_lft", "%q is neither a number of seconds nor \"forever\"", s)
 		}
 	}
 	for _, name := range elsewhere {

@@ -32,7 +32,7 @@ func (p place) ethernet() bool       { return len(p.hw()) == 6 && p.device() != 
 func (c config) locate() (place, bool, error) {
 	held, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, addrs.Family(c.ip)) })
 	if err != nil {
-		return place{}, false, fmt.Errorf("list addresses: %w", err)
+		return place{}, false, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	for _, a := range held {
 		if ip, ok := netip.AddrFromSlice(a.IP); !ok || ip.Unmap() != c.ip {
@@ -65,7 +65,7 @@ func (c config) destine() (place, error) {
 	}
 	routes, err := addrs.Dump(func() ([]netlink.Route, error) { return netlink.RouteList(p.link, addrs.Family(c.ip)) })
 	if err != nil {
-		return p, fmt.Errorf("list routes: %w", err)
+		return p, fmt.Errorf("cannot list routes: %w", err)
 	}
 	best := -1
 	for _, r := range routes {
@@ -85,7 +85,7 @@ func (c config) destine() (place, error) {
 	p.bits = best
 	switch {
 	case p.link == nil:
-		return p, links.Unusable("no device has a direct route to %v: set nic, and cidr_netmask if needed", c.ip)
+		return p, links.Unusable("no device has a direct route to %v: set the nic parameter, and cidr_netmask if needed", c.ip)
 	case c.bits >= 0:
 		p.bits = c.bits
 	case best < 0:
@@ -126,7 +126,7 @@ func (c config) add(p place) error {
 		addr.PreferedLft, addr.ValidLft = c.preferred, lifetimeForever
 	}
 	if err := netlink.AddrAdd(p.link, addr); err != nil && !errors.Is(err, syscall.EEXIST) {
-		return fmt.Errorf("add %v to %s: %w", prefix, p.device(), err)
+		return fmt.Errorf("cannot add %v to %s: %w", prefix, p.device(), err)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (c config) remove(p place) error {
 	addr := &netlink.Addr{IPNet: &net.IPNet{IP: c.ip.AsSlice(), Mask: net.CIDRMask(p.bits, c.ip.BitLen())}}
 	err := netlink.AddrDel(p.link, addr)
 	if err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.ENODEV) {
-		return fmt.Errorf("remove %v/%d from %s: %w", c.ip, p.bits, p.device(), err)
+		return fmt.Errorf("cannot remove %v/%d from %s: %w", c.ip, p.bits, p.device(), err)
 	}
 	return nil
 }

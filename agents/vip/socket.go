@@ -21,12 +21,12 @@ type socket struct {
 func openSocket(p place, protocol uint16) (*socket, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
-		return nil, fmt.Errorf("raw socket: %w", err)
+		return nil, fmt.Errorf("cannot open a raw socket: %w", err)
 	}
 	if protocol != 0 {
 		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol<<8 | protocol>>8, Ifindex: p.index()}); err != nil {
 			unix.Close(fd)
-			return nil, fmt.Errorf("raw socket on %s: %w", p.device(), err)
+			return nil, fmt.Errorf("cannot open a raw socket on %s: %w", p.device(), err)
 		}
 	}
 	return &socket{fd, p.index()}, nil
@@ -93,13 +93,13 @@ func (c config) holder(ctx context.Context, p place, count rivals) (string, erro
 	who, buf := "", make([]byte, 2048)
 	for range askMost {
 		if err := s.send(ask()); err != nil {
-			return "", fmt.Errorf("ask for %v on %s: %w", c.ip, p.device(), err)
+			return "", fmt.Errorf("cannot send a probe for %v on %s: %w", c.ip, p.device(), err)
 		}
 		who = ""
 		for deadline := time.Now().Add(askWait); who == "" && ctx.Err() == nil; {
 			b, err := s.receive(deadline, buf)
 			if err != nil {
-				return "", fmt.Errorf("listen for %v on %s: %w", c.ip, p.device(), err)
+				return "", fmt.Errorf("cannot receive replies to the probe for %v on %s: %w", c.ip, p.device(), err)
 			}
 			if b == nil {
 				return "", nil

@@ -142,7 +142,7 @@ func (a *Agent) askFor(ctx context.Context, c config, p place) error {
 		a.cfg.Log.Warn("address is in use by another host", "vip", c.ip, "dev", p.device(), "peer", who)
 		return nil
 	}
-	return fmt.Errorf("%v is in use on %s by %s: stop it there", c.ip, p.device(), who)
+	return fmt.Errorf("%v is in use on %s by %s; remove the address from that host", c.ip, p.device(), who)
 }
 
 func (a *Agent) protect(ctx context.Context, c config, p place) error {

@@ -20,8 +20,8 @@ var Metadata = resources.Metadata{
 	Short: "Shares virtual IPs with VRRP routers",
 	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure it as a clone, ordered before the group that contains the virtual IPs, which must be ocf:systole:IPaddr2 resources. " +
 		"The node that holds the addresses sends the advertisements, even while its daemon is restarting. " +
-		"A node attribute is set to ready when the cluster may hold the addresses; use it in a location rule: location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready. " +
-		"The other values of the attribute are listening (for three intervals after the start), backup (another master takes precedence), mismatch (another master has different settings) and fault (no link); see the log for details. " +
+		"A node attribute is set to \"ready\" when the cluster may hold the addresses. Use it in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
+		"The other values of the attribute are \"listening\" (for three intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
 		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. If VRRP refuses to let an address start, that also counts as a failure, so set failure-timeout on the group (for example, meta failure-timeout=30s) to have the cluster try again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
 		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses to advertise",
@@ -37,7 +37,7 @@ var Metadata = resources.Metadata{
 		{Name: "interval", Type: resources.ParamTime, Default: "1s", Short: "Time between advertisements",
 			Long: "For version 2, whole seconds up to 255s; for version 3, a multiple of 10ms up to 40.95s."},
 		{Name: "password", Type: resources.ParamString, Private: true, Short: "Password for simple authentication",
-			Long: "Version 2 only. Only the first 8 bytes are used, and they are sent in plain text. Use crm resource secret set to keep the password out of the configuration."},
+			Long: "Version 2 only. Only the first 8 bytes are used, and they are sent in plain text. Use \"crm resource secret set\" to keep the password out of the configuration."},
 		{Name: "peers", Type: resources.ParamString, Short: "Destinations of advertisements",
 			Long: "Either a multicast group, or the space-separated addresses of the other routers and of all cluster nodes. The default is 224.0.0.18 or ff02::12."},
 		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "The default is the oldest address on the interface, or a link-local address for IPv6 multicast."},

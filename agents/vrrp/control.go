@@ -145,7 +145,7 @@ func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err 
 	}
 	l, s, err := call(ctx, path, request{Claim: true})
 	if err != nil {
-		return nil, fmt.Errorf("claim %v through %s: %w; restart the vrrp resource", ip, path, err)
+		return nil, fmt.Errorf("cannot claim %v through %s: %w; restart the vrrp resource", ip, path, err)
 	}
 	if !s.State.holds() {
 		l.Close()

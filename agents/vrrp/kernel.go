@@ -36,11 +36,11 @@ type held struct {
 func (c config) look(guards *guard.View) (s sight, err error) {
 	links, err := addrs.Dump(netlink.LinkList)
 	if err != nil {
-		return s, fmt.Errorf("list devices: %w", err)
+		return s, fmt.Errorf("cannot list devices: %w", err)
 	}
 	all, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
-		return s, fmt.Errorf("list addresses: %w", err)
+		return s, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	byIndex, up := map[int]netlink.Link{}, false
 	for _, l := range links {
@@ -123,7 +123,7 @@ func announcement(hw net.HardwareAddr, ip netip.Addr) []byte {
 func changes() (<-chan struct{}, error) {
 	conn, err := rtnetlink.Dial(unix.NETLINK_ROUTE, &rtnetlink.Config{Groups: unix.RTMGRP_LINK | unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR})
 	if err != nil {
-		return nil, fmt.Errorf("watch devices and addresses: %w", err)
+		return nil, fmt.Errorf("cannot watch devices and addresses: %w", err)
 	}
 	changed := make(chan struct{}, 1)
 	go func() {

@@ -48,7 +48,7 @@ func Child() int {
 func speak(from io.Reader) error {
 	var o orders
 	if err := json.NewDecoder(from).Decode(&o); err != nil {
-		return fmt.Errorf("read the parameters: %w", err)
+		return fmt.Errorf("cannot read the parameters: %w", err)
 	}
 	c, err := read(o.Params)
 	if err != nil {

@@ -17,7 +17,7 @@ func (q *question) dns(ctx context.Context) (answer, error) {
 	ask := new(dns.Msg).SetQuestion(dns.Fqdn(q.Name), dns.StringToType[q.Type])
 	packet, err := ask.Pack()
 	if err != nil {
-		return answer{}, fmt.Errorf("option name: %w", err)
+		return answer{}, fmt.Errorf("option \"name\": %w", err)
 	}
 	if _, err := conn.Write(packet); err != nil {
 		return answer{}, err
@@ -30,7 +30,7 @@ func (q *question) dns(ctx context.Context) (answer, error) {
 		}
 		reply := new(dns.Msg)
 		if err := reply.Unpack(buf[:n]); err != nil {
-			return answer{}, fmt.Errorf("answer: %w", err)
+			return answer{}, fmt.Errorf("invalid DNS response: %w", err)
 		}
 		if reply.Id == ask.Id {
 			return q.dnsReply(reply)
@@ -53,5 +53,5 @@ func (q *question) dnsReply(reply *dns.Msg) (answer, error) {
 			return answer{text: clip(text)}, nil
 		}
 	}
-	return answer{}, fmt.Errorf("none of the %d records matches regex", len(reply.Answer))
+	return answer{}, fmt.Errorf("none of the %d records matches the regex option", len(reply.Answer))
 }

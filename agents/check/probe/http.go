@@ -77,9 +77,9 @@ func (q *question) judge(status int, body []byte) error {
 	case !q.Status.Has(status):
 		return fmt.Errorf("HTTP status %d: expected %s", status, q.Status)
 	case q.Regex != nil && !q.Regex.Match(body):
-		return fmt.Errorf("HTTP status %d, but the body does not match regex", status)
+		return fmt.Errorf("HTTP status %d, but the body does not match the regex option", status)
 	case q.NoRegex != nil && q.NoRegex.Match(body):
-		return fmt.Errorf("HTTP status %d, but the body matches regex-not", status)
+		return fmt.Errorf("HTTP status %d, but the body matches the regex-not option", status)
 	case q.Digest.Algorithm != "" && q.Digest.Of(body) != q.Digest.Sum:
 		return fmt.Errorf("HTTP status %d, but the body's digest is %s:%s", status, q.Digest.Algorithm, q.Digest.Of(body))
 	}

@@ -55,8 +55,8 @@ func TestHTTP(t *testing.T) {
 	}{
 		{"http", true, "HTTP status 200"},
 		{"http regex=w.rld regex-not=bye", true, "HTTP status 200"},
-		{"http regex=bye", false, "the body does not match regex"},
-		{"http regex-not=hello", false, "the body matches regex-not"},
+		{"http regex=bye", false, "the body does not match the regex option"},
+		{"http regex-not=hello", false, "the body matches the regex-not option"},
 		{"http digest=md5:5eb63bbbe01eeed093cb22bb8f5acdc3", true, "200"},
 		{"http digest=sha256:b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9", true, "200"},
 		{"http digest=md5:00000000000000000000000000000000", false, "the body's digest is md5:5eb63bbbe01eeed093cb22bb8f5acdc3"},

@@ -17,7 +17,7 @@ func (q *question) ldap(ctx context.Context) (answer, error) {
 	l.Start()
 	defer l.Close()
 	if err := q.bindTo(l); err != nil {
-		return answer{}, fmt.Errorf("bind: %w", err)
+		return answer{}, fmt.Errorf("LDAP bind failed: %w", err)
 	}
 	if q.Base == "" {
 		return says("bind accepted")
@@ -25,10 +25,10 @@ func (q *question) ldap(ctx context.Context) (answer, error) {
 	found, err := l.Search(ldap.NewSearchRequest(q.Base, ldap.ScopeBaseObject, ldap.NeverDerefAliases,
 		1, 0, true, "(objectClass=*)", []string{"1.1"}, nil))
 	if err != nil {
-		return answer{}, fmt.Errorf("search for %s: %w", q.Base, err)
+		return answer{}, fmt.Errorf("LDAP search for %s failed: %w", q.Base, err)
 	}
 	if len(found.Entries) == 0 {
-		return answer{}, fmt.Errorf("no entry %s", q.Base)
+		return answer{}, fmt.Errorf("LDAP entry %s was not found", q.Base)
 	}
 	return says("entry found")
 }

@@ -36,7 +36,7 @@ func (q *question) script(ctx context.Context) (answer, error) {
 	}
 	switch {
 	case q.Regex != nil && !q.Regex.Match(exit.Stdout):
-		return answer{}, fmt.Errorf("the output does not match regex; %s", text)
+		return answer{}, fmt.Errorf("the output does not match the regex option; %s", text)
 	case exit.Code == 0:
 		return answer{text: text}, nil
 	case q.Dynamic && exit.Code >= 2:
@@ -72,11 +72,11 @@ func (q *question) file(context.Context) (answer, error) {
 	case err != nil:
 		return answer{}, err
 	case q.Weight != 0:
-		return answer{fmt.Sprintf("%d in %s", n, q.Path), check.Weight{Mode: check.Relative, Value: n * q.Weight}}, nil
+		return answer{fmt.Sprintf("found %d in %s", n, q.Path), check.Weight{Mode: check.Relative, Value: n * q.Weight}}, nil
 	case n != 0:
-		return answer{}, fmt.Errorf("%d in %s: expected 0", n, q.Path)
+		return answer{}, fmt.Errorf("found %d in %s; expected 0", n, q.Path)
 	}
-	return says("0 in %s", q.Path)
+	return says("found 0 in %s", q.Path)
 }
 
 func readNumber(path string) (int, error) {

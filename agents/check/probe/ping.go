@@ -47,7 +47,7 @@ func (q *question) ping(ctx context.Context) (answer, error) {
 			return answer{}, err
 		}
 		if echoes(buf[:n], cookie, q.server.Addr().Is6()) {
-			return says("echo after %s", time.Since(began).Round(10*time.Microsecond))
+			return says("echo reply after %s", time.Since(began).Round(10*time.Microsecond))
 		}
 	}
 }

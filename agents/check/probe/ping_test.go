@@ -23,11 +23,11 @@ func TestPing(t *testing.T) {
 	nstest.NewWire(t)
 	const slow = " timeout=10s"
 	both := func(t *testing.T) {
-		wantUp(t, "IPv4", ask(t, "ping"+slow, addr("192.0.2.2")), "echo after")
-		wantUp(t, "IPv6", ask(t, "ping"+slow, addr("2001:db8::2")), "echo after")
-		wantUp(t, "itself", ask(t, "ping"+slow, addr("127.0.0.1")), "echo after")
-		wantUp(t, "connect-to", ask(t, "ping connect-to=192.0.2.2"+slow, addr("198.51.100.1")), "echo after")
-		wantUp(t, "source and device", ask(t, "ping source=192.0.2.1 device=near0"+slow, addr("192.0.2.2")), "echo after")
+		wantUp(t, "IPv4", ask(t, "ping"+slow, addr("192.0.2.2")), "echo reply after")
+		wantUp(t, "IPv6", ask(t, "ping"+slow, addr("2001:db8::2")), "echo reply after")
+		wantUp(t, "itself", ask(t, "ping"+slow, addr("127.0.0.1")), "echo reply after")
+		wantUp(t, "connect-to", ask(t, "ping connect-to=192.0.2.2"+slow, addr("198.51.100.1")), "echo reply after")
+		wantUp(t, "source and device", ask(t, "ping source=192.0.2.1 device=near0"+slow, addr("192.0.2.2")), "echo reply after")
 		wantDown(t, "no route", ask(t, "ping"+slow, addr("198.51.100.1")), "network is unreachable (198.51.100.1)")
 		wantDown(t, "nobody there", ask(t, "ping timeout=100ms", addr("192.0.2.99")), silent)
 		wantDown(t, "nobody there, IPv6", ask(t, "ping timeout=100ms", addr("2001:db8::99")), silent)

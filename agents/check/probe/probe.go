@@ -36,7 +36,7 @@ func New(c check.Check) (Prober, error) {
 		check.HTTP: q.http, check.HTTPS: q.http,
 	}[c.Spec.Kind]
 	if !ok {
-		return nil, fmt.Errorf("check %s: no prober of this kind", c.Spec.Kind)
+		return nil, fmt.Errorf("check %s: this kind of check is not implemented", c.Spec.Kind)
 	}
 	if err := q.address(c.Target); err != nil {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
@@ -63,7 +63,7 @@ func says(format string, args ...any) (answer, error) {
 	return answer{text: fmt.Sprintf(format, args...)}, nil
 }
 
-func (q *question) none(context.Context) (answer, error) { return says("not asked") }
+func (q *question) none(context.Context) (answer, error) { return says("not checked") }
 
 // address fills in where to ask.
 func (q *question) address(target netip.AddrPort) error {

@@ -50,9 +50,9 @@ func TestLDAP(t *testing.T) {
 	at := serve(t, ldapServer)
 	wantUp(t, "anonymous", ask(t, "ldap timeout=10s", at), "bind accepted")
 	wantUp(t, "as joe", ask(t, "ldap user=cn=joe password-env=CHECK_TEST_PASSWORD timeout=10s", at), "bind accepted")
-	wantDown(t, "wrong password", ask(t, "ldap user=cn=joe password-env=CHECK_TEST_WRONG timeout=10s", at), "bind: LDAP Result Code 49")
+	wantDown(t, "wrong password", ask(t, "ldap user=cn=joe password-env=CHECK_TEST_WRONG timeout=10s", at), "bind failed: LDAP Result Code 49")
 	wantUp(t, "entry", ask(t, "ldap base=dc=here timeout=10s", at), "entry found")
-	wantDown(t, "no entry", ask(t, "ldap base=dc=there timeout=10s", at), `search for dc=there: LDAP Result Code 32`)
+	wantDown(t, "no entry", ask(t, "ldap base=dc=there timeout=10s", at), `search for dc=there failed: LDAP Result Code 32`)
 	wantDown(t, "another protocol", ask(t, "ldap timeout=10s", serve(t, func(c net.Conn) { c.Write([]byte("220 mail\r\n")) })), "")
 }
 
@@ -239,7 +239,7 @@ func TestDNS(t *testing.T) {
 		{"dns", true, "1 records"},
 		{"dns name=www.example.org type=A", true, "2 records"},
 		{"dns name=www.example.org. type=A regex=192.0.2.81$", true, "192.0.2.81"},
-		{"dns name=www.example.org type=A regex=192.0.2.99$", false, "none of the 2 records matches regex"},
+		{"dns name=www.example.org type=A regex=192.0.2.99$", false, "none of the 2 records matches the regex option"},
 		{"dns name=strange.example.org type=A regex=192.0.2.82", true, "192.0.2.82"},
 		{"dns name=large.example.org type=TXT", true, "0 records"},
 		{"dns name=empty.example.org type=A", false, "no record for empty.example.org A"},
@@ -298,7 +298,7 @@ func TestUDP(t *testing.T) {
 	wantUp(t, "any answer", ask(t, "udp send=a timeout=10s", echo), "answered with 10 bytes")
 	wantUp(t, "an empty question", ask(t, "udp timeout=10s", echo), "answered with 9 bytes")
 	wantUp(t, "bytes", ask(t, "udp expect=hex:79xx75 timeout=10s", echo), "the answer matches")
-	wantDown(t, "wrong", ask(t, "udp send=a expect=b timeout=100ms", echo), `"you said a" does not match expect`)
+	wantDown(t, "wrong", ask(t, "udp send=a expect=b timeout=100ms", echo), `"you said a" does not match the expect option`)
 	wantUp(t, "silence is consent", ask(t, "udp timeout=100ms", quiet), "no ICMP error within 100ms")
 	wantDown(t, "no answer", ask(t, "udp expect=. timeout=100ms", quiet), silent)
 	wantDown(t, "refused", ask(t, "udp timeout=10s", refusingUDP(t)), "connection refused")

@@ -79,5 +79,5 @@ func (q *question) datagrams(conn net.Conn) (answer, error) {
 type mismatchError string
 
 func (m mismatchError) Error() string {
-	return fmt.Sprintf("the response %q does not match expect", string(m))
+	return fmt.Sprintf("the response %q does not match the expect option", string(m))
 }

@@ -34,11 +34,11 @@ func TestStreams(t *testing.T) {
 		{"tcp, greeting", "tcp expect='^hello'", say("hello there"), true, "the answer matches"},
 		{"tcp, echo", "tcp send=hex:0102 expect=hex:0102", func(c net.Conn) { b := make([]byte, 2); c.Read(b); c.Write(b) }, true, "matches"},
 		{"tcp, drip that matches at last", "tcp expect=xxxx timeout=10s", drip(""), true, "matches"},
-		{"tcp, wrong", "tcp expect=hello", func(c net.Conn) { c.Write([]byte("bye\n")) }, false, `"bye" does not match expect`},
+		{"tcp, wrong", "tcp expect=hello", func(c net.Conn) { c.Write([]byte("bye\n")) }, false, `"bye" does not match the expect option`},
 		{"tcp, endless", "tcp expect=hello timeout=10s", func(c net.Conn) {
 			for _, err := c.Write(make([]byte, 1<<12)); err == nil; _, err = c.Write(make([]byte, 1<<12)) {
 			}
-		}, false, "does not match expect"},
+		}, false, "does not match the expect option"},
 		{"tcp, hangs up", "tcp expect=hello", func(net.Conn) {}, false, "closed the connection"},
 		{"tcp, hush", "tcp expect=hello timeout=100ms", hush, false, silent},
 		{"tcp, drip", "tcp expect=hello timeout=100ms", drip(""), false, silent},

@@ -72,7 +72,7 @@ func (d Daemon) named() (proc.Process, bool) {
 // taken is an error if the pid file is another server's.
 func (d Daemon) taken() error {
 	if p, ok := d.named(); ok && d.Match(p) == Foreign {
-		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this one a pid file of its own",
+		return fmt.Errorf("the pid file %s belongs to %s, which is running with a different configuration; stop and disable that server, or give this resource a pid file of its own",
 			d.PIDFile, proc.Describe(p))
 	}
 	return nil
@@ -102,7 +102,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if err := d.taken(); err != nil {
 		return proc.Process{}, ocferr.With(resources.NotRunning, err)
 	}
-	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process in %s", d.PIDFile)
+	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process found through the pid file %s", d.PIDFile)
 }
 
 // Present tells whether anything of the server lives, perhaps although its program or configuration is gone.
@@ -158,7 +158,7 @@ func (d Daemon) clear(ctx context.Context, session int) error {
 		return nil
 	}
 	if err := os.Remove(d.PIDFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("stale pid file: %w", err)
+		return fmt.Errorf("cannot remove the stale pid file: %w", err)
 	}
 	return nil
 }

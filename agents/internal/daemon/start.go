@@ -49,7 +49,7 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 	}
 	return d.explain(d.await(ctx, func(ctx context.Context, master proc.Process) error {
 		if now, err := os.Stat(d.PIDFile); before != nil && (err != nil || now.ModTime().Equal(before.ModTime())) {
-			return errors.New("it has not reloaded its configuration")
+			return errors.New("the server has not reloaded its configuration")
 		}
 		return works(ctx, master)
 	}), from)
@@ -63,7 +63,7 @@ func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.C
 	}
 	h, err := proc.Open(master.PID)
 	if err != nil {
-		return fmt.Errorf("reload %s: %w", d.Name, err)
+		return fmt.Errorf("cannot reload %s: %w", d.Name, err)
 	}
 	defer h.Close()
 	if err := test(ctx); err != nil {
@@ -94,7 +94,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 		} else if missed++; missed >= goneAfter {
 			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
 		}
-		return fmt.Errorf("%s was started but has no master process in %s", d.Name, d.PIDFile)
+		return fmt.Errorf("%s was started but the pid file %s names no running master process", d.Name, d.PIDFile)
 	})
 }
 

@@ -82,14 +82,14 @@ func Ask(ctx context.Context, listen string, q Request) (Response, error) {
 		return Response{}, err
 	}
 	if _, err := conn.Write(message); err != nil {
-		return Response{}, fmt.Errorf("query %s: %w", listen, err)
+		return Response{}, fmt.Errorf("cannot query %s: %w", listen, err)
 	}
 	r, err := Read(conn)
 	if err != nil {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no answer in time: %w", context.Cause(ctx))
 		}
-		return r, fmt.Errorf("query %s: %w", listen, err)
+		return r, fmt.Errorf("cannot query %s: %w", listen, err)
 	}
 	return r, nil
 }
@@ -196,7 +196,7 @@ func parse(answer []byte, errs string) (Response, error) {
 	in := bufio.NewReader(bytes.NewReader(answer))
 	header, err := textproto.NewReader(in).ReadMIMEHeader()
 	if err != nil {
-		return r, fmt.Errorf("response header: %w", err)
+		return r, fmt.Errorf("invalid response header: %w", err)
 	}
 	r.Header = http.Header(header)
 	if s := header.Get("Status"); s != "" {

@@ -32,7 +32,7 @@ func Find(name string) (netlink.Link, error) {
 		return nil, Unusable("no device %s on this node", name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("device %s: %w", name, err)
+		return nil, fmt.Errorf("cannot look up device %s: %w", name, err)
 	}
 	return link, nil
 }

@@ -33,7 +33,7 @@ func Read() (Table, error) { return read("/proc/self/mountinfo") }
 func read(file string) (Table, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("mount table: %w", err)
+		return nil, fmt.Errorf("cannot read the mount table: %w", err)
 	}
 	return Parse(string(data))
 }

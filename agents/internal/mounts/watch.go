@@ -15,12 +15,12 @@ func Gone(ctx context.Context, holds func(Table) bool) (bool, error) {
 	// Not os.Open: Go's runtime would poll the file too, and whoever polls first takes the news of a change away.
 	table, err := unix.Open("/proc/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return false, fmt.Errorf("watch for mount changes: %w", err)
+		return false, fmt.Errorf("cannot watch for mount changes: %w", err)
 	}
 	defer unix.Close(table)
 	wake, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
-		return false, fmt.Errorf("watch for mount changes: %w", err)
+		return false, fmt.Errorf("cannot watch for mount changes: %w", err)
 	}
 	written := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -43,7 +43,7 @@ func Gone(ctx context.Context, holds func(Table) bool) (bool, error) {
 		}
 		fds := []unix.PollFd{{Fd: int32(table), Events: unix.POLLPRI}, {Fd: int32(wake), Events: unix.POLLIN}}
 		if _, err := unix.Poll(fds, -1); err != nil && !errors.Is(err, unix.EINTR) {
-			return false, fmt.Errorf("watch for mount changes: %w", err)
+			return false, fmt.Errorf("cannot watch for mount changes: %w", err)
 		}
 		if fds[1].Revents != 0 {
 			return false, nil

@@ -59,7 +59,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 	case exit.Code != 0:
 		return fmt.Errorf("cannot fetch %s: %s exited with status %d: %s", t.page, t.client[0], exit.Code, exit.Complaint())
 	case !t.match.Match(exit.Stdout):
-		return fmt.Errorf("get %s with %s: the response does not match %q", t.page, t.client[0], t.match)
+		return fmt.Errorf("fetched %s with %s, but the response does not match %q", t.page, t.client[0], t.match)
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 func (f TestFile) read() (pageTest, error) {
 	text, err := os.ReadFile(f.Path)
 	if err != nil {
-		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w: every node needs the file", f.PathParam, f.Agent, err)
+		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w; every node needs the file", f.PathParam, f.Agent, err)
 	}
 	tests, err := parseTests(string(text))
 	if err != nil {
@@ -89,18 +89,18 @@ func (f TestFile) read() (pageTest, error) {
 // the client is one it cannot stand for, or has options.
 func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	if k["url"] == "" {
-		return t, errors.New("it has no url")
+		return t, errors.New("the test has no url line")
 	}
 	if t.match, err = regexp.Compile("(?i)" + k["match"]); err != nil {
 		return t, fmt.Errorf("match: %w", err)
 	}
 	page, err := OnServer(k["url"], f.Base, f.Port)
 	if err != nil {
-		return t, errors.New("its url cannot be parsed")
+		return t, errors.New("the test's url cannot be parsed")
 	}
 	u, err := url.Parse(page)
 	if err != nil {
-		return t, errors.New("its url cannot be parsed")
+		return t, errors.New("the test's url cannot be parsed")
 	}
 	if k["user"] != "" {
 		u.User = url.UserPassword(k["user"], k["password"])
@@ -112,7 +112,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, nil
 	}
 	if u.User != nil { // everybody sees the arguments of a process
-		return t, errors.New("user and password cannot be given to a client program, because its arguments are visible to all users: leave client and client_opts out, or let the client read them from a file of its own")
+		return t, errors.New("user and password cannot be given to a client program, because its arguments are visible to all users; remove \"client\" and \"client_opts\" from the test, or let the client read the credentials from its own file")
 	}
 	opts, err := process.Words(k["client_opts"])
 	if err != nil {

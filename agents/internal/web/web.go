@@ -62,15 +62,15 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	defer t.CloseIdleConnections()
 	resp, err := t.RoundTrip(req)
 	if err != nil {
-		return fmt.Errorf("get %s: %w", page, err)
+		return fmt.Errorf("cannot get %s: %w", page, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 400 {
-		return fmt.Errorf("get %s: %s", page, resp.Status)
+		return fmt.Errorf("cannot get %s: %s", page, resp.Status)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 	if err != nil {
-		return fmt.Errorf("get %s: %w", page, err)
+		return fmt.Errorf("cannot get %s: %w", page, err)
 	}
 	if !want.Match(body) {
 		return fmt.Errorf("get %s: the response does not match %q", page, want)
@@ -135,7 +135,7 @@ func Alive(ctx context.Context, addr string) error {
 		req := &http.Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}, Header: http.Header{}}
 		resp, err := t.RoundTrip(req.WithContext(ctx))
 		if err != nil {
-			return fmt.Errorf("query %s: %w", addr, err)
+			return fmt.Errorf("cannot query %s: %w", addr, err)
 		}
 		return resp.Body.Close()
 	}

@@ -51,7 +51,7 @@ var virtualOptions = []option{
 		v.Family, err = table.ParseFamily(s)
 		return err
 	})},
-	{"scheduler", false, "rr wrr lc wlc (default) lblc lblcr dh sh sed nq fo ovf mh twos", on(func(v *virtual, s string) (err error) {
+	{"scheduler", false, "scheduling algorithm: rr, wrr, lc, wlc (default), lblc, lblcr, dh, sh, sed, nq, fo, ovf, mh or twos", on(func(v *virtual, s string) (err error) {
 		v.Scheduler, err = table.ParseScheduler(s)
 		return err
 	})},
@@ -86,7 +86,7 @@ var virtualOptions = []option{
 		v.Quorum, err = number(s, 1<<31-1)
 		return err
 	})},
-	{"hysteresis", false, "margin above the quorum needed to regain it, and below it to lose it (default 0)", on(func(v *virtual, s string) (err error) {
+	{"hysteresis", false, "how far the total weight must rise above the quorum to regain it, or fall below the quorum to lose it (default 0)", on(func(v *virtual, s string) (err error) {
 		v.Hysteresis, err = number(s, 1<<31-1)
 		return err
 	})},
@@ -98,12 +98,12 @@ var virtualOptions = []option{
 		v.QuorumDown, err = argv(s)
 		return err
 	})},
-	{"omega", true, "also run quorum-down, and notify-down for each server, on a planned stop or demotion of the director", on(func(v *virtual, s string) (err error) {
+	{"omega", true, "also run the quorum-down program and each server's notify-down program when the director is stopped or demoted in a planned way", on(func(v *virtual, s string) (err error) {
 		v.Omega, err = resources.ParseBool(s)
 		return err
 	})},
 	{"alerts", true, "whether changes of quorum and server state trigger cluster alerts (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
-	{"panic", false, "percentage of healthy servers below which checks are ignored and all servers are used; or off; or last (default without a sorry server), which never removes the last server", on(func(v *virtual, s string) (err error) {
+	{"panic", false, "when to ignore the health checks and use all servers: panic=N when fewer than N percent are healthy, panic=last when none is (default without a sorry server), panic=off never", on(func(v *virtual, s string) (err error) {
 		v.panicSet = true
 		switch s {
 		case "off":
@@ -119,15 +119,15 @@ var virtualOptions = []option{
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
-	{"forward", false, "forwarding method: dr, tun, masq (default), or fullnat, which is masq with an address of the director as the source", on(func(v *virtual, s string) (err error) {
+	{"forward", false, "forwarding method: dr, tun, masq (default) or fullnat; fullnat works like masq but also changes the source to an address of the director", on(func(v *virtual, s string) (err error) {
 		v.server.Forward, err = table.ParseForward(s)
 		return err
 	})},
-	{"local", false, "source addresses for fullnat, with commas and ranges: 10.0.0.5,10.0.0.8-10.0.0.11; a director uses those that it has (default: the address of the outgoing device)", on(func(v *virtual, s string) (err error) {
+	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11; each director uses the ones that are configured on it (default: the address of the outgoing device)", on(func(v *virtual, s string) (err error) {
 		v.Local, err = pool(s, v.Family)
 		return err
 	})},
-	{"tunnel", false, "kind of tunnel for tun: ipip (default), gue, gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
+	{"tunnel", false, "tunnel type for forward=tun: ipip (default), gue or gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
 	{"tunnel-port", false, "port of a gue tunnel", on(func(v *virtual, s string) error { return setTunnelPort(&v.server, s) })},
 	{"tunnel-checksum", false, "checksum mode of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
 	{"weight", false, "weight of the service's servers (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
@@ -136,7 +136,7 @@ var virtualOptions = []option{
 
 var realOptions = []option{
 	{"weight", false, "share of new connections; 0 means none", on(func(r *Real, s string) error { return setWeight(&r.Server, s) })},
-	{"node", false, "cluster node that hosts the server; putting that node in standby, or `crm lvs drain`, drains the server", on(func(r *Real, s string) error {
+	{"node", false, "cluster node that hosts the server; the server is drained when you put that node in standby or run `crm lvs drain`", on(func(r *Real, s string) error {
 		r.Node = s
 		return nil
 	})},
@@ -148,7 +148,7 @@ var realOptions = []option{
 		r.Lower, err = threshold(s)
 		return err
 	})},
-	{"on-failure", false, "as for virtual", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
+	{"on-failure", false, "same as on the virtual line", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
 	{"notify-up", false, "program run when the server comes up", on(func(r *Real, s string) (err error) {
 		r.NotifyUp, err = argv(s)
 		return err
@@ -157,18 +157,18 @@ var realOptions = []option{
 		r.NotifyDown, err = argv(s)
 		return err
 	})},
-	{"alerts", true, "as for virtual", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
-	{"forward", false, "as for virtual", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
-	{"tunnel", false, "as for virtual", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
-	{"tunnel-port", false, "as for virtual", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
-	{"tunnel-checksum", false, "as for virtual", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
+	{"alerts", true, "same as on the virtual line", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
+	{"forward", false, "same as on the virtual line", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
+	{"tunnel", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
+	{"tunnel-port", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
+	{"tunnel-checksum", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
 }
 
 var sorryOptions = []option{
-	{"forward", false, "as for virtual", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
-	{"tunnel", false, "as for virtual", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
-	{"tunnel-port", false, "as for virtual", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
-	{"tunnel-checksum", false, "as for virtual", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
+	{"forward", false, "same as on the virtual line", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
+	{"tunnel", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
+	{"tunnel-port", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
+	{"tunnel-checksum", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
 }
 
 var timeoutOptions = []option{
@@ -263,7 +263,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 func argv(s string) ([]string, error) {
 	f := strings.Fields(s)
 	if len(f) == 0 || !strings.HasPrefix(f[0], "/") {
-		return nil, fmt.Errorf("%q: an absolute path is needed; arguments are separated by spaces", s)
+		return nil, fmt.Errorf("%q does not begin with the absolute path of a program; expected a path, then any arguments separated by spaces", s)
 	}
 	return f, nil
 }

@@ -108,7 +108,7 @@ func checkSysctl(w word) error {
 		}
 	}
 	if !strings.HasPrefix(w.name, "net.") {
-		return fmt.Errorf("sysctl %s: only net.… can be set here", w.name)
+		return fmt.Errorf("sysctl %s: only settings whose names begin with \"net.\" can be set here", w.name)
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (p *parser) takeSorry(l line) {
 	v := p.virtual
 	switch {
 	case v == nil:
-		p.problem(l.number, "a sorry server appears before any virtual service; put a \"virtual\" line above it, or use the parameter sorry")
+		p.problem(l.number, "a sorry server appears before any virtual service; put a \"virtual\" line above it, or use the \"sorry\" parameter")
 		return
 	case v.Sorry != nil:
 		p.problem(l.number, "more than one sorry server for %s; remove one", v.Key)
@@ -281,7 +281,7 @@ func (p *parser) finishVirtual() {
 			r.Checks = v.checks
 		}
 		if len(r.Checks) == 0 {
-			p.problem(r.Line, "real %s of %s: no health check is specified: add a line such as check ping, or check none", r.Addr, v.Key)
+			p.problem(r.Line, "real %s of %s: no health check is specified: add a line such as \"check ping\" or \"check none\"", r.Addr, v.Key)
 		}
 	}
 	p.validate(v)
@@ -323,7 +323,7 @@ func (p *parser) validate(v *virtual) {
 		}
 	}
 	if len(v.Local) > 0 && len(v.Servers()) > 0 && !v.Translates() {
-		p.problem(v.Line, "virtual %s: local is only for fullnat: add forward=fullnat, or leave it out", v.Key)
+		p.problem(v.Line, "virtual %s: local= is only for fullnat: add forward=fullnat, or remove local=", v.Key)
 	}
 	if v.Quorum < 1 || v.Hysteresis < 0 || v.Hysteresis >= v.Quorum {
 		p.problem(v.Line, "virtual %s: quorum %d, hysteresis %d: the quorum must be at least 1 and greater than the hysteresis", v.Key, v.Quorum, v.Hysteresis)

@@ -189,7 +189,7 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		return Status{}, err
 	}
 	if _, err := conn.Write(append(line, '\n')); err != nil {
-		return Status{}, fmt.Errorf("query the director's process: %w", err)
+		return Status{}, fmt.Errorf("cannot query the director's process: %w", err)
 	}
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, maxLine)
@@ -197,11 +197,11 @@ func Ask(ctx context.Context, socket string, r Request) (Status, error) {
 		if err = lines.Err(); err == nil {
 			err = fs.ErrClosed
 		}
-		return Status{}, fmt.Errorf("query the director's process: %w", errors.Join(ErrNoProcess, err))
+		return Status{}, fmt.Errorf("cannot query the director's process: %w", errors.Join(ErrNoProcess, err))
 	}
 	var a Answer
 	if err := json.Unmarshal(lines.Bytes(), &a); err != nil {
-		return Status{}, fmt.Errorf("reply from the director's process: %w", err)
+		return Status{}, fmt.Errorf("cannot read the reply from the director's process: %w", err)
 	}
 	if a.Error != "" {
 		return Status{}, errors.New(a.Error)
@@ -232,7 +232,7 @@ func converse(conn net.Conn, answer func(Request) Answer) {
 		var r Request
 		var a Answer
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			a.Error = "not a request: " + err.Error()
+			a.Error = "invalid request: " + err.Error()
 		} else {
 			a = answer(r)
 		}

@@ -45,7 +45,7 @@ func TestAsk(t *testing.T) {
 	conn.Write([]byte("nonsense\n"))
 	buf := make([]byte, 200)
 	n, _ := conn.Read(buf)
-	if !strings.Contains(string(buf[:n]), "not a request") {
+	if !strings.Contains(string(buf[:n]), "invalid request") {
 		t.Errorf("nonsense was answered by %q", buf[:n])
 	}
 }

@@ -69,7 +69,7 @@ func (f Firewall) Write(rules []Rule) (err error) {
 		err = errors.ErrUnsupported
 	}
 	if err != nil {
-		return fmt.Errorf("write the fullnat rules to %s: %w", f.Backend, err)
+		return fmt.Errorf("cannot write the fullnat rules to %s: %w", f.Backend, err)
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (f Firewall) Read() (names []string, err error) {
 		err = errors.ErrUnsupported
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the fullnat rules from %s: %w", f.Backend, err)
+		return nil, fmt.Errorf("cannot read the fullnat rules from %s: %w", f.Backend, err)
 	}
 	slices.Sort(names)
 	return names, nil

@@ -27,7 +27,7 @@ func (h *Handle) applyAll(ops []table.Op) error {
 			}
 		}
 		if err := h.command(msgs...); err != nil {
-			return fmt.Errorf("ipvs: %d operations at once: %w", len(batch), err)
+			return fmt.Errorf("ipvs: a batch of %d operations failed: %w", len(batch), err)
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func CountSynced() (int, error) {
 func eachLine(path string, do func(fields []string) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read %s: %w", path, ErrNoIPVS)
+		return fmt.Errorf("cannot read %s: %w", path, ErrNoIPVS)
 	}
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func eachRow(r io.Reader, do func(fields []string) error) error {
 	lines.Scan()
 	for lines.Scan() {
 		if err := do(strings.Fields(lines.Text())); err != nil {
-			return fmt.Errorf("IPVS connection %q: %w", lines.Text(), err)
+			return fmt.Errorf("cannot parse the IPVS connection %q: %w", lines.Text(), err)
 		}
 	}
 	return lines.Err()
@@ -83,7 +83,7 @@ func eachRow(r io.Reader, do func(fields []string) error) error {
 // for a persistence engine its name and data.
 func parseConnection(f []string) (c table.Connection, err error) {
 	if len(f) < 9 {
-		return c, fmt.Errorf("%d fields, not 9", len(f))
+		return c, fmt.Errorf("the line has %d fields; expected 9", len(f))
 	}
 	c.Protocol, c.State = f[0], f[7]
 	for i, end := range []*netip.AddrPort{&c.Client, &c.Virtual, &c.Server} {

@@ -37,7 +37,7 @@ const answerWithin = 10 * time.Second
 func open() (*Handle, error) {
 	h := &Handle{}
 	if err := h.dial(); err != nil {
-		return nil, fmt.Errorf("open IPVS: %w", err)
+		return nil, fmt.Errorf("cannot open IPVS: %w", err)
 	}
 	family, err := h.conn.GetFamily(familyName)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +53,7 @@ func open() (*Handle, error) {
 	}
 	if err != nil {
 		h.conn.Close()
-		return nil, fmt.Errorf("open IPVS: %w", err)
+		return nil, fmt.Errorf("cannot open IPVS: %w", err)
 	}
 	return h, nil
 }
@@ -167,7 +167,7 @@ func explain(err error, op table.Op) error {
 
 func (h *Handle) clear() error {
 	if err := h.moby.Flush(); err != nil {
-		return fmt.Errorf("ipvs -C: %w", explain(err, table.Op{}))
+		return fmt.Errorf("cannot clear the IPVS table: %w", explain(err, table.Op{}))
 	}
 	return nil
 }
@@ -175,7 +175,7 @@ func (h *Handle) clear() error {
 func (h *Handle) timeouts() (table.Timeouts, error) {
 	c, err := h.moby.GetConfig()
 	if err != nil {
-		return table.Timeouts{}, fmt.Errorf("read IPVS timeouts: %w", err)
+		return table.Timeouts{}, fmt.Errorf("cannot read IPVS timeouts: %w", err)
 	}
 	return table.Timeouts{TCP: c.TimeoutTCP, TCPFin: c.TimeoutTCPFin, UDP: c.TimeoutUDP}, nil
 }
@@ -184,7 +184,7 @@ func (h *Handle) setTimeouts(t table.Timeouts) error {
 	// All three must be there; a 0 leaves its value as it is.
 	err := h.moby.SetConfig(&ipvs.Config{TimeoutTCP: t.TCP, TimeoutTCPFin: t.TCPFin, TimeoutUDP: t.UDP})
 	if err != nil {
-		return fmt.Errorf("set IPVS timeouts: %w", err)
+		return fmt.Errorf("cannot set IPVS timeouts: %w", err)
 	}
 	return nil
 }
@@ -192,16 +192,16 @@ func (h *Handle) setTimeouts(t table.Timeouts) error {
 func (h *Handle) services() ([]table.Entry, error) {
 	msgs, err := h.request(cmdGetService, netlink.Dump, nil)
 	if err != nil {
-		return nil, fmt.Errorf("read IPVS services: %w", err)
+		return nil, fmt.Errorf("cannot read IPVS services: %w", err)
 	}
 	entries := make([]table.Entry, 0, len(msgs))
 	for _, m := range msgs {
 		e, err := decodeService(m.Data)
 		if err != nil {
-			return nil, fmt.Errorf("read IPVS services: %w", err)
+			return nil, fmt.Errorf("cannot read IPVS services: %w", err)
 		}
 		if e.Servers, err = h.servers(e.Key); err != nil {
-			return nil, fmt.Errorf("read IPVS servers of %s: %w", e.Key, err)
+			return nil, fmt.Errorf("cannot read IPVS servers of %s: %w", e.Key, err)
 		}
 		entries = append(entries, e)
 	}
@@ -234,7 +234,7 @@ func (h *Handle) zero(key *table.Key) error {
 		}
 	}))
 	if err != nil {
-		return fmt.Errorf("ipvs -Z: %w", explain(err, table.Op{}))
+		return fmt.Errorf("cannot reset the IPVS counters: %w", explain(err, table.Op{}))
 	}
 	return nil
 }
@@ -242,12 +242,12 @@ func (h *Handle) zero(key *table.Key) error {
 func (h *Handle) daemons() ([]table.Daemon, error) {
 	msgs, err := h.request(cmdGetDaemon, netlink.Dump, nil)
 	if err != nil {
-		return nil, fmt.Errorf("read IPVS sync daemons: %w", err)
+		return nil, fmt.Errorf("cannot read IPVS sync daemons: %w", err)
 	}
 	daemons := make([]table.Daemon, len(msgs))
 	for i, m := range msgs {
 		if daemons[i], err = decodeDaemon(m.Data); err != nil {
-			return nil, fmt.Errorf("read IPVS sync daemons: %w", err)
+			return nil, fmt.Errorf("cannot read IPVS sync daemons: %w", err)
 		}
 	}
 	slices.SortFunc(daemons, func(a, b table.Daemon) int { return cmp.Compare(a.State, b.State) })
@@ -265,7 +265,7 @@ func (h *Handle) startDaemon(d table.Daemon) error {
 		err = explain(err, table.Op{})
 	}
 	if err != nil {
-		return fmt.Errorf("start the IPVS sync daemon (%s) on %s: %w", d.State, d.Interface, err)
+		return fmt.Errorf("cannot start the IPVS sync daemon (%s) on %s: %w", d.State, d.Interface, err)
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func (h *Handle) startDaemon(d table.Daemon) error {
 func (h *Handle) stopDaemon(s table.DaemonState) error {
 	err := h.do(message(cmdDelDaemon, func(ae *netlink.AttributeEncoder) { encodeDaemon(ae, table.Daemon{State: s}) }))
 	if err != nil {
-		return fmt.Errorf("stop the IPVS sync daemon (%s): %w", s, explain(err, table.Op{}))
+		return fmt.Errorf("cannot stop the IPVS sync daemon (%s): %w", s, explain(err, table.Op{}))
 	}
 	return nil
 }
@@ -281,10 +281,10 @@ func (h *Handle) stopDaemon(s table.DaemonState) error {
 func (h *Handle) info() (table.Info, error) {
 	msgs, err := h.request(cmdGetInfo, 0, nil)
 	if err == nil && len(msgs) == 0 {
-		err = errors.New("no answer")
+		err = errors.New("the kernel did not answer")
 	}
 	if err != nil {
-		return table.Info{}, fmt.Errorf("read IPVS information: %w", err)
+		return table.Info{}, fmt.Errorf("cannot read IPVS information: %w", err)
 	}
 	return decodeInfo(msgs[0].Data)
 }

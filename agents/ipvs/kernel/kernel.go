@@ -59,7 +59,7 @@ func (h *Handle) Info() (table.Info, error) { return h.info() }
 
 // What the kernel answers when the thing is there already, or is not there.
 var (
-	ErrExists   = errors.New("it already exists")
+	ErrExists   = errors.New("the entry already exists")
 	ErrNotFound = errors.New("there is no such entry")
 )
 

@@ -58,7 +58,7 @@ func (s Service) Validate() error {
 		problem("mask %d: for IPv6, use a prefix length from 1 to 128", s.Mask)
 	}
 	if s.Flags&OnePacket != 0 && s.Protocol != UDP && !s.IsMark() {
-		problem("one-packet scheduling is for UDP only; remove ops")
+		problem("one-packet scheduling is for UDP only; remove the ops option")
 	}
 	if extra := s.Flags &^ (OnePacket | SchedMask); extra != 0 {
 		problem("flags %#x are reserved for the kernel; remove them", uint32(extra))
@@ -83,12 +83,12 @@ func (s Service) ValidateServer(r Server) error {
 	switch port := s.Addr.Port(); {
 	case s.IsMark() || port == 0:
 		if r.Addr.Port() != 0 && r.Forward != Masquerade {
-			problem("with %s the port cannot be changed: leave the port out", r.Forward)
+			problem("with forward=%s the port cannot be changed: leave the port out", r.Forward)
 		}
 	case r.Addr.Port() == 0:
 		problem("missing port; add :%d", port)
 	case r.Addr.Port() != port && r.Forward != Masquerade:
-		problem("with %s the port cannot be changed; specify :%d, or use forward=masq", r.Forward, port)
+		problem("with forward=%s the port cannot be changed; specify :%d, or use forward=masq", r.Forward, port)
 	}
 	if r.Weight < 0 || r.Weight > MaxWeight {
 		problem("weight %d: expected 0 to %d", r.Weight, MaxWeight)

@@ -41,7 +41,7 @@ func claims(ctx context.Context, links []netlink.Link, vips []netip.Addr) ([]Cla
 			defer mu.Unlock()
 			all = append(all, heard...)
 			if err != nil {
-				errs = append(errs, fmt.Errorf("ask on %s: %w", a.Name, err))
+				errs = append(errs, fmt.Errorf("cannot probe for the virtual addresses on %s: %w", a.Name, err))
 			}
 		})
 	}

@@ -85,7 +85,7 @@ func Look(ctx context.Context, q Questions) (Facts, error) {
 	f := Facts{Settings: map[string]string{}, Modules: map[string]string{}}
 	links, err := netlink.LinkList()
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return f, fmt.Errorf("list network devices: %w", err)
+		return f, fmt.Errorf("cannot list network devices: %w", err)
 	}
 	names := map[int]string{}
 	for _, l := range links {
@@ -99,7 +99,7 @@ func Look(ctx context.Context, q Questions) (Facts, error) {
 	}
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return f, fmt.Errorf("list addresses: %w", err)
+		return f, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	for _, a := range addrs {
 		if ip, ok := netip.AddrFromSlice(a.IP); ok {
