@@ -186,10 +186,10 @@ func ParseMetadata(data []byte) (*Metadata, error) {
 	// In other character sets the important parts are ASCII too.
 	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	if err := d.Decode(&doc); err != nil {
-		return nil, fmt.Errorf("agent metadata: %w", err)
+		return nil, fmt.Errorf("cannot parse the agent metadata: %w", err)
 	}
 	if doc.Name == "" {
-		return nil, fmt.Errorf("agent metadata: resource-agent has no name")
+		return nil, fmt.Errorf("invalid agent metadata: the resource-agent element has no name")
 	}
 	m := &Metadata{
 		Name: doc.Name, Version: doc.Version, API: strings.TrimSpace(doc.API),

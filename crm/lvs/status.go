@@ -45,7 +45,7 @@ func StatusText(st control.Status, now time.Time) string {
 			more = ", answered by the sorry server " + v.Sorry
 		}
 		if v.Panic {
-			more += ", too many down: health checks are ignored"
+			more += ", too many servers are down: health checks are ignored"
 		}
 		say("  %s %s: %s (weights %d, needed %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
 		if n := v.FullNAT; n != nil {

@@ -153,7 +153,7 @@ func (m *machine) try(o Order, leased bool, now time.Time, answer func(resources
 		return err
 	}
 	if op.Interval > 0 || op.Action == resources.ActionCancel {
-		return fmt.Errorf("%w: a recurring operation cannot be tried", ErrInvalid)
+		return fmt.Errorf("%w: a recurring operation cannot be run as a one-off test", ErrInvalid)
 	}
 	if err := m.may(op.Action, leased); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (o Order) check() error {
 	case instanceID(o.Op) == "" || o.Op.Action == "":
 		return fmt.Errorf("%w: the resource or the action is missing", ErrInvalid)
 	case o.Op.Interval < 0 || o.Op.Timeout < 0 || o.StartDelay < 0 || o.StopTimeout < 0:
-		return fmt.Errorf("%w: %s of %s has a negative time", ErrInvalid, o.Op.Action, instanceID(o.Op))
+		return fmt.Errorf("%w: %s of %s has a negative interval, timeout or delay", ErrInvalid, o.Op.Action, instanceID(o.Op))
 	}
 	return nil
 }
@@ -345,7 +345,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		return
 	}
 	if j.run.Action == resources.ActionStop && refused(res) && !m.blind && r.neverRan() {
-		res = resources.Result{Reason: "nothing has been started here since boot: " + res.Reason, Output: res.Output}
+		res = resources.Result{Reason: "no stop is needed, because nothing has been started here since boot: " + res.Reason, Output: res.Output}
 	}
 	was := r.role
 	switch {

@@ -24,7 +24,7 @@ var (
 	// ErrClosed: Run has not begun or has ended.
 	ErrClosed = errors.New("the executor is not running")
 	// ErrInvalid: the order names no resource, no action or a negative time.
-	ErrInvalid = errors.New("the order is not valid")
+	ErrInvalid = errors.New("the operation request is not valid")
 )
 
 // Order asks for one operation on this node. If the sender gets no answer, it may send the order again: a second order

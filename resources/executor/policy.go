@@ -9,7 +9,7 @@ import (
 	"systole/resources"
 )
 
-var errNotStopped = errors.New("it may still be running")
+var errNotStopped = errors.New("the resource may still be running")
 
 // This file stops everything on this node without orders of the DC, because the node's lease has ended or the daemon leaves.
 
@@ -42,7 +42,7 @@ func (m *machine) stopAll(reason string, demote bool, silent func(resources.Agen
 		}
 		p.lanes[lane] = append(p.lanes[lane], r.id)
 	}
-	m.dropQueue("not begun: "+reason, now)
+	m.dropQueue("not run: "+reason, now)
 	for _, id := range slices.Concat(p.lanes[:]...) {
 		r := m.resources[id]
 		if r == nil {

@@ -76,7 +76,7 @@ func (m *machine) encode() ([]byte, error) {
 		if r.saved == nil {
 			saved, err := json.Marshal(m.recordOf(r))
 			if err != nil {
-				return nil, fmt.Errorf("record of %s: %w", r.id, err)
+				return nil, fmt.Errorf("cannot encode the saved state of %s: %w", r.id, err)
 			}
 			r.saved = saved
 		}
@@ -89,7 +89,7 @@ func (m *machine) encode() ([]byte, error) {
 		if p.saved == nil {
 			saved, err := json.Marshal(p.Report)
 			if err != nil {
-				return nil, fmt.Errorf("record of report %d: %w", p.Call, err)
+				return nil, fmt.Errorf("cannot encode the result of call %d: %w", p.Call, err)
 			}
 			p.saved = saved
 		}
@@ -183,7 +183,7 @@ func (m *machine) adoptJob(r *resource, jr jobRecord, now time.Time) {
 		m.queue = append(m.queue, &job{res: r, order: jr.Order, cause: jr.Cause, queued: jr.Queued})
 		return
 	case jr.Began.IsZero():
-		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not begun: the daemon was restarted"}
+		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not run: the daemon was restarted"}
 	case a == resources.ActionStart || a == resources.ActionPromote:
 		r.role = RoleUnknown
 		probe := r.adoptingProbe(now)

@@ -55,7 +55,7 @@ func Diagnose(s Site) []Finding {
 	d := diagnosis{Site: s}
 	for _, n := range s.Nodes {
 		if n.Error != "" {
-			d.find(NodeUnknown, n.Node, "the node could not be examined: "+n.Error, "crm lvs doctor --local on "+n.Node+" shows details")
+			d.find(NodeUnknown, n.Node, "the node could not be examined: "+n.Error, "for details, run crm lvs doctor --local on "+n.Node)
 		}
 	}
 	for _, name := range s.Directors {
@@ -172,7 +172,7 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 	}
 	if len(n.devices(vip)) == 0 {
 		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server of %v but does not have the address, so it drops the packets that the director forwards", vip),
-			fmt.Sprintf("run ocf:systole:realserver there with vip=%v, or ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
+			fmt.Sprintf("run ocf:systole:realserver there with vip=%v, or run ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
 	}
 	if vip.Is6() {
 		return // neighbour solicitations are answered only on the NIC that has the address
@@ -191,7 +191,7 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 	}
 	if len(wrong) > 0 {
 		d.find(ARPSettings, n.Node, "this node would answer ARP requests for a virtual address: "+strings.Join(wrong, ", "),
-			"run ocf:systole:realserver there, or sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
+			"run ocf:systole:realserver there, or run sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
 	}
 }
 
@@ -225,13 +225,13 @@ func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 		i := slices.IndexFunc(n.Links, func(l survey.Link) bool { return l.Name == device })
 		switch {
 		case i < 0:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but there is no device %s to receive the packets: the module %s is not loaded", device, module), "modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.find(ModuleMissing, n.Node, fmt.Sprintf("the director forwards through a tunnel, but there is no device %s to receive the packets: the module %s is not loaded", device, module), "run modprobe "+module+" and ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		case !n.Links[i].Up:
-			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
+			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "run ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
 		if v := n.effective("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
 			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1: packets from the tunnel are dropped, because the return route uses another interface", device),
-				"run ocf:systole:realserver with mode=tun, or sysctl -w net.ipv4.conf."+device+".rp_filter=2")
+				"run ocf:systole:realserver with mode=tun, or run sysctl -w net.ipv4.conf."+device+".rp_filter=2")
 		}
 	}
 	d.tunnelMTU(director, n, r, overhead)
@@ -255,16 +255,16 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 	}
 	if fits := inner.MTU - overhead; largest > fits {
 		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d fit through the tunnel from %s: uploads hang where ICMP is filtered", largest, fits, director.Node),
-			fmt.Sprintf("raise the MTU between director and real servers by %d, or on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
+			fmt.Sprintf("raise the MTU between director and real servers by %d, or run this on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
 }
 
 // forwards looks whether a director routes the replies of a service.
 func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
-	key, remedy := "net.ipv4.ip_forward", "sysctl -w net.ipv4.ip_forward=1; ocf:systole:ipvs sets it"
+	key, remedy := "net.ipv4.ip_forward", "run sysctl -w net.ipv4.ip_forward=1, or use ocf:systole:ipvs, which sets it for you"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
-		remedy = "ocf:systole:ipvs sets it; if you set it manually, first set accept_ra=2 on the interface that gets its default route from router advertisements, or that route is lost"
+		remedy = "use ocf:systole:ipvs, which enables forwarding; to enable it manually, first set accept_ra=2 on the interface that gets its default route from router advertisements, or that route will be lost"
 	}
 	if director.Settings[key] == "0" {
 		d.find(IPForward, director.Node, fmt.Sprintf("this node masquerades %s but does not forward packets: %s is 0", s.Service, key), remedy)
@@ -288,7 +288,7 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 		gateway = outside.Gateway.String()
 	}
 	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but its gateway is %s", s.Service, director.Node, gateway),
-		"run ocf:systole:realserver there with mode=nat and ports=, and set gateway= to an address that moves with the director")
+		"run ocf:systole:realserver there with mode=nat and the ports parameter, and set the gateway parameter to an address that moves with the director")
 }
 
 // path looks at connections that were tried where nothing explains a failure.

@@ -96,7 +96,7 @@ func (s Service) translates(r RealServer) bool {
 // fullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
 // whether the servers are nodes.
 func (d *diagnosis) fullNAT(director *Facts, s Service) {
-	const repairs = "the director repairs this within seconds; if the problem persists, either crm lvs status shows why, or something keeps undoing the repair"
+	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, or for another program that keeps undoing the repair"
 	d.forwards(director, s, s.family() == table.IPv4)
 	for _, server := range s.FullNAT.Missing {
 		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no rule that translates the source of %s for %v", s.Service, server), repairs)
@@ -107,7 +107,7 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	count, _ := strconv.Atoi(director.Settings[conntrackCount])
 	if most, _ := strconv.Atoi(director.Settings[conntrackMax]); most > 0 && count >= most/10*9 {
 		d.find(ConntrackFull, director.Node, fmt.Sprintf("connection tracking is using %d of %d entries; when its table is full, new connections will be dropped", count, most),
-			fmt.Sprintf("add a line to the director's services: sysctl %s=%d", conntrackMax, 2*most))
+			fmt.Sprintf("add this line to the director's services parameter or config file: sysctl %s=%d", conntrackMax, 2*most))
 	}
 	for _, local := range s.FullNAT.Local {
 		if len(director.devices(local)) == 0 {
