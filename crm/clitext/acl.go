@@ -63,7 +63,7 @@ func (b *builder) role(s *scan) (*cib.Element, error) {
 		}
 	}
 	if len(e.Children()) == 0 {
-		return nil, errorAt(s.peek(), "role %s has no rule; add one such as read status", id)
+		return nil, errorAt(s.peek(), "role %s has no rule; add one, such as \"read status\"", id)
 	}
 	return e, nil
 }
@@ -85,7 +85,7 @@ func permissions(right word, s *scan) (all []*cib.Element, _ error) {
 	}
 	attributes := values["attribute"]
 	if attributes != nil && values["object-type"] == nil {
-		return nil, errorAt(right, "attribute: works only together with type:; add type:TAG")
+		return nil, errorAt(right, "attribute:NAME works only together with type:TAG; add type:TAG")
 	}
 	for _, name := range selectors {
 		for _, value := range values[name] {

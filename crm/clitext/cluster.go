@@ -47,7 +47,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if w.quoted || !slices.Contains(keywords, w.text) {
-			return nil, errorAt(w, "not expected here; put attributes or utilization before the values")
+			return nil, errorAt(w, "not expected here; put the keyword attributes or utilization before the values")
 		}
 		set, err := b.nvset(s, setTags[w.text], uname, keywords...)
 		if err != nil {
@@ -161,7 +161,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 }
 
 func errValueLost(at word, name string) error {
-	return errorAt(at, "%s has no value here, so its current value would be lost; use %[1]s=VALUE, or remove it with edit", name)
+	return errorAt(at, "%s has no value here, so its current value would be lost; use %[1]s=VALUE, or remove it with crm configure edit", name)
 }
 
 // sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.

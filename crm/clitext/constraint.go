@@ -23,7 +23,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 	if !s.is("rule") {
 		w, text, ok := s.label()
 		if !ok {
-			return nil, errorAt(w, "expected SCORE: NODE, with the colon, or rule")
+			return nil, errorAt(w, "expected SCORE: NODE (with the colon), or the keyword rule")
 		}
 		node, err := s.need("the node")
 		if err != nil {

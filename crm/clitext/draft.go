@@ -93,7 +93,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case "monitor":
 		return d.monitor(s, mode)
 	case "user":
-		return errorAt(s.words[0], "user is the obsolete ACL syntax; define a role, and assign it with acl_target")
+		return errorAt(s.words[0], "the keyword user is obsolete ACL syntax; define a role, and assign it with acl_target")
 	}
 	s, more, err := d.moveOldOptions(s, mode)
 	if !more {
@@ -121,7 +121,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case Equivalent(withoutComments(old.elem), withoutComments(e)):
 		return nil
 	default:
-		return errorAt(s.words[min(1, len(s.words)-1)], "%s %q already exists; change it with edit or load update, or choose another id", k.keyword, old.id())
+		return errorAt(s.words[min(1, len(s.words)-1)], "%s %q already exists; change it with \"edit\" or \"load update\", or choose another id", k.keyword, old.id())
 	}
 	d.put(k, old.at, e)
 	return nil

@@ -39,7 +39,7 @@ func setValue(o object, steps []string, value string) (*cib.Element, error) {
 		if e, found := setPair(o.elem, steps[0], value); found {
 			return e, nil
 		}
-		return nil, fmt.Errorf("has no parameter, meta or utilization attribute %q; add it with edit", steps[0])
+		return nil, fmt.Errorf("has no parameter, meta or utilization attribute %q; add it with crm configure edit", steps[0])
 	case 2:
 		return setOp(o.elem, steps[0], "", steps[1], value)
 	case 3:

@@ -37,7 +37,7 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 			continue
 		}
 		if mode == Create && !sameInterval(op.Get("timeout"), timeout) {
-			return errorAt(times, "%s already has a monitor with this interval (%s); change it with edit or set", id, op.ID())
+			return errorAt(times, "%s already has a monitor with this interval (%s); change it with \"edit\" or \"set\"", id, op.ID())
 		}
 		if ops := rsc.Child("operations"); !sameInterval(op.Get("timeout"), timeout) && timeout != "" {
 			d.put(o.kind, o.at, replaceChild(rsc, ops, replaceChild(ops, op, op.With("timeout", timeout))))

@@ -228,7 +228,7 @@ func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode)
 		if Equivalent(o.elem, e) {
 			return nil
 		}
-		return errorAt(s.words[0], "%s %q already exists; use load update to change it", k.keyword, id)
+		return errorAt(s.words[0], "%s %q already exists; use \"load update\" to change it", k.keyword, id)
 	}
 	if !exists {
 		o = object{}

@@ -58,7 +58,7 @@ func (d *Draft) Delete(ids ...string) (notes []string, err error) {
 			if slices.Contains(ids[:slices.Index(ids, id)], id) || work.deletedWithOther(d, id) {
 				continue
 			}
-			return nil, fmt.Errorf("there is no object %q; show lists them all", id)
+			return nil, fmt.Errorf("there is no object %q; crm configure show lists all objects", id)
 		}
 		if o.elem.Name() == "template" {
 			for _, user := range work.objects() {
@@ -235,7 +235,7 @@ func (d *Draft) Rename(oldID, newID string) error {
 	o, ok := d.find(oldID)
 	switch {
 	case !ok:
-		return fmt.Errorf("there is no object %q; show lists them all", oldID)
+		return fmt.Errorf("there is no object %q; crm configure show lists all objects", oldID)
 	case !validID(newID):
 		return fmt.Errorf("%q is not a valid id; begin with a letter or _ and use only letters, digits, dots, - and _", newID)
 	case o.kind.keyword == "node" || o.kind.section == "":

@@ -92,7 +92,7 @@ func (d *Draft) matcher(term string, base *Draft) (func(object) bool, error) {
 	}
 	match := func(o object) bool { return Matches(term, o.id()) }
 	if len(d.named(term)) == 0 && !slices.ContainsFunc(d.objects(), match) {
-		return nil, fmt.Errorf("there is no object %q; show lists them all", term)
+		return nil, fmt.Errorf("there is no object %q; crm configure show lists all objects", term)
 	}
 	return match, nil
 }

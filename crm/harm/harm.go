@@ -151,7 +151,7 @@ func (u Unfenced) Sentence() string {
 	case len(u.Data) == 0:
 		return ""
 	case u.Accepted != "":
-		return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once; accepted on " + u.Accepted
+		return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once; this risk was accepted on " + u.Accepted
 	}
 	return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once: " + u.Remedy()
 }
@@ -161,14 +161,14 @@ func (u Unfenced) Cause() string {
 	if u.Everything {
 		return "with two-node-takeover=everything the nodes of a pair do not wait for fencing"
 	}
-	return "no node is fenced"
+	return "fencing is not in use"
 }
 
 // Remedy is what to do about data that nothing fences.
 func (u Unfenced) Remedy() string {
-	safe := "configure a fence device and stonith-enabled=true"
+	safe := "configure a fence device and set stonith-enabled=true"
 	if u.Everything {
-		safe = "use a fence device and two-node-takeover=fenced or addresses"
+		safe = "use a fence device and set two-node-takeover to fenced or addresses"
 	}
 	return safe + ", or accept the risk by setting the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
 }

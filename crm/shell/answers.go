@@ -219,7 +219,7 @@ func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
 func attributes(text func(context.Context, *call) error) *showing {
 	return showsBeside(text, func(ctx context.Context, c *call) (pair, error) {
 		if c.args[1] != "show" {
-			return pair{}, exit.Errorf(exit.Usage, "only show supports JSON output; omit -o json")
+			return pair{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
 		}
 		value, err := c.captured(ctx, text)
 		if _, after, ok := strings.Cut(value, " value="); ok && strings.HasPrefix(value, "scope=") { // crm_attribute's line
@@ -308,7 +308,7 @@ type nodeAddress struct {
 // ticketAnswer is site ticket show and time.
 func ticketAnswer(ctx context.Context, c *call) (display.TicketState, error) {
 	if c.args[0] != "show" && c.args[0] != "time" {
-		return display.TicketState{}, exit.Errorf(exit.Usage, "only show and time support JSON output; omit -o json")
+		return display.TicketState{}, exit.Errorf(exit.Usage, "only the show and time commands support JSON output; omit -o json")
 	}
 	b, err := c.board(ctx)
 	if err != nil {

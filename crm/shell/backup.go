@@ -37,7 +37,7 @@ func clusterBackup(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	if left > 0 {
-		c.warn("%d resource secrets and console accounts are not in %s; to include them, encrypted, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
+		c.warn("%d resource secrets and console accounts are not in %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
 	if key != nil {
 		c.info("%s holds the configuration, the events, and all secrets and console accounts, encrypted with the passphrase; store the backup and the passphrase separately, where only root can read them", c.args[0])

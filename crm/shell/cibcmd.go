@@ -50,7 +50,7 @@ func cibNew(ctx context.Context, c *call) error {
 		case "empty":
 			empty = true
 		default:
-			return exit.Errorf(exit.Usage, "%q is not an option of new; use force or empty", a)
+			return exit.Errorf(exit.Usage, "%q is not an option of cib new; use force or empty", a)
 		}
 	}
 	p := c.shadow(c.args[0])
@@ -82,7 +82,7 @@ func cibNew(ctx context.Context, c *call) error {
 // nothingEdited refuses to leave a CIB with changes that are not committed.
 func (c *call) nothingEdited() error {
 	if c.edit != nil && c.edit.changed() {
-		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; commit them, or discard them with refresh, before switching to another CIB")
+		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; commit them, or discard them with \"refresh\", before switching to another CIB")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func cibUse(ctx context.Context, c *call) error {
 	}
 	p := c.shadow(c.args[0])
 	if _, err := os.Stat(p.Path); err != nil {
-		return exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; cib list shows them", c.args[0])
+		return exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; crm cib list shows the existing ones", c.args[0])
 	}
 	c.use(p)
 	return nil
@@ -111,10 +111,10 @@ func (c *call) shadowNamed() (source.Place, error) {
 		p = c.shadow(c.args[0])
 	}
 	if p.Kind != source.Shadow {
-		return p, exit.Errorf(exit.Usage, "specify a shadow CIB; cib list shows them")
+		return p, exit.Errorf(exit.Usage, "specify a shadow CIB; crm cib list shows the existing ones")
 	}
 	if _, err := os.Stat(p.Path); err != nil {
-		return p, exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; cib list shows them", p.Name)
+		return p, exit.Errorf(exit.NoSuch, "there is no shadow CIB %q; crm cib list shows the existing ones", p.Name)
 	}
 	return p, nil
 }
@@ -169,7 +169,7 @@ func cibDelete(ctx context.Context, c *call) error {
 		return err
 	}
 	if p == c.src.Place() && len(c.args) > 0 {
-		return exit.Errorf(exit.Unsafe, "%s is in use; switch to another CIB with cib use first", p.Name)
+		return exit.Errorf(exit.Unsafe, "%s is in use; first switch to another CIB with \"cib use\"", p.Name)
 	}
 	if err := os.Remove(p.Path); err != nil {
 		return source.Coded(err)

@@ -175,7 +175,7 @@ const startWithin = time.Minute
 func (c *call) start(ctx context.Context, made cluster.Report) error {
 	c.io.Println(made.Done[0])
 	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl enable --now systoled: %w: %s\nthe node is set up: start systoled yourself", err, bytes.TrimSpace(said))
+		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is set up: start systoled yourself", err, bytes.TrimSpace(said))
 	}
 	node, err := c.online(ctx, startWithin)
 	if err == nil {
@@ -243,7 +243,7 @@ func joinFlags(fs *pflag.FlagSet) {
 	fs.String("token-file", "", "read the token from `FILE`, - for standard input")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
-	fs.Bool("witness", false, "vote, but run no resources")
+	fs.Bool("witness", false, "join as a witness, which votes but runs no resources")
 	fs.Bool("start", false, "also enable and start systoled")
 	fs.BoolP("yes", "y", false, "same as --start (for crmsh compatibility)")
 	fs.StringP("cluster-node", "c", "", "the `HOST` to join (for crmsh compatibility)")
@@ -299,7 +299,7 @@ func (c *call) token(ctx context.Context) (string, error) {
 	typed, err := cli.Password(ctx, os.Stdin)
 	c.io.Println()
 	if err != nil {
-		return "", fmt.Errorf("reading the token: %w", err)
+		return "", fmt.Errorf("cannot read the token: %w", err)
 	}
 	return cluster.ReadToken(strings.NewReader(string(typed)))
 }

@@ -93,7 +93,7 @@ func (c *command) child(word string) (*command, error) {
 			return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
 		}
 	}
-	hint := "help lists the commands"
+	hint := "crm help lists the commands"
 	if near := clitext.Nearest(word, c.names()); near != "" {
 		hint = "did you mean " + near + "?"
 	}

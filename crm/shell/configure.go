@@ -264,7 +264,7 @@ func configureRefresh(ctx context.Context, c *call) error {
 
 func configureErase(ctx context.Context, c *call) error {
 	if len(c.args) == 1 && c.args[0] != "nodes" {
-		return exit.Errorf(exit.Usage, "only the word nodes may follow erase")
+		return exit.Errorf(exit.Usage, "the only argument that erase accepts is \"nodes\"")
 	}
 	e, err := c.editing(ctx)
 	if err != nil {

@@ -138,7 +138,7 @@ func (c *call) newPassword(ctx context.Context, name string) ([]byte, error) {
 		typed[i], err = cli.Password(ctx, f)
 		fmt.Fprintln(c.io.Err)
 		if err != nil {
-			return nil, fmt.Errorf("reading the password: %w", err)
+			return nil, fmt.Errorf("cannot read the password: %w", err)
 		}
 	}
 	if !bytes.Equal(typed[0], typed[1]) {

@@ -172,12 +172,12 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 			return withConfiguration(root, e.draft.Configuration()), nil
 		}
 		if both := clashes(e, now); len(both) > 0 && !force {
-			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; refresh and edit again, or use commit force to overwrite those changes", strings.Join(both, ", "))
+			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite those changes", strings.Join(both, ", "))
 		}
 		patch := cib.Diff(e.from.Configuration(), e.draft.Configuration())
 		merged, err := patch.Apply(now.Configuration())
 		if err != nil {
-			return nil, exit.With(exit.Old, fmt.Errorf("the configuration changed in the cluster while you were editing, and your changes no longer apply: %w; refresh and edit again", err))
+			return nil, exit.With(exit.Old, fmt.Errorf("the configuration changed in the cluster while you were editing, and your changes no longer apply: %w; run \"refresh\" and edit again", err))
 		}
 		return withConfiguration(root, merged), nil
 	}

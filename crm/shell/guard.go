@@ -51,7 +51,7 @@ func (sh *Shell) guard(ctx context.Context, to *source.Source, before, after *ci
 	if len(running) > 1 {
 		them = "them"
 	}
-	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or remove %[2]s from the configuration anyway with crm -F or commit force",
+	return errors.Join(exit.Errorf(exit.Unsafe, "%s; stop %s first (crm -w resource stop %s), or remove %[2]s from the configuration anyway with crm -F or \"commit force\"",
 		strings.Join(places, "; "), them, strings.Join(running, " ")), errNotCommitted)
 }
 

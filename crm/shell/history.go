@@ -54,7 +54,7 @@ func (sh *Shell) atVersion(ctx context.Context, version string) (*clitext.Draft,
 	}
 	conf, err := cib.Parse([]byte(reply.XML))
 	if err != nil {
-		return nil, fmt.Errorf("version %s: %w", version, err)
+		return nil, fmt.Errorf("cannot parse version %s: %w", version, err)
 	}
 	if conf.Name() == "cib" {
 		conf = conf.Child("configuration")

@@ -117,8 +117,8 @@ func unlessEnded(ctx context.Context, read func() (importer.Result, error)) (imp
 
 const importHeading = keepOptions + `: a cluster that has resources keeps its own options, and crm says which.
 #
-# The last statement says whether the cluster fences. Addresses and directors are safe
-# without it; before file systems and databases come in, configure a fence device.
+# The last statement turns fencing on or off. Addresses and directors are safe
+# without fencing. Configure a fence device before you add file systems or databases.
 `
 
 // loadImported commits a configuration. The cluster's own options stay.

@@ -17,35 +17,35 @@ type substitute struct {
 }
 
 const (
-	tryFailures = "try failures with `crm simulate` or `crm analyze failures`"
+	tryFailures = "test failure scenarios with `crm simulate` or `crm analyze failures`"
 	beQuiet     = "send standard output to /dev/null"
 )
 
 // substitutes has all such words. Errors and the page of the reference are made from it.
 var substitutes = []substitute{
 	{"", "corosync", "there is no Corosync: `crm cluster status` shows the members, `crm cluster link` the links, and systole.conf has the settings"},
-	{"", "script", "`crm template` sets up whole sites"},
+	{"", "script", "use `crm template`, which sets up whole sites"},
 	{"", "cibstatus", tryFailures},
 	{"", "assist", "write the rsc_template or the colocation with `crm configure edit`"},
 	{"", "-n --no", "crm prompts only on a terminal and refuses otherwise: redirect standard input from /dev/null"},
 	{"", "-H --history", "`crm history events` queries the running cluster; for a report, unpack it and read its files"},
 	{"", "-o --opt", "use `crm options set` in a session"},
-	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: leave it out"},
+	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: omit the option"},
 	{"cluster", "copy", "use scp or rsync"},
 	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},
 	{"cluster", "health", "use `crm health` and `crm verify`"},
-	{"cluster", "crash_test", tryFailures + ", and fencing with `crm node fence`"},
+	{"cluster", "crash_test", tryFailures + ", and test fencing with `crm node fence`"},
 	{"cluster", "add", "run `crm cluster token` here, and `crm cluster join` on the new machine"},
 	{"cluster", "rename", "a cluster keeps the name that `crm cluster init --name` gave it"},
 	{"cluster", "geo_init geo_join geo_init_arbitrator geo-init geo-join geo-init-arbitrator", "there is no booth: grant tickets with `crm site ticket`"},
 	{"cluster init", "-i --interface -I --ipv6 -M --multi-heartbeats", "name this node's address with `--bind`, once for each link"},
-	{"cluster init", "-u --unicast -U --multicast", "nodes always talk by unicast: leave it out"},
+	{"cluster init", "-u --unicast -U --multicast", "nodes always talk by unicast: omit the option"},
 	{"cluster init", "-N --nodes", "run `crm cluster join` on each of the other machines"},
 	{"cluster init", "-s --sbd-device -S --enable-sbd -w --watchdog", "there is no sbd: set watchdog in systole.conf, or configure a fence device"},
 	{"cluster init", "-A --admin-ip", "add the address afterwards: `crm template vip`"},
 	{"cluster init", "--qnetd-hostname --qdevice-port --qdevice-algo --qdevice-tie-breaker --qdevice-tls --qdevice-heuristics --qdevice-heuristics-mode", "there is no quorum device: a third machine can vote after `crm cluster join --witness`"},
 	{"cluster init", "-o --ocfs2-device -C --cluster-lvm2 -m --mount-point", "OCFS2 and shared volume groups are not supported: use GFS2, or mount a local file system on one node at a time and export it with NFS"},
-	{"cluster init", "--no-overwrite-sshkey", "no ssh key is generated: leave it out"},
+	{"cluster init", "--no-overwrite-sshkey", "no ssh key is generated: omit the option"},
 	{"cluster init", "-q --quiet", beQuiet},
 	{"cluster join", "-q --quiet", beQuiet},
 	{"cluster remove", "-q --quiet", beQuiet},
@@ -60,7 +60,7 @@ var substitutes = []substitute{
 	{"history", "log latest info limit timeframe detail exclude refresh source session setnodes", "use `crm history events --since TIME`; `journalctl -u systoled` has the log, and `crm report` collects it from all nodes"},
 	{"history", "resource", "use `crm history events --resource RESOURCE`"},
 	{"history", "node", "use `crm history events --node NODE`"},
-	{"history", "transition transitions peinputs graph", "`crm history events` has the transitions, and `crm explain RESOURCE --transition N` their reasons"},
+	{"history", "transition transitions peinputs graph", "`crm history events` lists the transitions, and `crm explain RESOURCE --transition N` gives the reasons for them"},
 	{"history", "show diff wdiff", "use `crm configure show @VERSION` and `crm configure diff VERSION`"},
 	{"maintenance", "action", "run the agent by hand: `crm_resource --force-start`, `--force-check` and `--force-stop`"},
 	{"options", "editor", "set the EDITOR environment variable"},
@@ -68,9 +68,9 @@ var substitutes = []substitute{
 	{"options", "user skill-level", "access is controlled by roles: `crm configure role` and `crm configure acl_target`"},
 	{"options", "check-frequency check-mode", "every commit is checked; `crm -F` commits despite errors"},
 	{"options", "add-quotes manage-children save reset", "the only preferences are force, sort-elements and wait, and they last for one session"},
-	{"report", "-u -X", "the daemons collect the report, without ssh: leave it out"},
+	{"report", "-u -X", "the daemons collect the report, without ssh: omit the option"},
 	{"report", "-l -E -M -L", "the report includes the systoled journal: add other logs by hand"},
-	{"report", "-p -s", "secret values are always replaced: leave it out"},
+	{"report", "-p -s", "secret values are always replaced: omit the option"},
 	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},
 }
 

@@ -83,7 +83,7 @@ func TestCommitToARunningCluster(t *testing.T) {
 		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter ip of IPaddr2: "192.0.2.300" is not an IP address`},
 		{"-F configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 1, "commit forced"},
 		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: the parameters were not validated by any agent: the running daemon is from an older release"},
-		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: it writes shared data, and no node is fenced"},
+		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: this resource writes shared data, and fencing is not in use"},
 		{"configure delete up", "", false, 0, "up is running on n1; stop it first"},
 		{"-F configure primitive db ocf:systole:mysql", "", false, 1, "commit forced"},
 		{"configure primitive db ocf:systole:mysql", `<nvpair id="w" name="accept-unfenced-data" value="2026-12-18"/>`, false, 1, "accepted on 2026-12-18"},

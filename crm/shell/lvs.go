@@ -30,7 +30,7 @@ func lvsCommands() []*command {
 			long: "Directors on this node are listed first. With RESOURCE, only that director on this node is queried; this requires root and works without the daemon.", example: "crm lvs status\ncrm lvs status -o json"},
 		{name: "nodes", args: "[-o json]", short: "Show the weight or drain state of each node, and the reason for it", shows: shows(lvsNodes, tellWeights)},
 		{name: "drain", args: "NODE… [reboot|forever]", short: "Drain nodes: directors send them no new connections", min: 1, max: -1, changes: true, run: nodeSwitch("lvs drain", lvs.AttrDrain, "true"), complete: theNodes,
-			long: "Existing connections continue. The node stays drained until crm lvs undrain, even across reboots; with the keyword reboot, only until it next reboots.", example: "crm lvs drain web-1"},
+			long: "Existing connections continue. The node stays drained, even across reboots, until you run crm lvs undrain. With the keyword reboot, it stays drained only until its next reboot.", example: "crm lvs drain web-1"},
 		{name: "undrain", args: "NODE…", short: "Let directors send new connections to drained nodes again", min: 1, max: -1, changes: true, run: lvsUndrain, complete: theNodes},
 		{name: "weight", args: "NODE NUMBER|-", short: "Override a node's weight; - restores the configured weight", min: 2, max: 2, raw: true, changes: true, run: lvsWeight, complete: theNodes, example: "crm lvs weight web-1 50\ncrm lvs weight web-1 -"},
 		{name: "doctor", args: "[--local [--questions FILE]] [-o json]", short: "Diagnose load balancing problems on all nodes", flags: lvsDoctorFlags, shows: doctorShows(),

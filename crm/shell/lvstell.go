@@ -27,7 +27,7 @@ func lvsTell(ctx context.Context, c *call) error {
 			return source.Coded(alerts.TellServers(ctx, client, r))
 		}
 		if err == nil && (change.Service == "" || change.Time.IsZero()) {
-			err = errors.New("time or service is missing")
+			err = errors.New("the key \"time\" or \"service\" is missing")
 		}
 		if err != nil {
 			return exit.Errorf(exit.DataErr, "change %d on standard input is not in the format described in crm help lvs tell: %v", len(r.Changes)+1, err)

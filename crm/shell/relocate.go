@@ -57,7 +57,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 	if err != nil || c.set.dryRun {
 		return err
 	}
-	until := "until crm resource clear " + r.Resource
+	until := "until you run crm resource clear " + r.Resource
 	if !done.Until.IsZero() {
 		until = "until " + done.Until.UTC().Format(change.UntilFormat)
 	}

@@ -77,7 +77,7 @@ func (sh *Shell) editor(ctx context.Context, text string) (string, error) {
 	cmd := exec.CommandContext(ctx, words[0], append(words[1:], f.Name())...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = sh.io.In, sh.io.Out, sh.io.Err
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("editor %s: %w; set EDITOR to a different editor", words[0], err)
+		return "", fmt.Errorf("the editor %s failed: %w; set EDITOR to a different editor", words[0], err)
 	}
 	edited, err := os.ReadFile(f.Name())
 	return string(edited), err
@@ -95,7 +95,7 @@ func configureFilter(ctx context.Context, c *call) error {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", c.args[0])
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in), &out, c.io.Err
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("filter %s: %w", c.args[0], err)
+		return fmt.Errorf("the filter %s failed: %w", c.args[0], err)
 	}
 	if len(c.args) == 1 && strings.TrimSpace(out.String()) == "" {
 		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing was changed; to delete the configuration, use crm configure erase", c.args[0])

@@ -201,7 +201,7 @@ func (sh *Shell) leave(ctx context.Context, to *command) error {
 			return nil
 		case "y", "yes":
 		default:
-			return errors.New("still in configure; commit, or refresh to discard the changes")
+			return errors.New("still in configure; run \"commit\" to apply the changes, or \"refresh\" to discard them")
 		}
 	}
 	err := sh.commit(ctx, sh.set.force)

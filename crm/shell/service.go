@@ -46,7 +46,7 @@ func controlService(verb, done string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		script := "systemctl " + verb + " systoled"
 		if !c.src.Live() {
-			return exit.Errorf(exit.Usage, "crm is working on the file %s, which has no daemon; for this machine run %s", c.src.Place().Path, script)
+			return exit.Errorf(exit.Usage, "crm is working on the file %s, which has no daemon; to act on this machine, run %s", c.src.Place().Path, script)
 		}
 		all, _ := c.flags.GetBool("all")
 		if all && len(c.args) > 0 {

@@ -60,7 +60,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 		case validate.Refused:
 			refused = append(refused, exit.Errorf(exit.Config, "%s: %s cannot run with these parameters: %s", a.Resource, agents[a.Resource], reason))
 		case validate.Doubt:
-			sh.warn("%s: %s reports on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
+			sh.warn("%s: the agent %s reports a possible problem on %s: %s", a.Resource, agents[a.Resource], a.Node, reason)
 		case validate.Unasked:
 			unasked = append(unasked, a.Resource)
 		}

@@ -45,7 +45,7 @@ var pairs = []*Template{
 		}},
 		Variables: pairVariables(
 			Variable{Name: "service", Meaning: "the systemd unit that answers at the address", Default: "nginx", kind: unit, asked: always, find: findService},
-			Variable{Name: "runs", Meaning: "where the unit runs: on both machines, so that only the address moves, or once, on the machine with the address", Default: "both",
+			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" for both machines, so that only the address moves, or \"once\" for only the machine that has the address", Default: "both",
 				kind: oneOf("both", "once"), asked: never}),
 	},
 	{
@@ -63,7 +63,7 @@ var pairs = []*Template{
 			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward, follows: "servers"},
 			Variable{Name: "gateway", Meaning: "a free address in the real servers' network, to be their default gateway; it moves with the virtual IP", Default: "10.78.0.254",
 				kind: anyAddress, asked: always, when: "forward=masq"},
-			Variable{Name: "check", Meaning: "the page that a healthy server answers with status 200, or tcp to try only a connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck, follows: "port"},
+			Variable{Name: "check", Meaning: "the page that a healthy server answers with status 200, or \"tcp\" to test only the connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck, follows: "port"},
 			Variable{Name: "scheduler", Meaning: "how a real server is chosen", Default: "wlc", kind: scheduler, asked: never}),
 	},
 	{
@@ -93,7 +93,7 @@ func pairVariables(own ...Variable) []Variable {
 	return slices.Concat([]Variable{
 		{Name: "address", Meaning: "the virtual IP, a free address to which clients connect", Default: "10.77.0.100", kind: anyAddress, asked: always},
 		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
-		{Name: "interface", Meaning: "the NIC for the virtual IP; auto is the one in its network", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
+		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC that is in the virtual IP's network", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
 	}, own, []Variable{
 		{Name: "fencing", Meaning: "how to make sure that an unresponsive machine is off: the machines' BMCs, the cluster's existing fence devices, a watchdog (needs a third voter), or not at all",
 			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},

@@ -60,7 +60,7 @@ func (s Site) Plan(c Cluster) (Plan, error) {
 	p := &planner{Site: s, cluster: c, plan: Plan{Steps: map[string][]Step{}, Loaded: s.template.Loaded(c)}}
 	for _, node := range s.Nodes {
 		if _, member := c.machine(node); !member {
-			return Plan{}, exit.Errorf(exit.Unsatisfied, "nodes: %s is not a member that runs resources; crm cluster status lists the members", node)
+			return Plan{}, exit.Errorf(exit.Unsatisfied, "nodes: %s is not a cluster member that runs resources; crm cluster status lists the members", node)
 		}
 	}
 	if !p.plan.Loaded {
@@ -209,10 +209,10 @@ func (p *planner) software(m inspect.Machine) {
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
 		p.refuse("%s has no unit %s, or it is masked; install it there, or specify service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("the cluster cannot run its own daemon on %s; specify a different service=", m.Node)
+		p.refuse("the cluster cannot run its own daemon on %s; specify another unit with service=UNIT", m.Node)
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
-		p.refuse("%s has %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
+		p.refuse("%s already has the file %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
 	}
 }
 
@@ -237,9 +237,9 @@ func (p *planner) network(m inspect.Machine, side int) {
 		case slices.Contains(m.Taken, address):
 			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
-			p.refuse("%s has no NIC %s with an address; specify a different interface=", m.Node, nic)
+			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("%s is in the network of %s on %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("%s is in the network of the NIC %s on %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
 			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
@@ -249,7 +249,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 	for _, port := range slices.Sorted(maps.Keys(p.needs.ports)) {
 		for _, program := range m.Ports[port] {
 			if !slices.Contains(p.needs.ports[port], program) || !m.Units[program].Active { // else a step stops it
-				p.refuse("%s is listening on port %d of %s, which the site needs; stop and disable it", program, port, m.Node)
+				p.refuse("%s is listening on port %d of %s, which the site needs; stop and disable that program", program, port, m.Node)
 			}
 		}
 	}

@@ -347,7 +347,7 @@ func TestRefusals(t *testing.T) {
 		{"vip address=198.51.100.1 interface=eth7", nil, "a has no NIC eth7"},
 		{"vip address=192.0.2.10 interface=ens4", nil, "specify interface=ens3"},
 		{"vip address=192.0.2.10 service=varnish", nil, "a has no unit varnish"},
-		{"vip address=192.0.2.10 nodes=a,c interface=ens3", nil, "c is not a member"},
+		{"vip address=192.0.2.10 nodes=a,c interface=ens3", nil, "c is not a cluster member"},
 		{"lvs-pair address=192.0.2.10 servers=10.1.0.21 gateway=10.2.0.1", nil, "10.2.0.1 is not in any network that a is connected to"},
 	} {
 		cluster := debianPair()

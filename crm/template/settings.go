@@ -81,7 +81,7 @@ func (s *settings) set(v Variable, text string) error {
 	mine := map[string]bool{}
 	for _, c := range claimed {
 		if by := s.taken[c]; by != "" {
-			wrong = append(wrong, fmt.Errorf("%s: %s is used by %s: each machine and address can be used only once", v.Name, c, by))
+			wrong = append(wrong, fmt.Errorf("%s: %s is already used by the variable %s; each machine and address can be used only once", v.Name, c, by))
 		} else if mine[c] {
 			wrong = append(wrong, fmt.Errorf("%s: %s is listed twice", v.Name, c))
 		}

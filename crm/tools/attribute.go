@@ -86,7 +86,7 @@ func (a *attribute) command(p *program) {
 
 // lifetime defines -l, another word for a type: of -l and -t the last one counts.
 func (a *attribute) lifetime(fs *pflag.FlagSet) {
-	fs.FuncP("lifetime", "l", "`reboot`: until the node restarts (-t status), or forever (-t nodes)", func(v string) error {
+	fs.FuncP("lifetime", "l", "how long the value lasts: `reboot` (until the node restarts, like -t status) or forever (like -t nodes)", func(v string) error {
 		a.typ = cmp.Or(map[string]string{"reboot": "status", "forever": "nodes"}[v], v)
 		return nil
 	})

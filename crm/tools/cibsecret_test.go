@@ -116,7 +116,7 @@ func TestSecretStory(t *testing.T) {
 func TestStash(t *testing.T) {
 	d, s := newKeeper(t)
 	s.play(Cibsecret,
-		step{"set web state x", 108, "use stash"},
+		step{"set web state x", 108, "cibsecret stash"},
 		step{"-C stash web state", 64, "cannot be used with -C"},
 		step{"stash web nothing", 105, "no parameter nothing"},
 		step{"stash web state", 0, ""},

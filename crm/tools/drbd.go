@@ -136,7 +136,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 	}
 	for pl := range places(s, top) {
 		if n, _ := s.Node(pl.node); pl.promoted && pl.node != m.own && !entry.ReadRecord(n.State).Silent() {
-			return change, 0, exit.Errorf(exit.TempFail, "%s may be promoted on %s, and that node has not been confirmed down", top.BaseID, pl.node)
+			return change, 0, exit.Errorf(exit.TempFail, "%s may still be in the promoted role on %s, and that node has not been confirmed down", top.BaseID, pl.node)
 		}
 	}
 	answer = peerFenced
@@ -230,7 +230,7 @@ func (m mirror) unfence(p *program) error {
 			return exit.Errorf(exit.TempFail, "%s is not fully in sync: the fencing constraint stays in place", m.resource)
 		}
 		v := c.Version()
-		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is whole",
+		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is in sync",
 			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.id("", top.BaseID))}}})
 		if !slices.Contains([]exit.Code{exit.Old, exit.TempFail}, exit.Of(err)) || p.Ctx.Err() != nil {
 			return err

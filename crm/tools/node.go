@@ -93,7 +93,7 @@ func (p *program) transient(node, name string) ([]api.Attr, error) {
 func matching(list []api.Attr, pattern string) ([]api.Attr, error) {
 	re, err := regexp.Compile(pattern)
 	if err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("pattern %q: %w", pattern, err))
+		return nil, exit.With(exit.Usage, fmt.Errorf("invalid pattern %q: %w", pattern, err))
 	}
 	return slices.DeleteFunc(list, func(a api.Attr) bool { return !re.MatchString(a.Name) }), nil
 }

@@ -53,7 +53,7 @@ var StonithAdmin = call.Tool{
 		timeout := fs.StringP("timeout", "t", "", "timeout of the operation")
 		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was already fenced within this time")
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
-		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, forget")
+		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, clear the fencing history")
 		fs.BoolP("broadcast", "b", false, "ignored with -H; all nodes have the same history")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without a count; with -H, print only the time of the last fencing")
 		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")

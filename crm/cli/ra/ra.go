@@ -115,7 +115,7 @@ func (a *Agents) fetch(ctx context.Context, id resources.AgentID) ([]byte, error
 	case err == nil:
 		return doc, nil
 	case a.installed(ctx, id):
-		return nil, fmt.Errorf("metadata of %s: %w", id, err)
+		return nil, fmt.Errorf("cannot read the metadata of %s: %w", id, err)
 	}
 	return nil, exit.Errorf(exit.NotInstalled, "agent %s is not installed; %s", id, a.hint(ctx, string(id.Class), id.Provider, id.Type))
 }
@@ -134,7 +134,7 @@ func (a *Agents) Metadata(ctx context.Context, id resources.AgentID) (*resources
 	}
 	m, err = resources.ParseMetadata(doc)
 	if err != nil {
-		return nil, fmt.Errorf("metadata of %s: %w", id, err)
+		return nil, fmt.Errorf("cannot read the metadata of %s: %w", id, err)
 	}
 	a.mu.Lock()
 	a.metadata[id] = m

@@ -29,7 +29,7 @@ func ReadFile(path string) ([]byte, error) {
 	}
 	doc, err := ReadAll(f)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	return doc, nil
 }
@@ -111,7 +111,7 @@ func WriteFile(path string, doc []byte) error {
 		err = renameio.WriteFile(path, doc, 0o600)
 	}
 	if err != nil {
-		return Coded(fmt.Errorf("write %s: %w", path, err))
+		return Coded(fmt.Errorf("cannot write %s: %w", path, err))
 	}
 	return nil
 }

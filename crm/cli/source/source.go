@@ -67,7 +67,7 @@ func (s *Source) Live() bool { return s.client != nil }
 // what stands in the way.
 func (s *Source) Client() (*api.Client, error) {
 	if s.client == nil {
-		return nil, exit.Errorf(exit.Disconnect, "this needs the running cluster, but %s is set to %s; unset it", s.variable(), s.place.Path)
+		return nil, exit.Errorf(exit.Disconnect, "this command needs the running cluster, but %s is set to %s; unset that variable", s.variable(), s.place.Path)
 	}
 	return s.client, nil
 }
@@ -108,7 +108,7 @@ func (s *Source) read(ctx context.Context, local bool) (*cib.CIB, error) {
 	}
 	c, err := cib.ParseCIB([]byte(reply.XML))
 	if err != nil {
-		return nil, fmt.Errorf("the daemon's CIB: %w", err)
+		return nil, fmt.Errorf("cannot parse the daemon's CIB: %w", err)
 	}
 	return c, nil
 }
@@ -216,7 +216,7 @@ func (s *Source) writeFile(c Change) (version, output string, err error) {
 		return "", "", err
 	}
 	if v := before.Version(); c.Expect != nil && (v.AdminEpoch != c.Expect.AdminEpoch || v.Epoch != c.Expect.Epoch) {
-		return "", "", exit.Errorf(exit.Old, "%s was changed in the meantime (version %s, read at %s); read it again and repeat the change", s.place.Path, v, *c.Expect)
+		return "", "", exit.Errorf(exit.Old, "%s was changed in the meantime (it is now at version %s, but was at %s when read); read it again and repeat the change", s.place.Path, v, *c.Expect)
 	}
 	return s.writeOver(before, c)
 }

@@ -19,7 +19,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if isControld(r) {
 		o := options.Read(c.conf, time.Now())
 		if err := lockspace.Obstacle(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
-			c.notHere(r.ID, "it will not start because %v", err)
+			c.notHere(r.ID, "this resource will not start because %v", err)
 		} else if o.NoQuorumPolicy() == "stop" {
 			c.add(cib.Warning, r.ID, "GFS2 cannot be unmounted without quorum, so healthy nodes may be fenced: set no-quorum-policy=freeze")
 		}
@@ -35,7 +35,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	}
 	switch {
 	case len(after) == 0:
-		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else provides locking for this GFS2 file system: start it after a clone of ocf:systole:controld")
+		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else provides locking for this GFS2 file system: order the file system after a clone of ocf:systole:controld")
 	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
 		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order and a colocation, or put both into one group")
 	}

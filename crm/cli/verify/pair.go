@@ -31,12 +31,12 @@ func (c *checker) pair() {
 	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), service) {
 		return
 	}
-	const choices = "configure a fence device and stonith-enabled=true, or set two-node-takeover=addresses (as VRRP does) or two-node-takeover=everything (which risks shared data)"
+	const choices = "configure a fence device and set stonith-enabled=true, or set two-node-takeover=addresses (as VRRP does) or two-node-takeover=everything (which risks shared data)"
 	switch {
 	case s.Takeover != pair.Nothing:
 		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
-		c.notHere("property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for that, %s", choices)
+		c.notHere("property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for automatic failover, %s", choices)
 	case !s.Fencing:
 		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
 	}

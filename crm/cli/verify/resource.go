@@ -117,7 +117,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 			if near := clitext.Nearest(name, slices.Collect(maps.Keys(known))); near != "" {
 				c.add(cib.Error, r.ID, "%s has no parameter %q; did you mean %s?", id, name, near)
 			} else {
-				c.add(cib.Error, r.ID, "%s has no parameter %q; crm ra info %s lists them", id, name, id)
+				c.add(cib.Error, r.ID, "%s has no parameter %q; crm ra info %s lists the valid ones", id, name, id)
 			}
 			continue
 		}

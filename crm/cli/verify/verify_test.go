@@ -42,9 +42,9 @@ func TestCheck(t *testing.T) {
 		want       []string
 	}{
 		{"nothing wrong", "location l d 5: a\norder o d e\ncolocation c inf: d e", nil},
-		{"unknown agent", "primitive x Dumy", []string{"error: x: agent ocf:heartbeat:Dumy is not installed", "warning: x: no node is fenced"}},
-		{"agent of another machine", "primitive x ocf:linbit:drbd", []string{"warning: x: agent ocf:linbit:drbd is not installed", "warning: x: it writes shared data, and no node is fenced"}},
-		{"service of another machine", "primitive x systemd:foo", []string{"warning: x: agent systemd:foo is not installed", "warning: x: timeouts are shorter", "warning: x: no node is fenced"}},
+		{"unknown agent", "primitive x Dumy", []string{"error: x: agent ocf:heartbeat:Dumy is not installed", "warning: x: fencing is not in use"}},
+		{"agent of another machine", "primitive x ocf:linbit:drbd", []string{"warning: x: agent ocf:linbit:drbd is not installed", "warning: x: this resource writes shared data, and fencing is not in use"}},
+		{"service of another machine", "primitive x systemd:foo", []string{"warning: x: agent systemd:foo is not installed", "warning: x: timeouts are shorter", "warning: x: fencing is not in use"}},
 		{"present name", "primitive x stonith:fence_pdu params ip=192.0.2.1", nil},
 		{"former name", "primitive x stonith:fence_pdu params ipaddr=192.0.2.1", nil},
 		{"under no name", "primitive x stonith:fence_pdu params user=a", []string{"error: x: parameter ip is required", "error: x: parameter ipaddr is required"}},

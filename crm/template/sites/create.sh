@@ -16,7 +16,7 @@ mount /dev/drbd0 /srv/site
 mount -t nfs -o {{.nfs_options}} {{.storage}} /srv/site
 trap 'set +e; rm -f "$sql"; cd /; umount -q /srv/site' EXIT
 if [ -e /srv/site/mysql ] || [ -e /srv/site/wp-content ]; then
-	echo "{{.storage}} has a directory mysql or wp-content already; name an export without them" >&2
+	echo "{{.storage}} already has a directory named mysql or wp-content; specify an export that has neither" >&2
 	exit 1
 fi
 {{- end}}

@@ -168,7 +168,7 @@ var calls = []struct {
 	{`crm_rule -c`, 64, "="},
 	{`crm_rule -r past`, 64, "="},
 	{`crm_rule -c -r now -r past --output-as=xml`, 110, "=<pacemaker-result api-version=\"2.25\" request=\"crm_rule -c -r now -r past --output-as=xml\">\n  <rule-check rule-id=\"now\" rc=\"0\"/>\n  <rule-check rule-id=\"past\" rc=\"110\"/>\n  <status code=\"110\" message=\"Requested item has expired\"/>\n</pacemaker-result>\n"},
-	{`crm_rule -c -r zz --output-as=xml`, 105, "<error>rule zz: there is no such rule</error>"},
+	{`crm_rule -c -r zz --output-as=xml`, 105, "<error>cannot check rule zz: there is no such rule</error>"},
 
 	{`crm_error 6`, 0, "=No such device or address\n"},
 	{`crm_error -n 6`, 0, "=ENXIO - No such device or address\n"},

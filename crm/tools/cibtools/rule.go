@@ -76,7 +76,7 @@ func checkRules(r *call.Call, root *cib.Element, ids []string, now time.Time) er
 		text, code, err := checkRule(root, id, now)
 		last = code
 		if err != nil {
-			failures = append(failures, fmt.Errorf("rule %s: %w", id, err))
+			failures = append(failures, fmt.Errorf("cannot check rule %s: %w", id, err))
 		}
 		if r.XML != nil {
 			r.XML.Add(cib.New("rule-check", "rule-id", id, "rc", strconv.Itoa(int(code))))
@@ -111,7 +111,7 @@ func checkRule(root *cib.Element, id string, now time.Time) (text string, code e
 	}
 	switch {
 	case len(dates) == 0:
-		return "", exit.Unimplemented, errors.New("it has no date_expression, and nothing else can be checked without a node")
+		return "", exit.Unimplemented, errors.New("it has no date_expression, and other expressions cannot be evaluated without a node")
 	case len(dates) > 1:
 		return "", exit.Unimplemented, errors.New("it has more than one date_expression")
 	}

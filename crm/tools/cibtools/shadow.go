@@ -125,7 +125,7 @@ func (s *shadow) edit(r *call.Call) error {
 		return err
 	}
 	if err := s.child(r, append(strings.Fields(editor), s.path())...).Run(); err != nil {
-		return exit.Errorf(exit.OSErr, "edit %s: %w", s.path(), err)
+		return exit.Errorf(exit.OSErr, "cannot edit %s: %w", s.path(), err)
 	}
 	_, err := s.read()
 	return err
@@ -203,7 +203,7 @@ func (s *shadow) change(r *call.Call) error {
 	_, err := os.Stat(s.path())
 	exists := err == nil
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return exit.Errorf(exit.OSFile, "look for shadow %s: %w", s.name, err)
+		return exit.Errorf(exit.OSFile, "cannot access shadow %s: %w", s.name, err)
 	}
 	switch s.command {
 	case "create", "create-empty":
@@ -231,7 +231,7 @@ func (s *shadow) change(r *call.Call) error {
 		return s.commit(r)
 	case "delete":
 		if err := os.Remove(s.path()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return exit.Errorf(exit.OSErr, "delete shadow %s: %w", s.name, err)
+			return exit.Errorf(exit.OSErr, "cannot delete shadow %s: %w", s.name, err)
 		}
 		r.Printf("If your shell is still using this shadow, run:\n  unset CIB_shadow\n")
 		return nil
@@ -254,7 +254,7 @@ func (s *shadow) createEmpty(r *call.Call) error {
 // put writes the shadow and takes it into use.
 func (s *shadow) put(r *call.Call, root *cib.Element) error {
 	if err := os.MkdirAll(filepath.Dir(s.path()), 0o750); err != nil {
-		return exit.Errorf(exit.CantCreate, "shadow directory: %w", err)
+		return exit.Errorf(exit.CantCreate, "cannot create the shadow directory: %w", err)
 	}
 	if err := source.WriteFile(s.path(), root.AppendXML(nil)); err != nil {
 		return err
@@ -276,7 +276,7 @@ func (s *shadow) use(r *call.Call, how string) error {
 	if err := s.child(r, shell).Run(); err != nil {
 		var ended *exec.ExitError
 		if !errors.As(err, &ended) {
-			return exit.Errorf(exit.OSErr, "start %s: %w", shell, err)
+			return exit.Errorf(exit.OSErr, "cannot start %s: %w", shell, err)
 		}
 	}
 	return nil

@@ -61,7 +61,7 @@ func (m *monitor) call(ctx context.Context, node, rsc string, op command.Operati
 		"CRM_notify_task="+string(op.Action()), "CRM_notify_desc="+desc,
 		"CRM_notify_rc="+rc, "CRM_notify_target_rc="+target, "CRM_notify_status="+strconv.Itoa(int(op.Status())))
 	if err := cmd.Run(); err != nil {
-		m.stdio.Errorf("external agent %s: %v", m.agent, err)
+		m.stdio.Errorf("external agent %s failed: %v", m.agent, err)
 	}
 }
 

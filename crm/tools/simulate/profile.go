@@ -20,7 +20,7 @@ import (
 func (r *request) measure(ctx context.Context, stdio *cli.IO) error {
 	entries, err := os.ReadDir(r.profile)
 	if err != nil {
-		return exit.Errorf(exit.NoInput, "profile: %w", err)
+		return exit.Errorf(exit.NoInput, "cannot read the --profile directory: %w", err)
 	}
 	stdio.Println("Timings:")
 	for _, e := range slices.DeleteFunc(entries, func(e os.DirEntry) bool { return !isInput(e.Name()) }) {

@@ -185,10 +185,10 @@ func (r *request) read(ctx context.Context, stdio *cli.IO) (*cib.Element, error)
 	}
 	root, err := r.parse(stdio)
 	if err != nil {
-		return nil, exit.Errorf(exit.NoInput, "read the CIB from %s: %w", r.file, err)
+		return nil, exit.Errorf(exit.NoInput, "cannot read the CIB from %s: %w", r.file, err)
 	}
 	if root.Name() != "cib" {
-		return nil, exit.Errorf(exit.NoInput, "read the CIB from %s: the root element is %s, not cib", r.file, root.Name())
+		return nil, exit.Errorf(exit.NoInput, "cannot read the CIB from %s: the root element is %s, not cib", r.file, root.Name())
 	}
 	root, _, err = cib.Present(root)
 	return root, err
