@@ -24,10 +24,10 @@ func (d *daemon) reachable() error {
 		return nil // a name, which the others resolve
 	}
 	if !onInterface(addr.Addr()) {
-		return fmt.Errorf("its address %s is not on any interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
+		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
 	}
 	if !transport.Covers(d.conf.Bind, addr) {
-		return fmt.Errorf("its address is %s, but it listens on %s; make bind and advertise in systole.conf agree", addr, d.conf.Bind)
+		return fmt.Errorf("this node's address is %s, but the daemon listens on %s; make the bind and advertise settings in systole.conf match", addr, d.conf.Bind)
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func overlap(a, b netip.AddrPort) bool {
 func listenAt(key string, addr netip.AddrPort) (net.Listener, error) {
 	l, err := net.Listen("tcp", addr.String())
 	if err != nil {
-		return nil, fmt.Errorf("%s = %s in systole.conf: %w", key, addr, err)
+		return nil, fmt.Errorf("cannot use %s = %s in systole.conf: %w", key, addr, err)
 	}
 	return l, nil
 }

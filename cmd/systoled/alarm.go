@@ -21,12 +21,12 @@ type kernelAlarm struct {
 func newKernelAlarm() (*kernelAlarm, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("heartbeat timer: %w", err)
+		return nil, fmt.Errorf("the heartbeat timer failed: %w", err)
 	}
 	a := &kernelAlarm{file: os.NewFile(uintptr(fd), "alarm")}
 	if a.conn, err = a.file.SyscallConn(); err != nil {
 		a.file.Close()
-		return nil, fmt.Errorf("heartbeat timer: %w", err)
+		return nil, fmt.Errorf("the heartbeat timer failed: %w", err)
 	}
 	return a, nil
 }

@@ -170,7 +170,7 @@ func (d *daemon) listen() (net.Listener, error) {
 	}
 	l, err := net.Listen("unix", path)
 	if err != nil {
-		return nil, fmt.Errorf("local socket: %w", err)
+		return nil, fmt.Errorf("cannot open the local socket: %w", err)
 	}
 	mode := os.FileMode(0o600)
 	if g, err := user.LookupGroup(d.conf.Group); err == nil {
@@ -188,7 +188,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if !d.conf.Witness {
 		d.guard, err = guard.Open(guard.Config{Lease: late, Dir: d.conf.RunDir, Log: d.log.With("part", "guard")})
 		if err != nil {
-			d.log.Warn("no kernel guard: an address may outlive the lease of a hung daemon", "err", err)
+			d.log.Warn("no kernel guard: if the daemon hangs, a virtual IP may stay active after this node's lease has expired", "err", err)
 		}
 	}
 	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())

@@ -65,7 +65,7 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	}
 	fd, err := unix.MemfdCreate(deputyName, unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("memory for the deputy: %w", err)
+		return nil, fmt.Errorf("cannot allocate memory for the deputy process: %w", err)
 	}
 	papers := os.NewFile(uintptr(fd), "the deputy's papers")
 	runDir, err := filepath.Abs(d.conf.RunDir)
@@ -119,7 +119,7 @@ func (d *deputy) claim() error {
 			return nil
 		}
 		if !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EACCES) || time.Now().After(end) {
-			return fmt.Errorf("lock %s: %w", d.file.Name(), err)
+			return fmt.Errorf("cannot lock %s: %w", d.file.Name(), err)
 		}
 		if err := unix.FcntlFlock(d.file.Fd(), unix.F_GETLK, &lock); err != nil || lock.Type == unix.F_UNLCK {
 			continue
@@ -226,7 +226,7 @@ func (d *daemon) standIn(guarded bool) error {
 		err = unix.FcntlFlock(post.file.Fd(), unix.F_SETLKW, &lock)
 	}
 	if err != nil {
-		return fmt.Errorf("lock %s: %w", post.file.Name(), err)
+		return fmt.Errorf("cannot lock %s: %w", post.file.Name(), err)
 	}
 	d.openAgents(&lateNode{}, func() []cluster.Member { return nil }, nil)
 	return node.StandIn(context.Background(), node.Config{

@@ -81,7 +81,7 @@ func (f *rightFile) Load() (right.Kept, bool) {
 func (f *rightFile) Save(k right.Kept) error {
 	if f.mapped == nil {
 		if err := f.open(); err != nil {
-			return fmt.Errorf("store the lease in %s: %w", f.path, err)
+			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
 	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
@@ -172,7 +172,7 @@ func (d *inputDir) List() ([]api.InputFile, error) {
 // Load implements node.Inputs.
 func (d *inputDir) Load(name string) ([]byte, error) {
 	if name != filepath.Base(name) {
-		return nil, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%q is not the name of a saved input", name)}
+		return nil, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("%q is not the name of a saved scheduler input", name)}
 	}
 	f, err := os.Open(filepath.Join(d.path, name+inputSuffix))
 	if errors.Is(err, os.ErrNotExist) {
@@ -184,7 +184,7 @@ func (d *inputDir) Load(name string) ([]byte, error) {
 	defer f.Close()
 	r, err := gzip.NewReader(f)
 	if err != nil {
-		return nil, fmt.Errorf("input %s: %w", name, err)
+		return nil, fmt.Errorf("cannot read scheduler input %s: %w", name, err)
 	}
 	return io.ReadAll(r)
 }

@@ -143,7 +143,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 func (p predecessor) tryServers(d *daemon) error {
 	c := d.conf
 	if overlap(c.Metrics, c.Bind) || overlap(c.Console, c.Bind) || overlap(c.Metrics, c.Console) {
-		return errors.New("two of the settings bind, metrics and console in systole.conf have the same port; each needs its own")
+		return errors.New("two of the settings \"bind\", \"metrics\" and \"console\" in systole.conf have the same port; each needs its own")
 	}
 	if err := cmp.Or(p.tryPort("metrics", c.Metrics), p.tryPort("console", c.Console)); err != nil || !c.Console.IsValid() {
 		return err

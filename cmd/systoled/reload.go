@@ -169,7 +169,7 @@ func beginAnew(log *slog.Logger) error {
 		err = syscall.Exec(installed, os.Args, os.Environ())
 	}
 	log.Error("the installed binary cannot run; continuing with the current one", "err", err)
-	return fmt.Errorf("re-execute: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
+	return fmt.Errorf("cannot re-execute the daemon: %w", syscall.Exec(runningProgram, os.Args, os.Environ()))
 }
 
 // reapInherited sees to the ends of the processes that the program before this one had

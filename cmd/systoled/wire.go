@@ -19,7 +19,7 @@ func (wire) Claimed(ctx context.Context, params map[string]string) (bool, error)
 
 func (w wire) Announce(params map[string]string) {
 	if err := vip.Announce(params); err != nil {
-		w.log.Warn("announcement not sent", "vip", params["ip"], "err", err)
+		w.log.Warn("the virtual IP could not be announced", "vip", params["ip"], "err", err)
 	}
 }
 

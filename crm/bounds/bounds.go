@@ -85,7 +85,7 @@ func total(before, after *cib.Element) error {
 			}
 		}
 	}
-	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s with %d: store long values in files and refer to the files", size, MaxConfiguration, name, most)
+	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s with %d bytes: store long values in files and refer to the files", size, MaxConfiguration, name, most)
 }
 
 // scripted tells primitives whose agent is a program: parameters are its environment.

@@ -87,7 +87,7 @@ func (s *Server) backup(ctx context.Context, r backupRequest) (backupReply, erro
 func archive(m manifest, xml, secrets []byte) ([]byte, error) {
 	head, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
+		return nil, fmt.Errorf("cannot create the backup: %w", err)
 	}
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)
@@ -101,14 +101,14 @@ func archive(m manifest, xml, secrets []byte) ([]byte, error) {
 		}
 		h := &tar.Header{Name: f.name, Mode: 0o600, Size: int64(len(f.data)), ModTime: m.Made}
 		if err := t.WriteHeader(h); err != nil {
-			return nil, fmt.Errorf("backup: %w", err)
+			return nil, fmt.Errorf("cannot create the backup: %w", err)
 		}
 		if _, err := t.Write(f.data); err != nil {
-			return nil, fmt.Errorf("backup: %w", err)
+			return nil, fmt.Errorf("cannot create the backup: %w", err)
 		}
 	}
 	if err := errors.Join(t.Close(), z.Close()); err != nil {
-		return nil, fmt.Errorf("backup: %w", err)
+		return nil, fmt.Errorf("cannot create the backup: %w", err)
 	}
 	return out.Bytes(), nil
 }
@@ -117,7 +117,7 @@ func archive(m manifest, xml, secrets []byte) ([]byte, error) {
 func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
-		return m, nil, nil, fmt.Errorf("backup: %w", err)
+		return m, nil, nil, fmt.Errorf("cannot read the backup: %w", err)
 	}
 	files := map[string][]byte{}
 	bounded := io.LimitReader(z, maxBackup)
@@ -127,27 +127,27 @@ func unpack(r io.Reader) (m manifest, doc *cib.Element, secrets []byte, err erro
 			break
 		}
 		if err != nil {
-			return m, nil, nil, fmt.Errorf("backup: %w", err)
+			return m, nil, nil, fmt.Errorf("cannot read the backup: %w", err)
 		}
 		if files[h.Name], err = io.ReadAll(t); err != nil {
-			return m, nil, nil, fmt.Errorf("backup: %s: %w", h.Name, err)
+			return m, nil, nil, fmt.Errorf("cannot read the backup: %s: %w", h.Name, err)
 		}
 	}
 	if _, err := io.Copy(io.Discard, bounded); err != nil { // the check sum of gzip is at its end
-		return m, nil, nil, fmt.Errorf("backup: %w", err)
+		return m, nil, nil, fmt.Errorf("cannot read the backup: %w", err)
 	}
 	if err := json.Unmarshal(files[backupManifest], &m); err != nil {
-		return m, nil, nil, fmt.Errorf("backup: %s: %w", backupManifest, err)
+		return m, nil, nil, fmt.Errorf("cannot read the backup: %s: %w", backupManifest, err)
 	}
 	if m.Format != backupFormat {
-		return m, nil, nil, fmt.Errorf("backup: format %d is not supported by this release", m.Format)
+		return m, nil, nil, fmt.Errorf("backup format %d is not supported by this release", m.Format)
 	}
 	doc, err = cib.Parse(files[backupCIB])
 	if err != nil {
-		return m, nil, nil, fmt.Errorf("backup: %s: %w", backupCIB, err)
+		return m, nil, nil, fmt.Errorf("cannot read the backup: %s: %w", backupCIB, err)
 	}
 	if doc.Name() != "cib" || doc.Child("configuration") == nil {
-		return m, nil, nil, fmt.Errorf("backup: %s contains no configuration", backupCIB)
+		return m, nil, nil, fmt.Errorf("the backup's %s contains no configuration", backupCIB)
 	}
 	return m, doc, files[backupSecrets], nil
 }
@@ -186,11 +186,11 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 		return Report{}, refuse(api.CodeUsage, "the backup contains secrets: specify the passphrase or key file it was created with (--key-file FILE, - for standard input), or restore without them (--no-secrets)")
 	default:
 		if secrets, err = unseal(sealed, o.Passphrase); err != nil {
-			return Report{}, refuse(int(exit.DataErr), "backup: secrets: %v", err)
+			return Report{}, refuse(int(exit.DataErr), "cannot decrypt the secrets in the backup: %v", err)
 		}
 	}
 	if err := CheckName(m.Cluster); err != nil {
-		return Report{}, refuse(int(exit.DataErr), "backup: cluster name: %v", err)
+		return Report{}, refuse(int(exit.DataErr), "the backup has an invalid cluster name: %v", err)
 	}
 	if own := m.Links[o.Node]; o.More == nil && slices.Contains(own, o.Addr) {
 		o.More = slices.DeleteFunc(slices.Clone(own), func(a string) bool { return a == o.Addr })
@@ -243,7 +243,7 @@ func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 		return err
 	})
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: the cluster that this backup came from still has nodes that answer: %s. Their resources would start here as well. To add this node to that cluster, run crm cluster join HOST; to start over, stop systoled there first; use crm -F to restore anyway", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: the cluster that this backup came from still has nodes that answer: %s. Their resources would start here as well. To add this node to that cluster, run \"crm cluster join HOST\". To start over, stop systoled on those nodes first. To restore anyway, use crm -F", strings.Join(alive, ", "))
 	}
 	return nil
 }

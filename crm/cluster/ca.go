@@ -47,11 +47,11 @@ func newAuthority(clusterName string, now time.Time) (*authority, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, &key.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("create a CA: %w", err)
+		return nil, fmt.Errorf("cannot create a CA: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("create a CA: %w", err)
+		return nil, fmt.Errorf("cannot create a CA: %w", err)
 	}
 	return &authority{cert, key}, nil
 }
@@ -61,13 +61,13 @@ func newAuthority(clusterName string, now time.Time) (*authority, error) {
 func (a *authority) issue(request []byte, node string, generation uint64, now time.Time) (der []byte, err error) {
 	csr, err := x509.ParseCertificateRequest(request)
 	if err != nil {
-		return nil, fmt.Errorf("certificate request of %s: %w", node, err)
+		return nil, fmt.Errorf("invalid certificate request from %s: %w", node, err)
 	}
 	if err := csr.CheckSignature(); err != nil {
-		return nil, fmt.Errorf("certificate request of %s: %w", node, err)
+		return nil, fmt.Errorf("invalid certificate request from %s: %w", node, err)
 	}
 	if k, ok := csr.PublicKey.(*ecdsa.PublicKey); !ok || k.Curve != elliptic.P256() {
-		return nil, fmt.Errorf("certificate request of %s: the key must be of type ECDSA P-256", node)
+		return nil, fmt.Errorf("invalid certificate request from %s: the key must be of type ECDSA P-256", node)
 	}
 	tmpl := &x509.Certificate{
 		SerialNumber: serial(),
@@ -78,7 +78,7 @@ func (a *authority) issue(request []byte, node string, generation uint64, now ti
 	}
 	der, err = x509.CreateCertificate(rand.Reader, tmpl, a.cert, csr.PublicKey, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("sign the certificate of %s: %w", node, err)
+		return nil, fmt.Errorf("cannot sign the certificate of %s: %w", node, err)
 	}
 	return der, nil
 }
@@ -87,7 +87,7 @@ func (a *authority) issue(request []byte, node string, generation uint64, now ti
 func request(node string, key *ecdsa.PrivateKey) ([]byte, error) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: pkix.Name{CommonName: node}}, key)
 	if err != nil {
-		return nil, fmt.Errorf("create a certificate request: %w", err)
+		return nil, fmt.Errorf("cannot create a certificate request: %w", err)
 	}
 	return der, nil
 }
@@ -95,7 +95,7 @@ func request(node string, key *ecdsa.PrivateKey) ([]byte, error) {
 func newKey() (*ecdsa.PrivateKey, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate a key: %w", err)
+		return nil, fmt.Errorf("cannot generate a key: %w", err)
 	}
 	return key, nil
 }
@@ -126,7 +126,7 @@ func encodePEM(kind string, der []byte) []byte {
 func encodeKey(key *ecdsa.PrivateKey) (Secret, error) {
 	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
-		return nil, fmt.Errorf("encode a key: %w", err)
+		return nil, fmt.Errorf("cannot encode a key: %w", err)
 	}
 	return encodePEM(pemKey, der), nil
 }

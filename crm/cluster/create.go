@@ -126,13 +126,13 @@ func makeDir(path string) (*Dir, error) {
 	case err == nil:
 		return nil, refuse(api.CodeExists, "%s already contains a cluster: run \"crm cluster leave\" to take this node out of it; if the node never finished joining or is the last one, stop systoled and delete %s", path, path)
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("read %s: %w", path, err)
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, full(fmt.Errorf("create %s: %w", path, err))
+		return nil, full(fmt.Errorf("cannot create %s: %w", path, err))
 	}
 	if err := os.Chmod(path, 0o700); err != nil {
-		return nil, fmt.Errorf("restrict the permissions of %s: %w", path, err)
+		return nil, fmt.Errorf("cannot restrict the permissions of %s: %w", path, err)
 	}
 	if _, err := os.Lstat(d.file(fileLeft)); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(d.StorePath()); err == nil {
@@ -140,7 +140,7 @@ func makeDir(path string) (*Dir, error) {
 		}
 	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {
-		return nil, fmt.Errorf("remove the store of the cluster this node left: %w", err)
+		return nil, fmt.Errorf("cannot remove the store of the cluster that this node left: %w", err)
 	}
 	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileLeft) // also of a restore that was cut short
 }

@@ -139,9 +139,9 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 	case errors.Is(err, fs.ErrNotExist) && !required:
 		return nil, nil
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("%s is missing: restore it, or run crm cluster remove on another node to remove this one, and join again", path)
+		return nil, fmt.Errorf("%s is missing: restore the file, or remove this node (run \"crm cluster remove\" on another node) and join again", path)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, fmt.Errorf("%s: no permission to read it: run as its owner (root)", path)
+		return nil, fmt.Errorf("no permission to read %s: run the command as the file's owner (root)", path)
 	case err != nil:
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (d *Dir) read(name string, required bool) ([]byte, error) {
 
 // broken explains a file that cannot be understood.
 func (d *Dir) broken(name string, err error) error {
-	return fmt.Errorf("%s is damaged (%w): restore it, or run crm cluster remove on another node to remove this one, and join again", d.file(name), err)
+	return fmt.Errorf("%s is damaged (%w): restore the file, or remove this node (run \"crm cluster remove\" on another node) and join again", d.file(name), err)
 }
 
 func (d *Dir) readJSON(name string, into any) error {
@@ -263,7 +263,7 @@ func caFrom(t Trust, keyPEM []byte) (*authority, error) {
 // write replaces a file, durably.
 func (d *Dir) write(name string, content []byte) error {
 	if err := renameio.WriteFile(d.file(name), content, 0o600); err != nil {
-		return full(fmt.Errorf("write %s: %w", d.file(name), err))
+		return full(fmt.Errorf("cannot write %s: %w", d.file(name), err))
 	}
 	return d.sync()
 }
@@ -288,7 +288,7 @@ func full(err error) error {
 func (d *Dir) writeJSON(name string, v any) error {
 	b, err := json.MarshalIndent(v, "", " ")
 	if err != nil {
-		return fmt.Errorf("write %s: %w", d.file(name), err)
+		return fmt.Errorf("cannot write %s: %w", d.file(name), err)
 	}
 	return d.write(name, append(b, '\n'))
 }

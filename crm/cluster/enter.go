@@ -57,7 +57,7 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 		}
 		if last != nil && last.Error() != said {
 			said = last.Error()
-			s.o.Log.Warn("waiting to enter the cluster", "err", last)
+			s.o.Log.Warn("waiting to be admitted to the cluster", "err", last)
 		}
 		select {
 		case <-time.After(enterInterval):
@@ -97,7 +97,7 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 		return enterReply{DC: dc}, nil
 	}
 	if err := Compatible(e.Protocol); err != nil {
-		return enterReply{}, refuse(int(exit.Protocol), "node %s (release %s) cannot enter: %v", e.Name, e.Version, err)
+		return enterReply{}, refuse(int(exit.Protocol), "node %s (release %s) cannot be admitted to the cluster: %v", e.Name, e.Version, err)
 	}
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
@@ -109,12 +109,12 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, and this one is at %s: two machines have the same name; delete this machine's cluster directory and join it under another name", e.Name, m.Addr, e.Addr)
 	}
 	if s.elsewhere(e.Name, e.Addr) {
-		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at an address other than %s: is this machine a copy of it?", e.Name, e.Addr)
+		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at an address other than %s: is this machine a copy of that node?", e.Name, e.Addr)
 	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
 		return enterReply{}, err
 	}
-	s.o.Log.Info("node entered", "node", e.Name, "addr", e.Addr)
+	s.o.Log.Info("node admitted to the cluster", "node", e.Name, "addr", e.Addr)
 	return enterReply{Admitted: true}, nil
 }
 
@@ -195,7 +195,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
-	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal; run \"crm cluster status\" on another node to see whether it is still a member, then try again or remove it there: %v", errs)
+	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal. Run \"crm cluster status\" on another node; if this node is still a member, try again or remove it from there. Cause: %v", errs)
 }
 
 // depart (DC) takes the asking node out.

@@ -109,7 +109,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}
 	trust, err := parseTrust(reply.Trust)
 	if err != nil {
-		return Report{}, fmt.Errorf("response from %s: %w", host, err)
+		return Report{}, fmt.Errorf("invalid response from %s: %w", host, err)
 	}
 	if err := d.setAddresses(Addresses{o.Node: own}); err != nil {
 		return Report{}, err
@@ -155,11 +155,11 @@ func askOne(ctx context.Context, host string, ca transport.Fingerprint, r joinRe
 	}}
 	body, err := json.Marshal(r)
 	if err != nil {
-		return reply, fmt.Errorf("join request: %w", err)
+		return reply, fmt.Errorf("cannot create the join request: %w", err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://cluster"+joinPath, bytes.NewReader(body))
 	if err != nil {
-		return reply, fmt.Errorf("join request: %w", err)
+		return reply, fmt.Errorf("cannot create the join request: %w", err)
 	}
 	resp, err := client.Do(req)
 	switch {
@@ -248,7 +248,7 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 		return joinReply{}, refuse(int(exit.Protocol), "node %s (release %s) cannot join: %v", r.Node, r.Version, err)
 	}
 	if skew := r.Now.Sub(now).Abs(); skew > maxClockSkew {
-		return joinReply{}, refuse(api.CodeConfig, "the clocks of %s and of this cluster differ by %v: set the clock there (chronyc makestep), then join again with the same token", r.Node, skew.Round(time.Second))
+		return joinReply{}, refuse(api.CodeConfig, "the clocks of %s and of this cluster differ by %v: set the clock on the joining node (chronyc makestep), then join again with the same token", r.Node, skew.Round(time.Second))
 	}
 	if err := checkNode(r.Node, r.Addr); err != nil {
 		return joinReply{}, err
@@ -280,7 +280,7 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 	if err != nil {
 		return joinReply{}, err
 	}
-	s.o.Log.Info("node joins", "node", r.Node, "addr", r.Addr)
+	s.o.Log.Info("a node is joining the cluster", "node", r.Node, "addr", r.Addr)
 	return joinReply{Cluster: id.Cluster, Certificate: der, Trust: s.o.Dir.Trust().encode(), Members: members}, nil
 }
 

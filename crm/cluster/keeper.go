@@ -24,7 +24,7 @@ const (
 // fails is logged once and tried again.
 func (s *Server) Run(ctx context.Context) error {
 	if sentence := transport.Expiry(s.o.Dir.Certificate(), s.o.Now()); sentence != "" {
-		s.o.Log.Warn("own certificate", "reason", sentence)
+		s.o.Log.Warn("this node's certificate is outside its validity period", "reason", sentence)
 	}
 	s.knock(ctx)
 	said := ""
@@ -33,7 +33,7 @@ func (s *Server) Run(ctx context.Context) error {
 			said = ""
 		} else if ctx.Err() == nil && err.Error() != said {
 			said = err.Error()
-			s.o.Log.Warn("cluster upkeep", "err", err)
+			s.o.Log.Warn("the member list, keys or certificate could not be updated; retrying", "err", err)
 		}
 		select {
 		case <-time.After(interval):
@@ -81,10 +81,10 @@ func (s *Server) renew(ctx context.Context) error {
 		der, err = s.askForCertificate(ctx, csr)
 	}
 	if err != nil {
-		return fmt.Errorf("renew the certificate: %w", err)
+		return fmt.Errorf("cannot renew the certificate: %w", err)
 	}
 	if cert, err := x509.ParseCertificate(der); err == nil && now.Before(cert.NotBefore) && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil {
-		return errors.New("renew the certificate: the new certificate is not valid yet either: the clock of this node or of the signing node is wrong")
+		return errors.New("cannot renew the certificate: the new certificate is not valid yet, so the clock of this node or of the signing node is wrong")
 	}
 	return s.install(der, key)
 }
@@ -159,7 +159,7 @@ func (s *Server) fetchCAKey(ctx context.Context) error {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("fetch the CA key: %w", err)
+		return fmt.Errorf("cannot fetch the CA key: %w", err)
 	}
 	return nil
 }

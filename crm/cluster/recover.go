@@ -49,7 +49,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	}
 	self, ok := find(others, d.Identity().Node)
 	if !ok {
-		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not list the node as a member: recover on another node", d.Identity().Node)
+		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not list that node as a member: run the recovery on another node", d.Identity().Node)
 	}
 	if len(others) == 1 { // a recovery may have been cut short after the store was rebuilt: then the directory still knows them
 		others = d.Members()
@@ -84,7 +84,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		"Start it: systemctl start systoled. The resources of the lost nodes start here once those nodes are fenced, their leases have expired, or you confirm that they are off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {
-		done = append(done, fmt.Sprintf("Node %s must not start as it is: empty its cluster directory, then join it again with a new token.", n))
+		done = append(done, fmt.Sprintf("Node %s must not be started with its old data: empty its cluster directory, then join it again with a new token.", n))
 	}
 	return Report{Done: done}, nil
 }

@@ -152,7 +152,7 @@ func TestRestoreRefusesWhatIsNoBackup(t *testing.T) {
 			t.Errorf("%s: restored", name)
 			continue
 		}
-		wantRefusal(t, err, int(exit.DataErr), "backup: ")
+		wantRefusal(t, err, int(exit.DataErr), "backup")
 	}
 	if _, err := Restore(t.Context(), bytes.NewReader(good), RestoreOptions{Dir: t.TempDir(), Addr: "10.0.0.1:1", Node: "n1", Now: time.Now()}); err != nil {
 		t.Errorf("a good one: %v", err)

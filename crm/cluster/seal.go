@@ -35,7 +35,7 @@ func seal(plain, passphrase Secret) ([]byte, error) {
 func unseal(sealed []byte, passphrase Secret) (Secret, error) {
 	head := len(sealMagic) + sealSalt
 	if len(sealed) < head+chacha20poly1305.NonceSizeX || string(sealed[:len(sealMagic)]) != sealMagic {
-		return nil, errors.New("it is damaged, or was written by a later release")
+		return nil, errors.New("the file is damaged, or was written by a later release")
 	}
 	rest := sealed[head:]
 	plain, err := sealer(passphrase, sealed[:head]).Open(nil, rest[:chacha20poly1305.NonceSizeX], rest[chacha20poly1305.NonceSizeX:], sealed[:head])

@@ -78,7 +78,7 @@ func (s *Server) believe(ctx context.Context, t Trust) error {
 	if err != nil || !changed {
 		return err
 	}
-	s.o.Log.Info("trust changed", "generation", t.Generation)
+	s.o.Log.Info("the cluster's keys or certificates have changed", "generation", t.Generation)
 	return errors.Join(s.reload(), s.tidy(ctx))
 }
 
@@ -212,7 +212,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		}
 		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
 		if len(late) > 0 && !r.Force && !last {
-			return report, refuse(api.CodeTemporary, "%s: the rotation stopped after step %d of %d (%s), and both old and new keys work; run it again when all nodes answer, or force it",
+			return report, refuse(api.CodeTemporary, "%s: the rotation stopped after step %d of %d (%s), and both old and new keys work; run the command again when all nodes answer, or force the rotation",
 				describeLate(late), i+1, len(steps), step.name)
 		}
 		for _, l := range late {

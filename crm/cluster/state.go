@@ -155,7 +155,7 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 func (d *Dir) setCertificate(der []byte, key *ecdsa.PrivateKey) error {
 	cert, err := nodeCertificate(der, key)
 	if err != nil {
-		return fmt.Errorf("certificate: %w", err)
+		return fmt.Errorf("invalid certificate: %w", err)
 	}
 	keyPEM, err := encodeKey(key)
 	if err != nil {
@@ -176,10 +176,10 @@ func (d *Dir) setCAKey(keyPEM Secret) error {
 	defer d.mu.Unlock()
 	ca, err := caFrom(d.trust, keyPEM)
 	if err != nil {
-		return fmt.Errorf("CA key: %w", err)
+		return fmt.Errorf("invalid CA key: %w", err)
 	}
 	if ca == nil {
-		return errors.New("CA key: it does not belong to any CA of this cluster")
+		return errors.New("the CA key does not belong to any CA of this cluster")
 	}
 	if err := d.write(fileCAKey, keyPEM); err != nil {
 		return err
@@ -272,11 +272,11 @@ type Audit struct {
 func (d *Dir) audit(a Audit) error {
 	line, err := json.Marshal(a)
 	if err != nil {
-		return fmt.Errorf("audit record: %w", err)
+		return fmt.Errorf("cannot write the audit record: %w", err)
 	}
 	f, err := os.OpenFile(d.file(fileAudit), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("audit record: %w", err)
+		return fmt.Errorf("cannot write the audit record: %w", err)
 	}
 	_, err = f.Write(append(line, '\n'))
 	return full(errors.Join(err, f.Sync(), f.Close()))

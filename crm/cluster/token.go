@@ -88,7 +88,7 @@ func ReadToken(r io.Reader) (string, error) {
 		return "", errors.New("a token is needed: run \"crm cluster token\" on a node of the cluster to get one")
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("read the token: %w", err)
+		return "", fmt.Errorf("cannot read the token: %w", err)
 	}
 	if _, err := parseToken(line); err != nil {
 		return "", err

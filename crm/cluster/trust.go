@@ -36,14 +36,14 @@ const maxKeys = 3
 func parseTrust(b []byte) (Trust, error) {
 	var t Trust
 	if err := json.Unmarshal(b, &t); err != nil {
-		return Trust{}, fmt.Errorf("trust: %w", err)
+		return Trust{}, fmt.Errorf("cannot parse the cluster's keys and certificates: %w", err)
 	}
 	if t.ClusterID == "" || len(t.Authorities) == 0 || len(t.Keys) == 0 || len(t.Keys) > maxKeys {
-		return Trust{}, fmt.Errorf("trust: incomplete: cluster id %q, %d CA certificates, %d keys", t.ClusterID, len(t.Authorities), len(t.Keys))
+		return Trust{}, fmt.Errorf("the cluster's keys and certificates are incomplete: cluster id %q, %d CA certificates, %d keys", t.ClusterID, len(t.Authorities), len(t.Keys))
 	}
 	for _, k := range t.Keys {
 		if len(k) != transport.KeySize {
-			return Trust{}, fmt.Errorf("trust: a cluster key has %d bytes, expected %d", len(k), transport.KeySize)
+			return Trust{}, fmt.Errorf("a cluster key has %d bytes, expected %d", len(k), transport.KeySize)
 		}
 	}
 	_, err := t.certificates()
@@ -64,7 +64,7 @@ func (t Trust) certificates() ([]*x509.Certificate, error) {
 	for _, der := range t.Authorities {
 		ca, err := x509.ParseCertificate(der)
 		if err != nil {
-			return nil, fmt.Errorf("trust: CA certificate: %w", err)
+			return nil, fmt.Errorf("invalid CA certificate: %w", err)
 		}
 		all = append(all, ca)
 	}

@@ -11,11 +11,11 @@ import (
 // apply makes the changes in the status of their node.
 func (a *Attrs) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	if a.Node == "" {
-		return status, exit.Errorf(exit.DataErr, "attribute entry without a node")
+		return status, exit.Errorf(exit.DataErr, "the attribute entry does not name a node")
 	}
 	for _, change := range a.Changes {
 		if change.Name == "" {
-			return status, exit.Errorf(exit.DataErr, "attribute entry for %s: an attribute without a name", a.Node)
+			return status, exit.Errorf(exit.DataErr, "the attribute entry for %s has an attribute without a name", a.Node)
 		}
 	}
 	return editNode(c, status, cib.Clean(a.Node), cib.Clean(a.ID), func(state *cib.Element) *cib.Element {

@@ -29,14 +29,14 @@ const (
 )
 
 // ErrTooLarge: the entry is larger than [MaxEntry], compressed.
-var ErrTooLarge = errors.New("the change is larger than 1 MiB even when compressed, which is the limit for one log entry: split it into smaller changes")
+var ErrTooLarge = errors.New("the change is larger than 1 MiB (the limit for one log entry) even when compressed: split it into smaller changes")
 
 // UnknownError is an entry this program is too old for. Applying anything after
 // it would make the nodes differ, so the node must stop.
 type UnknownError struct{ What string }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("log entry of %s: the software on this node is too old to read it; upgrade this node", e.What)
+	return fmt.Sprintf("the software on this node is too old to read a log entry of %s; upgrade this node", e.What)
 }
 
 // Encode writes an entry for the log.
@@ -46,7 +46,7 @@ func Encode(e Entry) ([]byte, error) {
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(e); err != nil {
-		return nil, fmt.Errorf("encode %s entry: %w", e.Kind, err)
+		return nil, fmt.Errorf("cannot encode the %s entry: %w", e.Kind, err)
 	}
 	if b.Len() < packFrom {
 		return b.Bytes(), nil
@@ -88,7 +88,7 @@ func unpack(b []byte) ([]byte, error) {
 	case versionPacked:
 		text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b[1:])), maxUnpacked+1))
 		if err != nil {
-			return nil, fmt.Errorf("compressed log entry: %w", err)
+			return nil, fmt.Errorf("cannot decompress the log entry: %w", err)
 		}
 		if len(text) > maxUnpacked {
 			return nil, errors.New("compressed log entry expands to more than 64 MiB")
@@ -126,7 +126,7 @@ func Decode(b []byte) (Entry, error) {
 		Ignorable bool `json:"ignorable"`
 	}
 	if json.Unmarshal(text, &head) != nil {
-		return Entry{}, fmt.Errorf("log entry: %w", err)
+		return Entry{}, fmt.Errorf("invalid log entry: %w", err)
 	}
 	if head.Ignorable {
 		return Entry{Kind: head.Kind, Ignorable: true}, nil

@@ -30,7 +30,7 @@ func editNode(c *cib.CIB, status *cib.Element, name, id string, f func(*cib.Elem
 
 func (n *Node) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	if n.Name == "" {
-		return status, exit.Errorf(exit.DataErr, "node entry without a name")
+		return status, exit.Errorf(exit.DataErr, "the node entry has no name")
 	}
 	if n.Forget {
 		i := status.IndexFunc(func(e *cib.Element) bool { return e.Name() == "node_state" && e.Get("uname") == n.Name })

@@ -41,7 +41,7 @@ func (r Result) check() error {
 	case r.Node == "" || r.Resource == "" || r.Operation == "":
 		return exit.Errorf(exit.DataErr, "result of %s on %s for %s: node, resource and operation must be named", r.Operation, r.Node, r.Resource)
 	case r.IntervalMS < 0:
-		return exit.Errorf(exit.DataErr, "result of %s on %s for %s: negative interval", r.Operation, r.Node, r.Resource)
+		return exit.Errorf(exit.DataErr, "result of %s on %s for %s: the interval is negative", r.Operation, r.Node, r.Resource)
 	}
 	for name := range r.Extra {
 		if !cib.IsName(name) {

@@ -254,7 +254,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		case known && !c.record(name).Shows(s.NodeUpdate):
 			out = append(out, name+": its new state is being written to the CIB")
 		case unseen && !c.record(name).Gone():
-			out = append(out, name+": has not answered in this term")
+			out = append(out, name+": has not answered since this DC was elected")
 		}
 	}
 	if len(underWay[CancelPending](c)) > 0 {

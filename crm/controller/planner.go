@@ -65,6 +65,6 @@ func (c *Controller) tellFaults(faults []string, input *cib.CIB) {
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	for _, text := range news[:min(len(news), mostIntents)] {
 		c.tell(command.Told{Kind: "decision", Warning: true,
-			Text: fmt.Sprintf("%s. This is a bug in Systole: please report it with input-%d-%d of node %s", text, c.term, c.transition, c.node)})
+			Text: fmt.Sprintf("%s. This is a bug in Systole: please report it and include input-%d-%d, the scheduler input saved on node %s", text, c.term, c.transition, c.node)})
 	}
 }

@@ -319,7 +319,7 @@ func (s *lockServer) setClaim(l *lockspace.Lock) {
 func (s *lockServer) askAll(ctx context.Context, l lockspace.Lock, claims bool) (*lockspace.Lock, error) {
 	k := s.known()
 	if k == nil {
-		return nil, errors.New("the members are not known yet")
+		return nil, errors.New("the members of the lockspace are not known yet")
 	}
 	me := k.me().ID
 	i := slices.IndexFunc(k.record.Spaces, func(s lockspace.Space) bool { return lockspace.ID(s.Name) == l.Space && s.Stage(me) != "" })

@@ -89,7 +89,7 @@ func (l *loop) turn(ctx context.Context, c *cib.CIB) (time.Duration, error) {
 	}
 	l.cfg.Log.Debug("step", "action", step.Verb, "lockspace", step.Space, "round", step.Round, "members", step.Members, "peer", step.Node.ID)
 	if err := l.act(step); err != nil {
-		return 0, fmt.Errorf("the kernel's lock manager: %s: %w", step.Verb, err)
+		return 0, fmt.Errorf("the step \"%s\" failed in the kernel's lock manager: %w", step.Verb, err)
 	}
 	l.memory[step.Space] = step.After(l.memory[step.Space])
 	l.tell(ctx, step.Why)

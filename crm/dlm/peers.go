@@ -59,7 +59,7 @@ func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error
 			return fmt.Errorf("cannot determine whether %s has the file system mounted; that node must be online and running this release, or powered off (%w)", node, err)
 		}
 		if has {
-			return fmt.Errorf("node %s has it mounted without this cluster's controld: unmount it there", node)
+			return fmt.Errorf("node %s has the file system mounted without this cluster's controld: unmount it there", node)
 		}
 		return nil
 	})...)

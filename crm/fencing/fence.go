@@ -49,7 +49,7 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 	if r.Action == "on" {
 		switch used, err := f.unfence(ctx); {
 		case err != nil:
-			return "", fmt.Errorf("unfence %s: %w", r.Target, err)
+			return "", fmt.Errorf("cannot unfence %s: %w", r.Target, err)
 		case used:
 			return f.delegate, nil
 		}
@@ -80,7 +80,7 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 	if problems == nil {
 		problems = append(unsure, ErrNoDevice)
 	}
-	return "", fmt.Errorf("fence %s: %w", r.Target, errors.Join(problems...))
+	return "", fmt.Errorf("cannot fence %s: %w", r.Target, errors.Join(problems...))
 }
 
 // fencing is one request under way.
@@ -260,7 +260,7 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 		var node string
 		res, node = f.run(ctx, call)
 		if ok(res) && action == "off" && f.stillOn(ctx, d) {
-			res = resources.Result{Code: resources.ErrGeneric, Reason: "reported that it powered the node off, but now reports that the node is on"}
+			res = resources.Result{Code: resources.ErrGeneric, Reason: "the fence agent reported that it powered the node off, but now reports that the node is on"}
 		}
 		if ok(res) {
 			f.delegate = node

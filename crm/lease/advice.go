@@ -66,6 +66,6 @@ func Warnings(t Timing, m Measured) []string {
 	if danger == "" {
 		return out
 	}
-	return append(out, fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; see crm cluster timing for details.",
+	return append(out, fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; see \"crm cluster timing\" for details.",
 		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, Remedy(t, m, rule)))
 }

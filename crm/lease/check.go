@@ -31,7 +31,7 @@ type Violation struct {
 	Warning bool   // the cluster is safe, but slower or weaker than it should be
 }
 
-// String gives "I4: the DC lease must outlast three beats (L ≥ 3·h + r + w): 320ms is less than 353ms".
+// String gives "I4: the DC lease must outlast three heartbeats (L ≥ 3·h + r + w): 320ms is less than 353ms".
 func (v Violation) String() string { return v.Name + ": " + v.Text }
 
 // Check returns every broken rule, in order. Only those without Warning make the setting unsafe.
@@ -50,8 +50,8 @@ func Check(t Timing, m Measured) []Violation {
 	atLeast("I1", "a voter must keep its promise until the DC lease has expired on every clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
 	atLeast("I2", "an election must not begin while voters are still bound by their promise", "HB ≥ P", t.Heartbeat, t.Promise)
 	atLeast("I3", "a node must not count as lost before its lease has expired on every clock", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
-	atLeast("I4", "the DC lease must outlast three beats", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
-	atLeast("I5", "a node's lease must outlast four beats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
+	atLeast("I4", "the DC lease must outlast three heartbeats", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
+	atLeast("I5", "a node's lease must outlast four heartbeats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
 	atLeast("I6", "the heartbeat timeout must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
 		warn("I7", "a lost DC is replaced later than it should be (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)

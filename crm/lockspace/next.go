@@ -48,9 +48,9 @@ type Machine struct {
 func Obstacle(fencing bool, storage string) error {
 	switch {
 	case !fencing:
-		return errors.New("GFS2 needs fencing: configure a fence device and stonith-enabled=true")
+		return errors.New("GFS2 needs fencing: configure a fence device and set stonith-enabled=true")
 	case storage != "":
-		return fmt.Errorf("the fence device %s leaves a node running with its locks: for GFS2, replace it with one that cuts the power or resets the node", storage)
+		return fmt.Errorf("the fence device %s leaves a node running with its locks: for GFS2, use a device that cuts the power or resets the node", storage)
 	}
 	return nil
 }
@@ -291,7 +291,7 @@ func (v view) objection(l Local) string {
 	case twin.Name != "":
 		return "its name has the same checksum as " + twin.Name + ": rename it with tunegfs2"
 	case l.Overdue:
-		return "it has waited too long for the other nodes"
+		return "the mount has waited too long for the other nodes"
 	}
 	return ""
 }

@@ -194,7 +194,7 @@ func (m *Membership) Join(ctx context.Context, addrs []string) (answered int, er
 			return answered, context.Cause(ctx)
 		}
 		if _, err := m.list.Join([]string{a}); err != nil {
-			errs = append(errs, fmt.Errorf("gossip with %s: %w", a, err))
+			errs = append(errs, fmt.Errorf("cannot exchange membership data with %s: %w", a, err))
 			continue
 		}
 		answered++
@@ -222,7 +222,7 @@ func (m *Membership) Update(meta Meta) error {
 		return err
 	}
 	if err := m.list.UpdateNode(broadcastTimeout); err != nil {
-		return fmt.Errorf("membership: notify the other nodes: %w", err)
+		return fmt.Errorf("membership: cannot notify the other nodes: %w", err)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func tooLarge(before *cib.CIB, e command.Entry) error {
 	}
 	err := bounds.Check(before.Root(), after.Root())
 	if _, long := command.Encode(e); err == nil && errors.Is(long, command.ErrTooLarge) {
-		err = fmt.Errorf("%w (it has %d bytes)", long, size)
+		err = fmt.Errorf("%w (the change has %d bytes)", long, size)
 	}
 	if err != nil {
 		return &api.Error{Code: api.CodeConfig, Message: err.Error()}
@@ -58,7 +58,7 @@ func watchdogTooShort(before *cib.CIB, e command.Entry) error {
 	for _, node := range command.NodeNames(c) {
 		if own := command.RecordOf(c, node).Watchdog; wait < 2*own {
 			return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf(
-				"%s=%s is too short: the watchdog of %s needs %v; set at least that, or -1 to derive it from the watchdogs", name, optionsOf(c).Text(name), node, 2*own)}
+				"%s=%s is too short: the watchdog of %s needs %v; set at least that value, or set -1 to derive the timeout from the nodes' watchdogs", name, optionsOf(c).Text(name), node, 2*own)}
 		}
 	}
 	return nil

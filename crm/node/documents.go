@@ -88,7 +88,7 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
 			remedy = "; the DC " + dc + " does not answer over TCP: check its firewall and the MTU, and try again"
 		}
-		return r, &api.Error{Code: api.CodeQuorum, Message: "read the CIB: " + err.Error() + remedy + "; to read this node's own copy, use crm status or cibadmin -l -Q"}
+		return r, &api.Error{Code: api.CodeQuorum, Message: "cannot read the CIB: " + err.Error() + remedy + ". To read this node's own copy, use crm status or cibadmin -l -Q"}
 	}
 	return r, nil
 }

@@ -74,7 +74,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 		err = fmt.Errorf("%w; in a pair, only a device that cuts the power or resets the machine counts as fencing", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
-			err = fmt.Errorf("%w, and %w", err, failure)
+			err = fmt.Errorf("%w. Watchdog fencing is not possible now: %w", err, failure)
 		} else {
 			delegate, err = byWatchdog, nil
 		}
@@ -103,7 +103,7 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 	case context.Cause(ctx) != context.Canceled: // only the end of a term has a cause
 		why = f.name + " lost the DC role"
 	case lately && !heard:
-		why = target + " was heard again"
+		why = target + " responded again"
 	}
 	return fencing.Cancelled(why + " before the fence device answered")
 }

@@ -57,7 +57,7 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 		return failed(err)
 	}
 	if waiting := refuseWaiting(f.partner); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
-		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other machine of this pair. %v", target, waiting)}
+		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
 	}
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {
 		if !slices.Contains(command.NodeNames(f.cib()), target) {

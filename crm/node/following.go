@@ -100,7 +100,7 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 var troubles = [...]string{
 	lease.Deaf:        "Node %[1]s is sending heartbeats, but receiving none from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
 	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
-	lease.NoStreams:   "Node %[1]s hears the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
+	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
 	lease.LogUnheard:  "Node %[1]s is not replicating the log from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log from the DC %[2]s: is its disk full or broken?",

@@ -327,4 +327,4 @@ func (g *gateway) userEntry(ctx context.Context, k command.Kind, client string) 
 	return e
 }
 
-var errNoDC = errors.New("there is no DC now: no node holds the lease of a majority")
+var errNoDC = errors.New("there is no DC now: no node has the support of a majority of the voters")

@@ -43,7 +43,7 @@ func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 	defer cancel()
 	s, err := h.store.WaitIndex(ctx, 1)
 	if err != nil {
-		return nil, &api.Error{Code: api.CodeNoDC, Message: "this node does not know the cluster yet: " + cmp.Or(context.Cause(ctx), err).Error()}
+		return nil, &api.Error{Code: api.CodeNoDC, Message: "this node has no information about the cluster yet: " + cmp.Or(context.Cause(ctx), err).Error()}
 	}
 	c, servers := s.CIB, h.store.Servers()
 	var out []cluster.Member

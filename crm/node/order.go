@@ -117,7 +117,7 @@ func (in *intake) acceptAll(ctx context.Context, messages []orderMessage) orders
 // accept hands an order to this node's executor, or refuses it.
 func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Incarnation != 0 && m.Incarnation != in.incarnation {
-		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (%d) on %s; it has been restarted since (%d)", m.Incarnation, in.name, in.incarnation)}
+		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (run %d) on %s; the daemon has since been restarted (run %d)", m.Incarnation, in.name, in.incarnation)}
 	}
 	if refused := in.outOfScope(m); refused != nil {
 		return refused
@@ -153,11 +153,11 @@ func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
 	scope, apart := in.partner.Scope()
 	switch secluded := in.partner.State().Secluded(); {
 	case m.DC != in.name && (secluded || in.store.OnlyVoter()), secluded && !apart:
-		return &refusal{Reason: in.name + " does not share a log with the DC now", Later: true}
+		return &refusal{Reason: in.name + " is not replicating the DC's log at the moment", Later: true}
 	case apart:
 		in.configured.with(in.cib(), func(v *effective.View) {
 			if !scope.Allows(v, m.Op) {
-				refused = &refusal{Reason: "it may be running on " + scope.Peer}
+				refused = &refusal{Reason: "the resource may be running on " + scope.Peer}
 			}
 		})
 	}

@@ -759,7 +759,7 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 		reboots   bool
 	}{
 		{"power cut", "b rebooted and came back before the fence device answered", func(_ *testCluster, b *testNode) { b.powerOff() }, true},
-		{"cut cable", "b was heard again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
+		{"cut cable", "b responded again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
 		{"on request", "b rebooted and came back before the fence device answered", func(c *testCluster, b *testNode) {
 			dc := c.dc()
 			dc.driver.fence(controller.Fence{Target: "b", Action: "reboot"})

@@ -87,7 +87,7 @@ func (d *documents) tellCleanup(ctx context.Context, asked command.Entry, done [
 	e := d.gateway.entry(command.KindTold)
 	e.Ignorable, e.Told = true, []command.Told{events.Cleaned(asked, done)}
 	if _, err := d.gateway.write(context.WithoutCancel(ctx), e); err != nil {
-		d.log.Warn("a cleanup is missing from the history", "user", asked.User, "err", err)
+		d.log.Warn("a cleanup could not be recorded in the history", "user", asked.User, "err", err)
 	}
 }
 

@@ -29,7 +29,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 		return fmt.Errorf("the restart time is limited to %v, but %v was requested", lease.MaxRestart, pause)
 	}
 	if len(d.store.Voters().Without(d.name)) == 0 {
-		d.log.Info("restarting without a restart grant: this node is the only voter, so no other node could start its resources")
+		d.log.Info("restarting without the DC's permission: this node is the only voter, so no other node could start its resources")
 		return nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, grantWait, fmt.Errorf("waited for %v", grantWait))
@@ -37,12 +37,12 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
 		case d.partner.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
-			d.log.Info("restarting without a restart grant: no DC is responding to this node")
+			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
 			return nil
 		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
 				d.Stay()
-				return errors.New("the cluster has two votes and is not a pair yet, so it would stop while this node is down; to keep resources running during the restart, run \"crm maintenance on\", \"systemctl restart systoled\", \"crm maintenance off\"")
+				return errors.New("the cluster has two votes and is not a pair yet, so it would stop while this node is down; to keep resources running during the restart, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			d.askFor(0)

@@ -22,15 +22,15 @@ type caller struct{ *http.Client }
 func (c caller) call(ctx context.Context, node, path string, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
+		return fmt.Errorf("request %s to %s failed: %w", path, node, err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+path, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
+		return fmt.Errorf("request %s to %s failed: %w", path, node, err)
 	}
 	resp, err := c.Do(req)
 	if err != nil {
-		return fmt.Errorf("request %s to %s: %w", path, node, err)
+		return fmt.Errorf("request %s to %s failed: %w", path, node, err)
 	}
 	defer resp.Body.Close()
 	var refused error
@@ -40,7 +40,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		refused = &refusal{}
 		out = refused
 	case http.StatusNotFound:
-		return fmt.Errorf("%s to %s: %w", path, node, errUnknownRequest)
+		return fmt.Errorf("request %s to %s failed: %w", path, node, errUnknownRequest)
 	default:
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
 		return fmt.Errorf("%s returned %s for %s: %s", node, resp.Status, path, bytes.TrimSpace(text))
@@ -49,7 +49,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		// The connection can be used again only if the answer was read to its end.
 		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
 	} else if err := json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(out); err != nil {
-		return fmt.Errorf("response from %s to %s: %w", node, path, err)
+		return fmt.Errorf("cannot read the response from %s to request %s: %w", node, path, err)
 	}
 	return refused
 }

@@ -62,7 +62,7 @@ func (s strays) stop(ctx context.Context) error {
 		s.log.Warn("stopping a resource that is not recorded in the CIB", "rsc", a.ID)
 		res, err := s.exec.Try(ctx, executor.Order{Op: once(a.Op, resources.ActionStop)})
 		if err != nil || res.Status != resources.StatusDone || res.Code != resources.OK {
-			return fmt.Errorf("%s could not be stopped; it is not recorded in the CIB: exit %d %s: %w", a.ID, res.Code, res.Reason, cmp.Or(err, errStillRuns))
+			return fmt.Errorf("%s, which is not recorded in the CIB, could not be stopped (exit %d %s): %w", a.ID, res.Code, res.Reason, cmp.Or(err, errStillRuns))
 		}
 	}
 	return nil

@@ -76,8 +76,8 @@ func (u *unmanaged) warnings() (out []string) {
 			}
 		}
 		if ids != nil {
-			out = append(out, fmt.Sprintf("Node %s stopped %s when it lost its lease, and the cluster does not start unmanaged resources: "+
-				`use "crm resource manage" or "crm resource maintenance RESOURCE off", or start them by hand and use "crm resource refresh".`, r.Name, some(ids)))
+			out = append(out, fmt.Sprintf("Node %s stopped %s when it lost its lease, and the cluster does not start unmanaged resources. "+
+				`Make them managed again ("crm resource manage" or "crm resource maintenance RESOURCE off"), or start them by hand and run "crm resource refresh".`, r.Name, some(ids)))
 		}
 	}
 	return out

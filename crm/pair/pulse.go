@@ -55,10 +55,10 @@ func IsPulse(b []byte) bool { return len(b) > 0 && b[0] == pulseKind }
 // Decode reads a pulse. Later releases may append fields.
 func Decode(b []byte) (p Pulse, err error) {
 	if !IsPulse(b) {
-		return p, fmt.Errorf("a datagram of %d bytes is not a pulse", len(b))
+		return p, fmt.Errorf("a datagram of %d bytes is not a pair heartbeat", len(b))
 	}
 	if _, err := binary.Decode(b[1:], binary.BigEndian, &p); err != nil || p.State >= states || p.Deaf < 0 {
-		return Pulse{}, fmt.Errorf("a pulse of %d bytes is malformed", len(b))
+		return Pulse{}, fmt.Errorf("a pair heartbeat of %d bytes is malformed", len(b))
 	}
 	return p, nil
 }

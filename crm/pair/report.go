@@ -72,7 +72,7 @@ func (r Report) Sentence() string {
 	confirm := `bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 	switch {
 	case r.Failure != "":
-		confirm = "fencing it has failed (%[3]s) and is being retried; " + confirm
+		confirm = "fencing has failed (%[3]s) and is being retried; " + confirm
 	case f.Fencing && f.Armed && r.State != Isolated:
 		confirm = "it is about to fence %[2]s"
 	}
@@ -96,11 +96,11 @@ func (r Report) Sentence() string {
 			text += " It gives up " + takes[f.Takeover] + "."
 		}
 	case s == Yielded && f.Takeover > Nothing:
-		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them; otherwise " + confirm + "."
+		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them. If that does not help, " + confirm + "."
 	case !f.Armed:
 		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It is waiting: " + confirm + "."
 	case f.Contact == InTouch:
-		text = "%[1]s hears %[2]s, but they cannot share a log: check TCP between them, and both disks. It keeps its resources running, and refuses configuration changes."
+		text = "%[1]s receives heartbeats from %[2]s, but they cannot share a log: check the TCP connection between them and the disks of both. %[1]s keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
 		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, and takes over " + takes[f.Takeover] +
 			" unless %[2]s is heard from or answers on a virtual IP. It refuses configuration changes: " + confirm + "."

@@ -244,7 +244,7 @@ func (s *Server) Sync(ctx context.Context) error {
 }
 
 func notSet(k Key) error {
-	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %s: set it with crm resource secret set", k.Resource, k.Parameter)}
+	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %s: set it with \"crm resource secret set\"", k.Resource, k.Parameter)}
 }
 
 // peer asks another node.

@@ -47,16 +47,16 @@ const (
 )
 
 // errSealed: none of the keys opens the file.
-var errSealed = errors.New("it was not sealed with a key of this cluster")
+var errSealed = errors.New("it was not encrypted with a key of this cluster")
 
 // Open reads the vault in a directory of its own, with the cluster's keys. A file
 // that cannot be used is put aside; spoilt says why, and the others must be asked.
 func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("secrets: %w", err)
+		return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 	}
 	if err := os.Chmod(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("secrets: %w", err)
+		return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 	}
 	v = &Vault{path: filepath.Join(dir, "vault"), keys: keys, all: set{}}
 	b, err := os.ReadFile(v.path)
@@ -64,7 +64,7 @@ func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
 		return v, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("secrets: %w", err)
+		return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 	}
 	entries, err := unseal(b, keys)
 	if err == nil {
@@ -73,7 +73,7 @@ func Open(dir string, keys [][]byte) (v *Vault, spoilt error, err error) {
 	if err != nil {
 		aside := v.path + ".unreadable"
 		if err := os.Rename(v.path, aside); err != nil {
-			return nil, nil, fmt.Errorf("secrets: %w", err)
+			return nil, nil, fmt.Errorf("cannot open the secrets: %w", err)
 		}
 		return v, fmt.Errorf("%s cannot be used (%w): it was renamed to %s, and the secrets will be fetched from the other nodes", v.path, err, aside), nil
 	}
@@ -153,7 +153,7 @@ func (v *Vault) write(all set) error {
 		err = syncDir(filepath.Dir(v.path)) // else a power cut could bring back a file whose key is gone
 	}
 	if err != nil {
-		return fmt.Errorf("secrets: %w", err)
+		return fmt.Errorf("cannot save the secrets: %w", err)
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (v *Vault) Rekey(keys [][]byte) error {
 func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 	entries := slices.DeleteFunc(v.snapshot().list(), func(e Entry) bool { return e.Deleted })
 	if plain, err = json.Marshal(entries); err != nil {
-		return nil, 0, fmt.Errorf("secrets: %w", err)
+		return nil, 0, fmt.Errorf("cannot export the secrets: %w", err)
 	}
 	return plain, len(entries), nil
 }
@@ -190,7 +190,7 @@ func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 	var entries []Entry
 	if json.Unmarshal(plain, &entries) != nil { // whose error would quote it
-		return errors.New("secrets: they were written by a different release")
+		return errors.New("the secrets were written by a different release")
 	}
 	v, _, err := Open(Dir(clusterDir), keys)
 	if err != nil {

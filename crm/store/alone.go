@@ -29,7 +29,7 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	q := raft.AppendEntriesRequest{RPCHeader: header, Term: s.raft.CurrentTerm() + termLeap}
 	begin := q
 	if err := s.gate.hand(ctx, &begin); err != nil { // after this nothing is added to the log any more
-		return fmt.Errorf("continue alone: %w", err)
+		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	add := func(kind raft.LogType, data []byte) {
 		q.Entries = append(q.Entries, &raft.Log{Index: s.raft.LastIndex() + 1 + uint64(len(q.Entries)), Term: q.Term, Type: kind, Data: data, AppendedAt: time.Now()})
@@ -37,7 +37,7 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	for _, e := range entries {
 		data, err := command.Encode(e)
 		if err != nil {
-			return fmt.Errorf("continue alone: %w", err)
+			return fmt.Errorf("cannot continue alone: %w", err)
 		}
 		add(raft.LogCommand, data)
 	}
@@ -50,7 +50,7 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	}
 	add(raft.LogConfiguration, raft.EncodeConfiguration(c))
 	if err := s.gate.hand(ctx, &q); err != nil {
-		return fmt.Errorf("continue alone: %w", err)
+		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	return s.gate.hand(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
 }
@@ -113,7 +113,7 @@ func (s *Store) Discard() error {
 		err = s.files.stable.SetUint64(keyDiscard, 1)
 	}
 	if err != nil {
-		return fmt.Errorf("discard the log: %w", err)
+		return fmt.Errorf("cannot discard the log: %w", err)
 	}
 	s.fail(ErrDiscarded)
 	return nil

@@ -20,7 +20,7 @@ var (
 	// ErrClosed is returned by all methods once the store has stopped.
 	ErrClosed = errors.New("the store is closed")
 	// ErrApart refuses a change of the configuration on a branch.
-	ErrApart = errors.New("this machine has lost its peer and has no proof that it is off, so it refuses changes")
+	ErrApart = errors.New("this machine has lost its peer and has no proof that the peer is off, so it refuses changes")
 	// ErrDiscarded ends Run after [Store.Discard]. The next Open finds an empty store.
 	ErrDiscarded = errors.New("this node has discarded its log and must restart")
 
@@ -53,7 +53,7 @@ type MajorityError struct {
 
 func (e *MajorityError) Error() string {
 	if len(e.Absent) == 0 {
-		return fmt.Sprintf("node %s is the only voter: wait until \"crm cluster status\" shows another one", e.Node)
+		return fmt.Sprintf("node %s is the only voter: wait until \"crm cluster status\" shows another voter", e.Node)
 	}
 	return fmt.Sprintf("without node %s the cluster would lose its quorum and stop all resources, because these voters are offline, shutting down or not working: %s; bring them back, or remove them first (\"crm cluster remove %s\")",
 		e.Node, strings.Join(e.Absent, ", "), e.Absent[0])

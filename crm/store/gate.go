@@ -20,9 +20,9 @@ var (
 	errBound       = errors.New("this voter is still bound by its promise to another leader")
 	errNewer       = errors.New("this voter follows the leader of a newer term")
 	errMute        = errors.New("this node has given up the leadership of its term, or its store has failed")
-	errDeaf        = errors.New("this node is continuing without the other one, and follows no leader")
+	errDeaf        = errors.New("this node is continuing without its peer, and follows no leader")
 	errStalled     = errors.New("a write to this node's disk is hanging: check the disk")
-	errNotReleased = errors.New("TimeoutNow refused: the leader has not released this voter before")
+	errNotReleased = errors.New("TimeoutNow refused: the leader has not released this voter from its promise")
 )
 
 // askAgain is the pause before a voter is asked again for a pre-vote, if it was still bound to

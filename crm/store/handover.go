@@ -22,19 +22,19 @@ import (
 func (s *Store) HandOver(ctx context.Context) error {
 	dc := s.DC()
 	if dc.Elected == 0 {
-		return fmt.Errorf("hand over: %w", s.notLeader())
+		return fmt.Errorf("cannot hand over the DC role: %w", s.notLeader())
 	}
 	if len(s.voterIDs()) < 2 {
-		return errors.New("hand over: no other node has a vote, so none can become the DC")
+		return errors.New("cannot hand over the DC role: no other node has a vote, so none can become the DC")
 	}
 	if !s.cfg.rules.keepMark {
 		if err := s.mark(ctx, ""); err != nil {
-			return fmt.Errorf("hand over: %w", err)
+			return fmt.Errorf("cannot hand over the DC role: %w", err)
 		}
 	}
 	goOn, err := s.hold(ctx)
 	if err != nil {
-		return fmt.Errorf("hand over: changes are still being committed: %w", err)
+		return fmt.Errorf("cannot hand over the DC role: changes are still being committed: %w", err)
 	}
 	defer goOn()
 	s.gate.giveBack()
@@ -49,10 +49,10 @@ func (s *Store) HandOver(ctx context.Context) error {
 
 	target, err := s.releaseVoters(ctx, dc.Term)
 	if err != nil {
-		return fmt.Errorf("hand over: %w", err)
+		return fmt.Errorf("cannot hand over the DC role: %w", err)
 	}
 	if err := s.raft.LeadershipTransferToServer(target.ID, target.Address).Error(); err != nil {
-		return fmt.Errorf("hand over to %s: %w", nodeOf(target.ID), err)
+		return fmt.Errorf("cannot hand over the DC role to %s: %w", nodeOf(target.ID), err)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (s *Store) askRelease(ctx context.Context, to raft.ServerAddress, term uint
 	}
 	var b [9]byte
 	if _, err := io.ReadFull(c, b[:]); err != nil {
-		return 0, fmt.Errorf("release by %s: %w", to, err)
+		return 0, fmt.Errorf("%s did not answer the handover request: %w", to, err)
 	}
 	if b[0] != 1 {
 		return 0, fmt.Errorf("%s has made its promise to another leader", to)
@@ -169,7 +169,7 @@ func (s *Store) serveRelease(c net.Conn) {
 		return
 	}
 	if peer := transport.PeerName(c); peer != "" && peer != nodeOf(raft.ServerID(id)) {
-		s.log.Warn("a node asked this voter to leave its leader, but is not that leader: refused", "peer", peer)
+		s.log.Warn("a DC handover request was refused, because it was sent in the name of another node", "peer", peer)
 		return
 	}
 	// Read before the release: raft stores entries that come after it too, but the leader is not told. It would wait for

@@ -98,7 +98,7 @@ func plainAddress(a raft.ServerAddress) string {
 // All membership changes must be made on the leader. They are made one at a time, and each waits until it is
 // committed. They may return [NotLeaderError], [ErrMaybe] or an error of raft.
 func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
-	return s.change(ctx, "add "+id, "", func() raft.IndexFuture {
+	return s.change(ctx, "cannot add "+id, "", func() raft.IndexFuture {
 		return s.raft.AddNonvoter(raft.ServerID(id), s.uniqueAddress(id, addr), 0, s.patience(ctx))
 	})
 }
@@ -108,24 +108,24 @@ func (s *Store) AddNonvoter(ctx context.Context, id, addr string) error {
 func (s *Store) Promote(ctx context.Context, id string) error {
 	for _, v := range s.Servers() {
 		if v.ID == id {
-			return s.change(ctx, "promote "+id, "", func() raft.IndexFuture {
+			return s.change(ctx, "cannot give a vote to "+id, "", func() raft.IndexFuture {
 				return s.raft.AddVoter(raft.ServerID(id), s.uniqueAddress(id, v.Addr), 0, s.patience(ctx))
 			})
 		}
 	}
-	return fmt.Errorf("promote %s: this cluster has no such server", id)
+	return fmt.Errorf("cannot give a vote to %s: this cluster has no such server", id)
 }
 
 // Demote takes a server's vote away. It returns a [MajorityError] if too few of the other voters answer.
 func (s *Store) Demote(ctx context.Context, id string) error {
-	return s.change(ctx, "demote "+id, id, func() raft.IndexFuture {
+	return s.change(ctx, "cannot take the vote from "+id, id, func() raft.IndexFuture {
 		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.patience(ctx))
 	})
 }
 
 // Remove removes a server from the cluster. It refuses as Demote does.
 func (s *Store) Remove(ctx context.Context, id string) error {
-	return s.change(ctx, "remove "+id, id, func() raft.IndexFuture {
+	return s.change(ctx, "cannot remove "+id, id, func() raft.IndexFuture {
 		return s.raft.RemoveServer(raft.ServerID(id), 0, s.patience(ctx))
 	})
 }

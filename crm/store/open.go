@@ -65,7 +65,7 @@ func openFiles(cfg *Config) (files, error) {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, keepSnapshots, raftLogger(cfg.Log))
 	if err != nil {
 		bolt.Close()
-		return files{}, fmt.Errorf("open %s: %w", filepath.Join(cfg.Dir, snapshotDir), err)
+		return files{}, fmt.Errorf("cannot open %s: %w", filepath.Join(cfg.Dir, snapshotDir), err)
 	}
 	if err := dropDamaged(filepath.Join(cfg.Dir, snapshotDir), snaps, bolt, cfg.Log); err != nil {
 		bolt.Close()
@@ -160,7 +160,7 @@ func explain(path string, err error) error {
 }
 
 func corrupt(path string, err error) error {
-	return fmt.Errorf("%s: %w (%v): move the directory %s away, remove this node from the cluster and let it join again; the other nodes have all the data (restore a single-node cluster from a backup: crm cluster restore)",
+	return fmt.Errorf("%s: %w (%v): move the directory %s away, remove this node from the cluster and let it join again; the other nodes have all the data. If this is the only node, restore a backup with \"crm cluster restore\"",
 		path, ErrCorrupt, err, filepath.Dir(path))
 }
 
@@ -210,7 +210,7 @@ func begin(cfg *Config, rc *raft.Config, f files, t raft.Transport) error {
 	if last == 0 {
 		self := raft.Server{ID: rc.LocalID, Address: t.LocalAddr()}
 		if err := raft.BootstrapCluster(rc, f.log, f.stable, f.snaps, t, raft.Configuration{Servers: []raft.Server{self}}); err != nil {
-			return fmt.Errorf("bootstrap the cluster: %w", err)
+			return fmt.Errorf("cannot bootstrap the cluster: %w", err)
 		}
 	}
 	entry, err := command.Encode(command.Entry{
@@ -218,7 +218,7 @@ func begin(cfg *Config, rc *raft.Config, f files, t raft.Transport) error {
 		Change: &command.Change{Ops: []command.Op{{Kind: cib.OpReplace, Data: string(cfg.Bootstrap.Root().AppendXML(nil))}}},
 	})
 	if err != nil {
-		return fmt.Errorf("bootstrap the cluster: %w", err)
+		return fmt.Errorf("cannot bootstrap the cluster: %w", err)
 	}
 	return f.log.StoreLog(&raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: entry, AppendedAt: time.Now()})
 }

@@ -109,6 +109,6 @@ func (s *Store) forgetOldPromises(before time.Duration) {
 		return
 	}
 	if err := s.longestPromise.forget(); err != nil {
-		s.log.Debug("the length of the longest promise could not be lowered on the disk: after its next start this voter waits longer than necessary", "err", err)
+		s.log.Debug("a shorter voting delay could not be saved to disk: after its next start, this voter will wait longer than necessary", "err", err)
 	}
 }

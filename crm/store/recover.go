@@ -35,7 +35,7 @@ func Recover(cfg Config) (Recovery, error) {
 	}
 	if last, err := f.log.LastIndex(); err != nil || last == 0 {
 		if snaps, err := f.snaps.List(); err != nil || len(snaps) == 0 {
-			return Recovery{}, fmt.Errorf("recover: the store in %s is empty: run this on a node that was in the cluster", cfg.Dir)
+			return Recovery{}, fmt.Errorf("cannot recover: the store in %s is empty: run this on a node that was in the cluster", cfg.Dir)
 		}
 	}
 	addr := raft.ServerAddress(cfg.Fabric.Addr())
@@ -45,7 +45,7 @@ func Recover(cfg Config) (Recovery, error) {
 	d := newDisk(f.log, f.stable, cfg.Clock, func(error) {})
 	old, err := raft.GetConfiguration(rc, newMachine(func(error) {}), d, d, f.snaps, trans)
 	if err != nil {
-		return Recovery{}, fmt.Errorf("recover: read the old configuration: %w", err)
+		return Recovery{}, fmt.Errorf("cannot read the old configuration for recovery: %w", err)
 	}
 	var entryErr error
 	m := newMachine(func(err error) { entryErr = err })
@@ -54,10 +54,10 @@ func Recover(cfg Config) (Recovery, error) {
 	}
 	self := raft.Server{ID: id, Address: addr}
 	if err := raft.RecoverCluster(rc, m, d, d, f.snaps, trans, raft.Configuration{Servers: []raft.Server{self}}); err != nil {
-		return Recovery{}, fmt.Errorf("recover: %w", err)
+		return Recovery{}, fmt.Errorf("cannot recover the store: %w", err)
 	}
 	if entryErr != nil {
-		return Recovery{}, fmt.Errorf("recover: %w", entryErr)
+		return Recovery{}, fmt.Errorf("cannot recover the store: %w", entryErr)
 	}
 	r := Recovery{ID: string(id), Index: m.state().index}
 	for _, v := range servers(old) {

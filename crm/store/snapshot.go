@@ -75,28 +75,28 @@ func writeSnapshot(w io.Writer, s state) error {
 func readSnapshot(r io.Reader) (state, error) {
 	magic := make([]byte, len(snapshotMagic))
 	if _, err := io.ReadFull(r, magic); err != nil {
-		return state{}, fmt.Errorf("read snapshot: %w", err)
+		return state{}, fmt.Errorf("cannot read the snapshot: %w", err)
 	}
 	if string(magic) != snapshotMagic {
-		return state{}, errors.New("read snapshot: it was written by a newer version of systoled; upgrade this node")
+		return state{}, errors.New("cannot read the snapshot: it was written by a newer version of systoled; upgrade this node")
 	}
 	z, err := gzip.NewReader(r)
 	if err != nil {
-		return state{}, fmt.Errorf("read snapshot: %w", err)
+		return state{}, fmt.Errorf("cannot read the snapshot: %w", err)
 	}
 	b, err := io.ReadAll(io.LimitReader(z, snapshotLimit))
 	if err != nil {
-		return state{}, fmt.Errorf("read snapshot: %w", err)
+		return state{}, fmt.Errorf("cannot read the snapshot: %w", err)
 	}
 	d := decoder{rest: b}
 	s := state{index: d.number(), term: d.number(), mark: mark{d.string(), d.number()}}
 	xml := d.bytes()
 	s.history = d.history()
 	if d.err != nil || len(d.rest) > 0 {
-		return state{}, errors.New("read snapshot: it is malformed")
+		return state{}, errors.New("cannot read the snapshot: it is malformed")
 	}
 	if s.cib, err = cib.ParseCIB(bytes.Clone(xml), cib.MaxBytes(len(xml))); err != nil {
-		return state{}, fmt.Errorf("read snapshot: %w", err)
+		return state{}, fmt.Errorf("cannot read the snapshot: %w", err)
 	}
 	return s, nil
 }

@@ -54,11 +54,11 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 	}
 	switch {
 	case next != nil && voters < want:
-		return MemberChange{ID: next.ID, Promote: true, Why: "a vote is free"}, true
+		return MemberChange{ID: next.ID, Promote: true, Why: "the cluster has too few voters"}, true
 	case next != nil && dead != nil:
-		return MemberChange{ID: dead.ID, Why: "lost for " + DeadVoter.String() + "; " + next.Node + " takes its vote"}, true
+		return MemberChange{ID: dead.ID, Why: "the node has been lost for " + DeadVoter.String() + "; " + next.Node + " takes its vote"}, true
 	case leaving != nil && voters > want:
-		return MemberChange{ID: leaving.ID, Why: "it is shutting down"}, true
+		return MemberChange{ID: leaving.ID, Why: "the node is shutting down"}, true
 	case leaving != nil && next != nil:
 		return MemberChange{ID: next.ID, Promote: true, Why: leaving.Node + " is shutting down"}, true
 	}

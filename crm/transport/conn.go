@@ -165,16 +165,16 @@ func dial(ctx context.Context, d dialling, addr, name string, p Proto) (*conn, e
 			c.cert = cs.PeerCertificates[0]
 			c.peer, err = d.creds.Verify(c.cert)
 			if err == nil && name != "" && c.peer != name {
-				err = fmt.Errorf("%w: it is %s", ErrWrongNode, c.peer)
+				err = fmt.Errorf("%w: its name is %s", ErrWrongNode, c.peer)
 			}
 			return err
 		},
 	}
 	if err := c.open(ctx, d, addr, cfg); err != nil {
 		if name == "" {
-			return nil, fmt.Errorf("dial %s for %s: %w", addr, p, err)
+			return nil, fmt.Errorf("cannot connect to %s (protocol %s): %w", addr, p, err)
 		}
-		return nil, fmt.Errorf("dial %s at %s for %s: %w", name, addr, p, err)
+		return nil, fmt.Errorf("cannot connect to %s at %s (protocol %s): %w", name, addr, p, err)
 	}
 	return c, nil
 }

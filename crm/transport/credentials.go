@@ -113,7 +113,7 @@ func (c *Credentials) validate() error {
 	}
 	_, err := c.Verify(c.Certificate.Leaf)
 	if err != nil {
-		return fmt.Errorf("this node's own certificate: %w", err)
+		return fmt.Errorf("this node's own certificate is not valid: %w", err)
 	}
 	return nil
 }

@@ -25,11 +25,11 @@ var ErrTooLarge = fmt.Errorf("datagram is larger than %d bytes", MaxDatagram)
 // SendTo sends a datagram to an address. It returns no error if the network loses the datagram, or if there is no route.
 func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	if len(payload) > MaxDatagram {
-		return fmt.Errorf("send to %s: %w", addr, ErrTooLarge)
+		return fmt.Errorf("cannot send to %s: %w", addr, ErrTooLarge)
 	}
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
-		return fmt.Errorf("send to %q: invalid address, expected IP:PORT", addr)
+		return fmt.Errorf("cannot send to %q: invalid address, expected IP:PORT", addr)
 	}
 	packet := make([]byte, 1, 1+sealOverhead+len(payload))
 	packet[0] = byte(ch)
@@ -39,14 +39,14 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	case ChannelGossip:
 		packet = append(packet, payload...)
 	default:
-		return fmt.Errorf("send to %s: there is no channel %d", addr, ch)
+		return fmt.Errorf("cannot send to %s: there is no channel %d", addr, ch)
 	}
 	err = s.portFor(to.Addr()).udp.send(packet, to)
 	switch {
 	case err == nil:
 		s.counters.sent.Add(1)
 	case errors.Is(err, net.ErrClosed):
-		return fmt.Errorf("send to %s: %w", addr, net.ErrClosed)
+		return fmt.Errorf("cannot send to %s: %w", addr, net.ErrClosed)
 	default:
 		s.log.Debug("the kernel did not send a datagram", "peer", addr, "err", err)
 	}

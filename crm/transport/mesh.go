@@ -227,7 +227,7 @@ func (m *Mesh) Send(node string, ch Channel, payload []byte) error {
 	}
 	m.mu.Unlock()
 	if links == nil {
-		return fmt.Errorf("send to %s: %w", node, ErrUnknownNode)
+		return fmt.Errorf("cannot send to %s: %w", node, ErrUnknownNode)
 	}
 	for _, l := range links {
 		if err := m.wire.SendTo(l.addr, ch, payload); err != nil {

@@ -141,13 +141,13 @@ func listenError(bind netip.AddrPort, err error) error {
 	remedy := ""
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		remedy = ": another systoled may be running; stop it, or set bind to another port"
+		remedy = ": another systoled may be running; stop it, or choose another port in the bind setting"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		remedy = ": this machine does not have this address yet; set bind to one that it has"
+		remedy = ": this machine does not have this address yet; change the bind setting to one of its addresses"
 	case errors.Is(err, syscall.EACCES):
 		remedy = ": ports below 1024 need root"
 	}
-	return fmt.Errorf("transport: listen on %s: %w%s", bind, err, remedy)
+	return fmt.Errorf("cannot listen on %s: %w%s", bind, err, remedy)
 }
 
 // Reload replaces the certificate, the CAs and the keys. New connections use the new ones. Open connections
@@ -156,7 +156,7 @@ func listenError(bind netip.AddrPort, err error) error {
 // requests end, and raft's streams do not all break at the same moment.
 func (s *Secure) Reload(c Credentials) error {
 	if err := c.validate(); err != nil {
-		return fmt.Errorf("transport: reload: %w", err)
+		return fmt.Errorf("cannot reload the keys and certificates: %w", err)
 	}
 	tr := newTrust(c, s.sender)
 	s.trust.Store(tr)
@@ -203,7 +203,7 @@ func (s *Secure) CertificateEnds(peer string) (ends time.Time, ok bool) {
 func (s *Secure) DialAddr(ctx context.Context, addr, name string, p Proto) (net.Conn, error) {
 	select {
 	case <-s.closed:
-		return nil, fmt.Errorf("dial %s: %w", addr, net.ErrClosed)
+		return nil, fmt.Errorf("cannot connect to %s: %w", addr, net.ErrClosed)
 	default:
 	}
 	to, _ := netip.ParseAddrPort(addr) // dial reports a bad address

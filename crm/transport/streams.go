@@ -29,7 +29,7 @@ func (p *peer) ranked() []*link {
 func (m *Mesh) Dial(ctx context.Context, node string, proto Proto) (net.Conn, error) {
 	addrs, recorded := m.ways(node)
 	if len(addrs) == 0 {
-		return nil, fmt.Errorf("dial %s: %w", node, ErrUnknownNode)
+		return nil, fmt.Errorf("cannot connect to %s: %w", node, ErrUnknownNode)
 	}
 	c, addr, err := m.race(ctx, addrs, node, proto)
 	if err != nil {

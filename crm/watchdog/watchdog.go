@@ -79,7 +79,7 @@ func (w Watchdog) feed(ctx context.Context) error {
 			}
 			starving = false
 			if err := w.Device.Feed(); err != nil {
-				return fmt.Errorf("feed the watchdog: %w; the machine will be reset within %v", err, w.Device.Timeout())
+				return fmt.Errorf("cannot feed the watchdog: %w; the machine will be reset within %v", err, w.Device.Timeout())
 			}
 		} else if !starving {
 			starving = true
@@ -116,11 +116,11 @@ type file struct {
 func Open(path string, timeout time.Duration) (Device, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
-		return nil, fmt.Errorf("watchdog: %w", err)
+		return nil, fmt.Errorf("cannot open the watchdog: %w", err)
 	}
 	d := &file{f: f}
 	if err := d.set(timeout); err != nil {
-		return nil, errors.Join(fmt.Errorf("watchdog %s: set a timeout of %v: %w", path, timeout, err), d.Disarm())
+		return nil, errors.Join(fmt.Errorf("watchdog %s: cannot set a timeout of %v: %w", path, timeout, err), d.Disarm())
 	}
 	var seconds int32
 	if err := d.ioctl(unix.WDIOC_GETTIMEOUT, &seconds); err != nil {
