@@ -93,7 +93,9 @@ func described(p resources.Parameter) string {
 	if p.Long != "" && p.Long != p.Short {
 		text += " " + p.Long
 	}
-	if values := slices.DeleteFunc(slices.Clone(p.Values), func(v string) bool { return v == "" }); len(values) > 0 {
+	// Only a choice is limited to its values: a time takes them besides any duration. A single value belongs in the description.
+	values := slices.DeleteFunc(slices.Clone(p.Values), func(v string) bool { return v == "" })
+	if p.Type == resources.ParamSelect && len(values) > 1 {
 		text += " One of " + code(strings.Join(values, "`, `")) + "."
 	}
 	return text
