@@ -80,7 +80,7 @@ func load(path string) (Config, error) {
 	case errors.Is(err, fs.ErrPermission):
 		return Config{}, fmt.Errorf("%s: no permission to read the file; run chmod 644 %s, or run as root", path, path)
 	case err != nil:
-		return Config{}, fmt.Errorf("configuration: %w", err)
+		return Config{}, fmt.Errorf("cannot read the configuration: %w", err)
 	}
 	defer f.Close()
 	return Parse(path, f)

@@ -59,10 +59,10 @@ var options = []Option{
 		"The directory for the local socket, and for state that must survive a daemon restart but not a reboot. It must be on a tmpfs.",
 		func(c *Config, v string) error { c.RunDir = v; return absolute(v) }},
 	{"log-level", "debug|info|warn|error", "info",
-		"How much to log. At info, a quiet cluster logs nothing.",
+		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"The format of log messages. text is for people; json is for programs, and also includes details that are otherwise reported as events. auto uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
+		"The format of log messages. \"text\" is for people. \"json\" is for programs, and also includes details that are otherwise reported as events. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
 				return errors.New("use auto, text or json")
@@ -125,7 +125,7 @@ var options = []Option{
 			return err
 		}},
 	{"group", "NAME", "haclient",
-		"Members of this group can use the cluster's tools as root can, except for creating, joining and rekeying the cluster, secrets, backups, reports and \"crm lvs doctor\". If empty, only root can use the tools.",
+		"The group whose members can use the cluster's tools. Only root can create, join or rekey the cluster, work with secrets, backups and reports, or run \"crm lvs doctor\". If empty, only root can use the tools.",
 		func(c *Config, v string) error { c.Group = v; return oneWord(v) }},
 	{"inputs", "N", "100",
 		"The number of scheduler inputs to keep, compressed, for \"crm simulate\".",

@@ -28,12 +28,12 @@ func Preflight(c Config) error {
 // directory makes or checks a directory, and tries to write into it.
 func directory(key, path string, mode os.FileMode) error {
 	if err := os.MkdirAll(path, mode); err != nil {
-		return fmt.Errorf("%s %s cannot be created: %w: create it manually, or set %s to another directory", key, path, err, key)
+		return fmt.Errorf("%s %s cannot be created: %w; create it manually, or set %s to another directory", key, path, err, key)
 	}
 	probe, err := os.CreateTemp(path, ".probe-*")
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("%s %s: no permission to write: run systoled as root, or chown it", key, path)
+		return fmt.Errorf("%s %s: no permission to write: run systoled as root, or change the directory's owner", key, path)
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%s %s is on a read-only file system: remount it, or set %s to another directory", key, path, key)
 	case errors.Is(err, syscall.ENOSPC):
@@ -68,7 +68,7 @@ func device(path string) error {
 	case errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("watchdog %s does not exist: load its driver (modprobe softdog for the software watchdog), or leave watchdog empty", path)
 	case err != nil:
-		return fmt.Errorf("watchdog: %w", err)
+		return fmt.Errorf("cannot check the watchdog device: %w", err)
 	case info.Mode()&os.ModeCharDevice == 0:
 		return fmt.Errorf("watchdog %s is not a device", path)
 	}

@@ -37,7 +37,7 @@ func (s *Sight) mayCause(next *Sight) error {
 		}
 	}
 	if !onlyForgotten(s.whole, next.whole) {
-		return s.needsAll("change the state of a node or its operation history, which decide whether it is fenced")
+		return s.needsAll("change a node's state or operation history, because these decide whether the node is fenced")
 	}
 	for e := range cib.All(next.whole) {
 		if s.marks[e] == deny && next.marks[e] != deny {

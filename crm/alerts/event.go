@@ -117,7 +117,7 @@ func membership(e Event, old, state command.NodeRecord) []Event {
 	if !state.Online {
 		e.Desc = "lost"
 		if state.Dismissed() {
-			e.Reason = "it was asked to"
+			e.Reason = "it was asked to leave"
 		}
 	}
 	return []Event{e}
@@ -306,5 +306,5 @@ var codes = map[resources.Code]string{
 
 var statuses = map[resources.Status]string{
 	resources.StatusCancelled: "Cancelled", resources.StatusTimeout: "Timed Out", resources.StatusNotInstalled: "Not installed",
-	resources.StatusNotConnected: "no connection to the agent", resources.StatusNoSecrets: "a secret is not known",
+	resources.StatusNotConnected: "no connection to the agent", resources.StatusNoSecrets: "a secret is not available",
 }

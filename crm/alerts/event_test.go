@@ -65,7 +65,7 @@ func TestBetween(t *testing.T) {
 var stories = map[string][]string{
 	"lost":                {"Node b is lost failed=true routine=false"},
 	"joined":              {"Node b is in the cluster failed=false routine=false"},
-	"left":                {"Node b has left: it was asked to failed=false routine=false"},
+	"left":                {"Node b has left: it was asked to leave failed=false routine=false"},
 	"lost and fenced":     {"Node b is lost failed=true routine=false", "Node b was fenced (off): nothing was heard of it failed=false routine=false"},
 	"fenced by an old DC": {"Node b was fenced (reboot): x failed=false routine=false"},
 	"back":                {"Node b is in the cluster failed=false routine=false"},

@@ -98,7 +98,7 @@ func writeProblems(w io.Writer, news, open []problem.Problem) {
 	}
 	for _, p := range open {
 		if !slices.ContainsFunc(news, func(q problem.Problem) bool { return q.ID() == p.ID() }) {
-			fmt.Fprintf(w, "Also open: %s\n\n", OneLine(p.String()))
+			fmt.Fprintf(w, "Also unresolved: %s\n\n", OneLine(p.String()))
 		}
 	}
 }

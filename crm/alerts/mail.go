@@ -25,7 +25,7 @@ func validMail(t Target) error {
 		_, _, err = server(t)
 	}
 	if said := t.Params["tls"]; err == nil && said != "" && said != "no" {
-		err = fmt.Errorf("tls=%s: the only valid value is no; by default, TLS is used if the server supports it", said)
+		err = fmt.Errorf("tls=%s: the only valid value is \"no\"; by default, TLS is used if the server supports it", said)
 	}
 	return err
 }
@@ -125,12 +125,12 @@ func sendMail(ctx context.Context, c Call) error {
 	}
 	if !plain {
 		if err := startTLS(s, ehlo, secure); err != nil {
-			return fmt.Errorf("TLS with %s: %w; set tls=no to send without TLS", host, err)
+			return fmt.Errorf("cannot set up TLS with %s: %w; set tls=no to send without TLS", host, err)
 		}
 	}
 	if name := c.Params["user"]; name != "" {
 		if err := login(s, ehlo, local, name, c.Params["password"]); err != nil {
-			return fmt.Errorf("login at %s: %w", host, err)
+			return fmt.Errorf("cannot log in at %s: %w", host, err)
 		}
 	}
 	if err := s.Mail(from.Address); err != nil {

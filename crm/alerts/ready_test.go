@@ -139,7 +139,7 @@ func TestCheck(t *testing.T) {
 		{"mail", "", nil, "needs a recipient: an address"},
 		{"mail", "root at example", nil, `"root at example" is not a valid mail address`},
 		{"mail", "a@b.c", map[string]string{"from": "x\ny"}, "is not a valid mail address"},
-		{"mail", "a@b.c", map[string]string{"tls": "yes"}, "the only valid value is no"},
+		{"mail", "a@b.c", map[string]string{"tls": "yes"}, "the only valid value is \"no\""},
 		{"mail", "a@b.c", map[string]string{"helo": "a.example.org"}, ""},
 		{"mail", "a@b.c", map[string]string{"helo": "a b"}, "is not a host name"},
 		{"webhook", "https://example.org/x", map[string]string{"template": `{"text": "{text}"}`}, ""},

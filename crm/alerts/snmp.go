@@ -82,7 +82,7 @@ func inform(t Target) (bool, error) {
 	}
 	on, valid := cib.ParseBool(said)
 	if !valid {
-		return false, fmt.Errorf("inform=%s: use yes to request an acknowledgment, or no", said)
+		return false, fmt.Errorf("inform=%s: use \"yes\" to request an acknowledgment, or \"no\"", said)
 	}
 	return on, nil
 }

@@ -79,14 +79,14 @@ var kinds = []struct {
 	name string
 	has  func(Outcome) bool
 }{
-	{"losses of a node", func(o Outcome) bool { return o.Failed == "" && len(o.Lost) == 1 }},
-	{"losses of two nodes that stop something", func(o Outcome) bool { return len(o.Lost) == 2 && o.stopping() }},
+	{"single-node losses", func(o Outcome) bool { return o.Failed == "" && len(o.Lost) == 1 }},
+	{"two-node losses that stop something", func(o Outcome) bool { return len(o.Lost) == 2 && o.stopping() }},
 	{"failures that stop something", func(o Outcome) bool { return o.Failed != "" && o.stopping() }},
 	{"failures that leave something unprotected", func(o Outcome) bool { return o.Failed != "" && !o.stopping() && len(o.Unprotected) > 0 }},
 	{"failures that move a promoted role", func(o Outcome) bool {
 		return o.Failed != "" && !o.stopping() && len(o.Unprotected) == 0 && len(o.Promotes) > 0
 	}},
-	{"losses of two nodes that stop nothing", func(o Outcome) bool { return len(o.Lost) == 2 && !o.stopping() }},
+	{"two-node losses that stop nothing", func(o Outcome) bool { return len(o.Lost) == 2 && !o.stopping() }},
 }
 
 func (o Outcome) stopping() bool { return len(o.Stops)+len(o.Demotes) > 0 }
@@ -139,7 +139,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
 	}
 	for _, w := range r.Waits {
-		fmt.Fprintf(&b, "\nWithout fencing, these start elsewhere only %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
+		fmt.Fprintf(&b, "\nWithout fencing, these resources start elsewhere only %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
 	}
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)

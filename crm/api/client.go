@@ -213,7 +213,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return err
 	}
 	if err := json.NewDecoder(body).Decode(out); err != nil {
-		return fmt.Errorf("response from %s to %s %s: %w", c.name, method, path, err)
+		return fmt.Errorf("cannot read the response from %s to %s %s: %w", c.name, method, path, err)
 	}
 	return nil
 }
@@ -224,13 +224,13 @@ func (c *Client) Open(ctx context.Context, method, path string, in any) (io.Read
 	if in != nil {
 		b, err := json.Marshal(in)
 		if err != nil {
-			return nil, fmt.Errorf("request %s %s: %w", method, path, err)
+			return nil, fmt.Errorf("cannot build the request %s %s: %w", method, path, err)
 		}
 		body = bytes.NewReader(b)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://systole"+path, body)
 	if err != nil {
-		return nil, fmt.Errorf("request %s %s: %w", method, path, err)
+		return nil, fmt.Errorf("cannot build the request %s %s: %w", method, path, err)
 	}
 	if u := cmp.Or(PeerFrom(ctx).User, c.user); u != "" {
 		req.Header.Set(userHeader, u)

@@ -139,11 +139,11 @@ const maxRefusal = 1 << 16
 func postNode(ctx context.Context, peers *http.Client, node, path string, in any) (*http.Response, error) {
 	body, err := json.Marshal(in)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", node, err)
+		return nil, fmt.Errorf("cannot build the request to %s: %w", node, err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("ask %s: %w", node, err)
+		return nil, fmt.Errorf("cannot build the request to %s: %w", node, err)
 	}
 	resp, err := peers.Do(req)
 	if err != nil {
@@ -169,7 +169,7 @@ func FromAll[A any](nodes []string, ask func(node string) A) []A {
 func ReadAnswer(from string, resp *http.Response, limit int64, out any) error {
 	b, err := io.ReadAll(io.LimitReader(resp.Body, limit))
 	if err != nil {
-		return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("response from %s: %v", from, err)}
+		return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot read the response from %s: %v", from, err)}
 	}
 	if resp.StatusCode != http.StatusOK {
 		e := &Error{}

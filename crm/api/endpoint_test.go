@@ -54,7 +54,7 @@ func TestAskNode(t *testing.T) {
 		{"b", "/never", count{4}, 0, "node b returned 404 Not Found; it may be running a different release", CodeProtocol},
 		{"b", "/odd", count{4}, 0, "the response from node b cannot be parsed; the node may be running a different release", CodeProtocol},
 		{"c", "/twice", count{4}, 0, "node c does not answer: no route", CodeError},
-		{"b", "/twice", make(chan int), 0, "ask b: ", CodeError},
+		{"b", "/twice", make(chan int), 0, "cannot build the request to b: ", CodeError},
 	} {
 		var got count
 		err := AskNode(t.Context(), peers, c.node, c.path, 100, c.in, &got)

@@ -49,7 +49,7 @@ func (h Handler) Routes() http.Handler {
 	answer("GET "+PathSettle, func(r *http.Request) (any, error) {
 		timeout, err := time.ParseDuration(r.FormValue("timeout"))
 		if err != nil {
-			return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("timeout %q is not a valid duration, such as 30s", r.FormValue("timeout"))}
+			return nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("timeout %q is not a valid duration; use one such as 30s", r.FormValue("timeout"))}
 		}
 		return b.Settle(r.Context(), timeout)
 	})
@@ -209,10 +209,10 @@ func Decode[T any](from io.Reader) (T, error) {
 		if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
 			return in, &Error{Code: CodeUsage, Message: fmt.Sprintf("the request body is larger than %d bytes; split it into smaller requests", long.Limit)}
 		}
-		return in, &Error{Code: CodeUsage, Message: "request body: " + err.Error()}
+		return in, &Error{Code: CodeUsage, Message: "cannot read the request body: " + err.Error()}
 	}
 	if dec.More() {
-		return in, &Error{Code: CodeUsage, Message: "request body: more than one value"}
+		return in, &Error{Code: CodeUsage, Message: "the request body contains more than one JSON value"}
 	}
 	return in, nil
 }

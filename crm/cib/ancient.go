@@ -150,7 +150,7 @@ func (u *upgrader) ancientOrder(e *Element) *Element {
 	if e.Get("type") == "before" {
 		first, then = then, first
 	}
-	u.note("order %q now uses first and then", e.ID())
+	u.note("order %q now uses the attributes \"first\" and \"then\"", e.ID())
 	for _, name := range []string{"from", "to", "type", "action", "to-action"} {
 		e = e.Without(name)
 	}

@@ -62,7 +62,7 @@ func (u *upgrader) unfenced(conf *Element) *Element {
 	if _, said := valueIn(conf.Child("crm_config"), isSet, "stonith-enabled"); said {
 		return conf
 	}
-	u.note("stonith-enabled=false was the default; set it to true once fence devices are configured")
+	u.note("stonith-enabled=false was added because it was the default in the old version; set it to true once fence devices are configured")
 	conf, _, _ = descend(conf, []string{"crm_config"}, true)
 	i := conf.IndexFunc(func(c *Element) bool { return c.name == "crm_config" })
 	section := conf.children[i]
@@ -146,7 +146,7 @@ func (u *upgrader) options(e *Element) *Element {
 			case pair.name != "nvpair" || set.name == "instance_attributes" && !always && (!known || e.name == "primitive"):
 				stay = append(stay, pair)
 			case isDefault(name, pair.Get("value")):
-				u.note("%s of %q is the default", pair.Get("name"), e.ID())
+				u.note("%s of %q was dropped: it had the default value", pair.Get("name"), e.ID())
 			case set.name == "meta_attributes":
 				if name != pair.Get("name") {
 					u.note("%s of %q is now called %s", pair.Get("name"), e.ID(), name)

@@ -126,7 +126,7 @@ func parseChange(e *Element) (Change, error) {
 		}
 	case ChangeCreate:
 		if len(e.children) != 1 {
-			return c, fmt.Errorf("create needs exactly one child element, but has %d", len(e.children))
+			return c, fmt.Errorf("a create operation needs exactly one child element, but has %d", len(e.children))
 		}
 		if c.Element = e.children[0]; c.Path == "/" && c.Element.name == commentName {
 			return c, fmt.Errorf("a comment cannot be the document root")

@@ -84,7 +84,7 @@ func (v *validator) agent(at Path, e *Element) {
 	provider, hasProvider := e.Lookup("provider")
 	switch class := e.Get("class"); {
 	case class == "" || e.Get("type") == "":
-		v.add(Error, at, "a resource needs class and type, or a template")
+		v.add(Error, at, "a resource needs class and type attributes, or a template")
 	case class == "ocf" && provider == "":
 		v.add(Error, at, "an ocf resource needs a provider, such as heartbeat")
 	case class != "ocf" && hasProvider:
@@ -249,7 +249,7 @@ func (v *validator) exactlyOne(at Path, e *Element, names ...string) {
 func (v *validator) level(at Path, e *Element) {
 	v.exactlyOne(at, e, "target", "target-pattern", "target-attribute")
 	if len(e.Get("index")) > 1 {
-		v.add(Warning, at, "index=%q: levels are 1 to 9, so this one will not be tried", e.Get("index"))
+		v.add(Warning, at, "index=%q: levels are 1 to 9, so this fencing level will not be tried", e.Get("index"))
 	}
 	_, attribute := e.Lookup("target-attribute")
 	if _, value := e.Lookup("target-value"); attribute != value {

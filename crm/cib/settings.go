@@ -23,7 +23,7 @@ func (u *upgrader) settings(conf *Element) *Element {
 		case e.name == "op_defaults":
 			var sets []*Element
 			if e, sets = takePairs(e, named("requires")); sets != nil {
-				u.lose("the attribute requires is no longer supported in op_defaults; set it in rsc_defaults instead")
+				u.lose("the attribute \"requires\" is no longer supported in op_defaults; set it in rsc_defaults instead")
 			}
 		case e.name == "rsc_defaults":
 			e = u.isolation(u.intolerance(e))
@@ -138,7 +138,7 @@ func (u *upgrader) requirement(e *Element) *Element {
 			op, sets = op.Without("requires"), slices.Insert(sets, 0, New("meta_attributes").Append(u.pair(e.ID()+"-meta_attributes", "requires", value)))
 		}
 		if sets != nil {
-			u.note("the requires setting on operations of %q is now a meta-attribute of the resource", e.ID())
+			u.note("the \"requires\" setting on operations of %q is now a meta-attribute of the resource", e.ID())
 		}
 		found[op.Get("name")] = append(found[op.Get("name")], sets...)
 		return []*Element{op}

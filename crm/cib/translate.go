@@ -181,7 +181,7 @@ func (u *upgrader) operation(e *Element) []*Element {
 		if op.Get("name") == "start" {
 			requires = value
 		}
-		u.note("the requires setting on operations of %q is now a meta-attribute of the resource", e.ID())
+		u.note("the \"requires\" setting on operations of %q is now a meta-attribute of the resource", e.ID())
 		return []*Element{op.Without("requires")}
 	})
 	if requires != "" {

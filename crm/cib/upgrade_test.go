@@ -135,7 +135,7 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 			[]string{`</operations><meta_attributes id="p-meta_attributes"><nvpair id="a" name="requires" value="nothing"/>`, `-fencing`}, ""},
 		{"what a promotion requires", second, p("", `<operations><op id="y" name="promote" interval="0" requires="fencing"/></operations>`), []string{`name="requires" value="fencing"`}, ""},
 		{"what all operations require", second, `<op_defaults><meta_attributes id="m"><nvpair id="a" name="requires" value="nothing"/></meta_attributes></op_defaults>`,
-			[]string{`-requires`}, "the attribute requires is no longer supported in op_defaults; set it in rsc_defaults instead"},
+			[]string{`-requires`}, "the attribute \"requires\" is no longer supported in op_defaults; set it in rsc_defaults instead"},
 		{"no patience with failures", second, `<crm_config><cluster_property_set id="s"><nvpair id="b" name="default-resource-failure-stickiness" value="-INFINITY"/></cluster_property_set></crm_config>` +
 			p("", `<meta_attributes id="m"><nvpair id="a" name="resource-failure-stickiness" value="-INFINITY"/></meta_attributes>`),
 			[]string{`id="a" name="migration-threshold" value="1"`, `id="b" name="migration-threshold" value="1"`}, ""},

@@ -74,7 +74,7 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		}
 	}
 	if err != nil {
-		err = fmt.Errorf("console certificate: %w; fix %s and %s, or remove both to have them regenerated", err, cert, key)
+		err = fmt.Errorf("cannot load the console certificate: %w; fix %s and %s, or remove both to have them regenerated", err, cert, key)
 		if c.now == nil {
 			return nil, err
 		}

@@ -153,9 +153,9 @@ func (v *View) clusterOptions() []string {
 
 var quorumPolicyWords = map[status.NoQuorumPolicy]string{
 	status.NoQuorumStop:   "everything stops",
-	status.NoQuorumFreeze: "what runs goes on, nothing is started",
-	status.NoQuorumIgnore: "everything goes on as with it",
-	status.NoQuorumDemote: "what is promoted is demoted, the rest stops",
+	status.NoQuorumFreeze: "running resources keep running, but nothing is started",
+	status.NoQuorumIgnore: "everything continues as if there were quorum",
+	status.NoQuorumDemote: "promoted resources are demoted, and all others stop",
 	status.NoQuorumFence:  "the nodes are fenced",
 }
 

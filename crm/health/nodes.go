@@ -26,7 +26,7 @@ func (c *cluster) noQuorum() {
 		c.add(p)
 		return
 	}
-	why := "Quorum is lost: there is no majority with a DC"
+	why := "Quorum is lost: no majority of the nodes is in contact with a DC"
 	if c.Silent != nil {
 		why = "Quorum is lost: there is no majority, because " + subject(c.Silent, "does", "do") + " not answer"
 	}

@@ -15,8 +15,8 @@ import (
 // vote for each voter, a majority is quorum.
 var (
 	quorate     = gauge("ha_cluster_corosync_quorate", "Whether this node is part of a cluster with quorum.")
-	quorumVotes = gauge("ha_cluster_corosync_quorum_votes", "Votes: expected, present, and needed for quorum.", "type")
-	memberVotes = gauge("ha_cluster_corosync_member_votes", "Votes of each node.", "node_id", "node", "local")
+	quorumVotes = gauge("ha_cluster_corosync_quorum_votes", "The number of votes that are expected, present, and needed for quorum.", "type")
+	memberVotes = gauge("ha_cluster_corosync_member_votes", "The number of votes that each node has.", "node_id", "node", "local")
 	rings       = gauge("ha_cluster_corosync_rings", "One series for the address of each node; 1 if the node answers.", "ring_id", "node_id", "number", "address")
 	ringErrors  = gauge("ha_cluster_corosync_ring_errors", "The number of node addresses that do not answer.")
 
@@ -33,7 +33,7 @@ var (
 	commitIndex    = gauge("systole_commit_index", "The index of the latest committed log entry known to this node.")
 	appliedIndex   = gauge("systole_applied_index", "The index of the latest log entry applied to this node's CIB.")
 	fsync          = gauge("systole_fsync_seconds", "The 99th percentile of the duration of recent log writes.")
-	stall          = gauge("systole_write_stall_seconds", "The age of the log write in flight, 0 if there is none.")
+	stall          = gauge("systole_write_stall_seconds", "How long the current log write has been in progress; 0 if there is none.")
 	datagrams      = counter("systole_datagrams_total", "Datagrams since the daemon started: sent, received, dropped from a full queue, or refused because they were not sealed with a cluster key.", "result")
 	handshakes     = counter("systole_failed_handshakes_total", "Connections refused since the daemon started.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "When the certificate of a node expires, in seconds since 1970.", "node")

@@ -110,7 +110,7 @@ func (c *Config) decodeConstraints(constraints *cib.Element) {
 	for _, e := range constraints.Children() {
 		id := e.ID()
 		if id == "" && e.Name() != "#comment" {
-			c.problem("%s without id (line %d) ignored", e.Name(), e.Line())
+			c.problem("%s on line %d is ignored: it has no id", e.Name(), e.Line())
 			continue
 		}
 		switch e.Name() {

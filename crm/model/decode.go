@@ -75,14 +75,14 @@ func (c *Config) decodeResource(e *cib.Element, ops *idIndex) *Resource {
 	case "bundle":
 		r.Kind, r.Bundle = Bundle, decodeBundle(e)
 		if r.Bundle == nil {
-			c.problem("bundle %s: no known container engine, ignored", r.ID)
+			c.problem("bundle %s is ignored: it has no known container engine", r.ID)
 			return nil
 		}
 	default:
 		return nil
 	}
 	if r.ID == "" {
-		c.problem("%s without id (line %d) ignored", e.Name(), e.Line())
+		c.problem("%s on line %d is ignored: it has no id", e.Name(), e.Line())
 		return nil
 	}
 	r.Source = e
@@ -99,7 +99,7 @@ func (c *Config) decodeResource(e *cib.Element, ops *idIndex) *Resource {
 		}
 	}
 	if (r.Kind == Clone || r.Kind == Group) && len(r.Members) == 0 {
-		c.problem("%s %s is empty, ignored", r.Kind, r.ID)
+		c.problem("%s %s is ignored: it is empty", r.Kind, r.ID)
 		return nil
 	}
 	return r
@@ -114,7 +114,7 @@ func (c *Config) expandTemplate(e *cib.Element) *cib.Element {
 	}
 	t := c.Templates[ref]
 	if t == nil {
-		c.problem("%s: no template %s", e.ID(), ref)
+		c.problem("%s refers to the template %s, which does not exist", e.ID(), ref)
 		return e
 	}
 	merged := cib.New(e.Name(), "id", e.ID())
@@ -232,7 +232,7 @@ func (c *Config) decodeFencing(topology *cib.Element) {
 	for l := range topology.Each("fencing-level") {
 		index, err := strconv.Atoi(l.Get("index"))
 		if err != nil || index < 1 || index > 9 {
-			c.problem("fencing level %s: index %q is not 1 to 9, ignored", l.ID(), l.Get("index"))
+			c.problem("fencing level %s is ignored: its index %q is not from 1 to 9", l.ID(), l.Get("index"))
 			continue
 		}
 		c.FencingLevels = append(c.FencingLevels, FencingLevel{

@@ -50,16 +50,16 @@ func TestResources(t *testing.T) {
 		{"none", "", nil, ""},
 		{"in document order", q + p, []string{"primitive q(lsb::x)", "primitive p(ocf:heartbeat:Dummy)"}, ""},
 		{"group", `<group id="g">` + p + q + `</group>`, []string{"group g[primitive p(ocf:heartbeat:Dummy) primitive q(lsb::x)]"}, ""},
-		{"empty group", `<group id="g"/>`, nil, "group g is empty, ignored"},
+		{"empty group", `<group id="g"/>`, nil, "group g is ignored: it is empty"},
 		{"clone", `<clone id="c">` + p + `</clone>`, []string{"clone c[primitive p(ocf:heartbeat:Dummy)]"}, ""},
 		{"clone of a group", `<clone id="c"><group id="g">` + p + `</group></clone>`, []string{"clone c[group g[primitive p(ocf:heartbeat:Dummy)]]"}, ""},
-		{"empty clone", `<clone id="c"/>` + p, []string{"primitive p(ocf:heartbeat:Dummy)"}, "clone c is empty, ignored"},
+		{"empty clone", `<clone id="c"/>` + p, []string{"primitive p(ocf:heartbeat:Dummy)"}, "clone c is ignored: it is empty"},
 		{"bundle", `<bundle id="b"><podman image="i"/>` + p + `</bundle>`, []string{"bundle b[primitive p(ocf:heartbeat:Dummy)]"}, ""},
-		{"bundle of no engine", `<bundle id="b"><jail image="i"/></bundle>`, nil, "bundle b: no known container engine, ignored"},
-		{"without id", `<primitive class="lsb" type="x"/>` + q, []string{"primitive q(lsb::x)"}, "primitive without id (line 1) ignored"},
+		{"bundle of no engine", `<bundle id="b"><jail image="i"/></bundle>`, nil, "bundle b is ignored: it has no known container engine"},
+		{"without id", `<primitive class="lsb" type="x"/>` + q, []string{"primitive q(lsb::x)"}, "primitive on line 1 is ignored: it has no id"},
 		{"a comment and a stranger", `<!-- note --><teapot id="t"/>` + q, []string{"primitive q(lsb::x)"}, ""},
 		{"a template is not a resource", `<template id="t" class="lsb" type="x"/>`, nil, ""},
-		{"no template of that name", `<primitive id="p" template="t"/>`, []string{"primitive p(::)"}, "p: no template t"},
+		{"no template of that name", `<primitive id="p" template="t"/>`, []string{"primitive p(::)"}, "p refers to the template t, which does not exist"},
 	} {
 		conf := resources(t, c.xml)
 		var got []string

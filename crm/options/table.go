@@ -35,24 +35,24 @@ func kept(p resources.Parameter, instead string) resources.Parameter {
 
 // simulated is an attribute of a guest node.
 func simulated(p resources.Parameter) resources.Parameter {
-	return long(p, "This has no effect in a running cluster: guest nodes (Pacemaker Remote) are planned by crm_simulate, but not run.")
+	return long(p, "This has no effect in a running cluster: crm_simulate can simulate guest nodes (Pacemaker Remote), but the cluster does not run them.")
 }
 
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
-	"stop stops them, freeze keeps them running but recovers nothing, ignore continues as if there were quorum, demote demotes promotable resources and stops the others, suicide fences the whole partition. "+
+	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
 		"When its own lease expires, a node also applies the policy that it last acknowledged.")
 
 // watchdogTimeout has a value that is not a time.
 var watchdogTimeout = func() resources.Parameter {
 	p := long(span("stonith-watchdog-timeout", "0", "Time after which a lost node with a watchdog is assumed to have stopped"),
-		"0 means that the watchdog is not relied on, and -1 means twice the timeout of the node's watchdog device. Any other value must be at least that long.")
+		"0 means that the watchdog is not relied on, and -1 means twice the timeout of the node's watchdog device. Any other value is a duration, and must be at least twice the device's timeout.")
 	p.Values = []string{"-1"}
 	return p
 }()
 
 var shutdownLock = truth("shutdown-lock", "false", "Whether the resources of a node that was shut down cleanly wait for it to come back")
 
-const inputsElsewhere = "the number that each DC keeps is set by inputs in its daemon's configuration file."
+const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how many each DC keeps."
 
 // The options by daemon. A property may be listed under two: each program documents what it reads.
 //
@@ -64,7 +64,7 @@ var (
 		text("cluster-name", "", "Name of the cluster, for display and for rules that use #cluster-name"),
 		span("dc-deadtime", "20s", "How long a starting node waits for the others"),
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
-		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A busy node gets eight actions per processor, plus one more for each second in which none finishes. When the DC is busy, every node gets fewer."),
+		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A busy node runs up to eight actions per processor. The limit rises by one for each second in which no action finishes. When the DC is busy, the limit is lowered on every node."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
 		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a node that was fenced has lost its lease, and applies the policy that it last acknowledged."),
 		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the leader of the replicated log is the DC, and its timing is derived from detect-within."),
@@ -76,9 +76,9 @@ var (
 		watchdogTimeout,
 		number("stonith-max-attempts", "10", "Number of failed attempts to fence a node after which the cluster stops retrying immediately"),
 		long(choice("two-node-takeover", "fenced", "What a node in a two-node cluster takes over without proof that its peer is powered off", "fenced", "addresses", "everything"),
-			"With fenced, the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With addresses, it takes over addresses, directors and any resource without shared data, so both nodes may hold an address while they cannot reach each other on that address's network. With everything, it also takes over data, and losing all links between the nodes can destroy that data."),
+			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", it takes over addresses, directors and any resource without shared data. Both nodes may hold an address while they cannot reach each other on that address's network. With \"everything\", it also takes over resources with shared data, and losing all links between the nodes can destroy that data."),
 		long(text("two-node-tiebreaker", "", "IP addresses that a node in a two-node cluster pings when its peer stops responding, usually the gateway"),
-			"Separate the addresses with spaces. A node that can reach none of them does not fence its peer or take over resources. Unless two-node-takeover is fenced, it also stops the resources that its peer may take over."),
+			"Separate the addresses with spaces. A node that can reach none of them does not fence its peer or take over resources. Unless two-node-takeover is \"fenced\", it also stops the resources that its peer may take over."),
 		noQuorum,
 		shutdownLock,
 	}
@@ -90,13 +90,13 @@ var (
 		truth("enable-startup-probes", "true", "Whether the cluster probes a joining node for resources that are already running"),
 		shutdownLock,
 		span("shutdown-lock-limit", "0", "Maximum time that shutdown-lock keeps resources waiting; 0 means no limit"),
-		long(truth("stonith-enabled", "true", "Whether nodes that cannot be trusted are fenced"), "Without fencing, the resources of a lost node start elsewhere only after its lease and the time allowed for stopping its resources have expired, and only if the node's no-quorum-policy was stop or suicide."),
+		long(truth("stonith-enabled", "true", "Whether nodes that cannot be trusted are fenced"), "Without fencing, the resources of a lost node start elsewhere only if its no-quorum-policy was \"stop\" or \"suicide\". The cluster first waits until the node's lease has expired and the node has had time to stop them."),
 		choice("stonith-action", "reboot", "What fencing does to a node", "reboot", "off", "poweroff"),
 		span("stonith-timeout", "60s", "Timeout of a fence device action"),
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; written by the cluster"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
 		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, an unseen node that is still running resources can corrupt data."),
-		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "It applies only while at most half of the nodes are online and need no fencing. In a two-node cluster, it is how long the node with fewer resources waits before it fences the other, and 0 means 5s."),
+		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "It applies only while at most half of the nodes are online and need no fencing. In a two-node cluster, the node with fewer resources waits this long before it fences its peer; there, 0 means 5s."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
@@ -113,9 +113,9 @@ var (
 		number("node-health-yellow", "0", "The score of a health attribute that is yellow"),
 		text("node-health-red", "-INFINITY", "The score of a health attribute that is red"),
 		long(text("accept-unfenced-data", "", "The date on which an administrator accepted the risk of writing shared data without fencing"),
-			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys it. crm configure accepts such a resource only if this property is set, for example to 2026-12-18; the status output continues to warn about it."),
+			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys the data. crm configure accepts such a resource only if this property is set, for example to 2026-12-18. The status output continues to warn about it."),
 		long(choice("placement-strategy", "default", "How utilization affects resource placement", "default", "utilization", "minimal", "balanced"),
-			"default ignores utilization, utilization excludes nodes that are full, minimal also packs resources onto as few nodes as possible, and balanced spreads them evenly."),
+			"\"default\" ignores utilization. \"utilization\" excludes nodes that are full. \"minimal\" also packs resources onto as few nodes as possible, and \"balanced\" spreads them evenly."),
 	}
 	manager = []resources.Parameter{
 		long(truth("enable-acl", "false", "Whether access control lists limit what users may see and change"),
@@ -123,10 +123,11 @@ var (
 		kept(number("cluster-ipc-limit", "500", "How many unread messages a slow client may have"), "a slow client skips events, but always receives the latest one."),
 	}
 	fencer = []resources.Parameter{
-		text("pcmk_host_argument", "port", "The parameter that tells the agent which node to fence; none means that no such parameter is passed"),
+		text("pcmk_host_argument", "port", "The parameter that tells the agent which node to fence; \"none\" means that no such parameter is passed"),
 		text("pcmk_host_map", "", "Mapping of node names to PDU ports or machine names, as node:port;node:port"),
 		text("pcmk_host_list", "", "The nodes this device can fence, separated by commas or spaces"),
-		choice("pcmk_host_check", "dynamic-list", "How to find out which nodes the device can fence: from pcmk_host_list, by asking for a list, by asking for the status of each, or not at all", "dynamic-list", "static-list", "status", "none"),
+		long(choice("pcmk_host_check", "dynamic-list", "How to find out which nodes the device can fence: ask the device for a list (dynamic-list), use pcmk_host_list (static-list), ask the device for each node's status (status), or do not check (none)", "dynamic-list", "static-list", "status", "none"),
+			"If pcmk_host_list or pcmk_host_map is set, the default is static-list."),
 		span("pcmk_delay_max", "0s", "Maximum random delay before fencing, so that two nodes do not fence each other"),
 		text("pcmk_delay_base", "0s", "A fixed delay before fencing, or one for each node as node:time;node:time"),
 		number("pcmk_action_limit", "1", "Maximum number of concurrent fencing actions on the device, across the cluster; -1 means no limit. Monitors do not count"),
@@ -146,9 +147,9 @@ func deviceActions() []resources.Parameter {
 			timeout = "Timeout of the device's start and probe; a recurring monitor uses the timeout of its operation"
 		}
 		out = append(out,
-			text("pcmk_"+action+"_action", action, "Agent action to run instead of "+action),
+			text("pcmk_"+action+"_action", action, "Agent action to run instead of the "+action+" action"),
 			span("pcmk_"+action+"_timeout", "60s", timeout),
-			number("pcmk_"+action+"_retries", "2", "How many times "+action+" is tried"+tries))
+			number("pcmk_"+action+"_retries", "2", "How many times the "+action+" action is tried"+tries))
 	}
 	return out
 }

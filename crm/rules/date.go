@@ -25,12 +25,12 @@ func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 	switch op := e.Get("operation"); op {
 	case "gt":
 		if start.IsZero() {
-			return fail(fmt.Errorf("operation gt needs start"))
+			return fail(fmt.Errorf("operation gt needs a start attribute"))
 		}
 		return within(now, start.Add(time.Second), time.Time{}), nil
 	case "lt":
 		if end.IsZero() {
-			return fail(fmt.Errorf("operation lt needs end"))
+			return fail(fmt.Errorf("operation lt needs an end attribute"))
 		}
 		return within(now, time.Time{}, end), nil
 	case "in_range", "":
@@ -40,7 +40,7 @@ func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 			}
 		}
 		if start.IsZero() && end.IsZero() {
-			return fail(fmt.Errorf("operation in_range needs start, end, or start and duration"))
+			return fail(fmt.Errorf("operation in_range needs a start, an end, or a start with a duration"))
 		}
 		if !end.IsZero() {
 			end = end.Add(time.Second)
@@ -91,7 +91,7 @@ func endOf(e *cib.Element, start time.Time) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	if start.IsZero() {
-		return time.Time{}, fmt.Errorf("a duration needs start")
+		return time.Time{}, fmt.Errorf("a duration needs a start attribute")
 	}
 	var length isotime.Duration
 	for name, to := range map[string]*int{

@@ -100,7 +100,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.report(r, n, e)
 	}
 	if absent {
-		h.ban(h.Whole(r), n, strings.TrimSuffix("probe says it cannot run here: "+e.op.Get("exit-reason"), ": "))
+		h.ban(h.Whole(r), n, strings.TrimSuffix("the probe reported that it cannot run here: "+e.op.Get("exit-reason"), ": "))
 		b.role = RoleStopped
 		return
 	}
@@ -121,7 +121,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	}
 	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
 	if reach := reachOf(e); reach != passes && !withContainer {
-		where, why := n, "operation failed in a way that will not pass here"
+		where, why := n, "operation failed with a permanent error"
 		if reach == everywhere {
 			where = NoNode
 		}

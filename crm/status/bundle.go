@@ -31,7 +31,7 @@ func (m *maker) bundle(id ResID) {
 	m.Resources[id].Bundle = b
 	replicas := max(effective.Limit(spec.Replicas, b.PromotedMax), 1)
 	if replicas > cib.MaxReplicas {
-		m.problem("bundle %s: replicas is %d, made %d", c.ID, replicas, cib.MaxReplicas)
+		m.problem("bundle %s: replicas=%d is too large, so %d is used", c.ID, replicas, cib.MaxReplicas)
 		replicas = cib.MaxReplicas
 	}
 	inside := c.Members
@@ -242,7 +242,7 @@ func (m *maker) guestConnection(r *model.Resource) *model.Resource {
 		return nil
 	}
 	if effective.Any(m.Config.Resources, func(r *model.Resource) bool { return r.ID == name }) {
-		m.problem("%s: no guest node %s, as a resource has that name", r.ID, name)
+		m.problem("%s: the guest node %s is ignored, because a resource has the same name", r.ID, name)
 		return nil
 	}
 	given := func(names ...string) (list []string) {

@@ -46,7 +46,7 @@ var nodeKinds = map[string]NodeKind{"remote": Remote, "ping": Ping}
 
 func (m *maker) configuredNode(c model.NodeConfig) {
 	if _, twice := m.names.nodes[c.Name]; twice || c.Name == "" {
-		m.problem("node %q has no name of its own, left out", c.ID)
+		m.problem("node %q is ignored: its name is missing or already in use", c.ID)
 		return
 	}
 	n := m.node(cmp.Or(c.ID, c.Name), c.Name, nodeKinds[c.Type])
@@ -114,7 +114,7 @@ func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 	}
 	m.describe(&r, inherited)
 	if r.Promotable && unpromotable(c) {
-		m.problem("%s is to be promoted, which only OCF agents know how to do: left out", c.ID)
+		m.problem("%s is ignored: it is promotable, but only OCF agents support promotion", c.ID)
 		return NoRes
 	}
 	m.Resources = append(m.Resources, r)
@@ -141,7 +141,7 @@ func (m *maker) resource(c *model.Resource, parent ResID, number string) ResID {
 func (m *maker) clone(id ResID) {
 	r := &m.Resources[id]
 	if most := max(cib.MaxCloneInstances, len(m.Nodes)); r.Clone.Max > most {
-		m.problem("clone %s: clone-max is %d, made %d", r.ID, r.Clone.Max, most)
+		m.problem("clone %s: clone-max=%d is too large, so %d is used", r.ID, r.Clone.Max, most)
 		r.Clone.Max = most
 	}
 	r.Meta = maps.Clone(r.Meta)

@@ -125,7 +125,7 @@ func (m *maker) judge(n *Node, t testimony) {
 	case !m.Options.Fencing:
 		n.Online = t.member == yes && t.controller == yes && t.join == joined
 		if t.member == yes && t.controller == no && n.Expected {
-			m.fence(n, "its daemon ended, and it had not left")
+			m.fence(n, "its daemon exited without leaving the cluster")
 		}
 	case trueOrTime(n.Attributes["terminate"]):
 		n.Online = t.member == yes

@@ -24,7 +24,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	}}
 	if CompareNames(root.Get("crm_feature_set"), understood) > 0 {
 		s.Options = readOptions(cib.New("cib"), now)
-		s.Problems = append(s.Problems, "the CIB was written by a newer release (feature set "+root.Get("crm_feature_set")+"): nothing is read")
+		s.Problems = append(s.Problems, "the CIB was written by a newer release (feature set "+root.Get("crm_feature_set")+"), so its contents are ignored")
 		return s
 	}
 	s.Config = model.Decode(root)

@@ -63,7 +63,7 @@ func ParseKey(s string) (Key, error) {
 	transition, rest, ok2 := strings.Cut(rest, ":")
 	target, uuid, ok3 := strings.Cut(rest, ":")
 	if !ok1 || !ok2 || !ok3 || strings.Contains(uuid, ":") {
-		return Key{}, fmt.Errorf("transition key %q: want ACTION:TRANSITION:TARGET-RC:UUID", s)
+		return Key{}, fmt.Errorf("transition key %q: expected ACTION:TRANSITION:TARGET-RC:UUID", s)
 	}
 	var k Key
 	for _, f := range []struct {
@@ -99,7 +99,7 @@ func ParseMagic(s string) (Magic, error) {
 	head, key, ok1 := strings.Cut(s, ";")
 	status, rc, ok2 := strings.Cut(head, ":")
 	if !ok1 || !ok2 {
-		return Magic{}, fmt.Errorf("transition magic %q: want OP-STATUS:RC;KEY", s)
+		return Magic{}, fmt.Errorf("transition magic %q: expected OP-STATUS:RC;KEY", s)
 	}
 	st, err1 := strconv.Atoi(status)
 	code, err2 := strconv.Atoi(rc)

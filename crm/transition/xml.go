@@ -169,7 +169,7 @@ func (x xmlWriter) attr(name, value string) {
 func ParseXML(src []byte) (*Graph, error) {
 	root, err := cib.Parse(src)
 	if err != nil {
-		return nil, fmt.Errorf("transition graph: %w", err)
+		return nil, fmt.Errorf("cannot read the transition graph: %w", err)
 	}
 	return FromElement(root)
 }

@@ -20,7 +20,7 @@ var directives = map[string]string{
 	"logfacility": logging, "use_logd": logging, "debug": logging, "conn_logd_time": logging,
 	"apiauth":     "root and the group haclient can use the tools; use ACLs for finer-grained permissions",
 	"compression": nothing, "compression_threshold": nothing, "traditional_compression": nothing, "realtime": nothing, "rtprio": nothing,
-	"uuidfrom": nothing, "coredumps": nothing, "hbgenmethod": nothing, "crm_daemon_dir": nothing, "crmd_spawns_pengine": nothing, "quorum": nothing, "quorum_server": nothing, "memreserve": nothing, "cluster": "crm cluster init --name names the cluster",
+	"uuidfrom": nothing, "coredumps": nothing, "hbgenmethod": nothing, "crm_daemon_dir": nothing, "crmd_spawns_pengine": nothing, "quorum": nothing, "quorum_server": nothing, "memreserve": nothing, "cluster": "set the cluster's name with crm cluster init --name",
 }
 
 const (

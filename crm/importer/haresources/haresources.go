@@ -138,7 +138,7 @@ func (t *translator) line(l logical) {
 	words, id, clone := explicitID(l.words[1:])
 	t.taken(l)
 	if len(words) == 0 {
-		t.unsupported(l, "no resource after the node")
+		t.unsupported(l, "no resource follows the node name")
 		return
 	}
 	p := pack{translator: t, line: l}

@@ -37,7 +37,7 @@ const retry = "failure-timeout=30s"
 func (p *plan) balance(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
-	where := "it runs on only one node of the cluster; pass the files as NODE=FILE to run it on each of those nodes"
+	where := "the director runs on only one node of the cluster; pass the files as NODE=FILE to run it on each of those nodes"
 	if p.nodes != nil {
 		names := map[string]bool{}
 		for _, v := range d.Services {
@@ -50,7 +50,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 			}
 		}
 		p.only(c, c.Define(importer.Object{Kind: "clone", ID: id + "s", Words: []string{id}}), nodes)
-		where = "it runs on " + strings.Join(nodes, " and ")
+		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
 		p.report.Changed(v.At, "no instance has this service's address, so its traffic must reach the director by other means: %s", where)
@@ -169,7 +169,7 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
-	p.report.Changed(at, "not every file has this address: %s follows the group, but only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
+	p.report.Changed(at, "not every file has this address, so %s runs with the group only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device
@@ -190,7 +190,7 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	switch {
 	case !same:
 		for _, i := range m.of {
-			p.report.Changed(i.device.at, "the name differs between the directors: each node uses its own")
+			p.report.Changed(i.device.at, "the interface name differs between the directors: each node uses its own")
 		}
 		return importer.PerNode("nic", on)
 	case first == "":
@@ -272,7 +272,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 				c.Define(importer.Object{Kind: "location", ID: group + "-on-" + i.node, Words: []string{group, fmt.Sprintf("%d:", lift+factor*i.score), importer.Quote(i.node)}})
 				fallthrough
 			case first >= 0 && of[first].score == i.score:
-				p.report.Changed(i.priority.at, "it becomes the score of a location constraint%s", times(factor))
+				p.report.Changed(i.priority.at, "the priority becomes the score of a location constraint%s", times(factor))
 			default:
 				p.report.Changed(i.priority.at, "the group has the priority of %s", u.members[0].name)
 			}

@@ -87,7 +87,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 		err = errors.New("its first address belongs to another instance")
 	}
 	if err != nil {
-		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance, so stop keepalived everywhere before starting it: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance, so stop keepalived everywhere before starting the cluster's resources: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 		return
 	}
 
@@ -132,7 +132,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 		case len(m.of) == 1:
 			p.report.Changed(at, "the cluster advertises priority %d, without weights; no other router may use the same priority", priority)
 		case i.score == highest:
-			p.report.Unsupported(at, "the cluster advertises this priority, which must be unique: lower keepalived's priority first")
+			p.report.Unsupported(at, "the cluster advertises this same priority, but priorities must be unique: lower keepalived's priority first")
 		case i.score == maxPriority:
 			p.report.Unsupported(at, "with this priority keepalived takes the addresses whenever it starts, without waiting for the cluster: set its priority below %d first", highest)
 		default:

@@ -86,10 +86,10 @@ func global() keywords {
 		"lvs_timeouts":       func(t *translator, s *statement) { t.timeouts(s) },
 		"lvs_flush":          idle("the kernel's table is kept in line with the configuration; unrelated services are left alone"),
 		"lvs_flush_on_stop":  idle("a director removes its own services when it stops"),
-		"router_id":          idle("nodes are identified by name, in email too"),
+		"router_id":          idle("nodes are identified by their names, including in email"),
 		"script_user":        keep(func(*translator, *statement) {}),
-		"startup_script":     drop("have systemd run it before systoled"),
-		"shutdown_script":    drop("have systemd run it after systoled"),
+		"startup_script":     drop("have systemd run this script before systoled"),
+		"shutdown_script":    drop("have systemd run this script after systoled"),
 		"net_namespace":      drop("the daemon runs in the machine's own network namespace"),
 		"net_namespace_ipvs": drop("IPVS is programmed in the machine's own network namespace"),
 	}

@@ -30,8 +30,8 @@ func (t *translator) runnable(s *statement, command string) {
 // independent warns of a command that needs keepalived, or whose script does.
 func (t *translator) independent(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
-		t.report.Changed(s.at, "this seems to depend on keepalived, which will no longer run: stopping keepalived triggers no failover, and a check that needs it fails on every node; "+
-			"remove that part; to trigger a failover, have a tracked script exit with status 1")
+		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Stopping keepalived triggers no failover, and a check that needs keepalived fails on every node, so "+
+			"remove that part. To trigger a failover, have a tracked script exit with status 1")
 	}
 }
 

@@ -166,7 +166,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 	id, not := strings.CutPrefix(id, "^")
 	switch {
 	case p.configID == "":
-		p.report.Unsupported(at, "only for machines whose config-id is %q; name the machine this file is from (NODE=FILE)", id)
+		p.report.Unsupported(at, "this line depends on whether the machine's config-id is %q; name the machine this file is from (NODE=FILE)", id)
 		return "", false
 	case (id == p.configID) != not:
 		p.selected = true
@@ -176,7 +176,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 		return "", false
 	}
 	if own { // else the line says more than this
-		p.report.Needless(at, "not for %s", p.configID)
+		p.report.Needless(at, "this line is not for %s", p.configID)
 	}
 	return "", false
 }
@@ -186,7 +186,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 func (p *preprocessor) strangers() {
 	for _, l := range p.foreign {
 		if p.selected {
-			p.report.Needless(l.at, "not for %s", p.configID)
+			p.report.Needless(l.at, "this line is not for %s", p.configID)
 		} else {
 			p.report.Unsupported(l.at, "no line here is for %s: if keepalived runs there with --config-id %s, write @%s", p.configID, l.text, p.configID)
 		}
@@ -317,7 +317,7 @@ func (p *preprocessor) repeat(at []importer.Place, text string, depth int) bool 
 	}
 	for _, row := range rows {
 		if len(row) != len(names) {
-			p.report.Unsupported(at[0], "~%s: %d values for %d names", kind, len(row), len(names))
+			p.report.Unsupported(at[0], "~%s has %d values for %d names", kind, len(row), len(names))
 			break
 		}
 		for i, n := range names {

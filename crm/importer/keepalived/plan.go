@@ -112,7 +112,7 @@ func (p *plan) join(s *site, i *instance) {
 	}
 	m := p.members[k]
 	if first := m.of[0]; first.name != i.name {
-		p.report.Changed(i.at, "it is %s of %s, which has the same addresses", first.name, first.at)
+		p.report.Changed(i.at, "this instance is merged with %s at %s, which has the same addresses", first.name, first.at)
 	}
 	m.of = append(m.of, i)
 }
@@ -169,7 +169,7 @@ func (p *plan) lead(u *unit) {
 	for _, m := range u.members[1:] {
 		for _, i := range m.of {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
-				p.report.Unsupported(i.at, "it moves with %s, which %s does not have, so it never runs there: give all files the same sync group", u.members[0].name, i.node)
+				p.report.Unsupported(i.at, "this instance moves with %s, which %s does not have, so it never runs there: give all files the same sync group", u.members[0].name, i.node)
 			}
 		}
 	}

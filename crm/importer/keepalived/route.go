@@ -81,15 +81,15 @@ func (r route) problem() string {
 	case !isDestination(r.destination):
 		return "the route has no destination"
 	case r.gateway == "" && r.device == "":
-		return "the route has neither via nor dev"
+		return "the route has neither \"via\" nor \"dev\""
 	case r.gateway != "" && !isAddress(r.gateway), r.source != "" && !isAddress(r.source):
-		return "via and src must be addresses"
+		return "the values of \"via\" and \"src\" must be addresses"
 	case !isCount(r.table) && !slices.Contains([]string{"main", "local", "default"}, r.table):
 		return "use the table's number, as listed in /etc/iproute2/rt_tables"
 	case !isCount(r.metric):
 		return "the metric must be a number"
 	case r.onlink != "" && (r.gateway == "" || r.device == ""):
-		return "onlink needs via and dev"
+		return "\"onlink\" needs both \"via\" and \"dev\""
 	}
 	return ""
 }

@@ -152,7 +152,7 @@ func (t *translator) trackFile(s *statement) {
 				case w == "overwrite":
 					f.overwrite = true
 				default:
-					t.report.Unsupported(s.at, "%q is neither a number nor overwrite", w)
+					t.report.Unsupported(s.at, "%q is neither a number nor \"overwrite\"", w)
 				}
 			}
 		}),

@@ -239,7 +239,7 @@ func virtualKeywords(v *virtual) keywords {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "ops=yes"})
 	})
 	k["hashed"] = idle("services are always in the kernel's hash table")
-	k["nat_mask"] = idle("it has had no meaning since Linux 2.2")
+	k["nat_mask"] = idle("this setting has had no effect since Linux 2.2")
 	k["ip_family"] = value(&v.family)
 	k["quorum"] = value(&v.quorum)
 	k["hysteresis"] = value(&v.hysteresis)
@@ -286,7 +286,7 @@ func (t *translator) method(words []string, s *statement) (out importer.Statemen
 		out = append(out, importer.Word{At: s.at, Text: importer.Option(name, value)})
 	}
 	if len(words) == 0 {
-		t.lost(s, "no forwarding method")
+		t.lost(s, "no forwarding method is specified")
 		return nil
 	}
 	forward, ok := map[string]string{"NAT": "masq", "DR": "dr", "TUN": "tun", "FNAT": "fullnat", "FULLNAT": "fullnat"}[strings.ToUpper(words[0])]
@@ -397,7 +397,7 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 				continue
 			}
 			if name != f.text {
-				t.report.Changed(f.at, "this is %s of the scheduler %s", name, v.scheduler.text)
+				t.report.Changed(f.at, "this flag is called %s for the scheduler %s", name, v.scheduler.text)
 			}
 		}
 		if !slices.Contains(flags, name) {

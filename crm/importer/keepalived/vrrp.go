@@ -59,7 +59,7 @@ func (t *translator) instance(s *statement) {
 	}
 	t.each(s.block, instanceKeywords(i))
 	if i.noPreempt != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Changed(i.noPreempt.at, "keepalived ignores this with state MASTER, and so does the import: the node takes its addresses back; to prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
+		t.report.Changed(i.noPreempt.at, "keepalived ignores this with state MASTER, and so does the import, so the node takes its addresses back when it returns. To prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
 		i.noPreempt = said{}
 	}
 	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
@@ -227,12 +227,12 @@ func (t *translator) address(s *statement) (a address, problem string) {
 		case "peer":
 			return a, "an address with a peer is not supported: the agent handles only subnet addresses"
 		case "track_group":
-			t.report.Changed(s.at, "%s is left to the address agent", words[i])
+			t.report.Changed(s.at, "the option %s is left out: the address agent decides this itself", words[i])
 		case "no_track":
 			a.untracked = true
 			continue
 		case "home", "mngtmpaddr", "noprefixroute", "-nodad", "autojoin", "use_vmac":
-			t.report.Changed(s.at, "%s is left to the address agent", words[i])
+			t.report.Changed(s.at, "the option %s is left out: the address agent decides this itself", words[i])
 			continue
 		default:
 			t.report.Unsupported(s.at, "the address option %q is unknown and is left out", words[i])

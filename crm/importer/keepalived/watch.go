@@ -49,10 +49,10 @@ func (p *plan) tracksOf(u *unit) []tracked {
 					p.report.Changed(t.at, "in a sync group keepalived uses weight 0: any value other than 0 makes the group fail over")
 					t.weight = 0
 				case u.grouped(i.node):
-					p.report.Needless(t.at, "in a sync group keepalived ignores it, since it has a weight; without one, its failure would move the group")
+					p.report.Needless(t.at, "in a sync group keepalived ignores this entry, since it has a weight; without a weight, its failure would move the group")
 					continue
 				case i.score == maxPriority:
-					p.report.Needless(t.at, "with priority %d keepalived ignores it, since it has a weight", maxPriority)
+					p.report.Needless(t.at, "with priority %d keepalived ignores this entry, since it has a weight", maxPriority)
 					continue
 				}
 				add(i.node, t)

@@ -54,7 +54,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = words(q.at, "ping")
 	case kind.value == "external" || kind.value == "external-perl":
 		if kind.value == "external-perl" {
-			t.report.Changed(kind.at, "the script is run as a program each time")
+			t.report.Changed(kind.at, "the Perl script is run as a separate program for each check")
 		}
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:

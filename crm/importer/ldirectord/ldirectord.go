@@ -188,7 +188,7 @@ func (t *translator) read(f importer.File) {
 		}
 		switch {
 		case !ok || value == "":
-			t.report.Unsupported(at, "want KEY = VALUE")
+			t.report.Unsupported(at, "expected KEY = VALUE")
 		case indented && current == &t.global:
 			t.report.Unsupported(at, "an indented line must follow a virtual service, but there is none above")
 		case key == "virtual" || key == "virtual6":

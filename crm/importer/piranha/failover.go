@@ -93,7 +93,7 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 	script, args := askPort, []string{ip.String(), fmt.Sprint(port), visible.Replace(strings.ReplaceAll(unescaped(get["send"].text), `\`, `\\`))}
 	want := get["expect"].text
 	if argv := t.sendProgram(b, ip.String()); argv != nil {
-		t.report.Changed(get["send_program"].at, "it is run on the active node")
+		t.report.Changed(get["send_program"].at, "the program is run on the active node")
 		if script, args = askProgram, argv; want == "" {
 			return argv
 		}
@@ -113,7 +113,7 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 		script, want = script+beginsWith, unescaped(want)
 		if end := strings.IndexAny(want, "\r\n"); end >= 0 {
 			want = want[:end]
-			t.report.Changed(get["expect"].at, "only its first line is compared")
+			t.report.Changed(get["expect"].at, "only the first line of the expected text is compared")
 		}
 	}
 	if want != "" {

@@ -120,7 +120,7 @@ func (t *translator) sendProgram(b *block, host string) []string {
 	if !v.set() {
 		return nil
 	}
-	t.report.Needless(b.values["send"].at, "send_program takes its place")
+	t.report.Needless(b.values["send"].at, "send_program is used instead")
 	argv := t.program(v)
 	for i := 1; i < len(argv); i++ {
 		argv[i] = strings.ReplaceAll(argv[i], "%h", host)

@@ -120,7 +120,7 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 	for _, b := range in.blocks {
 		switch {
 		case b.kind != kind:
-			b.leave(t.report.Needless, "with this value of service, Piranha did not run it either")
+			b.leave(t.report.Needless, "with the current \"service\" setting, Piranha did not run this block either")
 		case t.number(b.values["active"], 1, 0, 1) == 0:
 			b.leave(t.report.Needless, "it is disabled; set active = 1 to import it")
 		default:
