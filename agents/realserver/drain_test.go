@@ -85,7 +85,7 @@ func TestSlowWordIsPartOfTheLimit(t *testing.T) {
 				defer cancel()
 				began := time.Now()
 				note := a.drain(ctx, c, resources.Op{}, "rs")
-				if took := time.Since(began); took != whole-reserve || (said != nil) != (word > whole) || !strings.HasPrefix(note, "1 connections left") {
+				if took := time.Since(began); took != whole-reserve || (said != nil) != (word > whole) || !strings.HasSuffix(note, ": 1") {
 					t.Errorf("after %v: %q, the word: %v; want one connection left after %v", took, note, said, whole-reserve)
 				}
 			})

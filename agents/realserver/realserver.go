@@ -310,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("%d connections left open after %v", left, took)
+	return fmt.Sprintf("connections left open after %v: %d", took, left)
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {

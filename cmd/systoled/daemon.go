@@ -196,7 +196,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		return err
 	}
 	if spoilt != nil {
-		d.log.Warn("secrets lost on this node", "err", spoilt)
+		d.log.Warn("this node has lost its copy of the secrets", "err", spoilt)
 	}
 	d.vault = vault
 	own, _ := netip.ParseAddrPort(d.fabric.Addr()) // it is bound

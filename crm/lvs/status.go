@@ -47,7 +47,7 @@ func StatusText(st control.Status, now time.Time) string {
 		if v.Panic {
 			more += ", too many servers are down: health checks are ignored"
 		}
-		say("  %s %s: %s (weights %d, needed %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
+		say("  %s %s: %s (total weight %d, required %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
 		if n := v.FullNAT; n != nil {
 			say("    fullnat by %s, from %s", n.Backend, cmp.Or(strings.Trim(fmt.Sprint(n.Local), "[]"), "the address of the outgoing device"))
 		}

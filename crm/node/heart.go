@@ -414,10 +414,10 @@ func (h *heart) event(e lease.Event) controller.Event {
 		}
 		return controller.NodeLost{Node: e.Node, Trouble: trouble, Proof: e.Proof}
 	case lease.NodeSilenced:
-		h.log.Info("the lost node's lease has expired, which has silenced its addresses", "node", e.Node, "silent", e.Silent)
+		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
 	case lease.NodeProven:
-		h.log.Log(context.Background(), events.LevelFact, "loss proven: what the node ran is silent", "node", e.Node, "silent", e.Silent)
+		h.log.Log(context.Background(), events.LevelFact, "loss proven: the lost node's resources are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeProven{Node: e.Node}
 	case lease.NodeLeft:
 		return controller.NodeLeft{Node: e.Node}

@@ -303,5 +303,5 @@ func (s Spread) String() string {
 	if len(s.Late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("node %s is not responding; it will fetch the secret when it is back", strings.Join(s.Late, ", "))
+	return fmt.Sprintf("no response from %s; a node fetches the secret as soon as it is back", strings.Join(s.Late, ", "))
 }

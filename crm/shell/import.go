@@ -115,7 +115,7 @@ func unlessEnded(ctx context.Context, read func() (importer.Result, error)) (imp
 	}
 }
 
-const importHeading = keepOptions + `: a cluster that has resources keeps its own options, and crm says which.
+const importHeading = keepOptions + `: if the cluster already has resources, crm keeps the current cluster options and lists those that differ.
 #
 # The last statement turns fencing on or off. Addresses and directors are safe
 # without fencing. Configure a fence device before you add file systems or databases.

@@ -188,7 +188,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 	}
 	doc, err := agents.Document(p.Ctx, id)
 	if err != nil {
-		return exit.Errorf(exit.Error, "metadata of %s: %w", param, err)
+		return exit.Errorf(exit.Error, "%w", err)
 	}
 	// The schema by which pcs judges an agent knows no private parameters.
 	p.metadata(strings.ReplaceAll(string(doc), ` private="1"`, ""))

@@ -372,7 +372,7 @@ func (l *listener) Handle(_ context.Context, r slog.Record) error {
 		l.m.c.trace.add(l.m.name, "%s", line)
 	}
 	switch r.Message {
-	case "loss proven: what the node ran is silent":
+	case "loss proven: the lost node's resources are no longer active":
 		l.m.c.world.note("proofs")
 	case "DC":
 		r.Attrs(func(a slog.Attr) bool {

@@ -156,7 +156,10 @@ func explain(err error, op table.Op) error {
 	case errors.Is(err, syscall.ESRCH):
 		return ErrNotFound
 	case errors.Is(err, syscall.ENOENT) && (op.Verb == table.AddService || op.Verb == table.SetService):
-		return fmt.Errorf("the kernel has no scheduler %s or no engine %q: load the module ip_vs_%s", op.Service.Scheduler, op.Service.Engine, op.Service.Scheduler)
+		if engine := op.Service.Engine; engine != "" {
+			return fmt.Errorf("the kernel has no scheduler %s or no persistence engine %s: load the modules ip_vs_%[1]s and ip_vs_pe_%[2]s", op.Service.Scheduler, engine)
+		}
+		return fmt.Errorf("the kernel has no scheduler %s: load the module ip_vs_%[1]s", op.Service.Scheduler)
 	case errors.Is(err, syscall.ENOENT):
 		return ErrNotFound
 	case errors.Is(err, syscall.EPERM):

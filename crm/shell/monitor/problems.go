@@ -31,7 +31,7 @@ func (m Model) problems(width, height int) []Line {
 	for i, p := range others[:max(listed, 0)] {
 		more := ""
 		if i == listed-1 && listed < len(others) {
-			more = fmt.Sprintf("  and %d more: key p", len(others)-listed)
+			more = fmt.Sprintf("  and %d more (press p)", len(others)-listed)
 		}
 		out = append(out, append(line(styleOf(p), clipped(m.headline(p), width-len(more), 1)[0]), Span{more, Quiet}))
 	}

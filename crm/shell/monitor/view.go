@@ -146,7 +146,7 @@ func (s section) view(width, height int) []Line {
 	out := []Line{line(Quiet, "-- "+s.title+" "+strings.Repeat("-", max(width-displaywidth.String(s.title)-4, 0)))}
 	for i, l := range s.lines {
 		if len(out) == height-1 && i < len(s.lines)-1 {
-			return append(out, line(Quiet, fmt.Sprintf("   and %d more: %s", len(s.lines)-i, s.more)))
+			return append(out, line(Quiet, fmt.Sprintf("   and %d more (%s)", len(s.lines)-i, s.more)))
 		}
 		out = append(out, l)
 	}
@@ -169,8 +169,8 @@ func (l Line) within(width int) Line {
 func (m Model) sections(width int) []section {
 	return []section{
 		{"now", "crm cluster status", wrapped(m.waits(), width)},
-		{"load balancing", "key b", wrapped(m.balancing(), width)},
-		{"lately", "key v", wrapped(m.lately(), width)},
+		{"load balancing", "press b", wrapped(m.balancing(), width)},
+		{"lately", "press v", wrapped(m.lately(), width)},
 	}
 }
 

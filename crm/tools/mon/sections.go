@@ -60,7 +60,7 @@ func (s *sections) each(list string, include bool) error {
 		case known:
 			s.steps = append(s.steps, remove(show))
 		default:
-			return exit.Errorf(exit.Usage, "there is no section %q; crm_mon --help lists them", name)
+			return exit.Errorf(exit.Usage, "there is no section %q", name)
 		}
 	}
 	return nil

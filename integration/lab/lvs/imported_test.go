@@ -47,7 +47,7 @@ func imported(s site, l legacy) {
 	}
 	active := s.active()
 	status := s.sh(active, "crm lvs status")
-	for _, want := range []string{": active, process", "tcp 10.77.0.100:80 rr: has quorum (weights 2, needed 1)", "10.77.0.13:80 dr: up, weight 1 of 1", "10.77.0.14:80 dr: up, weight 1 of 1"} {
+	for _, want := range []string{": active, process", "tcp 10.77.0.100:80 rr: has quorum (total weight 2, required 1)", "10.77.0.13:80 dr: up, weight 1 of 1", "10.77.0.14:80 dr: up, weight 1 of 1"} {
 		if !strings.Contains(status, want) || strings.Contains(status, "problem:") {
 			s.Errorf("crm lvs status on %s lacks %q:\n%s", active.Name, want, status)
 		}
