@@ -645,7 +645,7 @@ func testPromotionCatchesUpFirst(t *testing.T) {
 	if got := b.word("SELECT COUNT(*) FROM shop.t"); got != "1" {
 		t.Errorf("b has %q rows", got)
 	}
-	if !strings.Contains(c.log.String(), "confirmed by b or d first") {
+	if !strings.Contains(c.log.String(), "had first been received by b or d") {
 		t.Error("the proof is not in the log")
 	}
 

@@ -222,7 +222,7 @@ func TestTestFile(t *testing.T) {
 		{"", "test one\nurl " + s.url + "nowhere/else\nmatch it works\nclient wget\nend", resources.OK, ""},
 		{"", "test one\nurl /who\nmatch basic bWU6b3BlbiBzZXNhbWU=$\nuser me\npassword open sesame\nend", resources.OK, ""},
 		{"", "test one\nurl /who\nmatch nobody\nuser me\npassword opensesame\nend", resources.ErrGeneric, "get http://me:xxxxx@"},
-		{"", "test one\nurl /who\nuser me\npassword opensesame\nclient_opts -k\nend", resources.ErrConfigured, "leave client"},
+		{"", "test one\nurl /who\nuser me\npassword opensesame\nclient_opts -k\nend", resources.ErrConfigured, `remove "client"`},
 		{"", "test one\nurl /a\nmatch ^-H host: www " + s.url + "a\nclient " + client + "\nclient_opts -H 'Host: www'\nend", resources.OK, ""},
 		{"", "test one\nurl /a\nmatch ^x\nclient " + client + "\nend", resources.ErrGeneric, "does not match"},
 		{"", "test one\nurl /a\nclient " + client + "\nclient_opts 1 2 3\nend", resources.ErrGeneric, "exited with status 1"},

@@ -294,7 +294,7 @@ func ping(ctx context.Context, pools []pool) error {
 		path := cmp.Or(p.pingPath, "/ping")
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: path, URL: path})
 		if err != nil {
-			return fmt.Errorf("pool %s is not responding: %w", p.name, err)
+			return fmt.Errorf("the ping of pool %s failed: %w", p.name, err)
 		}
 		if p.pingPath != "" && r.Status != http.StatusOK {
 			return fmt.Errorf("pool %s answered the ping with status %d and %q", p.name, r.Status, clip(r.Body))

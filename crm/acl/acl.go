@@ -108,7 +108,7 @@ func (r rules) marks(root *cib.Element) (map[*cib.Element]right, error) {
 			found = slices.DeleteFunc(found, grants)
 		}
 		if err != nil || !ok {
-			return nil, exit.Errorf(exit.InsufficientPriv, "user %s is denied access because one of their roles has an invalid permission, %s: root can correct it", r.user, p.ID())
+			return nil, exit.Errorf(exit.InsufficientPriv, "user %s is denied access because one of their roles has an invalid permission (%q); root can correct it", r.user, p.ID())
 		}
 		for _, e := range found {
 			out[e] = max(out[e], kind)

@@ -95,7 +95,7 @@ func TestWho(t *testing.T) {
 		}
 	}
 	broken := site(t, readAll+`<acl_permission id="bad" kind="deny" xpath="//nvpair[[["/>`)
-	if _, err := Look(broken, User{Name: "alice"}, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "permission bad") {
+	if _, err := Look(broken, User{Name: "alice"}, time.Now(), nil); err == nil || !strings.Contains(err.Error(), `invalid permission ("bad")`) {
 		t.Errorf("a permission that hides something unknown: %v", err)
 	}
 	off, err := cib.ParseCIB([]byte(strings.Replace(c.String(), `name="enable-acl" value="true"`, `name="enable-acl" value="false"`, 1)))

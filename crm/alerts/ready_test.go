@@ -155,7 +155,7 @@ func TestCheck(t *testing.T) {
 		{"snmp", "nms:snmptrap", nil, `invalid address "nms:snmptrap": expected HOST or HOST:PORT`},
 		{"snmp", "http://nms", nil, "expected HOST or HOST:PORT"},
 		{"snmp", "192.0.2.9", map[string]string{"oid": "1.3.6.x"}, `oid="1.3.6.x" is not a valid object identifier`},
-		{"snmp", "192.0.2.9", map[string]string{"inform": "please"}, "use yes"},
+		{"snmp", "192.0.2.9", map[string]string{"inform": "please"}, `use "yes"`},
 		{"snmp", "192.0.2.9", map[string]string{"comunity": "x"}, "did you mean community?"},
 		{"/bin/sh", "", map[string]string{"anything": "goes"}, ""},
 	} {

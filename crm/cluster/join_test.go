@@ -154,7 +154,7 @@ func TestIncompatibleReleaseIsRefused(t *testing.T) {
 	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 9.0)", "install the same release")
 	b := w.join("n2", a)
 	err = b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "1.2.3.4:1", RaftID: "x", Version: "0.1", Protocol: ProtocolMin - 1})
-	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 0.1) cannot enter")
+	wantRefusal(t, err, int(exit.Protocol), "node n2 (release 0.1) cannot be admitted")
 }
 
 // Two machines with one name: the second, with a certificate of its own, is told.

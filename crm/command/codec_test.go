@@ -16,7 +16,7 @@ func TestDecode(t *testing.T) {
 	for in, want := range map[string]string{
 		"":                               "empty",
 		"\x03{}":                         "format version 3",
-		"\x02{}":                         "compressed",
+		"\x02{}":                         "cannot decompress",
 		"\x01{":                          "log entry",
 		"\x01{\"kind\":\"novel\"}":       `kind "novel"`,
 		"\x01{\"kind\":\"cib\",\"x\":1}": "too old",

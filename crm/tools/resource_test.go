@@ -109,11 +109,11 @@ func TestRecursiveParameter(t *testing.T) {
 func TestResourceNeedsCluster(t *testing.T) {
 	newStory(t).play(CrmResource,
 		step{"-F -r web", 64, "specify the node with -N"},
-		step{"-F -r web -N a", 102, "unset it"},
-		step{"--force-stop -r web", 102, "unset it"},
-		step{"--restart -r web", 102, "unset it"},
-		step{"--force-check -r web", 102, "unset it"},
-		step{"--wait", 102, "unset it"},
+		step{"-F -r web -N a", 102, "unset that variable"},
+		step{"--force-stop -r web", 102, "unset that variable"},
+		step{"--restart -r web", 102, "unset that variable"},
+		step{"--force-check -r web", 102, "unset that variable"},
+		step{"--wait", 102, "unset that variable"},
 	)
 }
 

@@ -89,7 +89,7 @@ func TestDialRefusals(t *testing.T) {
 		want  error
 		text  string
 	}{
-		{"another node", ca.node("a"), "c", ProtoRPC, ErrWrongNode, "it is b"},
+		{"another node", ca.node("a"), "c", ProtoRPC, ErrWrongNode, "its name is b"},
 		{"server of another cluster", foreign.node("a"), "b", ProtoRPC, ErrWrongCluster, "cannot connect to b at"},
 		{"dialler of another cluster", trusting, "b", ProtoRPC, ErrWrongCluster, "the peer refuses this node"},
 		{"nobody listens", ca.node("a"), "b", ProtoRaft, nil, "is not accepting connections of this kind"},

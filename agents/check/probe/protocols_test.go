@@ -255,7 +255,7 @@ func TestDNS(t *testing.T) {
 	}
 	wantDown(t, "silent", ask(t, "dns name=silent.example.org timeout=100ms", at), silent)
 	wantDown(t, "refused", ask(t, "dns timeout=10s", refusingUDP(t)), "connection refused")
-	wantDown(t, "nonsense", ask(t, "dns timeout=10s", datagrams(t, func([]byte) string { return "?" })), "answer: ")
+	wantDown(t, "nonsense", ask(t, "dns timeout=10s", datagrams(t, func([]byte) string { return "?" })), "invalid DNS response: ")
 }
 
 // datagrams answers each by f; "" means that no answer is sent.
