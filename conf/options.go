@@ -62,7 +62,7 @@ var options = []Option{
 		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"The format of log messages. \"text\" is for people. \"json\" is for programs, and also includes details that are otherwise reported as events. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
+		"The format of log messages. \"text\" is for people. \"json\" is for programs, and adds machine-readable records of facts that \"text\" reports only in words. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
 				return errors.New("use auto, text or json")
@@ -71,7 +71,7 @@ var options = []Option{
 			return nil
 		}},
 	{"detect-within", "DURATION", lease.DefaultDetectWithin.String(),
-		fmt.Sprintf("The maximum time from a node's last heartbeat until it is considered lost, from %v to %v. All other protocol timings derive from it; \"crm cluster timing\" shows them, and the smallest value that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
+		fmt.Sprintf("The maximum time from a node's last heartbeat until it is considered lost, from %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
 				return errors.New("use a number and a unit, such as 500ms or 1s")
@@ -80,7 +80,7 @@ var options = []Option{
 			return err
 		}},
 	{"voters", "N", "5",
-		"The number of voting nodes; the first N nodes vote. Additional nodes replicate the log without voting, and replace a voter that leaves or stays down. Odd numbers work best; five voters survive the loss of two.",
+		"The number of nodes that vote for quorum; the first N nodes in the cluster are the voters. Additional nodes keep a copy of the replicated log but do not vote. One of them replaces a voter that leaves or stays down. Odd numbers work best; five voters survive the loss of two.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 1 || n > maxVoters {

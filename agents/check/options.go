@@ -14,11 +14,11 @@ var kinds = []struct {
 	port uint16
 	doc  string
 }{
-	{None, 0, "no check: the server always counts as up"},
+	{None, 0, "no check is run, and the server always counts as up"},
 	{TCP, 0, "the server accepts a connection; if `expect` is set, the response must match it"},
 	{HTTP, 80, "the server returns an accepted HTTP status, and the response body meets any conditions that you set"},
 	{HTTPS, 443, "the same as `http`, but over TLS"},
-	{DNS, 53, "a query returns NOERROR with at least one record"},
+	{DNS, 53, "a DNS query returns NOERROR with at least one record"},
 	{SMTP, 25, "the server greets with code 220 and accepts EHLO (or HELO)"},
 	{FTP, 21, "the server greets with code 220; if `user` is set, the login must succeed"},
 	{IMAP, 143, "the server greets with OK; if `user` is set, the login must succeed"},
@@ -29,7 +29,7 @@ var kinds = []struct {
 	{Ping, 0, "an ICMP echo request is answered"},
 	{UDP, 0, "the check sends a datagram and passes if no ICMP error comes back within the timeout; if `expect` is set, the server must send a matching response"},
 	{Script, 0, "a program exits with status 0. The program receives the environment variables `CHECK_ADDRESS`, `CHECK_PORT` and `CHECK_TIMEOUT` (in seconds). In its arguments, `{address}` and `{port}` are replaced with the address and port being checked"},
-	{File, 0, "a local file contains 0 or is missing. If the `weight` option is set, any number passes: the number is multiplied by that option and added to the server's weight"},
+	{File, 0, "a local file contains the number 0 or is missing. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the option's value, and the result is added to the server's weight"},
 }
 
 // Kinds are all kinds.
@@ -171,24 +171,24 @@ var options = []option{
 	{name: "method", kinds: web, doc: "HTTP method: GET, HEAD, OPTIONS or POST", field: func(s *Spec) value { return &choiceValue{&s.Method, []string{"GET", "HEAD", "OPTIONS", "POST"}} }},
 	{name: "header", kinds: web, repeat: true, doc: "extra request header, written as `\"Name: value\"`; may be repeated", field: func(s *Spec) value { return (*headersValue)(&s.Headers) }},
 	{name: "status", kinds: web, doc: "accepted HTTP status codes, such as `200-299,304`", field: func(s *Spec) value { return (*statusValue)(&s.Status) }},
-	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS, Script}, doc: "regular expression (RE2) that must match the body, a DNS record in zone-file form, or the program's standard output", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
-	{name: "regex-not", kinds: web, doc: "regular expression that the body must not match", field: func(s *Spec) value { return &regexValue{&s.NoRegex} }},
+	{name: "regex", kinds: []Kind{HTTP, HTTPS, DNS, Script}, doc: "regular expression (RE2) that must match for the check to pass. An `http` or `https` check matches it against the response body, and a `script` check against the program's standard output. A `dns` check needs one matching record in the answer, and compares each record as it would be written in a zone file", field: func(s *Spec) value { return &regexValue{&s.Regex} }},
+	{name: "regex-not", kinds: web, doc: "regular expression that the response body must not match", field: func(s *Spec) value { return &regexValue{&s.NoRegex} }},
 	{name: "digest", kinds: web, doc: "expected digest of the body, written as `md5:` or `sha256:` followed by hexadecimal digits", field: func(s *Spec) value { return (*digestValue)(&s.Digest) }},
-	{name: "body-limit", kinds: web, doc: "maximum number of body bytes to read; `regex` is matched against these bytes only, and `digest` requires the whole body to fit", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},
+	{name: "body-limit", kinds: web, doc: "maximum number of bytes to read from the response body. `regex` is matched against these bytes only. If you use `digest`, the whole body must fit within this limit", field: func(s *Spec) value { return &intValue{&s.BodyLimit, 0, maxBody} }},
 	{name: "follow", kinds: web, doc: "maximum number of redirects to follow, on the same server only", field: func(s *Spec) value { return &intValue{&s.Follow, 0, maxRedirect} }},
 	{name: "name", kinds: []Kind{DNS}, doc: "DNS name to look up", field: func(s *Spec) value { return (*textValue)(&s.Name) }},
 	{name: "type", kinds: []Kind{DNS}, doc: "DNS record type: A, AAAA, CNAME, MX, NS, PTR, SOA, SRV or TXT", field: func(s *Spec) value {
 		return &choiceValue{&s.Type, []string{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}}
 	}},
-	{name: "empty", kinds: []Kind{DNS}, doc: "accept NOERROR even without a record, as for a referral or a name that has no record of that type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
+	{name: "empty", kinds: []Kind{DNS}, doc: "accept a NOERROR response even if its answer contains no record. This happens with a referral, or when the name has no record of the requested type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
 	{name: "helo", kinds: []Kind{SMTP}, doc: "host name to send in EHLO or HELO", field: func(s *Spec) value { return (*textValue)(&s.Helo) }},
 	{name: "send", kinds: []Kind{TCP, UDP}, doc: "data to send: text, or `hex:` followed by hexadecimal digits", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
-	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "expected response: either a regular expression, or `hex:` followed by the first bytes of the response, where `x` matches any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},
+	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "regular expression that the response must match. For a binary response, write `hex:` followed by its first bytes in hexadecimal; an `x` in place of a digit matches any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},
 	{name: "base", kinds: []Kind{LDAP}, doc: "distinguished name of an entry that must be found", field: func(s *Spec) value { return (*textValue)(&s.Base) }},
 	{name: "database", kinds: []Kind{MySQL, PgSQL}, doc: "database to use", field: func(s *Spec) value { return (*textValue)(&s.Database) }},
 	{name: "query", kinds: []Kind{MySQL, PgSQL}, doc: "SQL statement that must return a row (default: `SELECT 1`)", field: func(s *Spec) value { return (*textValue)(&s.Query) }},
-	{name: "user", kinds: logins, doc: "user, or distinguished name, to log in as", field: func(s *Spec) value { return (*textValue)(&s.User) }},
-	{name: "password-file", kinds: logins, doc: "file whose first line is the password; read for each probe", field: func(s *Spec) value { return (*pathValue)(&s.PasswordFile) }},
+	{name: "user", kinds: logins, doc: "user name to log in with; for `ldap`, a distinguished name", field: func(s *Spec) value { return (*textValue)(&s.User) }},
+	{name: "password-file", kinds: logins, doc: "file whose first line is the password; the file is read each time the check runs", field: func(s *Spec) value { return (*pathValue)(&s.PasswordFile) }},
 	{name: "password-env", kinds: logins, doc: "variable in the daemon's environment that holds the password", field: func(s *Spec) value { return (*textValue)(&s.PasswordEnv) }},
 	{name: "tls", kinds: mayTLS, doc: "use TLS from the start of the connection (smtps, imaps, …)", field: func(s *Spec) value { return (*boolValue)(&s.TLS) }},
 	{name: "sni", kinds: withTLS, doc: "server name for the TLS handshake (default: the value of the `host` option without its port, if that option is set)", field: func(s *Spec) value { return (*textValue)(&s.SNI) }},
@@ -199,23 +199,43 @@ var options = []option{
 	{name: "timeout", common: true, doc: "timeout of a single health check", field: func(s *Spec) value { return &durationValue{&s.Timeout, minTimeout, maxTimeout} }},
 	{name: "rise", common: true, doc: "consecutive successes needed to mark a server up", field: func(s *Spec) value { return &intValue{&s.Rise, 1, maxCount} }},
 	{name: "fall", common: true, doc: "consecutive failures needed to mark a server down", field: func(s *Spec) value { return &intValue{&s.Fall, 1, maxCount} }},
-	{name: "retry", common: true, doc: "number of retries before a failed check of a server that is up counts as one failure", field: func(s *Spec) value { return &intValue{&s.Retry, 0, maxCount} }},
+	{name: "retry", common: true, doc: "how many times a failed check is retried while the server is up. The failure counts towards `fall` only if all the retries fail too", field: func(s *Spec) value { return &intValue{&s.Retry, 0, maxCount} }},
 	{name: "delay-retry", common: true, doc: "delay before each retry", field: func(s *Spec) value { return &durationValue{&s.DelayRetry, 0, maxInterval} }},
 	{name: "jitter", common: true, doc: "maximum random delay added to each check", field: func(s *Spec) value { return &durationValue{&s.Jitter, 0, maxInterval} }},
 	{name: "warmup", common: true, doc: "period over which the first checks of all servers are spread (0 runs them all at once)", field: func(s *Spec) value { return &durationValue{&s.Warmup, 0, maxInterval} }},
 	{name: "slow-start", common: true, doc: "time over which a recovered server ramps up to its full weight", field: func(s *Spec) value { return &durationValue{&s.SlowStart, 0, maxInterval} }},
-	{name: "initial", common: true, doc: "state of a new server until its first result: up or down", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
-	{name: "port", kinds: ported, common: true, doc: "port to check instead of the server's", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
-	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Script), common: true, doc: "address to check instead of the server's", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
-	{name: "source", kinds: socket, common: true, doc: "source address for the check", field: func(s *Spec) value { return (*addrValue)(&s.Source) }},
+	{name: "initial", common: true, doc: "whether a new server counts as `up` or `down` until its first check has finished", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
+	{name: "port", kinds: ported, common: true, doc: "port to check, instead of the real server's own port", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
+	{name: "connect-to", kinds: append(socket[:len(socket):len(socket)], Script), common: true, doc: "IP address to check, instead of the real server's own address", field: func(s *Spec) value { return (*addrValue)(&s.ConnectTo) }},
+	{name: "source", kinds: socket, common: true, doc: "source IP address of the packets that the check sends", field: func(s *Spec) value { return (*addrValue)(&s.Source) }},
 	{name: "device", kinds: socket, common: true, doc: "network interface to send the check through", field: func(s *Spec) value { return (*textValue)(&s.Device) }},
-	{name: "source-mark", kinds: socket, common: true, doc: "firewall mark of the probe's packets", field: func(s *Spec) value { return (*markValue)(&s.SourceMark) }},
+	{name: "source-mark", kinds: socket, common: true, doc: "firewall mark to set on the packets that the check sends", field: func(s *Spec) value { return (*markValue)(&s.SourceMark) }},
+}
+
+// scope names the kinds that have the option or, if that is shorter, those that lack it.
+func (o option) scope() string {
+	var with, without []string
+	for _, k := range kinds {
+		name := "`" + string(k.kind) + "`"
+		if o.of(k.kind) {
+			with = append(with, name)
+		} else if k.kind != None {
+			without = append(without, name)
+		}
+	}
+	if len(without) == 0 {
+		return "all kinds"
+	}
+	if 2*len(without) < len(with) {
+		return "all kinds except " + strings.Join(without, ", ")
+	}
+	return strings.Join(with, ", ")
 }
 
 // Reference is the manual of kinds and options: two lists in Markdown.
 func Reference() string {
 	var b strings.Builder
-	b.WriteString("The following kinds of check are available:\n\n")
+	b.WriteString("The following kinds of check are available. Each entry says when the check passes, and lists the options specific to that kind. A value after an option is its default.\n\n")
 	for _, k := range kinds {
 		fmt.Fprintf(&b, "- `%s`: %s.", k.kind, k.doc)
 		var own []string
@@ -227,17 +247,17 @@ func Reference() string {
 			for _, t := range o.texts {
 				text += "=" + quote(t)
 			}
-			own = append(own, text)
+			own = append(own, "`"+text+"`")
 		}
 		if len(own) > 0 {
 			fmt.Fprintf(&b, " Options for this kind: %s.", strings.Join(own, ", "))
 		}
 		b.WriteString("\n")
 	}
-	b.WriteString("\nThe options have the following meanings:\n\n")
+	b.WriteString("\nThe options have the following meanings. The parentheses show which kinds of check accept each option. The kind `none` accepts no options.\n\n")
 	s := defaults(TCP)
 	for _, o := range options {
-		fmt.Fprintf(&b, "- `%s`: %s.", o.name, o.doc)
+		fmt.Fprintf(&b, "- `%s` (%s): %s.", o.name, o.scope(), o.doc)
 		if texts := o.field(&s).texts(); o.common && len(texts) > 0 {
 			fmt.Fprintf(&b, " Default %s.", texts[0])
 		}

@@ -11,7 +11,7 @@ var metaAttributes = []resources.Parameter{
 	number("clone-node-max", "1", "Maximum number of instances on one node"),
 	text("container", "", "The resource that this one runs inside of; written by the cluster"),
 	choice("container-attribute-target", "", "If set to \"host\", a bundle's scores use the node attributes of the container's host instead of those of the container", "", "host"),
-	truth("critical", "true", "Whether resources colocated with this resource move with it when it fails; false lets them stay where they are"),
+	truth("critical", "true", "When this resource is colocated with another resource, whether it can make that resource move, for example after a failure. If false, the other resource keeps running where it is"),
 	span("failure-timeout", "0", "Time after which a failure expires; 0 means never"),
 	truth("globally-unique", "false", "Whether each clone instance is distinct, so that several can run on one node. Init scripts and systemd units cannot tell instances apart, and ignore this setting"),
 	truth("interleave", "false", "When this clone is ordered after another clone, whether each instance waits only for the other clone's instance on the same node, instead of for all instances"),

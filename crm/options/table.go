@@ -40,7 +40,7 @@ func simulated(p resources.Parameter) resources.Parameter {
 
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
 	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
-		"When its own lease expires, a node also applies the policy that it last acknowledged.")
+		"A node also applies this policy by itself when its lease (its permission to run resources) expires. It then uses the last value of this option that it acknowledged.")
 
 // watchdogTimeout has a value that is not a time.
 var watchdogTimeout = func() resources.Parameter {
@@ -59,14 +59,14 @@ const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how m
 // All of it is data that the compiler lays out, so that a program pays nothing for it when it starts.
 var (
 	controller = []resources.Parameter{
-		long(text("dc-version", "none", "The Pacemaker release that the cluster is compatible with"), "crm_attribute reports it while there is a DC. The cluster does not store it, and a stored value has no effect."),
+		long(text("dc-version", "none", "The Pacemaker release that the cluster is compatible with"), "crm_attribute reports this value whenever the cluster has a DC. The cluster does not write the value to the CIB, and setting it yourself has no effect."),
 		text("cluster-infrastructure", "systole", "The cluster's messaging layer; written by the cluster"),
 		text("cluster-name", "", "Name of the cluster, for display and for rules that use #cluster-name"),
-		span("dc-deadtime", "20s", "How long a starting node waits for the others"),
+		span("dc-deadtime", "20s", "How long the cluster waits at startup for nodes that have not joined yet, before they may be fenced"),
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
-		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A busy node runs up to eight actions per processor. The limit rises by one for each second in which no action finishes. When the DC is busy, the limit is lowered on every node."),
+		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node above this load runs up to eight actions per processor at a time. It is allowed one more action for each second in which none of its actions finishes. When the DC itself is above this load, the limit is lowered on every node."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
-		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a node that was fenced has lost its lease, and applies the policy that it last acknowledged."),
+		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a node that was fenced has lost its lease, so no-quorum-policy determines what it does."),
 		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the leader of the replicated log is the DC, and its timing is derived from detect-within."),
 		long(span("shutdown-escalation", "20min", "How long a node that is shutting down waits for the cluster to move its resources before stopping them itself"),
 			"For more than 20min, also raise TimeoutStopSec of systoled.service."),
@@ -74,11 +74,11 @@ var (
 		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
 		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "a new event aborts the transition in progress."),
 		watchdogTimeout,
-		number("stonith-max-attempts", "10", "Number of failed attempts to fence a node after which the cluster stops retrying immediately"),
+		number("stonith-max-attempts", "10", "How many times the cluster tries to fence a node before it gives up. It tries again after a configuration change or at the next recheck"),
 		long(choice("two-node-takeover", "fenced", "What a node in a two-node cluster takes over without proof that its peer is powered off", "fenced", "addresses", "everything"),
-			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", it takes over addresses, directors and any resource without shared data. Both nodes may hold an address while they cannot reach each other on that address's network. With \"everything\", it also takes over resources with shared data, and losing all links between the nodes can destroy that data."),
+			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", it takes over addresses, directors and any resource without shared data. If the nodes cannot reach each other on the network of an address, both may then hold that address. With \"everything\", it also takes over resources with shared data, and losing all links between the nodes can destroy that data."),
 		long(text("two-node-tiebreaker", "", "IP addresses that a node in a two-node cluster pings when its peer stops responding, usually the gateway"),
-			"Separate the addresses with spaces. A node that can reach none of them does not fence its peer or take over resources. Unless two-node-takeover is \"fenced\", it also stops the resources that its peer may take over."),
+			"Separate the addresses with spaces. A node that can reach none of them does not fence its peer or take over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,
 		shutdownLock,
 	}
@@ -90,13 +90,13 @@ var (
 		truth("enable-startup-probes", "true", "Whether the cluster probes a joining node for resources that are already running"),
 		shutdownLock,
 		span("shutdown-lock-limit", "0", "Maximum time that shutdown-lock keeps resources waiting; 0 means no limit"),
-		long(truth("stonith-enabled", "true", "Whether nodes that cannot be trusted are fenced"), "Without fencing, the resources of a lost node start elsewhere only if its no-quorum-policy was \"stop\" or \"suicide\". The cluster first waits until the node's lease has expired and the node has had time to stop them."),
+		long(truth("stonith-enabled", "true", "Whether nodes that cannot be trusted are fenced"), "Without fencing, the resources of a lost node start elsewhere only if no-quorum-policy was \"stop\" or \"suicide\" on that node, so that the node stops them by itself. The cluster first waits until the node's lease has expired and the node has had time to stop its resources."),
 		choice("stonith-action", "reboot", "What fencing does to a node", "reboot", "off", "poweroff"),
 		span("stonith-timeout", "60s", "Timeout of a fence device action"),
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; written by the cluster"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
 		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, an unseen node that is still running resources can corrupt data."),
-		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "It applies only while at most half of the nodes are online and need no fencing. In a two-node cluster, the node with fewer resources waits this long before it fences its peer; there, 0 means 5s."),
+		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when no more than half of the nodes are online, not counting nodes that must be fenced. In a two-node cluster, the node with fewer resources waits this long before it fences its peer, or 5s if this option is 0."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
@@ -113,7 +113,7 @@ var (
 		number("node-health-yellow", "0", "The score of a health attribute that is yellow"),
 		text("node-health-red", "-INFINITY", "The score of a health attribute that is red"),
 		long(text("accept-unfenced-data", "", "The date on which an administrator accepted the risk of writing shared data without fencing"),
-			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys the data. crm configure accepts such a resource only if this property is set, for example to 2026-12-18. The status output continues to warn about it."),
+			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys the data. While fencing is disabled, crm configure therefore refuses resources with shared data unless this property is set, for example to 2026-12-18. The status output continues to warn about the risk."),
 		long(choice("placement-strategy", "default", "How utilization affects resource placement", "default", "utilization", "minimal", "balanced"),
 			"\"default\" ignores utilization. \"utilization\" excludes nodes that are full. \"minimal\" also packs resources onto as few nodes as possible, and \"balanced\" spreads them evenly."),
 	}

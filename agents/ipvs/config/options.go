@@ -44,7 +44,7 @@ func Options() []Option {
 }
 
 var virtualOptions = []option{
-	{"family", false, "address family of the marked packets: ipv4 (default) or ipv6", on(func(v *virtual, s string) (err error) {
+	{"family", false, "address family of a service that is defined by a firewall mark: ipv4 (default) or ipv6", on(func(v *virtual, s string) (err error) {
 		if !v.IsMark() {
 			return fmt.Errorf("only valid for fwmark services; remove it")
 		}
@@ -64,7 +64,7 @@ var virtualOptions = []option{
 		v.Persistent, err = duration(s)
 		return err
 	})},
-	{"netmask", false, "mask that groups clients for persistence: 255.255.255.0 or 24; for IPv6, a prefix length", on(func(v *virtual, s string) (err error) {
+	{"netmask", false, "netmask for persistence: clients in the same subnet go to the same server. Write a mask (255.255.255.0) or a prefix length (24); IPv6 needs a prefix length", on(func(v *virtual, s string) (err error) {
 		v.Mask, err = table.ParseMask(s, v.Family)
 		return err
 	})},
@@ -82,11 +82,11 @@ var virtualOptions = []option{
 		}
 		return err
 	})},
-	{"quorum", false, "minimum total weight of healthy servers (default 1)", on(func(v *virtual, s string) (err error) {
+	{"quorum", false, "total weight that the healthy real servers must reach for the service to have quorum (default 1); this is unrelated to the cluster's quorum", on(func(v *virtual, s string) (err error) {
 		v.Quorum, err = number(s, 1<<31-1)
 		return err
 	})},
-	{"hysteresis", false, "how far the total weight must rise above the quorum to regain it, or fall below the quorum to lose it (default 0)", on(func(v *virtual, s string) (err error) {
+	{"hysteresis", false, "margin around the quorum value (default 0). The service loses quorum when the total weight falls below the quorum value minus this margin, and regains it when the weight reaches the quorum value plus this margin", on(func(v *virtual, s string) (err error) {
 		v.Hysteresis, err = number(s, 1<<31-1)
 		return err
 	})},
@@ -103,7 +103,7 @@ var virtualOptions = []option{
 		return err
 	})},
 	{"alerts", true, "whether changes of quorum and server state trigger cluster alerts (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
-	{"panic", false, "when to ignore the health checks and use all servers: panic=N when fewer than N percent are healthy, panic=last when none is (default without a sorry server), panic=off never", on(func(v *virtual, s string) (err error) {
+	{"panic", false, "when to ignore the health checks and send traffic to all real servers. With panic=N, this happens when fewer than N percent of them are healthy. With panic=last, it happens when none is healthy; this is the default if the service has no sorry server. With panic=off, it never happens", on(func(v *virtual, s string) (err error) {
 		v.panicSet = true
 		switch s {
 		case "off":
@@ -119,23 +119,23 @@ var virtualOptions = []option{
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
-	{"forward", false, "forwarding method: dr, tun, masq (default) or fullnat; fullnat works like masq but also changes the source to an address of the director", on(func(v *virtual, s string) (err error) {
+	{"forward", false, "forwarding method: dr, tun, masq (default) or fullnat; fullnat works like masq but also changes the source address of each packet to an address of the director", on(func(v *virtual, s string) (err error) {
 		v.server.Forward, err = table.ParseForward(s)
 		return err
 	})},
-	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11; each director uses the ones that are configured on it (default: the address of the outgoing device)", on(func(v *virtual, s string) (err error) {
+	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11; each director uses only those addresses in the list that are configured on its own interfaces (default: the address of the outgoing interface)", on(func(v *virtual, s string) (err error) {
 		v.Local, err = pool(s, v.Family)
 		return err
 	})},
 	{"tunnel", false, "tunnel type for forward=tun: ipip (default), gue or gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
 	{"tunnel-port", false, "port of a gue tunnel", on(func(v *virtual, s string) error { return setTunnelPort(&v.server, s) })},
 	{"tunnel-checksum", false, "checksum mode of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
-	{"weight", false, "weight of the service's servers (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
-	{"on-failure", false, "what to do with a failed server: remove (default), or inhibit, which sets weight 0 and keeps its connections", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
+	{"weight", false, "weight of each real server that does not set its own (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
+	{"on-failure", false, "what to do with a failed server: remove (default) takes the server out of the IPVS table; inhibit sets its weight to 0 and keeps its connections", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
 }
 
 var realOptions = []option{
-	{"weight", false, "share of new connections; 0 means none", on(func(r *Real, s string) error { return setWeight(&r.Server, s) })},
+	{"weight", false, "the server's relative share of new connections; with weight 0, it gets no new connections", on(func(r *Real, s string) error { return setWeight(&r.Server, s) })},
 	{"node", false, "cluster node that hosts the server; the server is drained when you put that node in standby or run `crm lvs drain`", on(func(r *Real, s string) error {
 		r.Node = s
 		return nil
@@ -148,7 +148,7 @@ var realOptions = []option{
 		r.Lower, err = threshold(s)
 		return err
 	})},
-	{"on-failure", false, "same as on the virtual line", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
+	{"on-failure", false, "what to do when this server fails; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
 	{"notify-up", false, "program run when the server comes up", on(func(r *Real, s string) (err error) {
 		r.NotifyUp, err = argv(s)
 		return err
@@ -157,18 +157,18 @@ var realOptions = []option{
 		r.NotifyDown, err = argv(s)
 		return err
 	})},
-	{"alerts", true, "same as on the virtual line", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
-	{"forward", false, "same as on the virtual line", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
-	{"tunnel", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
-	{"tunnel-port", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
-	{"tunnel-checksum", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
+	{"alerts", true, "whether changes of this server's state trigger cluster alerts", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
+	{"forward", false, "forwarding method for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
+	{"tunnel", false, "tunnel type for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
+	{"tunnel-port", false, "port of the gue tunnel to this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
+	{"tunnel-checksum", false, "checksum mode of the tunnel to this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
 }
 
 var sorryOptions = []option{
-	{"forward", false, "same as on the virtual line", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
-	{"tunnel", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
-	{"tunnel-port", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
-	{"tunnel-checksum", false, "same as on the virtual line", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
+	{"forward", false, "forwarding method for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
+	{"tunnel", false, "tunnel type for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
+	{"tunnel-port", false, "port of the gue tunnel to this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},
+	{"tunnel-checksum", false, "checksum mode of the tunnel to this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnelChecksum(&r.Server, s) })},
 }
 
 var timeoutOptions = []option{
