@@ -31,7 +31,7 @@ var Metadata = resources.Metadata{
 		{Name: "testname", Type: resources.ParamString, Short: "Name of the test to run",
 			Long: "The name of a test in testconffile; by default, the first one."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options",
-			Long: "Options for the program, for example \"-D SITE -C 'Define port 8080'\". Separate them with spaces, and quote values that contain spaces. The agent always defines STATUS."},
+			Long: "Options for the program, for example \"-D SITE -C 'Define port 8080'\". Separate them with spaces, and quote values that contain spaces. The agent always adds -DSTATUS."},
 		{Name: "envfiles", Type: resources.ParamString, Default: debianEnvironment, Short: "Environment files",
 			Long: "Space-separated shell scripts that set environment variables for the server. The default file is read if it exists. If the value is empty, no file is read."},
 		{Name: "use_ipv6", Type: resources.ParamBoolean, Default: "false", Short: "Check over IPv6",

@@ -36,7 +36,7 @@ var Metadata = resources.Metadata{
 	Short: "Lets a node mount GFS2",
 	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced, and serves POSIX locks. " +
 		"Run it as a clone, and order each Filesystem resource with fstype=gfs2 after it. The agent needs fencing that powers a node off or resets it. " +
-		"It needs neither Corosync nor dlm_controld, so it always runs in place of ocf:pacemaker:controld.",
+		"It needs neither Corosync nor dlm_controld. Systole also uses this agent for every resource that is configured as ocf:pacemaker:controld.",
 	Parameters: []resources.Parameter{
 		{Name: "args", Type: resources.ParamString, Short: "Options of dlm_controld",
 			Long: "Accepted for compatibility. Only the options -s and -q are allowed, with the value 0 or 1. They have no effect, because the cluster's own startup fencing and quorum settings apply."},

@@ -9,7 +9,7 @@ var Metadata = resources.Metadata{
 	Long: "Brings up a DRBD resource on both nodes and makes one of them primary. Use it as a promotable clone. It never forces a promotion, so a node whose data may be outdated stays secondary. " +
 		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use drbd-fence-peer as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
-		"A node gets no score if it lacks DRBD quorum or if its I/O is suspended. If such a node is already promoted, its monitor fails. I/O that is suspended for fencing or by \"drbdadm suspend-io\" does not count. " +
+		"A node gets no score if it lacks DRBD quorum, or if its I/O is suspended for a reason other than fencing or \"drbdadm suspend-io\". If such a node is already promoted, its monitor fails. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "DRBD resource",
@@ -28,14 +28,14 @@ var Metadata = resources.Metadata{
 			Long: "By default, a promotion is retried for as long as DRBD sees the peer as promoted, until the operation times out. If this parameter is true, the promotion fails after the first attempt."},
 		{Name: "require_drbd_module_version_ge", Type: resources.ParamString, Default: "8.0.0", Short: "Minimum version of the DRBD kernel module",
 			Long: "The resource does not start with an older version. If empty, there is no minimum."},
-		{Name: "require_drbd_module_version_lt", Type: resources.ParamString, Default: "10.0.0", Short: "First version of DRBD that is too new",
+		{Name: "require_drbd_module_version_lt", Type: resources.ParamString, Default: "10.0.0", Short: "Lowest version of the DRBD kernel module to reject",
 			Long: "The resource does not start with this version or a newer one. If empty, there is no limit."},
 		{Name: "connect_only_after_promote", Type: resources.ParamBoolean, Default: "false", Short: "Not supported",
 			Long: "This agent refuses the value \"true\". For stacked resources that connect only after a promotion, use ocf:linbit:drbd."},
 		{Name: "ignore_missing_notifications", Type: resources.ParamBoolean, Default: "false", Deprecated: true, Short: "Not used",
 			Long: "Accepted for compatibility with existing configurations: this agent needs no notifications."},
 		{Name: "unfence_if_all_uptodate", Type: resources.ParamBoolean, Default: "false", Deprecated: true, Short: "Not used",
-			Long: "Accepted for compatibility with existing configurations: the agent and the DRBD handler always behave as if this parameter were true."},
+			Long: "Accepted for compatibility with existing configurations: the agent and drbd-unfence-peer always behave as if this parameter were true."},
 		{Name: "unfence_extra_args", Type: resources.ParamString, Deprecated: true, Short: "Not used",
 			Long: "Accepted for compatibility with existing configurations."},
 	},

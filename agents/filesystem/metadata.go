@@ -9,7 +9,7 @@ var Metadata = resources.Metadata{
 	Short: "Mounts a file system",
 	Long: "Mounts a local, network, in-memory or bind file system. By default, a monitor only reads the mount table, so it never hangs. " +
 		"With OCF_CHECK_LEVEL=10, the monitor also reads from the device or directory. With OCF_CHECK_LEVEL=20, it also writes a file and reads it back. " +
-		"A mount that is hidden by another mount counts as failed. A stop also unmounts anything mounted inside or on top of the file system, but not mounts hidden beneath it. " +
+		"The monitor fails if another mount hides the file system. A stop also unmounts anything mounted inside or on top of the file system, but leaves earlier mounts that the file system hides. " +
 		"Processes that keep the file system busy are logged and killed. The stop succeeds only when the file system is unmounted.",
 	Parameters: []resources.Parameter{
 		{Name: "device", Type: resources.ParamString, Required: true, Short: "What to mount",
@@ -20,16 +20,16 @@ var Metadata = resources.Metadata{
 			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A gfs2 file system may be cloned, and needs a clone of the controld agent that starts before it."},
 		{Name: "options", Type: resources.ParamString, Short: "Mount options",
 			Long: "Comma-separated options, as for \"mount -o\". If they include \"bind\" or \"rbind\", the device parameter must be a directory."},
-		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the status file name",
+		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the test file's name",
 			Long: "With OCF_CHECK_LEVEL=20, the monitor writes a test file below the mount point. The file's name consists of this prefix, the resource name, an underscore and the node name."},
-		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "Check before mounting",
+		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "When to run fsck before mounting",
 			Long: "With \"auto\", only file systems without a journal (ext2, vfat, exfat, minix) are checked. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
 		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for processes that use the file system",
 			Long: "If true, processes that keep the file system busy get one second to exit before they are killed, and the stop gives up soon after. Otherwise they get up to a third of the stop timeout, and the unmount is retried until the timeout."},
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
-			Long: "Mounting a local file system on two nodes at once destroys it, so such a clone is refused. Set this only if every node has its own device under the same name."},
+			Long: "By default, the agent refuses such a clone, because mounting a local file system on two nodes at once destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "With \"true\" or \"safe\", the agent kills these processes. The two values are equivalent, because the search for processes cannot block. With \"false\", the processes keep running, and the stop fails and lists them."},
+			Long: "With \"true\" or \"safe\", the agent kills these processes. The two values are equivalent in this agent. Its search for these processes never hangs. With \"false\", the processes keep running, and the stop fails and lists them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

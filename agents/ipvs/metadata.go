@@ -16,12 +16,12 @@ var Metadata = resources.Metadata{
 		"In a promotable clone, the promoted instance forwards traffic and the others keep a copy of its connection table if sync_interface is set. Colocate the " +
 		"virtual IP with the promoted instance. You can also run the agent as a plain resource, placed before the virtual IP in a group; it then forwards traffic wherever it is started.\n\n" + manual(),
 	Parameters: []resources.Parameter{
-		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or the config parameter. If neither is set, the director only synchronises connections."},
+		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or the config parameter. If neither is set, the agent creates no virtual services and only synchronises the connection table."},
 		{Name: "config", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "File with the virtual services", Long: "The file must be the same on every director. It is read again when the resource is reloaded or you run `crm lvs reload`."},
-		{Name: "check_defaults", Type: resources.ParamString, Reloadable: true, Short: "Default check options", Long: "Default options for health checks, such as: interval=1s timeout=1s rise=1 fall=3."},
+		{Name: "check_defaults", Type: resources.ParamString, Reloadable: true, Short: "Default check options", Long: "These apply to every health check that does not set them itself, for example \"interval=1s timeout=1s rise=1 fall=3\"."},
 		{Name: "sorry", Type: resources.ParamString, Reloadable: true, Short: "Sorry server", Long: "Address of the fallback server, with or without a port. It receives the traffic of any service that has lost its quorum and has no sorry server of its own."},
 		{Name: "sync_interface", Type: resources.ParamString, Reloadable: true, Short: "Interface for connection synchronisation", Long: "The interface over which the active director sends its connections to the standby, so that they survive a failover. If not set, connections are lost in a failover."},
-		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A backup with ID 0 accepts messages from any master."},
+		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A standby director with ID 0 accepts synchronisation messages from any active director."},
 		{Name: "sync_group", Type: resources.ParamString, Reloadable: true, Short: "Multicast group for synchronisation", Long: "IPv4 or IPv6 multicast address; by default, the kernel's 224.0.0.81."},
 		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "Payload size in bytes; by default, as much as fits the interface's MTU."},
 		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby whose connection table is still incomplete is promoted only if no other instance can be. The table counts as complete when it stops growing, or after this time at the latest."},
@@ -47,16 +47,16 @@ func manual() string {
 
 virtual tcp|udp|sctp ADDRESS:PORT [options]
 virtual fwmark NUMBER [options]
-  check KIND [options]            checks the servers below; if there are several checks, all must pass
+  check KIND [options]            checks the real servers listed after it; if there are several checks, all must pass
   real ADDRESS[:PORT] [options]   a real server of the service
     check KIND [options]          overrides the checks for this server
-  sorry ADDRESS[:PORT] [options]  fallback server, used when the quorum is lost
+  sorry ADDRESS[:PORT] [options]  fallback server, used when too few real servers are healthy (see the quorum option)
 timeouts [tcp=TIME] [tcpfin=TIME] [udp=TIME]
 sysctl net.NAME=VALUE …
 
 Example: virtual tcp 192.0.2.10:80 scheduler=wrr forward=dr persistent=50; check http path=/health; real 10.0.0.11:80 weight=2 node=web-1; real 10.0.0.12:80 node=web-2
 
-The real servers of a TCP service default to "check tcp". All others need an explicit check; use "check none" to disable checking.
+The real servers of a TCP service default to "check tcp". The real servers of other services need an explicit check; use "check none" to disable checking.
 `)
 	line := ""
 	for _, o := range config.Options() {

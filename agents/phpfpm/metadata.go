@@ -17,7 +17,7 @@ var Metadata = resources.Metadata{
 			Long: "The default is the PID file named in the configuration, or /run/php-fpm.pid if it names none."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options", Long: "Options for the program, separated by spaces, for example \"-c /etc/php/site.ini\"."},
 		{Name: "pools", Type: resources.ParamString, Short: "Pools to check",
-			Long: "Space-separated addresses of the pools that every monitor checks. By default, all configured pools are checked " +
+			Long: "Space-separated pool addresses. If set, every monitor checks these pools. If not set, all configured pools are checked, but only " +
 				"at start and by monitors at check level 10 or higher."},
 		{Name: "max_listen_queue", Type: resources.ParamInteger, Default: "0", Short: "Maximum number of queued requests",
 			Long: "A monitor at check level 10 fails if a pool has more queued requests than this. Only pools with a status page are checked. 0 means no limit."},

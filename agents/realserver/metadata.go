@@ -5,10 +5,10 @@ import "systole/resources"
 // Metadata describes the agent.
 var Metadata = resources.Metadata{
 	Name: "realserver", Version: "1.0", API: "1.0",
-	Short: "Makes this node a real server of an LVS site",
-	Long: "Run it as a clone on the nodes behind the director, ordered after the service they offer. " +
+	Short: "Makes this node a real server behind an LVS director",
+	Long: "Prepares a node to receive traffic from an LVS director. Run it as a clone on the real servers, ordered after the service that they offer. " +
 		"For direct routing and tunnels it adds the virtual IP to the node without advertising it on the network; for NAT it routes replies back through the director. " +
-		"A stop first tells the director to send no new connections (node attribute lvs-drain-RESOURCE), then waits for existing connections to close.",
+		"A stop first sets the node attribute lvs-drain-RESOURCE, which tells the director to send no new connections, and then waits for existing connections to close.",
 	Parameters: []resources.Parameter{
 		{Name: "vip", Type: resources.ParamString, Short: "Virtual addresses",
 			Long: "The IPv4 and IPv6 addresses of the virtual services, separated by spaces. Required unless mode=nat."},
@@ -19,7 +19,7 @@ var Metadata = resources.Metadata{
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address, which should move with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "TCP ports whose connections a drain waits for, separated by spaces or commas. If no ports are given, a drain waits for all connections to the virtual addresses (with mode=nat, it does not wait). The ports also select which traffic uses the address in the gateway parameter: only TCP and UDP replies from these ports. If no ports are given, all traffic that leaves the node's own networks uses that gateway."},
+			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If no ports are given, it waits for all connections to the virtual addresses or, with mode=nat, does not wait at all. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If no ports are given, all traffic that leaves the node's own networks is routed through it."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than this value."},
 	},

@@ -44,18 +44,18 @@ var RouteMetadata = resources.Metadata{
 var SourceMetadata = resources.Metadata{
 	Name: "IPsrcaddr", Version: "1.0", API: "1.0",
 	Short: "Manages the preferred source address",
-	Long: "Makes a virtual IP the source address for traffic that this node sends over a route and within the address's own subnet, so that other hosts see the virtual IP instead of the node's address. " +
+	Long: "Makes a virtual IP the source address for traffic that this node sends over one route (the default route, unless you set the destination parameter) and to the virtual IP's own subnet, so that other hosts see the virtual IP instead of the node's address. " +
 		"The address must be on this node: colocate this resource with the IPaddr2 resource for the address, and order it after that resource. After a stop, the kernel chooses the source address again.",
 	Parameters: []resources.Parameter{
 		{Name: "ipaddress", Type: resources.ParamString, Required: true, Short: "Address to prefer",
 			Long: "An IPv4 or IPv6 address of this node."},
 		{Name: "cidr_netmask", Type: resources.ParamString, Short: "Prefix length of the address's subnet",
-			Long: "Prefix length or netmask of the subnet whose route also gets this source address. By default it is taken from the most specific route to the subnet on the address's device."},
+			Long: "The route to this subnet also gets the preferred source address. Give a number or a netmask. By default, the length is taken from the most specific route to the subnet on the address's device."},
 		{Name: "destination", Type: resources.ParamString, Default: "0.0.0.0/0", Short: "Destination of the route",
 			Long: "The route whose source address is set; 0.0.0.0/0 means the default route, for IPv6 as well."},
-		{Name: "proto", Type: resources.ParamString, Short: "Only routes with this origin",
-			Long: "The routing protocol that created the route: a number, or one of \"kernel\", \"boot\", \"static\", \"dhcp\" and \"ra\"."},
-		{Name: "metric", Type: resources.ParamString, Short: "Only routes with this metric",
+		{Name: "proto", Type: resources.ParamString, Short: "Protocol of the route to change",
+			Long: "Selects the route by what created it. Give a protocol number, or one of \"kernel\", \"boot\", \"static\", \"dhcp\" and \"ra\"."},
+		{Name: "metric", Type: resources.ParamString, Short: "Metric of the route to change",
 			Long: "Needed only if several routes go to the destination."},
 		{Name: "table", Type: resources.ParamString, Short: "Routing table",
 			Long: "The number of the table, or one of the names \"main\", \"local\" and \"default\". If not set, the main table is used."},

@@ -18,7 +18,7 @@ import (
 var NotifyMetadata = resources.Metadata{
 	Name: "notify", Version: "1.0", API: "1.1",
 	Short: "Runs programs when this node becomes MASTER, BACKUP or FAULT",
-	Long: "Runs a program whenever the state of a node changes, like keepalived's notify scripts. Configure it as a promotable clone with notify=true that is promoted on the node with the virtual IPs. " +
+	Long: "Runs a program whenever the state of a node changes, like keepalived's notify scripts. Configure it as a promotable clone with notify=true, and colocate the promoted instance with the virtual IPs. " +
 		"A promoted instance is MASTER, an unpromoted instance is BACKUP or FAULT depending on the unpromoted parameter, and a stopping instance is STOP. A node always becomes BACKUP before it becomes MASTER. " +
 		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. The programs for a state change start once those for the previous change have finished or have run for 3 seconds. " +
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
@@ -27,10 +27,10 @@ var NotifyMetadata = resources.Metadata{
 		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes BACKUP", Long: "Also runs when the node starts in this state after a boot, and when a fault clears."},
 		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "Also runs when the node starts in this state after a boot."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
-		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "Started after the command for the specific state, with two extra arguments: the new state and the value of the priority parameter."},
+		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "It is started after the master, backup, fault or stop command, and receives two extra arguments: the new state and the value of the priority parameter."},
 		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument passed to the command in the \"any\" parameter", Long: "The value has no other effect."},
 		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
-			Long: "Set this parameter with rules on the demote operation and on the monitor for the unpromoted role, for example \"op_params 1: rule uplink eq 0 unpromoted=FAULT\". The value \"unknown\" is never reported to a program."},
+			Long: "To report FAULT, set this parameter with a rule on both the demote operation and the monitor for the unpromoted role. For example, \"op_params 1: rule uplink eq 0 unpromoted=FAULT\" reports FAULT while the node attribute uplink is 0. With \"unknown\", the node keeps its last state, except that a demoted MASTER becomes BACKUP."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

@@ -34,7 +34,7 @@ var TrackMetadata = resources.Metadata{
 		{Name: "file", Type: resources.ParamString, Short: "File to read the number from", Long: "Absolute path of a file that starts with an integer. If the file is missing or starts with anything else, the number is 0."},
 		{Name: "content", Type: resources.ParamInteger, Short: "Initial content of the file", Long: "Written when the resource starts, if the file does not exist."},
 		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, an existing file is overwritten."},
-		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither the nic parameter nor the file parameter is set. Rules can make the value depend on other attributes."},
+		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither the nic parameter nor the file parameter is set. You can set this parameter with rules, so that the number depends on other node attributes."},
 		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "Useful for a rule that uses the attribute as its score. The result is limited to the range -500000 to 500000."},
 		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute keeps its value until the number has been higher for this long."},
 		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute keeps its value until the number has been lower for this long."},

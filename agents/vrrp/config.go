@@ -19,10 +19,10 @@ var Metadata = resources.Metadata{
 	Name: "vrrp", Version: "1.0", API: "1.0",
 	Short: "Shares virtual IPs with VRRP routers",
 	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure it as a clone, ordered before the group that contains the virtual IPs, which must be ocf:systole:IPaddr2 resources. " +
-		"The node that holds the addresses sends the advertisements, even while its daemon is restarting. " +
-		"A node attribute is set to \"ready\" when the cluster may hold the addresses. Use it in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
-		"The other values of the attribute are \"listening\" (for three intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
-		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. If VRRP refuses to let an address start, that also counts as a failure, so set failure-timeout on the group (for example, meta failure-timeout=30s) to have the cluster try again. The virtual MAC address is not used.",
+		"The node that holds the addresses sends the advertisements, even while systoled is restarting. " +
+		"The agent sets a node attribute (vrrp by default) to \"ready\" when the cluster may hold the addresses. Use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
+		"The other values of the attribute are \"listening\" (for three advertisement intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
+		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. An IPaddr2 resource also fails if it tries to start while VRRP does not allow the cluster to hold its address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
 		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses to advertise",
 			Long: "Space-separated IPv4 or IPv6 addresses without a prefix length. They must match the addresses that the other routers advertise."},

@@ -28,7 +28,7 @@ var Metadata = resources.Metadata{
 		{Name: "group", Type: resources.ParamString, Default: "www-data", Short: "PHP group", Long: "The system group that PHP runs as. This group can read the file that contains the database password."},
 		{Name: "fpm", Type: resources.ParamString, Short: "php-fpm pool to check", Long: "The address of the pool from which the agent requests pages over FastCGI, for example /run/php/php8.2-fpm.sock or 127.0.0.1:9000."},
 		{Name: "address", Type: resources.ParamString, Short: "Web server to check", Long: "The HOST:PORT of a web server from which the agent requests pages, for example 127.0.0.1:80. The requests carry the host name from the url parameter. Set either this parameter or fpm, not both."},
-		{Name: "post", Type: resources.ParamInteger, Short: "Post that must render", Long: "ID of a post that must render, in addition to the login page."},
+		{Name: "post", Type: resources.ParamInteger, Short: "WordPress post to check", Long: "The ID of a post. When the agent requests pages (see the fpm and address parameters), this post must render as well as the login page."},
 		{Name: "post_regex", Type: resources.ParamString, Short: "What the post must contain", Long: "A regular expression the rendered post must match."},
 		{Name: "install", Type: resources.ParamBoolean, Default: "false", Short: "Install the site",
 			Long: "Whether to install the site if the database does not have it yet. One node installs the site while the others wait."},

@@ -199,8 +199,19 @@ func agentPages(pages map[string]string) error {
 	return nil
 }
 
+// keepLayout makes a code block of each paragraph that has indented lines, which Markdown would otherwise run together.
+func keepLayout(text string) string {
+	paragraphs := strings.Split(text, "\n\n")
+	for i, p := range paragraphs {
+		if strings.Contains(p, "\n  ") {
+			paragraphs[i] = "    " + strings.ReplaceAll(p, "\n", "\n    ")
+		}
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
+
 func agentPage(name string, m *resources.Metadata) string {
-	text := "# ocf:systole:" + name + "\n\n" + strings.TrimSpace(m.Long) + "\n\n## Parameters\n\n"
+	text := "# ocf:systole:" + name + "\n\n" + keepLayout(strings.TrimSpace(m.Long)) + "\n\n## Parameters\n\n"
 	if len(m.Parameters) == 0 {
 		text += "None.\n"
 	} else {
@@ -211,7 +222,11 @@ func agentPage(name string, m *resources.Metadata) string {
 		if a.Name == "meta-data" || a.Name == "validate-all" {
 			continue
 		}
-		rows = append(rows, []string{strings.TrimSpace(a.Name + " " + a.Role), a.Timeout, a.Interval})
+		operation := strings.TrimSpace(a.Name + " " + a.Role)
+		if a.Depth != "" && a.Depth != "0" {
+			operation += " at check level " + a.Depth
+		}
+		rows = append(rows, []string{operation, a.Timeout, a.Interval})
 	}
 	return text + "\n## Operations\n\nThe agent supports these operations, and recommends the timeouts and intervals shown:\n\n" + table(rows...)
 }
