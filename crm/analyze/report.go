@@ -12,9 +12,11 @@ import (
 //
 // Its JSON form is stable.
 type Report struct {
-	Nodes     []string `json:"nodes"`
-	Resources int      `json:"resources"`
-	Depth     int      `json:"depth"`
+	Nodes []string `json:"nodes"`
+	// Resources is the number of running resources that were analyzed.
+	Resources int `json:"resources"`
+	// Depth is the maximum number of nodes that fail at the same time: 1 or 2.
+	Depth int `json:"depth"`
 	// Outcomes are the results of all failure scenarios up to the given depth.
 	//
 	// They are in the order of [Study.Scenarios].

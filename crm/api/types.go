@@ -111,16 +111,18 @@ type Status struct {
 	// Version is the version of Systole on this node.
 	Version string `json:"version"`
 	// DC is the name of the DC. If there is no DC, it is empty and quorum is false.
-	DC     string `json:"dc"`
+	DC string `json:"dc"`
+	// Term is the current Raft election term.
 	Term   uint64 `json:"term"`
 	Quorum bool   `json:"quorum"`
-	// Index is the index of the last log entry applied on this node.
+	// Index is the index of the last Raft log entry applied on this node.
 	Index  uint64 `json:"index"`
 	Uptime Millis `json:"uptime_ms"`
 
 	// LeaseRemaining is the time left on this node's lease, during which it may run resources; 0 if the lease has expired.
 	LeaseRemaining Millis `json:"lease_remaining_ms"`
-	// RestartGrant is the time that this node's daemon has left to restart under a restart grant; 0 if it has no grant.
+	// RestartGrant is the time left on this node's restart grant, an extended lease that lets the daemon restart while its
+	// resources keep running; 0 if there is no grant.
 	RestartGrant Millis `json:"restart_grant_ms,omitempty"`
 
 	// Nodes are the cluster's nodes, sorted by name.
@@ -130,12 +132,12 @@ type Status struct {
 	Pair *PairStatus `json:"pair,omitempty"`
 	// Warnings are the current warnings, as complete sentences that include the fix.
 	Warnings []string `json:"warnings,omitempty"`
-	// Faults are the subset of the warnings that report a machine that has failed, is about to fail, or has stopped an
+	// Faults are the warnings that concern a faulty machine: one that has failed, is about to fail, or has stopped an
 	// unmanaged resource.
 	Faults []string `json:"faults,omitempty"`
 	// ReadOnly is true if the user is not allowed to change anything.
 	ReadOnly bool `json:"read_only,omitempty"`
-	// Restricted is true if the user lacks full write access, and therefore cannot fence nodes.
+	// Restricted is true if the user lacks full write access, which is required to fence nodes.
 	Restricted bool `json:"restricted,omitempty"`
 }
 
@@ -147,7 +149,8 @@ type PairStatus struct {
 	// Sentence is a human-readable description of the state, including what the next failure would cause or what an
 	// administrator can do.
 	Sentence string `json:"sentence"`
-	// Trouble is true if the state needs attention. In that case, the description also appears among the warnings.
+	// Trouble is true if the state needs attention. In that case, the text of the "sentence" field also appears among the
+	// warnings.
 	Trouble bool `json:"trouble,omitempty"`
 }
 
@@ -168,7 +171,8 @@ type NodeStatus struct {
 	Gossip string `json:"gossip,omitempty"`
 	// LastBeat is the time since the DC last heard from the node; -1 if the queried node does not know.
 	LastBeat Millis `json:"last_beat_ms"`
-	// Trouble is a sentence that explains why the node is not working even though it responds.
+	// Trouble is a sentence that describes the fault, such as a blocked UDP port or a full disk, if the node responds but
+	// cannot take part in the cluster.
 	Trouble string `json:"trouble,omitempty"`
 	// Stalled is the length of time for which the node has not been working.
 	Stalled Millis `json:"stalled_ms,omitempty"`
@@ -369,9 +373,10 @@ type FenceDevice struct {
 
 // Timing is the set of timings derived from detect-within, together with measurements taken on this node.
 type Timing struct {
-	DetectWithin Millis             `json:"detect_within_ms"`
-	Derived      []TimingValue      `json:"derived"`
-	Measured     []TimingValue      `json:"measured"`
+	DetectWithin Millis        `json:"detect_within_ms"`
+	Derived      []TimingValue `json:"derived"`
+	Measured     []TimingValue `json:"measured"`
+	// Inequalities are the rules that the timings must satisfy, and whether each rule holds.
 	Inequalities []TimingInequality `json:"inequalities"`
 	// Realtime is a one-sentence description of the daemon's scheduling priority and memory locking.
 	Realtime string `json:"realtime"`
@@ -390,7 +395,8 @@ type TimingInequality struct {
 	Name  string `json:"name"`
 	Text  string `json:"text"`
 	Holds bool   `json:"holds"`
-	// Warning is true if the cluster is still safe, but slower or less resilient than it should be.
+	// Warning is true if the rule is violated, but the cluster is still safe: it is only slower or less resilient than it
+	// should be.
 	Warning bool `json:"warning,omitempty"`
 	// Remedy is the fix for a violated rule, unless the text already includes it.
 	Remedy string `json:"remedy,omitempty"`

@@ -60,18 +60,22 @@ type Status struct {
 	// DC is the name of the DC; empty if there is none.
 	DC string `json:"dc"`
 	// Members are the cluster members, sorted by name.
-	Members  []Member `json:"members"`
-	Voters   int      `json:"voters"`
-	Majority int      `json:"majority"`
-	Online   int      `json:"voters_online"`
+	Members []Member `json:"members"`
+	Voters  int      `json:"voters"`
+	// Majority is the number of votes needed for quorum.
+	Majority int `json:"majority"`
+	Online   int `json:"voters_online"`
 	// Outside are the nodes that have a valid certificate but are not members.
 	Outside []string `json:"outside,omitempty"`
 	// CertEnds is the expiry time of the queried node's certificate.
-	CertEnds   time.Time `json:"certificate_ends"`
-	CAEnds     time.Time `json:"ca_ends"`
-	KeyAge     int       `json:"key_age_days"`
-	Generation uint64    `json:"trust_generation"`
-	HasCAKey   bool      `json:"has_ca_key"`
+	CertEnds time.Time `json:"certificate_ends"`
+	// CAEnds is the expiry time of the cluster's CA certificate.
+	CAEnds time.Time `json:"ca_ends"`
+	// KeyAge is the age of the cluster key, in days.
+	KeyAge int `json:"key_age_days"`
+	// Generation is the version number of the cluster's set of keys, CA certificates and revocations.
+	Generation uint64 `json:"trust_generation"`
+	HasCAKey   bool   `json:"has_ca_key"`
 	// Warnings are the current warnings, as complete sentences that include the fix.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -26,7 +26,7 @@ type Board struct {
 	Maintenance bool `json:"maintenance"`
 	// StopAll is true if the cluster option stop-all-resources is keeping all resources stopped.
 	StopAll bool `json:"stop_all"`
-	// Danger is a warning about unprotected data; empty if there is no such data.
+	// Danger is a warning that, without fencing, two nodes may write the same data at once; empty if there is no such risk.
 	Danger string `json:"danger"`
 	// Nodes are the nodes, sorted by name. Numbers within names are compared numerically.
 	Nodes []NodeState `json:"nodes"`
@@ -62,8 +62,8 @@ type NodeState struct {
 	Leaving bool `json:"leaving"`
 	// Why is the reason why the node is unclean.
 	Why string `json:"why,omitempty"`
-	// ProofBy is the time by which a lost node is certain to have stopped its resources, if the cluster relies on waiting
-	// to establish that.
+	// ProofBy is the time by which a lost node is certain to have stopped its resources. It is set only if the cluster is
+	// waiting for that time to pass.
 	ProofBy time.Time `json:"proof_by,omitzero"`
 	// Attributes are the node's attributes, both permanent and transient.
 	Attributes map[string]string `json:"attributes"`

@@ -56,11 +56,11 @@ type Answer struct {
 	Blocking []string `json:"blocking,omitempty"`
 	// Fencings are the nodes that must be fenced before the resource can proceed.
 	Fencings []Fencing `json:"fencings,omitempty"`
-	// Suggestions are the suggested changes, at most one per goal. Each is a single change that has been verified by
-	// simulation.
+	// Suggestions are the suggested changes, at most one for each desired outcome, such as running on a given node. Each
+	// is a single change that has been verified by simulation.
 	Suggestions []Suggestion `json:"suggestions,omitempty"`
-	// Unsolved are the nodes for which the search found no single change that would place the resource there. An empty
-	// string means any node.
+	// Unsolved are the nodes on which no single change was found to place the resource. An empty string in the list means
+	// that no change was found to start the resource anywhere.
 	Unsolved []string `json:"unsolved,omitempty"`
 	// Incomplete is true if the search for suggestions reached its limit before it finished.
 	Incomplete bool `json:"incomplete,omitempty"`

@@ -33,8 +33,9 @@ type Weight struct {
 	// Set is true if the configured weight is overridden.
 	Set bool `json:"set"`
 	// Number is the weight to use instead of the configured weight.
-	Number int    `json:"number,omitempty"`
-	Why    string `json:"why,omitempty"`
+	Number int `json:"number,omitempty"`
+	// Why is the reason why the node is drained, or why its weight override is applied or ignored.
+	Why string `json:"why,omitempty"`
 }
 
 // String is the weight as the feed has it: drain, a number, or - for the configured one.

@@ -77,10 +77,13 @@ type Problem struct {
 	// Subject is the node, resource, link or alert that has the problem; empty if the problem applies to the whole
 	// cluster.
 	Subject string `json:"subject,omitempty"`
-	// SeenBy is the node that detected the problem, if no other node can see it. It is empty for problems that every node
-	// can find in the CIB.
+	// SeenBy is the node that detected the problem, if the problem is visible only on that node. It is empty for problems
+	// that every node can find in the CIB.
 	SeenBy   string   `json:"seen_by,omitempty"`
 	Severity Severity `json:"severity"`
+	// Handling is one of "deliberate" (someone requested this state), "recovering" (the cluster expects to fix the
+	// problem), "retrying" (the cluster has failed to fix it and keeps trying) or "needs-person" (an administrator must
+	// act).
 	Handling Handling `json:"handling"`
 	// Summary is a headline with no final period, such as "www runs nowhere".
 	Summary string `json:"summary"`

@@ -150,7 +150,7 @@ type planned struct {
 	Action string `json:"action"`
 	// Resource is the affected resource or, for a fencing action, the node to be fenced.
 	Resource string `json:"resource"`
-	// Detail is the location of the action, such as "a -> b".
+	// Detail is the node on which the action takes place, or both nodes for a move, such as "a -> b".
 	Detail string `json:"detail"`
 	Reason string `json:"reason"`
 	// Blocked is true if the action is needed but cannot be carried out.

@@ -214,7 +214,7 @@ func configureDelete(ctx context.Context, c *call) error {
 }
 
 func forceFlag(fs *pflag.FlagSet) {
-	fs.Bool("force", false, "delete even if the command would otherwise refuse")
+	fs.Bool("force", false, "delete resources even if they are running, and ignore IDs that do not exist")
 }
 
 func configureRename(ctx context.Context, c *call) error {
@@ -376,14 +376,16 @@ type property struct {
 	Name string `json:"name"`
 	// Value is the effective value: the configured value if there is one, otherwise the default.
 	Value string `json:"value"`
-	Set   bool   `json:"set"`
+	// Set is true if the option is set in the configuration.
+	Set bool `json:"set"`
 	// Default is the default value. For an option that the cluster does not recognize, the default, type, allowed values
 	// and description are all empty.
 	Default string `json:"default"`
 	Type    string `json:"type"`
 	// Values are the allowed values, if the option has a fixed set of them.
 	Values []string `json:"values"`
-	Short  string   `json:"short"`
+	// Short is a short description of the option.
+	Short string `json:"short"`
 }
 
 // configureGetProperty is one property, or all that there are.

@@ -22,7 +22,7 @@ func explainFlags(fs *pflag.FlagSet) {
 	fs.String("on", "", "consider only this `node`")
 	fs.String("file", "", "use the CIB in `FILE`")
 	inputFlags(fs)
-	fs.Int("tries", explain.DefaultTries, "maximum number of changes to try; -1 disables suggestions")
+	fs.Int("tries", explain.DefaultTries, "maximum number of changes to simulate when looking for suggestions; -1 disables suggestions")
 }
 
 // inputFlags choose a past decision instead of the present state.

@@ -101,7 +101,8 @@ type difference struct {
 	ID string `json:"id"`
 	// Before is the object's text in the older configuration; empty if the object did not exist there.
 	Before string `json:"before"`
-	After  string `json:"after"`
+	// After is the object's text in the newer configuration; empty if the object does not exist there.
+	After string `json:"after"`
 }
 
 func (sh *Shell) differences(ctx context.Context, from, to *clitext.Draft) ([]difference, error) {

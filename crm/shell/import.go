@@ -25,17 +25,17 @@ import (
 // importCommands are those of the level import: one for each program whose configuration can be read.
 func importCommands() []*command {
 	const report = "The configuration goes to standard output or a file, as a script for crm -f; with --load it is committed to the cluster. " +
-		"The report on standard error gives the result for every line of the source: taken over, changed (and how), not needed, or not supported (and why). " +
-		"The exit status is 0 if nothing is lost, 113 if a line has no equivalent (0 with crm -F), and 65 if the source has a syntax error."
+		"The report on standard error gives the result for every input line: imported unchanged (\"taken over\"), changed (and how), not needed, or not supported (and why). " +
+		"The exit status is 0 if nothing is lost, 113 if a line has no equivalent (0 with crm -F), and 65 if the input has a syntax error."
 	return []*command{
 		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Import keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
-			long: report + "\nGive each director's file together with its node name: priorities become location scores, and all other nodes are excluded.\n" +
-				"With --beside the cluster speaks VRRP with the machines that still run keepalived, or with a router. The cluster uses a node only after you run crm node attribute NODE set keepalived off.",
+			long: report + "\nGive each director's file together with its node name. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
+				"With --beside, the cluster speaks VRRP with the machines that still run keepalived, or with a router. In that mode, a node runs the imported resources only after you run crm node attribute NODE set keepalived off.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
 		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Import ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
 		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Import a table saved by ipvsadm -S", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
 		{name: "piranha", args: "FILE [--primary NODE [--backup NODE]] [-o FILE|--load]", short: "Import Piranha's lvs.cf", min: 1, max: 1, flags: piranhaFlags, harmless: true, run: importWith(importPiranha),
-			long:    report + "\nThe file identifies its two machines by address. If you give their node names, all other nodes are excluded.",
+			long:    report + "\nlvs.cf identifies the two directors only by address. If you give their node names with --primary and --backup, the imported resources run only on those nodes.",
 			example: "crm import piranha /etc/sysconfig/ha/lvs.cf --primary director-a --backup director-b -o site.crm"},
 		{name: "haresources", args: "FILE [HA.CF] [-o FILE|--load]", short: "Import Heartbeat's haresources and ha.cf", min: 1, max: 2, flags: importFlags, harmless: true, run: importWith(importHaresources), long: report, example: "crm import haresources /etc/ha.d/haresources /etc/ha.d/ha.cf"},
 	}

@@ -40,7 +40,8 @@ type linkAnswer struct {
 	Links []cluster.LinkStatus `json:"links,omitempty"`
 	// Silent are the nodes that did not report the state of their links.
 	Silent []string `json:"silent,omitempty"`
-	Done   []string `json:"done,omitempty"`
+	// Done is a list of the changes made by "add" or "remove".
+	Done []string `json:"done,omitempty"`
 }
 
 func clusterLink(ctx context.Context, c *call) (none linkAnswer, _ error) {

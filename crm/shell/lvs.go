@@ -23,8 +23,8 @@ func lvsCommands() []*command {
 	return []*command{
 		{name: "list", args: "[-n] [--stats|--rate|-c|--timeout|--daemon|--thresholds] [-o json]", short: "List this node's IPVS table, connections or timeouts", flags: lvsListFlags, shows: showsBeside(lvsList, lvsTable),
 			long: "The output has the same format as ipvsadm's. Names are resolved unless -n is given.", example: "crm lvs list -n\ncrm lvs list -n -c\ncrm lvs list -o json"},
-		{name: "save", args: "[-n]", short: "Print this node's IPVS table as commands for restore", flags: numericFlag, harmless: true, run: lvsSave, example: "crm lvs save -n > table"},
-		{name: "restore", args: "[FILE]", short: "Read IPVS commands from a file or standard input", max: 1, run: lvsRestore, long: "Services that a cluster director manages revert to their configured state."},
+		{name: "save", args: "[-n]", short: "Print this node's IPVS table in the format that crm lvs restore reads", flags: numericFlag, harmless: true, run: lvsSave, example: "crm lvs save -n > table"},
+		{name: "restore", args: "[FILE]", short: "Load a saved IPVS table from a file or standard input", max: 1, run: lvsRestore, long: "If this changes a service that is managed by one of the cluster's directors, the director reverts the change."},
 		{name: "zero", args: "[tcp|udp|sctp|fwmark SERVICE]", short: "Reset the counters of this node's IPVS table", max: 2, run: lvsZero, complete: words("tcp", "udp", "sctp", "fwmark"), example: "crm lvs zero\ncrm lvs zero tcp 192.0.2.10:80"},
 		{name: "status", args: "[RESOURCE] [-o json]", short: "Show the state of each director's real servers, and the reason for it", max: 1, shows: shows(lvsStatus, tellDirectors), complete: theResources,
 			long: "Directors on this node are listed first. With RESOURCE, only that director on this node is queried; this requires root and works without the daemon.", example: "crm lvs status\ncrm lvs status -o json"},
@@ -34,11 +34,11 @@ func lvsCommands() []*command {
 		{name: "undrain", args: "NODE…", short: "Let directors send new connections to drained nodes again", min: 1, max: -1, changes: true, run: lvsUndrain, complete: theNodes},
 		{name: "weight", args: "NODE NUMBER|-", short: "Override a node's weight; - restores the configured weight", min: 2, max: 2, raw: true, changes: true, run: lvsWeight, complete: theNodes, example: "crm lvs weight web-1 50\ncrm lvs weight web-1 -"},
 		{name: "doctor", args: "[--local [--questions FILE]] [-o json]", short: "Diagnose load balancing problems on all nodes", flags: lvsDoctorFlags, shows: doctorShows(),
-			long: "Checks the addresses, settings, routes and kernel modules of every node, and which hosts on its networks answer for the virtual IPs. Services are tested from nodes that could be clients. " +
+			long: "Checks the addresses, settings, routes and kernel modules of every node. It also checks which hosts on each node's networks answer for the virtual IPs, and connects to the virtual services from nodes that can act as clients. " +
 				"The expected setup is read from the tables of the active directors. Nothing is changed. The exit status is 0 if no problem is found, and 113 otherwise.",
 			example: "crm lvs doctor\ncrm lvs doctor -o json"},
 		{name: "feed", short: "Print the node weights, now and after every change (used by directors)", harmless: true, run: lvsFeed,
-			long: "Each table consists of lines of the form NODE WEIGHT and ends with an empty line. WEIGHT is drain, a number, or - for the configured weight."},
+			long: "Each update is a list of lines of the form NODE WEIGHT, followed by an empty line. WEIGHT is a number, the word \"drain\", or \"-\" for the configured weight."},
 		{name: "tell", args: "RESOURCE", min: 1, max: 1, short: "Forward real server state changes to the cluster's alerts (used by directors)", run: lvsTell,
 			long:    "Reads one JSON object per line from standard input, with the keys time, service, server (omitted for a quorum change), up and reason.",
 			example: `echo '{"time": "2026-01-31T12:00:00Z", "service": "tcp 192.0.2.10:80", "server": "10.0.0.11:80", "up": false}' | crm lvs tell director`},
@@ -51,8 +51,9 @@ func numericFlag(fs *pflag.FlagSet) {
 
 // lvsViews are the views of list, by ipvsadm's long options.
 var lvsViews = []struct{ name, short, help string }{
-	{"stats", "", "counters"}, {"rate", "", "rates per second"}, {"connection", "c", "connections"}, {"timeout", "", "connection timeouts"},
-	{"daemon", "", "sync daemons"}, {"thresholds", "", "thresholds"}, {"persistent-conn", "", "persistent connection counts"}, {"exact", "", "exact values instead of rounded ones"},
+	{"stats", "", "show traffic counters"}, {"rate", "", "show traffic rates per second"}, {"connection", "c", "list the connections"}, {"timeout", "", "show the connection timeouts"},
+	{"daemon", "", "show the connection sync daemons"}, {"thresholds", "", "show the connection thresholds of the real servers"},
+	{"persistent-conn", "", "show persistent connection counts"}, {"exact", "", "print exact values instead of rounded ones"},
 }
 
 func lvsListFlags(fs *pflag.FlagSet) {

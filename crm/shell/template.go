@@ -53,8 +53,8 @@ func templateCommand(t *template.Template) *command {
 	c := &command{
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
 		flags: templateFlags, harmless: true, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
-		long: "On a terminal, prompts for any variables not given; otherwise their defaults are used (see crm template show " + t.Name + "). " +
-			"The configuration is written only if it passes verification for a cluster of those nodes. Load it with crm -f.",
+		long: "On a terminal, the command prompts for any variables that you have not set. Without a terminal, it uses their defaults (see crm template show " + t.Name + "). " +
+			"The configuration is verified against the nodes named in the variables, and is written only if it passes. Load the resulting script with crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,
 	}
 	if t.Applies() {
@@ -63,8 +63,8 @@ func templateCommand(t *template.Template) *command {
 			templateFlags(fs)
 			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
 		}
-		c.long = "Checks both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
-			"Run it with --apply on one machine and then on the other, where no values need to be entered. Running it again changes nothing. " +
+		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
+			"Run it with --apply on one machine and then on the other; you enter the values only on the first. Running it again changes nothing. " +
 			"Without --apply, it only prints the configuration and the steps it would take."
 		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
 	}
@@ -73,7 +73,7 @@ func templateCommand(t *template.Template) *command {
 
 func templateFlags(fs *pflag.FlagSet) {
 	fs.StringArray("var", nil, "set a variable (`NAME=VALUE`); can also be given as a plain argument")
-	fs.StringP("output", "o", "-", "write the script to `FILE`; if FILE is a directory, write all of the site's files there")
+	fs.StringP("output", "o", "-", "write the crm script to `FILE`; if FILE is a directory, write all of the template's files there")
 	fs.BoolP("yes", "y", false, "do not prompt; use defaults for variables that are not given")
 	fs.Bool("force", false, "overwrite existing files")
 }

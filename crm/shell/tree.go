@@ -19,7 +19,7 @@ func tree() *command {
 			{name: "health", short: "Report problems, their causes and how to fix them", shows: shows(clusterHealth, tellHealth),
 				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
-			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Explain why a resource runs where it does, and what would change that", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
+			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Explain why a resource runs where it does, and which commands would change its placement", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
 				long:    "Each suggested command has been checked by simulating it with the scheduler. Nothing is changed.",
 				example: "crm explain vip\ncrm explain vip b\ncrm explain vip --input /tmp/input.xml.gz"},
 			{name: "analyze", short: "Analyze the effect of possible failures", sub: []*command{
@@ -31,12 +31,12 @@ func tree() *command {
 			{name: "simulate", args: "[option…]", short: "Show what the cluster would do now (accepts crm_simulate options)", max: -1, raw: true, shows: showsBeside(simulateLive, simulateAnswer), example: "crm simulate -S -d a"},
 			{name: "history", short: "List configuration changes, newest first", shows: shows(configureHistory, tellHistory), complete: words("events")},
 			{name: "history events", args: "[--around TIME|--since TIME] [--node NODE] [--resource RESOURCE]", short: "Show what happened on all nodes of the cluster, and why", flags: eventFlags, shows: shows(historyEvents, tellEvents),
-				long:    "Prints one line per event, in chronological order; ! marks events that need attention. If no time is given, the last 50 events are shown. The events are available on every node.",
+				long:    "Prints one line per event, in chronological order; ! marks events that need attention. If no time is given, the last 50 events are shown. You can run this command on any node, because all nodes have the same events.",
 				example: "crm history events --around 3:00\ncrm history events --since \"yesterday 18:00\" --resource vip"},
 			{name: "report", args: "[-f TIME] [-t TIME] [DEST]", short: "Collect diagnostic data from all nodes into an archive", max: 1, flags: reportFlags, run: makeReport,
 				long:    "The archive contains the events, logs, configuration, scheduler inputs, versions and timings of each node that responds, and a table of contents. It covers the last 24 hours unless a time is given. Secret values are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
 				example: "crm report -f \"yesterday 2:30\" -t \"yesterday 4:00\" /tmp/night"},
-			{name: "report __slave", args: "[NAME=VALUE…]", short: "Supply this node's data to a report run by crmsh", max: -1, raw: true, run: reportForCrmsh},
+			{name: "report __slave", args: "[NAME=VALUE…]", short: "Send this node's diagnostic data to crmsh when crmsh collects a report", max: -1, raw: true, run: reportForCrmsh},
 			{name: "configure", short: "Change the configuration", sub: configureCommands()},
 			{name: "resource", aliases: []string{"rsc"}, short: "Manage resources", sub: resourceCommands(),
 				long: "A tag, or a pattern such as 'web*', can be used in place of resource names, except with the commands move, ban, meta, param, utilization, secret and failcount."},
@@ -47,7 +47,7 @@ func tree() *command {
 			{name: "cluster", short: "Create and maintain a cluster", sub: clusterCommands()},
 			{name: "cib", short: "Work on shadow copies of the CIB", sub: cibCommands()},
 			{name: "import", short: "Import a keepalived, ldirectord, ipvsadm, Piranha or Heartbeat configuration", sub: importCommands()},
-			{name: "template", short: "Set up a two-machine site, or generate a configuration from a template", sub: templateCommands()},
+			{name: "template", short: "Set up a service on two machines, or generate a configuration from a template", sub: templateCommands()},
 			{name: "site", short: "Manage tickets for multi-site clusters", sub: []*command{
 				{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},
 			}},
@@ -90,7 +90,7 @@ func configureCommands() []*command {
 		objectCommand("acl_target", "USER ROLE…", "Assign roles to a user", "configure acl_target alice viewer"),
 		objectCommand("acl_group", "GROUP ROLE…", "Assign roles to a group of users", "configure acl_group ops viewer"),
 		objectCommand("user", "NAME RULES", "Define a user in the legacy ACL syntax (no longer supported)", ""),
-		objectCommand("alert", "ID PATH [attributes…] [meta…] [select…] to RECIPIENT…", "Define an alert: send events to a program, or to mail, webhook, snmp or file", "configure alert people mail to root@example.org"),
+		objectCommand("alert", "ID PATH [attributes…] [meta…] [select…] to RECIPIENT…", "Define an alert: pass events to a program, or to a built-in agent (mail, webhook, snmp or file)", "configure alert people mail to root@example.org"),
 		{name: "xml", args: "XML", short: "Define an object in XML", max: -1, raw: true, changes: true, run: define,
 			example: `configure xml '<rsc_order id="o" first="a" then="b" require-all="false"/>'`},
 
@@ -99,12 +99,12 @@ func configureCommands() []*command {
 		{name: "edit", args: "[xml] [ID|type:T|…]", short: "Edit objects in a text editor", max: -1, raw: true, changes: true, run: configureEdit, complete: theObjects},
 		{name: "filter", args: "PROGRAM [xml] [ID|type:T|…]", short: "Modify objects by piping them through a program", min: 1, max: -1, raw: true, changes: true, run: configureFilter, example: `configure filter "sed s/10s/20s/"`},
 		{name: "load", args: "[xml] {update|replace|push} FILE", short: "Load configuration from a file", min: 1, max: 3, changes: true, run: configureLoad, complete: inTurn(words("update", "replace", "push", "xml")),
-			long:    "The update method adds and changes objects. The replace method makes the file the whole configuration, except that nodes are kept. The push method is like replace, but leaves unchanged objects untouched. FILE contains crm syntax or XML; use - for standard input.",
+			long:    "The update method adds and changes objects. The replace method makes the file the whole configuration, except that nodes are kept. The push method is like replace, but the parts that do not change keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
 			example: "configure load update site.crm"},
 		{name: "save", args: "[xml] [ID|type:T|…] FILE", short: "Write the configuration to a file", min: 1, max: -1, raw: true, harmless: true, run: configureSave, example: "configure save site.crm"},
 		{name: "delete", aliases: []string{"remove", "rm"}, args: "[--force] ID…", short: "Delete objects and the constraints that refer to them", min: 1, max: -1, changes: true, flags: forceFlag, run: configureDelete, complete: theObjects},
 		{name: "rename", args: "OLD NEW", short: "Rename an object", min: 2, max: 2, changes: true, run: configureRename, complete: inTurn(theObjects, words())},
-		{name: "set", args: "ID.[OP.][INTERVAL.]NAME VALUE", short: "Change one value", min: 2, max: 2, raw: true, changes: true, run: configureSet, example: "configure set vip.ip 192.0.2.11"},
+		{name: "set", args: "ID.[OP.][INTERVAL.]NAME VALUE", short: "Change the value of an existing parameter or attribute", min: 2, max: 2, raw: true, changes: true, run: configureSet, example: "configure set vip.ip 192.0.2.11"},
 		{name: "modgroup", args: "GROUP {add ID [after|before ID]|remove ID}", short: "Change the members of a group", min: 3, max: 5, changes: true, run: configureModgroup, complete: inTurn(theResources, words("add", "remove"), theResources, words("after", "before"), theResources)},
 		{name: "verify", short: "Check the configuration, including uncommitted changes", shows: showsBeside(configureVerify, editedFindings)},
 		{name: "commit", args: "[force]", short: "Apply the pending changes to the cluster", max: 2, changes: true, run: configureCommit, complete: words("force")},
@@ -115,8 +115,10 @@ func configureCommands() []*command {
 		{name: "erase", args: "[nodes]", short: "Delete everything except the nodes; \"erase nodes\" deletes only the nodes", max: 1, changes: true, run: configureErase, complete: words("nodes")},
 		{name: "upgrade", args: "[force]", short: "Upgrade the CIB to the latest schema", max: 1, changes: true, run: configureUpgrade},
 		{name: "schema", args: "[NAME]", short: "Print or set the schema", max: 1, harmless: true, run: configureSchema},
-		{name: "get-property", aliases: []string{"get_property"}, args: "[-t] [NAME]", short: "Print a property, or its default", max: 1, shows: showsBeside(tellProperty, configureGetProperty),
-			flags: func(fs *pflag.FlagSet) { fs.BoolP("true", "t", false, "print true or false") }, complete: words()},
+		{name: "get-property", aliases: []string{"get_property"}, args: "[-t] [NAME]", short: "Print the value of a cluster property, or its default if it is not set", max: 1, shows: showsBeside(tellProperty, configureGetProperty),
+			flags: func(fs *pflag.FlagSet) {
+				fs.BoolP("true", "t", false, "interpret the value as a boolean, and print true or false")
+			}, complete: words()},
 		{name: "default-timeouts", args: "RESOURCE…", short: "Set operation timeouts to the values the agents recommend", long: "Missing start and stop operations are added; in a promotable clone, so are promote and demote.", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
 		{name: "simulate", aliases: []string{"ptest"}, args: "[nograph] [scores] [utilization] [actions]", short: "Show what a commit would make the cluster do", max: -1, shows: showsBeside(configureSimulate, editedPlan), complete: words("scores", "utilization", "actions", "nograph")},
 		{name: "cib", short: "Work on shadow copies of the CIB", sub: cibCommands()},
@@ -153,10 +155,10 @@ func resourceCommands() []*command {
 			long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so it never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come first, and \"show\" is an alias for \"get\".", example: "crm resource secret set db test_passwd"},
 		{name: "failcount", args: "RESOURCE {show NODE|delete NODE|set NODE VALUE [OPERATION [INTERVAL]]}", short: "Manage fail counts", min: 3, max: 6, shows: attributes(resourceFailcount), complete: inTurn(theResources, words("show", "delete", "set"), theNodes, words())},
 		{name: "constraints", args: "RESOURCE", short: "Show the constraints on a resource", min: 1, max: 1, shows: showsBeside(resourceTool("--constraints"), resourceConstraints), complete: theResources},
-		{name: "operations", args: "[RESOURCE] [NODE]", short: "Show operations", max: 2, shows: showsBeside(resourceTool("--list-operations"), resourceOperations), complete: inTurn(theResources, theNodes)},
+		{name: "operations", args: "[RESOURCE] [NODE]", short: "Show the operation history of resources", max: 2, shows: showsBeside(resourceTool("--list-operations"), resourceOperations), complete: inTurn(theResources, theNodes)},
 		{name: "scores", short: "Show the scores of all resources", shows: showsBeside(resourceScores, scoresAnswer)},
 		{name: "trace", args: "RESOURCE [OP [INTERVAL] [DIR]]", short: "Enable tracing of a resource's operations", min: 1, max: 4,
-			long:    "Only shell agents write traces. They are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, all configured operations are traced, as well as start, stop, promote and demote.",
+			long:    "Only agents that are shell scripts write traces. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, all configured operations are traced, as well as start, stop, promote and demote.",
 			changes: true, run: resourceTrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 		{name: "untrace", args: "RESOURCE [OP [INTERVAL]]", short: "Disable tracing", min: 1, max: 3, changes: true, run: resourceUntrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 	}
@@ -178,7 +180,7 @@ func nodeCommands() []*command {
 		{name: "utilization", args: attribute, short: "Manage a node's capacity", min: 3, max: 4, raw: true, shows: attributes(nodeAttribute("-t", "nodes", "-z")), complete: setShow},
 		{name: "server", args: "[NODE…]", short: "Print the addresses of nodes", max: -1, shows: shows(nodeServer, tellAddresses), complete: theNodes},
 		{name: "fence", args: "NODE", short: "Fence a node", min: 1, max: 1, run: nodeFence, complete: theNodes},
-		{name: "clearstate", args: "NODE", short: "Confirm that a node is powered off, after checking it yourself", min: 1, max: 1, run: nodeClearstate, complete: theNodes},
+		{name: "clearstate", args: "NODE", short: "Tell the cluster that a node is powered off; check the machine yourself first", min: 1, max: 1, run: nodeClearstate, complete: theNodes},
 		{name: "delete", args: "NODE…", short: "Remove stopped nodes from the cluster", min: 1, max: -1, changes: true, run: nodeDelete, complete: theNodes},
 	}
 }
@@ -210,9 +212,9 @@ func clusterCommands() []*command {
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},
 		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, shows: shows(clusterLink, tellLinks),
 			long: "An address without a node name applies to this node. A link is not removed if that would isolate a node.", example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
-		{name: "address", args: "[NODE=]ADDRESS[,ADDRESS…]…", short: "Update the addresses that a stopped node has for itself and the other nodes", min: 1, max: 32 * 4, run: clusterAddress,
+		{name: "address", args: "[NODE=]ADDRESS[,ADDRESS…]…", short: "Update the node addresses stored on this node, while systoled is stopped", min: 1, max: 32 * 4, run: clusterAddress,
 			long: "The given addresses replace all previous addresses of the named nodes. An address without a node name applies to this node.", example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
-		{name: "timing", short: "Show derived timeouts and measured timings", shows: shows(clusterTiming, tellTiming)},
+		{name: "timing", short: "Show the timeouts derived from detect-within, and the timings measured on this node", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write a backup archive", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,
 			long: "The archive contains the configuration and the events. With --key-file, it also contains resource secrets and console accounts, encrypted with the passphrase or key in that file; you need the same passphrase or key to restore them."},
@@ -241,9 +243,13 @@ func optionCommands() []*command {
 		{name: "show", args: "[NAME]", short: "Show the preferences", max: 1, shows: shows(showOptions, tellOptions)},
 		{name: "set", args: "NAME VALUE", short: "Set a preference", min: 1, max: 2, harmless: true, run: setOption},
 	}
-	for _, name := range []string{"sort-elements", "wait", "force"} {
-		list = append(list, &command{name: name, args: "yes|no", short: "Set " + name, max: 1, harmless: true, run: func(ctx context.Context, c *call) error {
-			c.args = append([]string{name}, c.args...)
+	for _, o := range []struct{ name, short string }{
+		{"sort-elements", "Choose whether configure show sorts the objects"},
+		{"wait", "Choose whether commands wait until the cluster is idle, as with crm -w"},
+		{"force", "Choose whether commands proceed despite safety checks, as with crm -F"},
+	} {
+		list = append(list, &command{name: o.name, args: "yes|no", short: o.short, max: 1, harmless: true, run: func(ctx context.Context, c *call) error {
+			c.args = append([]string{o.name}, c.args...)
 			return setOption(ctx, c)
 		}})
 	}

@@ -23,7 +23,7 @@ func Pacemakerd(ctx context.Context, stdio *cli.IO, args []string) int {
 			stdio.Printf("Pacemaker %s (Build: %s)\n Supporting v%s: agent-manpages cibsecrets systemd\n", options.Version, call.Build, cib.CurrentFeatureSet)
 			return 0
 		case "-?", "-h", "--help":
-			stdio.Printf("pacemakerd - version and features of the cluster manager\n\nOptions:\n  -$, --version    print the version\n  -F, --features   print version and features\n\nThe cluster is started by systoled.\n")
+			stdio.Printf("pacemakerd - show the version and features of the cluster manager\n\nOptions:\n  -$, --version    print the version\n  -F, --features   print version and features\n\nThe cluster is started by systoled.\n")
 			return 0
 		}
 	}

@@ -12,7 +12,8 @@ type Virtual struct {
 	// Service is the name of the service, such as "tcp 192.0.2.10:80".
 	Service   string `json:"service"`
 	Scheduler string `json:"scheduler"`
-	Quorum    bool   `json:"quorum"`
+	// Quorum is true if the service has enough healthy real servers. It is unrelated to cluster quorum.
+	Quorum bool `json:"quorum"`
 	// Alive is the total weight of the healthy servers.
 	Alive int `json:"alive"`
 	// Needed is the total weight required for quorum.
@@ -42,13 +43,14 @@ type Server struct {
 	Forward string `json:"forward"`
 	State   string `json:"state"`
 	// Reason is the latest message from the health check that determines the server's state.
-	Reason     string    `json:"reason,omitempty"`
-	Since      time.Time `json:"since,omitzero"`
-	Configured int       `json:"configured"`
+	Reason string    `json:"reason,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+	// Configured is the server's configured weight.
+	Configured int `json:"configured"`
 	// Weight is the server's current weight in the kernel's IPVS table.
 	Weight  int  `json:"weight"`
 	InTable bool `json:"in_table"`
-	// Drained is the source of the request to drain the server: cluster or operator.
+	// Drained is "cluster" or "operator", depending on who asked for the server to be drained.
 	Drained  string `json:"drained,omitempty"`
 	Active   uint32 `json:"active"`
 	Inactive uint32 `json:"inactive"`

@@ -33,8 +33,10 @@ const (
 
 // Finding is a load balancing fault found on a node, and how to fix it.
 type Finding struct {
-	Fault  Fault  `json:"fault"`
-	Node   string `json:"node,omitempty"`
+	// Fault is the kind of fault, such as "vip-missing" or "rp-filter".
+	Fault Fault  `json:"fault"`
+	Node  string `json:"node,omitempty"`
+	// What is a description of the fault.
 	What   string `json:"what"`
 	Remedy string `json:"remedy"`
 }

@@ -38,25 +38,30 @@ type Service struct {
 	Scheduler string   `json:"scheduler"`
 	Flags     []string `json:"flags,omitempty"`
 	// Persistent is the persistence timeout, in seconds.
-	Persistent int      `json:"persistent,omitempty"`
-	Mask       string   `json:"mask,omitempty"`
-	Engine     string   `json:"engine,omitempty"`
-	OnePacket  bool     `json:"one_packet,omitempty"`
-	Counters   Counters `json:"counters"`
-	Servers    []Server `json:"servers"`
+	Persistent int `json:"persistent,omitempty"`
+	// Mask is the netmask that groups clients for persistence.
+	Mask string `json:"mask,omitempty"`
+	// Engine is the persistence engine.
+	Engine    string   `json:"engine,omitempty"`
+	OnePacket bool     `json:"one_packet,omitempty"`
+	Counters  Counters `json:"counters"`
+	Servers   []Server `json:"servers"`
 }
 
 // Server is a real server in the kernel's IPVS table.
 type Server struct {
 	Server string `json:"server"`
 	// Forward is the forwarding method: masq, tun, dr or local.
-	Forward    string   `json:"forward"`
-	Tunnel     string   `json:"tunnel,omitempty"`
-	Weight     int      `json:"weight"`
-	Upper      uint32   `json:"upper,omitempty"`
-	Lower      uint32   `json:"lower,omitempty"`
-	Active     uint32   `json:"active"`
-	Inactive   uint32   `json:"inactive"`
+	Forward string `json:"forward"`
+	Tunnel  string `json:"tunnel,omitempty"`
+	Weight  int    `json:"weight"`
+	// Upper is the upper connection threshold.
+	Upper uint32 `json:"upper,omitempty"`
+	// Lower is the lower connection threshold.
+	Lower    uint32 `json:"lower,omitempty"`
+	Active   uint32 `json:"active"`
+	Inactive uint32 `json:"inactive"`
+	// Persistent is the number of persistent connections.
 	Persistent uint32   `json:"persistent"`
 	Counters   Counters `json:"counters"`
 }

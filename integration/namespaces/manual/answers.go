@@ -23,7 +23,7 @@ func answers() (string, error) {
 	a := answerPage{comments: map[string]map[string]string{}, described: map[reflect.Type]bool{}}
 	var b strings.Builder
 	b.WriteString("# JSON output\n\nAppend `-o json` to any `crm` command that displays information to get its output as JSON. The format is stable: fields may be added, but they are never renamed or removed.\n" +
-		"Lists are never null. Times are in UTC, in RFC 3339 format. If a parameter's name marks it as a secret, its value is shown as `******`. The exit status is the same as without `-o json`, and errors go to standard error.\n\n" +
+		"Lists are never null. Times are in UTC, in RFC 3339 format. If the name of a resource parameter indicates a secret, such as a password, its value is shown as `******`. The exit status is the same as without `-o json`, and errors go to standard error.\n\n" +
 		"    crm status -o json | jq -r '.resources[].instances[] | select(.failed) | .id'\n\n| command | output |\n|---|---|\n")
 	for _, path := range slices.Sorted(maps.Keys(commands)) {
 		fmt.Fprintf(&b, "| `%s` | %s |\n", path, a.name(commands[path]))
