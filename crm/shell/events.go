@@ -25,8 +25,8 @@ const (
 
 // What the help says of the options that name the ends of a stretch of time.
 const (
-	fromUsage = "show events since this `time`: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
-	toUsage   = "show events until this `time`"
+	fromUsage = "include events since this `time`: 3:00, \"yesterday 3:00\", -2h, 2026-03-09T04:05"
+	toUsage   = "include events until this `time`"
 )
 
 func eventFlags(fs *pflag.FlagSet) {

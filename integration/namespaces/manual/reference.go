@@ -129,7 +129,7 @@ func directorPage() string {
 	lines := map[string]string{
 		"virtual":  "`virtual tcp ADDRESS:PORT` defines a virtual service. You can use `udp` or `sctp` instead of `tcp`, or match a firewall mark with `virtual fwmark NUMBER`",
 		"real":     "`real ADDRESS:PORT` adds a real server to the preceding virtual service",
-		"sorry":    "`sorry ADDRESS:PORT` defines a fallback server, which is used when the service loses its quorum of real servers",
+		"sorry":    "`sorry ADDRESS:PORT` defines a fallback server, which is used when too few real servers are up (see the `quorum` option)",
 		"timeouts": "`timeouts` sets how long the kernel keeps idle connections in its table",
 	}
 	var b strings.Builder
@@ -162,8 +162,8 @@ func exitPage() string {
 	for c := range exit.Codes() {
 		rows = append(rows, []string{fmt.Sprint(int(c)), code(c.Name()), c.String()})
 	}
-	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below. To look up a status, run a command such as `crm_error --exit 105`.\n" +
-		"The exception is `crm health`, which uses [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). `crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` does so if [a change did not have the intended effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
+	return "# Exit statuses\n\nThe command-line tools exit with one of the statuses below, except for `crm health`, which uses [the statuses of a Nagios plugin](../operating/problems.md#for-nagios-and-scripts). To look up a status, run a command such as `crm_error --exit 105`.\n\n" +
+		"`crm import`, `crm analyze failures` and `crm lvs doctor` exit with status 113 if they find a problem. `crm -w` exits with status 113 if [a change did not have the intended effect](../operating/crmsh-pcs.md#the-exit-status-with--w).\n\n" + table(rows...)
 }
 
 func metricsPage() string {
