@@ -43,7 +43,7 @@ var Metadata = resources.Metadata{
 // manual is the reference of the configuration's text, made from the table the parser uses.
 func manual() string {
 	var b strings.Builder
-	b.WriteString(`The configuration has one statement per line. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:
+	b.WriteString(`Write one statement per line, or separate statements with semicolons. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:
 
 virtual tcp|udp|sctp ADDRESS:PORT [options]
 virtual fwmark NUMBER [options]
@@ -54,7 +54,12 @@ virtual fwmark NUMBER [options]
 timeouts [tcp=TIME] [tcpfin=TIME] [udp=TIME]
 sysctl net.NAME=VALUE …
 
-Example: virtual tcp 192.0.2.10:80 scheduler=wrr forward=dr persistent=50; check http path=/health; real 10.0.0.11:80 weight=2 node=web-1; real 10.0.0.12:80 node=web-2
+For example, this service has two real servers and checks both over HTTP:
+
+virtual tcp 192.0.2.10:80 scheduler=wrr forward=dr persistent=50
+  check http path=/health
+  real 10.0.0.11:80 weight=2 node=web-1
+  real 10.0.0.12:80 node=web-2
 
 The real servers of a TCP service default to "check tcp". The real servers of other services need an explicit check; use "check none" to disable checking.
 `)

@@ -216,7 +216,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		m, ok := find(members, r.Node)
 		switch {
 		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
-			return Report{}, refuse(api.CodeNoSuch, "there is no node %s: \"crm cluster status\" lists the nodes; to revoke a certificate with that name anyway, use --force", r.Node)
+			return Report{}, refuse(api.CodeNoSuch, "there is no node %s: \"crm cluster status\" lists the nodes; if a machine may still have a cluster certificate with this name, use --force to revoke that certificate", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on it, or stop it and remove it from another node", r.Node)
 		case m.Online && !r.Force:

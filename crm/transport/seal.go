@@ -114,11 +114,11 @@ func (o *opener) open(head, sealed []byte) (payload []byte, ok bool) {
 func newAEAD(clusterKey, salt []byte) cipher.AEAD {
 	block, err := aes.NewCipher(DeriveKey(clusterKey, salt, beatPurpose))
 	if err != nil {
-		panic("transport: aes refuses 32 bytes: " + err.Error())
+		panic("transport: cannot create the AES cipher for heartbeats: " + err.Error())
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
-		panic("transport: gcm refuses aes: " + err.Error())
+		panic("transport: cannot set up AES-GCM for heartbeats: " + err.Error())
 	}
 	return aead
 }
