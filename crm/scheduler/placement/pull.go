@@ -88,13 +88,13 @@ func (k pull) from(t table, near status.ResID, b *Bond, factor float32, way []st
 
 // wishesOf are the points that a partner gives each node for what it pulls at. With a negative colocation, a node that the partner
 // cannot use does not become attractive. There is one exception: a partner that accepts a single node pushes the other off it,
-// unless that has the higher stickiness.
+// unless that has the higher stickiness, or the partner is blocked and could not go there.
 func (k pull) wishesOf(d, near status.ResID, b *Bond, factor float32) table {
 	points := k.view(d, b)
 	if factor == 1 {
 		return points
 	}
-	lonely := factor < 0 && b.Influence && onlyPlace(k.tables[d])
+	lonely := factor < 0 && b.Influence && onlyPlace(k.tables[d]) && !k.blocked(d)
 	for i, want := range points {
 		if factor < 0 && want < 0 && !(lonely && k.s.Resources[near].Stickiness < -want) {
 			want = 0
