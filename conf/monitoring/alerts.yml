@@ -6,7 +6,7 @@
 groups:
   - name: systole
     rules:
-      # One alert for each problem that "crm health" lists. A recovery in progress gets time to finish.
+      # One alert for each problem that is being retried or needs an administrator. A recovery in progress gets time to finish.
       - alert: ClusterProblem
         expr: max by (cluster, id, kind, severity) (systole_problem{handling=~"retrying|needs-person"} * on (instance) group_left (cluster) systole_info)
         for: 15s

@@ -44,7 +44,7 @@ func (t *translator) service(b *block) error {
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
 		return errors.New("the service needs a start_cmd and a stop_cmd that can be run")
 	}
-	t.report.Changed(b.at, "as before, a failure of this service moves all services; unless you configure a fence device, it starts on the other machine without proof that the first is off")
+	t.report.Changed(b.at, "as before, a failure of this service moves all services, and they start on the other machine without proof that the first is off; to wait for proof, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=60s")

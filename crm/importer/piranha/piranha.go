@@ -131,7 +131,7 @@ func (t *translator) pulse() {
 	t.report.Needless(at("serial_no"), "the cluster keeps the history of its configuration")
 	t.report.Needless(at("rsh_command"), "the cluster copies its configuration to all nodes by itself")
 	t.report.Needless(at("debug_level"), "the log goes to the journal")
-	t.report.Needless(at("reservation_conflict_action"), "no disk is reserved; a site with a shared disk needs a fence device")
+	t.report.Needless(at("reservation_conflict_action"), "no disk is reserved; a site with a shared disk needs a fence device, stonith-enabled=true and two-node-takeover=fenced")
 	t.report.Needless(at("hard_shutdown"), "a director that stops always removes its services from the kernel")
 	t.report.Changed(at("monitor_links"), "an address always fails over when its interface loses the link")
 }
