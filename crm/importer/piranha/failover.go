@@ -63,14 +63,15 @@ func (t *translator) service(b *block) error {
 	return nil
 }
 
-var serviceCommands = []*regexp.Regexp{
-	regexp.MustCompile(`^(?:/etc/(?:rc\.d/)?init\.d/|(?:(?:/usr)?/sbin/)?service +)(?P<name>\w[\w.-]*) +(?P<verb>\w+)$`),
-	regexp.MustCompile(`^(?:(?:/usr)?/bin/)?systemctl +(?P<verb>\w+) +(?P<name>\w[\w.-]*)$`),
+var serviceCommands = []string{
+	`^(?:/etc/(?:rc\.d/)?init\.d/|(?:(?:/usr)?/sbin/)?service +)(?P<name>\w[\w.-]*) +(?P<verb>\w+)$`,
+	`^(?:(?:/usr)?/bin/)?systemctl +(?P<verb>\w+) +(?P<name>\w[\w.-]*)$`,
 }
 
 // systemService is the name of the init script or unit to which a command says verb; "" if it does something else.
 func systemService(command, verb string) string {
-	for _, re := range serviceCommands {
+	for _, pattern := range serviceCommands {
+		re := regexp.MustCompile(pattern)
 		if m := re.FindStringSubmatch(command); m != nil && m[re.SubexpIndex("verb")] == verb {
 			return strings.TrimSuffix(m[re.SubexpIndex("name")], ".service")
 		}

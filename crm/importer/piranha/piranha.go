@@ -24,13 +24,12 @@ type Source struct {
 	Names importer.Names
 }
 
-var (
-	ownKey   = regexp.MustCompile(`(?m)^\s*(serial_no|primary|service|network)\s*=`)
-	ownBlock = regexp.MustCompile(`(?m)^\s*(virtual|failover)\s+[^\s={][^={\n]*\s*\{`)
-)
-
 // Is tells an lvs.cf from the files of the other programs.
-func Is(text string) bool { return ownKey.MatchString(text) && ownBlock.MatchString(text) }
+func Is(text string) bool {
+	ownKey := regexp.MustCompile(`(?m)^\s*(serial_no|primary|service|network)\s*=`)
+	ownBlock := regexp.MustCompile(`(?m)^\s*(virtual|failover)\s+[^\s={][^={\n]*\s*\{`)
+	return ownKey.MatchString(text) && ownBlock.MatchString(text)
+}
 
 // Import translates an lvs.cf. It is a function of its source.
 func Import(src Source) importer.Result {
