@@ -15,6 +15,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli"
 	"systole/crm/cluster"
+	"systole/crm/problem"
 	"systole/crm/shell"
 	"systole/crm/validate"
 	"systole/resources"
@@ -40,6 +41,8 @@ func (r *running) HistoryShow(context.Context, string) (api.CIBReply, error) {
 }
 
 func (r *running) Status(context.Context) (api.Status, error) { return r.status, nil }
+
+func (r *running) Problems(context.Context) ([]problem.Problem, error) { return nil, nil }
 
 func (r *running) FenceHistory(context.Context, string) ([]api.FenceEvent, error) { return nil, nil }
 
