@@ -128,7 +128,7 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 		r.due = now.Add(r.c.interval)
 		return remove
 	case due:
-		r.status, r.due = status{silent, "the addresses do not respond because this node has no lease"}, now.Add(r.c.interval)
+		r.status, r.due = status{silent, "the virtual IPs are blocked because this node has no lease from the cluster"}, now.Add(r.c.interval)
 	}
 	return nothing
 }

@@ -55,7 +55,7 @@ const (
 // Each of them gives the password away to a listener, CRAM-MD5 by a dictionary attack, so all need TLS unless the server is on this machine.
 func login(s *smtp.Client, ehlo string, local bool, user, password string) error {
 	if _, encrypted := s.TLSConnectionState(); !encrypted && !local {
-		return errors.New("refusing to send the password over an unencrypted connection: use a port with TLS (587 or 465), without tls=no")
+		return errors.New("refusing to send the password over an unencrypted connection: use a port with TLS (587 or 465), and do not set tls=no")
 	}
 	_, list := extension(s, ehlo, "AUTH")
 	err := fmt.Errorf("the server offers %s, but PLAIN, LOGIN or CRAM-MD5 is required; if the server needs no login, omit the user attribute", cmp.Or(OneLine(list), "no authentication"))

@@ -60,7 +60,7 @@ func (t Trial) run(ctx context.Context, alert string) ([]Outcome, error) {
 		}
 	}
 	if len(calls) == 0 && alert != "" {
-		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + alert + " that is enabled"}
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + alert + ", or it is disabled"}
 	}
 	var wait sync.WaitGroup
 	for i, call := range calls {
