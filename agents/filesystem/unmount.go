@@ -198,7 +198,7 @@ func latest(a, b time.Time) time.Time {
 // abandon makes the kernel forget a network file system: what was asked of its
 // server fails (MNT_FORCE), and the mount goes now, its last user later (MNT_DETACH).
 func (l ladder) abandon(ctx context.Context, m mounts.Mount) error {
-	l.agent.cfg.Log.Warn("the server is not responding or processes will not exit: forcing the unmount", "dev", m.Source, "dir", l.dir)
+	l.agent.cfg.Log.Warn("the file server is not responding, or processes that use the mount will not exit: forcing the unmount", "dev", m.Source, "dir", l.dir)
 	first, cancel := context.WithTimeout(ctx, forceGrace)
 	defer cancel()
 	if err := l.unmount(first, m, unix.MNT_FORCE); err == nil {

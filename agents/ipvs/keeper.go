@@ -399,7 +399,7 @@ func (k *keeper) setOwn(server, service string, w director.Weight) error {
 		}
 	}
 	if !found {
-		return fmt.Errorf("no real server %q in service %q; specify a server as shown in the status, or its node", server, service)
+		return fmt.Errorf("no real server %q in service %q; specify the server's address as shown by `crm lvs status`, or the name of its node", server, service)
 	}
 	k.wanted = nil
 	k.round(time.Now())

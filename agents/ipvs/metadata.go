@@ -43,7 +43,7 @@ var Metadata = resources.Metadata{
 // manual is the reference of the configuration's text, made from the table the parser uses.
 func manual() string {
 	var b strings.Builder
-	b.WriteString(`Write one statement per line, or separate statements with semicolons. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:
+	b.WriteString(`Define the virtual services with statements, which go into the services parameter or into a file named by the config parameter. Write one statement per line, or separate statements with semicolons. Words are separated by spaces, and "#" begins a comment. Put quotes around a value that contains a space, ";" or "#". The statements are:
 
 virtual tcp|udp|sctp ADDRESS:PORT [options]
 virtual fwmark NUMBER [options]

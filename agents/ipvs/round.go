@@ -344,7 +344,7 @@ func (k *keeper) remember(change func(*record)) error {
 		return nil
 	}
 	if err := next.write(k.recordPath); err != nil {
-		return fmt.Errorf("cannot record the changes: %w", err)
+		return fmt.Errorf("cannot save the director's state file: %w", err)
 	}
 	k.record = next
 	return nil

@@ -54,7 +54,7 @@ func readFile(path string) (string, error) {
 		return "", err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return "", fmt.Errorf("%s is not a file of at most %d bytes", path, maxFile)
+		return "", fmt.Errorf("%s is not a regular file, or is larger than %d bytes", path, maxFile)
 	}
 	data, err := os.ReadFile(path)
 	return string(plaintext.Read(data)), err

@@ -236,7 +236,7 @@ func (p *parser) takeSorry(l line) {
 // service when it stands before the first one.
 func (p *parser) takeCheck(l line) {
 	if p.virtual == nil {
-		p.problem(l.number, "a check appears before any virtual service; put a \"virtual\" line above it, or use the parameter check_defaults")
+		p.problem(l.number, "a check appears before any virtual service; put a \"virtual\" line above it, or use the parameter check_defaults to set options for all checks")
 		return
 	}
 	spec, err := p.defaults.Check.Parse(l.rest)
