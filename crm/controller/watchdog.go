@@ -52,11 +52,11 @@ func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, erro
 	wait, err := isotime.ParseInterval(text)
 	switch number, _ := strconv.Atoi(text); {
 	case number >= 0 && (err != nil || wait == 0):
-		return 0, errors.New("the cluster does not use its watchdog, because stonith-watchdog-timeout is 0")
+		return 0, errors.New("watchdog fencing is disabled, because stonith-watchdog-timeout is 0")
 	case r.Watchdog == 0:
 		return 0, fmt.Errorf("%s has no watchdog (see the watchdog setting in its systole.conf)", target)
 	case r.Promise.Policy == lease.PolicyIgnore:
-		return 0, fmt.Errorf("%s does not need a lease (no-quorum-policy=ignore, or maintenance), so its watchdog does not reset it", target)
+		return 0, fmt.Errorf("%s keeps running when it is cut off from the cluster (no-quorum-policy=ignore, or maintenance), so its watchdog would not reset it", target)
 	}
 	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart), nil
 }

@@ -29,7 +29,7 @@ func Of(a Applied) (out []api.HistoryEvent) {
 	s := story{at: a.Entry.Time.UTC(), cib: a.After}
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Log entry %d cannot be described: %v", a.Index, mistake)
+			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the replicated log cannot be described, because of a bug in Systole: %v", a.Index, mistake)
 		}
 		for i := range s.out {
 			switch {

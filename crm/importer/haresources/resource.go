@@ -178,7 +178,7 @@ func (p *pack) script(kind string, args []string) {
 	switch kind {
 	case "LVM":
 		r.params = append(r.params, param{"vg_access_mode", "system_id"})
-		p.changed("LVM is activated by system ID (LVM-activate): assign one to the volume group")
+		p.changed("LVM is replaced by the agent LVM-activate, with vg_access_mode=system_id: assign a system ID to the volume group")
 	case "Raid1":
 		if len(r.params) < 2 {
 			p.lost("Raid1 has no device: specify one, as in Raid1::/etc/mdadm.conf::/dev/md0")
