@@ -59,7 +59,7 @@ func (a *absences) execute(ctx context.Context, agent resources.Agent, op resour
 		}
 	}
 	if err != nil {
-		a.cfg.Log.Warn("cannot watch the device; run crm resource cleanup when it is back", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch the resource's network device; run crm resource cleanup when the device works again", "rsc", op.Resource, "err", err)
 	}
 	return res
 }

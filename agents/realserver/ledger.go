@@ -127,7 +127,7 @@ func peek(dir string) (ledger, error) {
 		return l, fmt.Errorf("%s %w: %w", path, errDamaged, err)
 	}
 	if l.Users == nil || l.Settings == nil {
-		return l, fmt.Errorf("%s %w: the list of users or of settings is missing", path, errDamaged)
+		return l, fmt.Errorf("%s %w: the list of resources or the list of settings is missing", path, errDamaged)
 	}
 	return l, nil
 }

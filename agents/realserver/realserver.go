@@ -126,7 +126,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 	}
 	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
 	if talker.IsValid() {
-		return "", errors.Join(fmt.Errorf("the kernel answers ARP for %v despite arp_ignore: the address is being removed again", talker), c.withdraw(func(string) bool { return true }))
+		return "", errors.Join(fmt.Errorf("the kernel answers ARP for %v despite arp_ignore, so the address cannot stay on this node", talker), c.withdraw(func(string) bool { return true }))
 	}
 	if err != nil {
 		note = err.Error()
@@ -148,8 +148,8 @@ func (a *Agent) takeBack(ctx context.Context, op resources.Op, user string) (not
 		err = a.tell(ctx, user, false)
 	}
 	if err != nil {
-		a.cfg.Log.Warn("the director is still draining this node; the next monitor will try again", "rsc", op.Resource, "err", err)
-		return fmt.Sprintf("the director is still draining this node: %v", err)
+		a.cfg.Log.Warn("cannot tell the director to stop draining this node; the next monitor will try again", "rsc", op.Resource, "err", err)
+		return fmt.Sprintf("cannot tell the director to stop draining this node: %v", err)
 	}
 	return ""
 }

@@ -147,7 +147,7 @@ func (c config) lead(device string) error {
 	}
 	for _, r := range c.rules() {
 		if err := netlink.RuleAdd(&r); err != nil && !errors.Is(err, syscall.EEXIST) {
-			return fmt.Errorf("cannot add the rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
+			return fmt.Errorf("cannot add the routing rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (c config) missing() (string, error) {
 	}
 	for _, need := range c.rules() {
 		if !slices.ContainsFunc(rules, func(r netlink.Rule) bool { return sameRule(r, need) }) {
-			return fmt.Sprintf("the rule that sends replies from port %d to %v is missing", need.Sport.Start, c.gateway), nil
+			return fmt.Sprintf("the routing rule that sends replies from port %d to %v is missing", need.Sport.Start, c.gateway), nil
 		}
 	}
 	return "", nil
@@ -223,7 +223,7 @@ func (c config) removeRoutes(alone func(thing string) bool) error {
 			continue
 		}
 		if err := netlink.RuleDel(&r); err != nil && !errors.Is(err, syscall.ENOENT) {
-			return fmt.Errorf("cannot remove the rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
+			return fmt.Errorf("cannot remove the routing rule for port %d through %v: %w", r.Sport.Start, c.gateway, err)
 		}
 	}
 	if !alone(c.routing()[0]) {

@@ -81,7 +81,7 @@ func read(params map[string]string) (config, error) {
 	}
 	for _, name := range elsewhere {
 		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {
-			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2")
+			problem(name, "not supported by this agent; use ocf:heartbeat:IPaddr2 from the resource-agents package")
 		}
 	}
 	return c, errors.Join(errs...)
