@@ -240,7 +240,7 @@ func Joins(self, primary Instance) error {
 	}
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
-		return diverged("a promotion (number %d)", self.Term)
+		return diverged("a record of a promotion (number %d)", self.Term)
 	}
 	if shared+1 == len(primary.History) {
 		return nil // both are in the same term, which one server wrote

@@ -170,7 +170,7 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		r.log.Info("the start that removes unacknowledged transactions failed; restarting the server with its whole binary log", "reason", err)
+		r.log.Info("cannot start the server in the mode that removes unacknowledged transactions; restarting the server with its whole binary log", "reason", err)
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
@@ -449,7 +449,7 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
-		return resources.Result{Code: resources.Degraded, Reason: "the server is not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
+		return resources.Result{Code: resources.Degraded, Reason: "the server failed its check but is not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
 	}
 	return ocferr.Result(sooner, err)
 }

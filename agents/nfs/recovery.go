@@ -28,7 +28,7 @@ func (a *Server) bound(s server) (ours bool, other string, err error) {
 		return true, "", nil
 	}
 	if _, hidden := a.recovery(t, s); hidden {
-		return false, "", fmt.Errorf("%s is mounted on %s, but another mount covers one of the two", s.infodir, a.paths.lib)
+		return false, "", fmt.Errorf("%s is mounted on %s, but another mount covers one of these directories", s.infodir, a.paths.lib)
 	}
 	if mounted {
 		other = fmt.Sprintf("%s of %s", top.Root, top.Source)

@@ -19,7 +19,7 @@ var Metadata = resources.Metadata{
 		{Name: "status10regex", Type: resources.ParamString, Default: "", Short: "Pattern that the response must match",
 			Long: "A regular expression that the response from status10url must match; by default, any successful response is accepted."},
 		{Name: "testclient", Type: resources.ParamString, Short: "HTTP client",
-			Long: "Either curl or wget. It applies only to tests in test20conffile that give client options but name no client. In other cases, the agent makes the request itself."},
+			Long: "Either curl or wget. This program fetches the page for any test in test20conffile that has a \"client_opts\" line but no \"client\" line. In other cases, the agent makes the request itself."},
 		{Name: "test20url", Type: resources.ParamString, Short: "Page to request at check level 20",
 			Long: "If set, monitors at check level 20 or higher also request this page. Give a URL or a path. For a path, the server is taken from the status10url or port parameter."},
 		{Name: "test20regex", Type: resources.ParamString, Short: "Pattern that the test page must match",
