@@ -45,7 +45,7 @@ func setValue(o object, steps []string, value string) (*cib.Element, error) {
 	case 3:
 		return setOp(o.elem, steps[0], steps[1], steps[2], value)
 	}
-	return nil, fmt.Errorf("%q has too many parts", strings.Join(steps, "."))
+	return nil, fmt.Errorf("%q has too many parts; after the id, expected NAME, OPERATION.NAME or OPERATION.INTERVAL.NAME", strings.Join(steps, "."))
 }
 
 // setPair changes the first nvpair with the name in the sets of an object.

@@ -217,7 +217,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	} else if strings.Contains(doc.String(), `value="lrm://"`) {
 		report.Done = append(report.Done, "Some parameters are secrets that were not restored: set them again with cibsecret.")
 	}
-	report.Done = append([]string{fmt.Sprintf("Restored the configuration of %s, saved on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
+	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
 		report.Done = append(report.Done, fmt.Sprintf("Node %s must join again with a new token (empty its cluster directory first).", n))
 	}

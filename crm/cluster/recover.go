@@ -49,7 +49,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	}
 	self, ok := find(others, d.Identity().Node)
 	if !ok {
-		return Report{}, refuse(api.CodeNoSuch, "the store of node %s does not list that node as a member: run the recovery on another node", d.Identity().Node)
+		return Report{}, refuse(api.CodeNoSuch, "the cluster data on node %s does not list the node itself as a member: run the recovery on another node", d.Identity().Node)
 	}
 	if len(others) == 1 { // a recovery may have been cut short after the store was rebuilt: then the directory still knows them
 		others = d.Members()

@@ -150,7 +150,7 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		add("Only two nodes are voters, but %d have joined, so the cluster is not a pair: the loss of a voter may stop the cluster. Bring the other nodes online, so that they get a vote, or remove them.", joined)
 	}
 	for _, name := range st.Outside {
-		add("Node %s has joined but is not in the cluster yet: start systoled there, or revoke its certificate: crm cluster remove %s", name, name)
+		add("Node %s has joined but is not in the cluster yet: start systoled there to complete the join, or revoke its certificate: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
 		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when it expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
