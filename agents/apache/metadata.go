@@ -23,7 +23,7 @@ var Metadata = resources.Metadata{
 		{Name: "client", Type: resources.ParamString, Short: "HTTP client",
 			Long: "Either curl or wget. It applies only to tests in testconffile that give client options but name no client. In other cases, the agent makes the request itself."},
 		{Name: "testurl", Type: resources.ParamString, Short: "Page to request at check level 10",
-			Long: "If set, monitors at check level 10 or higher also request this page: a URL, or a path on the server."},
+			Long: "If set, monitor operations with OCF_CHECK_LEVEL=10 or higher also request this page: a URL, or a path on the server."},
 		{Name: "testregex10", Type: resources.ParamString, Short: "Pattern that the test page must match",
 			Long: "A case-insensitive regular expression that the page at testurl must match."},
 		{Name: "testconffile", Type: resources.ParamString, Short: "File of tests for check level 10",

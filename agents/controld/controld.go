@@ -93,7 +93,7 @@ func validate(params map[string]string) error {
 		err = errors.Join(err, Metadata.Wrong("daemon", "%q is not dlm_controld, and GFS2 needs no other daemon: delete the resource", daemon))
 	}
 	if v.Bool("allow_stonith_disabled") {
-		err = errors.Join(err, Metadata.Wrong("allow_stonith_disabled", "GFS2 cannot recover from the loss of a node without fencing: configure a fence device"))
+		err = errors.Join(err, Metadata.Wrong("allow_stonith_disabled", "GFS2 cannot recover from the loss of a node without fencing: remove this parameter and configure a fence device"))
 	}
 	return err
 }

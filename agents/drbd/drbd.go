@@ -345,7 +345,7 @@ func (m mirror) whole(ctx context.Context, s State) {
 	ctx, cancel := context.WithTimeout(ctx, 2*tellWithin)
 	defer cancel()
 	if err := m.cfg.Whole(ctx, m.op, m.name); err != nil {
-		m.cfg.Log.Warn("the peer may still be blocked from promotion", "rsc", m.op.Resource, "err", err)
+		m.cfg.Log.Warn("both DRBD copies are up to date, but drbd-unfence-peer failed; a fencing constraint may still prevent a promotion", "rsc", m.op.Resource, "err", err)
 	}
 }
 

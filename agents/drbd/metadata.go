@@ -7,7 +7,7 @@ var Metadata = resources.Metadata{
 	Name: "drbd", Version: "1.0", API: "1.1",
 	Short: "Manages a replicated DRBD device as a promotable clone",
 	Long: "Brings up a DRBD resource on both nodes and makes one of them primary. Use it as a promotable clone. It never forces a promotion, so a node whose data may be outdated stays secondary. " +
-		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use drbd-fence-peer as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
+		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use Systole's drbd-fence-peer program as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
 		"A node gets no score if it lacks DRBD quorum, or if its I/O is suspended for a reason other than fencing or \"drbdadm suspend-io\". If such a node is already promoted, its monitor fails. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",

@@ -114,7 +114,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		}
 	}
 	if a.cfg.Lease != nil && a.cfg.Lease.Remaining() <= 0 {
-		return errors.New("the node lease has expired, so the file system was not mounted")
+		return errors.New("the node lease (this node's permission to run resources) has expired, so the file system was not mounted")
 	}
 	return a.mount(ctx, c, source, hint)
 }
@@ -134,7 +134,7 @@ func (a *Agent) alone(ctx context.Context, c config, d device) (hint string, err
 	ext, err := a.try(ctx, "claim", d.path)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return "", fmt.Errorf("%s is in use: mounted in another mount namespace%s, or part of another device", c.device, inNamespaces(d.dev))
+		return "", fmt.Errorf("%s is in use: mounted in another mount namespace%s, or part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
 	case err != nil:
 		return "", err
 	case ext == "mmp":
