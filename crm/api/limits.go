@@ -398,7 +398,7 @@ func resultsFor(c *cib.CIB, r ResourceRequest) (out []command.Result) {
 }
 
 func (l limited) Force(ctx context.Context, r ForceRequest) (ForceReply, error) {
-	return within(ctx, l, needsAll("run agents without the DC", writesAll), func() (ForceReply, error) { return l.Backend.Force(ctx, r) }, untrimmed)
+	return within(ctx, l, needsAll("run an agent directly (crm_resource --force-start, --validate and the like)", writesAll), func() (ForceReply, error) { return l.Backend.Force(ctx, r) }, untrimmed)
 }
 
 func (l limited) Agents(ctx context.Context, class, provider string) ([]string, error) {

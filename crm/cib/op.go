@@ -430,7 +430,7 @@ func deleteAll(root *Element, found []Path) (*Element, error) {
 	sortPaths(found)
 	for i := len(found) - 1; i >= 0; i-- {
 		if len(found[i]) == 0 {
-			return nil, exit.Errorf(exit.DataErr, "the document itself cannot be deleted: use the erase operation")
+			return nil, exit.Errorf(exit.DataErr, "the root element <cib> cannot be deleted: to empty the CIB, use cibadmin --erase")
 		}
 		if i > 0 && isPrefix(found[i-1], found[i]) {
 			continue // goes with its ancestor

@@ -292,7 +292,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 				}
 			}
 			if targets == nil {
-				return nil, errorAt(w, "the cluster has no nodes yet; put NODE: before the devices")
+				return nil, errorAt(w, "devices listed without a node apply to all nodes, but the configuration has no nodes yet; put NODE: before the devices")
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {

@@ -21,7 +21,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 		if err := lockspace.Obstacle(o.Fencing(), fencing.Read(c.view, "", nil).Storage()); err != nil {
 			c.notHere(r.ID, "this resource will not start because %v", err)
 		} else if o.NoQuorumPolicy() == "stop" {
-			c.add(cib.Warning, r.ID, "GFS2 cannot be unmounted without quorum, so healthy nodes may be fenced: set no-quorum-policy=freeze")
+			c.add(cib.Warning, r.ID, "with no-quorum-policy=stop, a node that loses quorum tries to unmount GFS2, which may fail and get the node fenced: set no-quorum-policy=freeze")
 		}
 	}
 	if !slices.Contains(fstypes, "gfs2") {
@@ -35,7 +35,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	}
 	switch {
 	case len(after) == 0:
-		c.notHere(r.ID, "dlm.service needs Corosync, and nothing else provides locking for this GFS2 file system: order the file system after a clone of ocf:systole:controld")
+		c.notHere(r.ID, "nothing provides locking for this GFS2 file system (dlm.service needs Corosync and cannot be used): add a clone of ocf:systole:controld, and order the file system after it")
 	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
 		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order and a colocation, or put both into one group")
 	}

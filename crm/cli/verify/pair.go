@@ -63,7 +63,7 @@ func (c *checker) tieBreaker(host string) {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
 		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; specify addresses such as the gateway's, separated by spaces", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
-		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is on the nodes themselves, so it says nothing about their network; use the gateway", host)
+		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is on the nodes themselves, so reaching it does not show that a node's network works; use the gateway's address", host)
 	}
 }
 
