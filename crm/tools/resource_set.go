@@ -42,7 +42,7 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 	alone := !a.meta || a.force
 	if alone || a.set != "" || a.nvpair != "" {
 		if len(members) > 0 && !a.utilization && !a.quiet {
-			fmt.Fprintf(p.Err, "%s: the value set on %s for %s still takes precedence there\n", p.Tool, strings.Join(members, ", "), name)
+			fmt.Fprintf(p.Err, "%s: the change does not affect %s, whose own value of %s takes precedence\n", p.Tool, strings.Join(members, ", "), name)
 		}
 		members = nil
 	}

@@ -324,7 +324,7 @@ func (l *loop) deliver() {
 			if err == nil {
 				break
 			}
-			l.log.Debug("results could not be written to the log yet", "count", len(batch), "err", err)
+			l.log.Debug("operation results could not be written to the replicated log yet", "count", len(batch), "err", err)
 			retry := time.NewTimer(wait)
 			select {
 			case <-retry.C:
