@@ -111,7 +111,7 @@ func (m Mails) wanted(r *Report) bool {
 	for _, w := range m.Wanted {
 		switch {
 		case !on:
-			r.Changed(w.At, "recipients that would receive no other email are added with enabled=false")
+			r.Changed(w.At, "this turns email off: recipients that would receive no other email are added with enabled=false")
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:

@@ -53,7 +53,7 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 					call.command += " " + kind + " " + quoted(i.name)
 					priorities[i.node] = strconv.Itoa(i.score)
 					if kind == "INSTANCE" && slices.ContainsFunc(i.tracks, func(t track) bool { return t.weight != 0 }) {
-						p.report.Changed(call.at, "the script's last argument is always %d, regardless of any weights added to the priority", i.score)
+						p.report.Changed(call.at, "the script's last argument, the priority, is always %d, regardless of any weights added to it", i.score)
 					}
 				}
 				if first, twice := commands[i.node]; twice && first != call.command {

@@ -46,7 +46,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 					continue // whose device it is, is not known; the address still notices its own
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:
-					p.report.Changed(t.at, "in a sync group keepalived uses weight 0: any value other than 0 makes the group fail over")
+					p.report.Changed(t.at, "in a sync group keepalived uses weight 0: any value other than 0 in the tracked file makes the group fail over")
 					t.weight = 0
 				case u.grouped(i.node):
 					p.report.Needless(t.at, "in a sync group keepalived ignores this entry, since it has a weight; without a weight, its failure would move the group")

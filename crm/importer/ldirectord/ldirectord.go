@@ -326,7 +326,7 @@ func (t *translator) mails(v *section) importer.Mails {
 	case "none":
 		wanted.Text = "no"
 	default:
-		t.report.Changed(wanted.At, "email is sent in every state")
+		t.report.Changed(wanted.At, "email cannot be limited to certain states of the director (such as starting or running), so this setting is ignored")
 		fallthrough
 	case "", "all":
 		wanted.Text = "yes"
