@@ -50,7 +50,7 @@ func (h *history) write(ctx context.Context, told []command.Told) bool {
 	e.Ignorable, e.Told = true, told
 	_, err := h.gateway.propose(ctx, e)
 	if err != nil {
-		h.log.Debug("some events could not be written to the log", "count", len(told), "err", err)
+		h.log.Debug("some events could not be written to the cluster's history", "count", len(told), "err", err)
 	}
 	return err == nil
 }

@@ -102,8 +102,8 @@ var troubles = [...]string{
 	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
 	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
-	lease.LogUnheard:  "Node %[1]s is not replicating the log from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
-	lease.LogRefused:  "Node %[1]s cannot store the log from the DC %[2]s: is its disk full or broken?",
+	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
+	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is its disk full or broken?",
 	lease.Ignored:     "Node %[1]s answers, but it was fenced, confirmed to be off or replaced by a copy: stop its resources and restart systoled there, or reboot it.",
 }
 
