@@ -100,7 +100,7 @@ func (r Report) Sentence() string {
 	case !f.Armed:
 		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It is waiting: " + confirm + "."
 	case f.Contact == InTouch:
-		text = "%[1]s receives heartbeats from %[2]s, but they cannot share a log: check the TCP connection between them and the disks of both. %[1]s keeps its resources running, and refuses configuration changes."
+		text = "%[1]s receives heartbeats from %[2]s, but they cannot replicate the CIB: check the TCP connection between them and the disks of both. %[1]s keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
 		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, and takes over " + takes[f.Takeover] +
 			" unless %[2]s is heard from or answers on a virtual IP. It refuses configuration changes: " + confirm + "."

@@ -148,7 +148,7 @@ func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
 
 // forget has the log forget this machine's history, so that the next DC probes everything here.
 func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
-	p.insist(ctx, "recording this node's changes in the log", func() error {
+	p.insist(ctx, "recording this node's changes in the replicated log", func() error {
 		attributes := p.entry(command.KindAttrs)
 		attributes.Attrs = &command.Attrs{Node: p.cfg.Name, Changes: carried}
 		if err := p.cfg.Commit(ctx, attributes); err != nil {

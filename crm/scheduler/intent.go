@@ -54,7 +54,7 @@ func (r *Result) Intents() (out []transition.Intent) {
 	for i := range r.Status.Resources {
 		if s := &r.Status.Resources[i]; s.Blocked && len(s.Children) == 0 {
 			out = append(out, transition.Intent{Blocked: true, Resource: s.ID,
-				Text: s.ID + " is left alone because of a failure: mend the cause, then crm resource cleanup " + s.ID})
+				Text: s.ID + " is left alone because of a failure: fix the cause, then run \"crm resource cleanup " + s.ID + "\""})
 		}
 	}
 	return out

@@ -229,7 +229,7 @@ func (p *run) remotes() {
 			case r.RemoteConnection || node.Connection != status.NoRes && (r.FenceDevice || p.hostsGuest(r)):
 				p.add(r.Index, status.NodeID(n), banned, "not allowed on remote nodes")
 			case node.BundleOnly && p.s.Resources[p.outermost(r.Index)].Kind != model.Bundle:
-				p.add(r.Index, status.NodeID(n), banned, "the node is a bundle's")
+				p.add(r.Index, status.NodeID(n), banned, "the node is a bundle's container")
 			}
 			if p.livesOn(r) == node.Index {
 				for o := range p.s.Nodes {
