@@ -78,7 +78,7 @@ func (g *gate) hand(ctx context.Context, message any) error {
 	select {
 	case r := <-answer:
 		if a, ok := r.Response.(*raft.AppendEntriesResponse); ok && !a.Success {
-			return errors.New("the log could not be written: is the disk full or broken?")
+			return errors.New("the replicated log could not be written: is the disk full or broken?")
 		}
 		return r.Error
 	case <-g.done:
@@ -113,7 +113,7 @@ func (s *Store) Discard() error {
 		err = s.files.stable.SetUint64(keyDiscard, 1)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot discard the log: %w", err)
+		return fmt.Errorf("cannot discard this node's copy of the replicated log: %w", err)
 	}
 	s.fail(ErrDiscarded)
 	return nil

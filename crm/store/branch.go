@@ -42,7 +42,7 @@ func (s *Store) Tail() (*cib.CIB, uint64, error) {
 	for index := st.index + 1; index <= last; index++ {
 		var l raft.Log
 		if err := s.disk.GetLog(index, &l); err != nil {
-			return nil, 0, fmt.Errorf("cannot read entry %d of the log: %w", index, err)
+			return nil, 0, fmt.Errorf("cannot read entry %d of the replicated log: %w", index, err)
 		}
 		if l.Type != raft.LogCommand || len(l.Extensions) > 0 {
 			continue

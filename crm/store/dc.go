@@ -215,7 +215,7 @@ func (s *Store) publish(dc DC) {
 // [lease.NodeLease.Lead].
 func (s *Store) MarkDC(ctx context.Context) error {
 	if err := s.mark(ctx, s.cfg.Node); err != nil {
-		return fmt.Errorf("cannot record the DC in the log: %w", err)
+		return fmt.Errorf("cannot record the DC in the replicated log: %w", err)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ var (
 	// ErrApart refuses a change of the configuration on a branch.
 	ErrApart = errors.New("this machine has lost its peer and has no proof that the peer is off, so it refuses changes")
 	// ErrDiscarded ends Run after [Store.Discard]. The next Open finds an empty store.
-	ErrDiscarded = errors.New("this node has discarded its log and must restart")
+	ErrDiscarded = errors.New("this node has discarded its copy of the replicated log and must restart")
 
 	// ErrCorrupt means that raft.db or the snapshots cannot be read. The node must be removed from the cluster
 	// and join again with an empty directory.
