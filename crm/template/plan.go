@@ -209,7 +209,7 @@ func (p *planner) software(m inspect.Machine) {
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
 		p.refuse("%s has no unit %s, or it is masked; install it there, or specify service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("the cluster cannot run its own daemon on %s; specify another unit with service=UNIT", m.Node)
+		p.refuse("the unit on %s is systoled, the cluster's own daemon, which cannot be a resource; specify another unit with service=UNIT", m.Node)
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
 		p.refuse("%s already has the file %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
