@@ -54,7 +54,7 @@ func templateCommand(t *template.Template) *command {
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
 		flags: templateFlags, harmless: true, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
 		long: "On a terminal, the command prompts for any variables that you have not set. Without a terminal, it uses their defaults (see crm template show " + t.Name + "). " +
-			"The configuration is verified against the nodes named in the variables, and is written only if it passes. Load the resulting script with crm -f.",
+			"The configuration is written only if it passes verification, which does not contact the nodes named in the variables. Load the resulting script with crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,
 	}
 	if t.Applies() {
