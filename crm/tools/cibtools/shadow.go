@@ -212,7 +212,7 @@ func (s *shadow) change(r *call.Call) error {
 		}
 	case "commit", "delete":
 		if !s.force {
-			return call.Plain(exit.Usage, "this command discards the configuration that it replaces or deletes: repeat it with --force to confirm")
+			return call.Plain(exit.Usage, "--commit overwrites the cluster's configuration and --delete removes the shadow, so both need --force as confirmation")
 		}
 	}
 	if !exists && (s.command == "commit" || s.command == "switch" || s.command == "reset") {

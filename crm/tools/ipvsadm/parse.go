@@ -437,7 +437,7 @@ func (n Names) endpoint(protocol, text string) (addr netip.Addr, port uint16, er
 		}
 	}
 	if addr.Zone() != "" {
-		return addr, 0, errors.New("the address of a virtual service or real server cannot have a zone")
+		return addr, 0, errors.New("the address of a virtual service or real server cannot have a zone (an IPv6 suffix such as %eth0)")
 	}
 	if portText == "" {
 		return addr.Unmap(), 0, nil
