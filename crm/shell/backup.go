@@ -40,7 +40,7 @@ func clusterBackup(ctx context.Context, c *call) error {
 		c.warn("%d resource secrets and console accounts are not in %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
 	if key != nil {
-		c.info("%s holds the configuration, the events, and all secrets and console accounts, encrypted with the passphrase; store the backup and the passphrase separately, where only root can read them", c.args[0])
+		c.info("%s holds the configuration, the events, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.args[0])
 		return nil
 	}
 	c.info("%s holds the configuration and the events; keep it where only root can read it", c.args[0])
@@ -137,7 +137,7 @@ func clusterRecover(ctx context.Context, c *call) error {
 	}
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {
-		question := fmt.Sprintf("Are %s powered off and permanently lost? Changes stored only there will be lost. (yes/no) ", strings.Join(lost, ", "))
+		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
 		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
 			return exit.Errorf(exit.Unsafe, "not recovered: if a lost node is still running, resources would run twice; once all lost nodes are permanently off, repeat with --yes")
 		}
