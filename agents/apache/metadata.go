@@ -21,7 +21,7 @@ var Metadata = resources.Metadata{
 		{Name: "testregex", Type: resources.ParamString, Short: "Pattern that the response must match",
 			Long: "A case-insensitive regular expression that the response from statusurl must match. If statusurl is not set, the expression is matched against the mod_status page named in the configuration."},
 		{Name: "client", Type: resources.ParamString, Short: "HTTP client",
-			Long: "Either curl or wget. It applies only to tests in testconffile that give client options but name no client. In other cases, the agent makes the request itself."},
+			Long: "Either curl or wget. This program fetches the page for any test in testconffile that has a \"client_opts\" line but no \"client\" line. In other cases, the agent makes the request itself."},
 		{Name: "testurl", Type: resources.ParamString, Short: "Page to request at check level 10",
 			Long: "If set, monitor operations with OCF_CHECK_LEVEL=10 or higher also request this page: a URL, or a path on the server."},
 		{Name: "testregex10", Type: resources.ParamString, Short: "Pattern that the test page must match",

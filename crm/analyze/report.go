@@ -141,7 +141,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
 	}
 	for _, w := range r.Waits {
-		fmt.Fprintf(&b, "\nWithout fencing, these resources start elsewhere only %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
+		fmt.Fprintf(&b, "\nWithout fencing, these resources cannot start elsewhere until %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
 	}
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)

@@ -38,7 +38,7 @@ func TestDryRunAnswersOnce(t *testing.T) {
 	}
 	var out bytes.Buffer
 	Run(t.Context(), &cli.IO{In: strings.NewReader(""), Out: &out, Err: &out}, []string{"--cib-file", file, "--dry-run", "-f", script})
-	if n := strings.Count(out.String(), "would do nothing"); n != 1 {
+	if n := strings.Count(out.String(), "no new cluster actions"); n != 1 {
 		t.Errorf("%d answers, want 1:\n%s", n, &out)
 	}
 }

@@ -207,7 +207,7 @@ func (r *Runner) takeInbox() {
 func (r *Runner) due(j *job) {
 	if j.cancel != nil {
 		j.late = true
-		r.observe(j, check.Result{Reason: "no answer within " + j.check.Spec.Timeout.String() + ", and the probe itself is stuck", Took: time.Since(j.began)})
+		r.observe(j, check.Result{Reason: "no answer within " + j.check.Spec.Timeout.String() + ", and the health check itself is stuck", Took: time.Since(j.began)})
 		return
 	}
 	heap.Remove(&r.queue, j.index)

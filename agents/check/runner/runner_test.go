@@ -289,7 +289,7 @@ func TestSilenceHarmsNobodyElse(t *testing.T) {
 				if f.most > 1001 {
 					t.Errorf("%d probes at once for 1001 checks", f.most)
 				}
-				if got := bad[0].Status(); name == "stuck" && !strings.Contains(got.Reason, "no answer within 5s, and the probe itself is stuck") {
+				if got := bad[0].Status(); name == "stuck" && !strings.Contains(got.Reason, "no answer within 5s, and the health check itself is stuck") {
 					t.Errorf("the reason of a stuck probe: %q", got.Reason)
 				}
 				f.become(well)

@@ -25,7 +25,7 @@ func Write(w io.Writer, before, after *cib.Element, now time.Time) error {
 		}
 	}
 	if len(fresh) == 0 {
-		_, err := fmt.Fprintln(w, "The cluster would do nothing because of this change.")
+		_, err := fmt.Fprintln(w, "This change would cause no new cluster actions.")
 		return err
 	}
 	if _, err := fmt.Fprintln(w, "The cluster would:"); err != nil {

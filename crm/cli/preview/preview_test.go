@@ -28,10 +28,10 @@ const p, q = `<primitive id="p" class="ocf" provider="heartbeat" type="Dummy"/>`
 // Only what the change brings is shown: p would start with and without it.
 func TestOnlyWhatIsNew(t *testing.T) {
 	for _, c := range []struct{ before, after, want string }{
-		{p, p, "The cluster would do nothing because of this change.\n"},
-		{"", "", "The cluster would do nothing because of this change.\n"},
+		{p, p, "This change would cause no new cluster actions.\n"},
+		{"", "", "This change would cause no new cluster actions.\n"},
 		{p, p + q, "The cluster would:\n  * Start      q ( a )\n"},
-		{p + q, p, "The cluster would do nothing because of this change.\n"},
+		{p + q, p, "This change would cause no new cluster actions.\n"},
 	} {
 		var b strings.Builder
 		if err := Write(&b, document(t, c.before), document(t, c.after), now); err != nil {

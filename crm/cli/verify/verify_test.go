@@ -68,7 +68,7 @@ func TestCheck(t *testing.T) {
 			`warning: op_defaults: operation attribute "timout" is unknown; did you mean timeout?`}},
 		{"meta attribute misspelled", "primitive x Dummy meta target-rol=Started", []string{`warning: x: meta attribute "target-rol" is unknown; did you mean target-role?`}},
 		{"operation the agent lacks", "primitive x Dummy op promote interval=0", []string{"warning: x: op promote: the agent has no such action"}},
-		{"short timeout", "primitive x Dummy op monitor interval=10s timeout=5s", []string{"warning: x: timeouts are shorter than the agent advises (monitor 5s)"}},
+		{"short timeout", "primitive x Dummy op monitor interval=10s timeout=5s", []string{"warning: x: timeouts are shorter than the agent advises (currently monitor 5s)"}},
 		{"interval that is not a time", "primitive x Dummy op monitor interval=often", []string{`error: x: op monitor: interval "often" is not a duration`}},
 		{"equal intervals", "primitive x Dummy op monitor interval=10s op monitor interval=10s", []string{"warning: x: the operations"}},
 		{"constraint to nothing", "location l nosuch 5: a", []string{`error: l: the location constraint names the resource "nosuch", which does not exist`}},
