@@ -197,8 +197,10 @@ func (d *departure) awaitOrder(ctx context.Context) error {
 		}
 		select {
 		case <-d.ordered:
+			wake.Nudge(d.ordered) // another request to leave may wait for the same order
 			return nil
 		case <-s.Next:
+			wake.Sleep(ctx, glance) // a DC that takes the node for gone deletes the request at once, each time
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

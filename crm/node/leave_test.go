@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -98,7 +99,7 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 		for _, step := range []struct {
 			pause time.Duration
 			want  string
-		}{{firstReminder, "in 19m50s"}, {nextReminder, "in 18m50s"}} {
+		}{{firstReminder, "In 19m50s"}, {nextReminder, "In 18m50s"}} {
 			time.Sleep(step.pause)
 			if text, _ := n.waiting.Load().(string); !strings.Contains(text, "to stop r1;") || !strings.Contains(text, step.want) {
 				t.Errorf("it says %q, want r1 and %q", text, step.want)
@@ -174,5 +175,25 @@ func TestLeaveWhileProbesRun(t *testing.T) {
 		n.powerOff()
 		c.until("r1 runs elsewhere", func() bool { return len(c.world.where("r1")) == 1 })
 		c.neverTwice()
+	})
+}
+
+// Two requests to leave overlap, such as "crm cluster leave" and a shutdown of the machine. The DC's one order answers both.
+func TestTwoRequestsToLeave(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 3, 1, noFencing...).allOnline()
+		n := c.holder("r1")
+		c.world.change(func() { c.world.slow = time.Second })
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		other := make(chan error)
+		go func() {
+			_, err := n.Host().Drain(ctx)
+			other <- err
+		}()
+		_, err := n.Host().Drain(ctx)
+		if second := <-other; err != nil || second != nil {
+			t.Errorf("the requests have ended with %v and %v", err, second)
+		}
 	})
 }
