@@ -89,7 +89,7 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// stuck is how long a run may go on without a new event, in real time. Without this limit,
+// stuck is how long a run may go on without an event at a later virtual time, in real time. Without this limit,
 // a cluster that works without ever waiting would hang here: virtual time stands still then.
 const stuck = 120 * time.Second
 
@@ -108,9 +108,10 @@ func bubble(t *testing.T, o Options) (r Report) {
 				return
 			case <-watchdog.C:
 			}
-			now := current.Load().String()
+			events := current.Load().String()
+			now, _, _ := strings.Cut(strings.TrimSpace(events[strings.LastIndex(events, "\n")+1:]), " ") // the time of the last one
 			if now == last {
-				fmt.Printf("seed %d: virtual time stands still; the last events:\n%s\n", o.Seed, now)
+				fmt.Printf("seed %d: virtual time stands still; the last events:\n%s\n", o.Seed, events)
 				panic("the simulation is stuck")
 			}
 			last = now
