@@ -55,7 +55,7 @@ func TestUnmanagedStaysBehind(t *testing.T) {
 				}
 				c.until("settled", c.settled)
 				c.until("the node has promised to keep it", func() bool { return n.right.Policy().Keeps() })
-				if _, err := n.Host().Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "r1 is running on "+n.name) {
+				if _, err := n.Host().Drain(t.Context()); err == nil || !strings.Contains(err.Error(), "unmanaged resources (r1)") {
 					t.Errorf("leaving for good: %v", err)
 				}
 				if err := n.Leave(t.Context()); err != nil {
