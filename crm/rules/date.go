@@ -49,7 +49,7 @@ func evalDate(e *cib.Element, now time.Time) (Answer, error) {
 	case "date_spec":
 		spec := e.Child("date_spec")
 		if spec == nil {
-			return fail(fmt.Errorf("operation date_spec needs a date_spec inside"))
+			return fail(fmt.Errorf(`a date_expression with operation="date_spec" needs a date_spec child element`))
 		}
 		s, err := parseSpec(spec)
 		if err != nil {
