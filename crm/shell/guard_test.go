@@ -76,7 +76,7 @@ func TestGuard(t *testing.T) {
 		{"configure delete --force one two", 0, 1, "group g removed"},
 		{"configure\ndelete up\nprimitive up ocf:systole:Dummy meta priority=1", 0, 1, ""},
 		{"configure erase", 107, 0, "stop them first (crm -w resource stop up g)"},
-		{"--dry-run configure erase", 107, 0, "The cluster would"},
+		{"--dry-run configure erase", 107, 0, "no new cluster actions"},
 		{"configure delete n2", 0, 1, ""},
 		{"-F configure delete n1", 107, 0, "crm cluster remove n1"},
 		{"configure erase nodes", 107, 0, "crm cluster remove n1"},
