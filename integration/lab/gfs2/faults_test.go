@@ -19,12 +19,8 @@ func TestThreeNodes(t *testing.T) {
 		act{"death during recovery", 2, deathDuringRecovery},
 		act{"withdraw", 1, withdraw},
 		act{"shutdown of one after the other", 0, shutdown},
+		act{"power cut of all", 0, blackout},
 	)
-}
-
-// When all nodes die at once, the first mount replays all journals. The counters that df shows have been seen to come out wrong.
-func TestPowerCutOfAll(t *testing.T) {
-	newSite(t, "a", "b", "c").playExcusing(onlyCounters, act{"power cut of all", 0, blackout})
 }
 
 func TestPair(t *testing.T) {

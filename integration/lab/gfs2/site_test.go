@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -108,17 +107,7 @@ type act struct {
 }
 
 // play plays the acts, and then checks the file system.
-func (s site) play(acts ...act) { s.playExcusing(func(string) bool { return false }, acts...) }
-
-// onlyCounters says whether fsck.gfs2 has reported nothing but its progress up to its last check, which is that of the statfs file.
-func onlyCounters(report string) bool {
-	_, report, _ = strings.Cut(report, "(level 1 passed)\n")
-	before, _, wrong := strings.Cut(report, "Starting check_statfs\nThe statfs file is wrong")
-	return wrong && regexp.MustCompile(`^((Starting pass\w+|Reconciling bitmaps\.|\w+ completed in \S+)\n)+$`).MatchString(before)
-}
-
-// playExcusing is play, except that some complaints of fsck.gfs2 are only logged.
-func (s site) playExcusing(excused func(report string) bool, acts ...act) {
+func (s site) play(acts ...act) {
 	for _, a := range acts {
 		if !s.Run(a.name, func(t *testing.T) {
 			s, before := site{t, s.Cluster}, s.fenced()
@@ -138,9 +127,7 @@ func (s site) playExcusing(excused func(report string) bool, acts ...act) {
 		lab.Broken(s, fmt.Sprintf("a number was drawn twice under a POSIX lock: %v", drawn))
 	}
 	s.run(s.Nodes[0], "crm -w resource stop everywhere")
-	if out, err := s.Nodes[0].Run(s.Context(), "fsck.gfs2", "-n", "/dev/ubdb"); err != nil && excused(err.Error()) {
-		s.Logf("%d files and %d numbers are all there, but: %v", len(stored), len(drawn), err)
-	} else if err != nil {
+	if out, err := s.Nodes[0].Run(s.Context(), "fsck.gfs2", "-n", "/dev/ubdb"); err != nil {
 		lab.Broken(s, err)
 	} else {
 		s.Logf("%d files and %d numbers are all there; fsck.gfs2: %s", len(stored), len(drawn), out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:])
