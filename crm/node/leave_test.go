@@ -197,3 +197,22 @@ func TestTwoRequestsToLeave(t *testing.T) {
 		}
 	})
 }
+
+// The DC deletes each request of a node that has left. A node that asks again must not fill the log.
+func TestLateRequestToLeaveIsPaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grow(t, 1, 1, noFencing...).allOnline()
+		n := c.dc()
+		if err := n.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		const span = 10 * glance
+		ctx, cancel := context.WithTimeout(t.Context(), span)
+		defer cancel()
+		before := n.Store().Snapshot().Index
+		n.departure.drain(ctx, func() bool { return false })
+		if entries, most := n.Store().Snapshot().Index-before, uint64(3*span/glance); entries == 0 || entries > most {
+			t.Errorf("%d log entries in %v, want between 1 and %d", entries, span, most)
+		}
+	})
+}
