@@ -36,7 +36,7 @@ func New(c check.Check) (Prober, error) {
 		check.HTTP: q.http, check.HTTPS: q.http,
 	}[c.Spec.Kind]
 	if !ok {
-		return nil, fmt.Errorf("check %s: this kind of check is not implemented", c.Spec.Kind)
+		return nil, fmt.Errorf("check %s: unknown kind of check", c.Spec.Kind)
 	}
 	if err := q.address(c.Target); err != nil {
 		return nil, fmt.Errorf("check %s of %s: %w", c.Spec.Kind, c.Target, err)
