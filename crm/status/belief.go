@@ -41,7 +41,6 @@ func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) 
 		h.succeed(&h.Resources[r], b, e)
 	case h.expired(r, n, e):
 		if e.recurring() {
-			b.role = max(b.role, RoleStarted)
 			h.Expired = append(h.Expired, e.op)
 		}
 	case f.role == RoleStopped && e.task == resources.ActionMonitor && !h.Resources[r].Managed:

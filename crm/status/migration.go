@@ -113,7 +113,7 @@ func (h *historian) arrival(target NodeID, e *entry) traceRow {
 		case x.task == resources.ActionMigrateFrom && x.op.Get("migrate_source") == e.op.Get("migrate_source") && !x.before(e):
 			t.arrived, t.news = yesNo(x.status == resources.StatusDone && x.code == resources.OK), no
 		case !moves[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning):
-		case t.arrived != never || x.compare(e, false) > 0:
+		case t.arrived != never || e.before(x) || !x.before(e) && x.compare(e, false) > 0: // the clocks count last, because they may disagree
 			t.news = yes
 		}
 	}

@@ -94,11 +94,14 @@ func (h *historian) lose(r ResID, n NodeID) {
 	h.reset(n, why)
 }
 
-// reset has a node fenced. A guest is restarted instead, which makes it as new.
+// reset has a node fenced. A guest is restarted instead, which makes it as new, unless it is in maintenance.
 func (h *historian) reset(n NodeID, why string) {
 	node := &h.Nodes[n]
-	node.RemoteReset = node.IsRemote()
 	guest := h.guestOf(node)
+	if guest != NoRes && node.Maintenance {
+		return
+	}
+	node.RemoteReset = node.IsRemote()
 	if guest == NoRes {
 		h.fence(node, why)
 		return

@@ -93,6 +93,7 @@ func (p *planner) inside(outer, inner status.ResID, e effects) {
 			if !slices.Contains(p.s.Resources[outer].Dangling, p.steps[y].node) { // that stop only ends an old migration
 				p.precede(x, y, waits|calls)
 			}
+			p.relate(x, y, breaks) // it migrates live only together with the other
 		}
 	}
 }

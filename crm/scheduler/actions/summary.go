@@ -93,8 +93,8 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	}
 	if place == status.NoNode || up.impossible && up.needed {
 		was = strings.TrimPrefix(was, status.RoleStarted.String())
-		for _, n := range r.Active {
-			if down := at(stop, n); down.needed {
+		for _, n := range r.Active { // of a resource that has a place and cannot start there, the format names the present node only
+			if down := at(stop, n); down.needed && (place == status.NoNode || n == from) {
 				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
 			}
 		}

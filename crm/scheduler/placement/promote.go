@@ -197,11 +197,15 @@ func (p *run) promotable(i status.ResID, n status.NodeID) bool {
 		return false
 	}
 	return !slices.ContainsFunc(r.Children, func(m status.ResID) bool {
-		return p.Node[m] == status.NoNode || p.s.Resources[m].NextRole == status.RoleUnpromoted || !p.Managed(m) && p.s.Resources[m].Role != status.RolePromoted
+		if !p.Managed(m) {
+			return p.s.Resources[m].Role != status.RolePromoted
+		}
+		return p.Node[m] == status.NoNode || p.s.Resources[m].NextRole == status.RoleUnpromoted
 	})
 }
 
-// roleBond is what a colocation of the clone in a role means for an instance on a node.
+// roleBond is what a colocation of the clone in a role means for an instance on a node. A blocked instance of the primary attracts nobody,
+// but is still avoided.
 func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	meaning := func(near bool) int32 {
 		switch {
@@ -223,7 +227,7 @@ func (p *run) roleBond(b *Bond, n status.NodeID) int32 {
 	switch kind := p.s.Resources[b.Primary].Kind; {
 	case b.DependentRole == status.RoleUnknown:
 		return 0
-	case p.inRole(b) && len(p.beside(b, n)) > 0:
+	case p.inRole(b) && slices.ContainsFunc(p.beside(b, n), func(i status.ResID) bool { return b.Score < 0 || !p.blocked(i) }):
 		return meaning(true)
 	case p.inRole(b) && kind != model.Clone:
 		return 0

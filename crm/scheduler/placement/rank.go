@@ -18,7 +18,7 @@ type traits struct {
 	// inside a bundle), and that it is not in the clone's table.
 	forbidden, unusable, outside bool
 	failed                       bool
-	// push is how much all that is colocated with the clone is against its node.
+	// push is how much all that is colocated with the clone is against its node. Most speaks against one that is gone or leaves.
 	push int32
 }
 
@@ -34,7 +34,7 @@ func (p *run) rank(k status.ResID, instances []status.ResID) ranks {
 				strengths = p.strengths(k)
 			}
 			t.forbidden, t.unusable, t.outside = p.tables[i][n] < 0, !p.usable[n] && !p.s.Nodes[n].BundleOnly, p.tables[k][n] == absent
-			t.push = -strengths[n]
+			t.push = -sum(strengths[n], p.s.Nodes[n].Score)
 		}
 		all[i] = t
 	}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"pgregory.net/rapid"
@@ -47,10 +48,26 @@ func recorded(dir string) (out []cluster, err error) {
 			if err != nil {
 				return story{}, err
 			}
-			return story{root: asInTheReference(root), now: world.Now}, nil
+			return story{root: asInTheReference(dated(root)), now: world.Now}, nil
 		}})
 	}
 	return out, err
+}
+
+// dated gives a time to the migrations that were written into a history by hand: that of its newest entry. A node always records one, and without
+// it no later operation on the target could be told from an earlier one.
+func dated(root *cib.Element) *cib.Element {
+	newest := 1
+	for _, op := range elements(root, "lrm_rsc_op") {
+		at, _ := strconv.Atoi(op.Get("last-rc-change"))
+		newest = max(newest, at)
+	}
+	return rewrite(root, func(e *cib.Element) *cib.Element {
+		if e.Get("operation") == "migrate_to" && e.Get("last-rc-change") == "" {
+			return e.With("last-rc-change", strconv.Itoa(newest))
+		}
+		return e
+	})
 }
 
 // asInTheReference asks for what the reference's release does without being asked: it is older than that option.

@@ -128,10 +128,13 @@ func (t *trial) score(name string, k kind, s story) error {
 			count.overruled++
 			return nil
 		}
-		if why, err := t.overruled(s); why != "" {
+		why, err := t.overruled(s)
+		if err != nil {
+			return err
+		}
+		if why != "" {
 			count.overruled++
 			fmt.Fprintf(t.out, "%s: overruled: %s\n", name, why)
-			return err
 		}
 	}
 	if t.reduce {

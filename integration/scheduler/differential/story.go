@@ -37,9 +37,7 @@ func (s story) then(root *cib.Element, format string, args ...any) story {
 // their entries differently, so the simulator keeps both, which no node does.
 func overwritten(root *cib.Element) *cib.Element {
 	call := func(op *cib.Element) int { n, _ := strconv.Atoi(op.Get("call-id")); return n }
-	result := func(op *cib.Element) bool {
-		return op.Get("operation") != "notify" && !strings.HasSuffix(op.ID(), "_last_failure_0")
-	}
+	result := func(op *cib.Element) bool { return !strings.HasSuffix(op.ID(), "_last_failure_0") }
 	return rewrite(root, func(e *cib.Element) *cib.Element {
 		if e.Name() != "lrm_resource" {
 			return e
