@@ -224,8 +224,8 @@ func (p *planner) possible(r *status.Resource, s *step) {
 }
 
 // missing is the start or promotion of a resource without a place. It is there only because something asks about it; then it
-// is part of what the collective does, too. If an order names it, it comes after the collective has begun, and is wanted again as soon as
-// the resource stops.
+// is part of what the collective does, too. If an order names it, it comes after the collective has begun, and a start is wanted again as
+// soon as the resource stops.
 func (p *planner) missing(r status.ResID, v verb, named bool) id {
 	if x := p.at(r, v); x != none {
 		if up := p.s.Resources[r].Parent; named && up != status.NoRes && p.steps[x].node == status.NoNode && p.s.Resources[up].Kind == model.Clone {
@@ -235,7 +235,7 @@ func (p *planner) missing(r status.ResID, v verb, named bool) id {
 	}
 	x := p.new(step{verb: v, res: r, node: status.NoNode, impossible: true})
 	e := waits
-	if named {
+	if named && v == start {
 		e |= pulls
 	}
 	p.relateAll(p.all(r, stop), []id{x}, e)

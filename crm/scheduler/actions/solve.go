@@ -189,7 +189,7 @@ func (v *solver) forward(r *relation) {
 	if second := &v.steps[r.second]; r.effects&counts != 0 && second.possible < second.atLeast {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&keeps != 0 && v.late {
+	if r.effects&keeps != 0 && v.late && first.possible < max(first.atLeast, 1) { // a one-way order bars a milestone, but not what runs behind it
 		v.keepDown(r.second, v.partner(first))
 	}
 	if r.effects&gates != 0 {

@@ -93,8 +93,12 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	}
 	if place == status.NoNode || up.impossible && up.needed {
 		was = strings.TrimPrefix(was, status.RoleStarted.String())
-		for _, n := range r.Active { // of a resource that has a place and cannot start there, the format names the present node only
-			if down := at(stop, n); down.needed && (place == status.NoNode || n == from) {
+		nodes := r.Active
+		if place != status.NoNode && at(stop, from).needed {
+			nodes = []status.NodeID{from} // the format has one line for a resource that has a place and cannot start there
+		}
+		for _, n := range nodes {
+			if down := at(stop, n); down.needed {
 				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
 			}
 		}
