@@ -47,7 +47,7 @@ func run(args []string, out io.Writer) error {
 	depth := f.String("view", "plan", "compare up to this `view`: "+strings.Join(viewNames[:], ", "))
 	floor := f.Float64("floor", 0, "fail below this `percentage` of plans alike, apart from those in which the reference is overruled")
 	f.Uint64Var(&t.seed, "seed", 1, "chooses clusters and events")
-	f.IntVar(&t.each, "each", 2, "stories for each cluster")
+	f.IntVar(&t.each, "each", 10, "stories for each recorded cluster; a random one has one")
 	f.StringVar(&t.keep, "keep", "", "write the CIBs with different plans into this `directory`")
 	f.BoolVar(&t.reduce, "reduce", false, "make each of those CIBs as small as possible")
 	if err := f.Parse(args); err != nil {
@@ -87,13 +87,15 @@ func (t *trial) try(c cluster) error {
 	if err != nil {
 		return err
 	}
+	stories := 1
 	if c.kind == recordedKind {
+		stories = t.each
 		if d, err := t.compare(start); err != nil || d.outcome == different || d.outcome == unanswered {
 			t.tallies.of(c.kind).leftOut++
 			return err
 		}
 	}
-	for i := range t.each {
+	for i := range stories {
 		name := fmt.Sprintf("%s.%d.%d", c.name, t.seed, i)
 		if err := t.score(name, c.kind, start.unfold(dice(name))); err != nil {
 			return err
