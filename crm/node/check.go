@@ -43,7 +43,7 @@ const slowRequest = time.Second
 type checker struct {
 	fabric      transport.Fabric
 	incarnation uint64
-	idle        func() bool // no resource runs here
+	idle        func(context.Context) bool // no resource runs here
 
 	mu     sync.Mutex
 	open   map[string]map[*time.Time]bool // by node: when each request without an answer began
@@ -51,7 +51,7 @@ type checker struct {
 	last   bool                           // the last request to any node has failed
 }
 
-func newChecker(f transport.Fabric, incarnation uint64, idle func() bool) *checker {
+func newChecker(f transport.Fabric, incarnation uint64, idle func(context.Context) bool) *checker {
 	return &checker{fabric: f, incarnation: incarnation, idle: idle, open: map[string]map[*time.Time]bool{}, failed: map[string]bool{}}
 }
 
@@ -161,5 +161,5 @@ func (c *checker) takeCheck(r *http.Request, m checkMessage) (int, any) {
 	if m.Within > 0 {
 		_, err = c.exchange(r.Context(), transport.RequestPeer(r), m.Within, checkMessage{})
 	}
-	return http.StatusOK, checkMessage{Incarnation: c.incarnation, Idle: c.idle(), NoWayBack: err != nil, Padding: padding}
+	return http.StatusOK, checkMessage{Incarnation: c.incarnation, Idle: c.idle(r.Context()), NoWayBack: err != nil, Padding: padding}
 }

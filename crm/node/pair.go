@@ -76,7 +76,7 @@ func (n *Node) tellOfPair(ctx context.Context) {
 
 // takeMeeting answers the peer's request to meet.
 func (n *Node) takeMeeting(r *http.Request, theirs partner.Side) (int, any) {
-	mine, err := n.partner.Answer(transport.RequestPeer(r), theirs)
+	mine, err := n.partner.Answer(r.Context(), transport.RequestPeer(r), theirs)
 	if err != nil {
 		return http.StatusPreconditionFailed, &refusal{Reason: err.Error()}
 	}

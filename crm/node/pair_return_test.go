@@ -170,3 +170,25 @@ func TestPairLooksAfterWhatItHasTaken(t *testing.T) {
 		c.until("db runs again", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
 	})
 }
+
+// The lighter machine stops an address that it has had all along. Until the log has that, no DC may probe the other and find it running twice.
+func TestPairPlansOnlyAfterTheStopsOfAMeeting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, takeover("addresses")...)
+		c.configure("constraints", `<rsc_location id="more-b" rsc-pattern="db|web" node="b" score="INFINITY"/>`)
+		c.configure("resources", watchedAs("web", "Slow"))
+		c.runsOn("db", "b")
+		c.runsOn("web", "b")
+		time.Sleep(time.Second)
+		b.unplugged.Store(true)
+		c.sever()
+		c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
+		probed := c.world.count("monitor vip a")
+		c.net.HealAll()
+		c.together()
+		c.stays("vip", "b")
+		if c.world.count("stop vip b") != 0 || c.world.count("monitor vip a") == probed {
+			t.Errorf("b must keep vip, and %s must be probed again: %v", a.name, c.world.calls)
+		}
+	})
+}

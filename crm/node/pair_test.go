@@ -556,6 +556,7 @@ func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
 			n.kill()
 		}
 		c.net.HealAll()
+		a.state.slow = 100 * time.Millisecond // until then it does not know what it runs, and must not say "nothing"
 		a.daemon(nil)
 		b.daemon(nil)
 		c.stays("db", "a")

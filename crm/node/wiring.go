@@ -106,7 +106,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	configured, params := &configured{}, newParamCache(cfg.Lookup, cfg.Log)
 	unmanaged := &unmanaged{me, configured, map[string]bool{}}
 
-	checker := newChecker(cfg.Fabric, n.incarnation, func() bool { return len(n.exec.Active()) == 0 })
+	checker := newChecker(cfg.Fabric, n.incarnation, func(ctx context.Context) bool { return n.exec.Loaded(ctx) && len(n.exec.Active()) == 0 })
 	rpc := caller{&http.Client{Transport: watched{transport.RoundTripper(cfg.Fabric, transport.ProtoRPC), checker}}}
 	n.gateway = &gateway{self: me, fabric: cfg.Fabric, rpc: rpc, checker: checker}
 

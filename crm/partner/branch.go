@@ -80,12 +80,17 @@ func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 
 // beforeEntry makes this machine dirty before its branch takes something that the log will lack.
 func (p *Partner) beforeEntry(e command.Entry) error {
-	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold || p.cfg.Without == pair.ProbeAgain {
+	if e.Kind == command.KindCIB || e.Kind == command.KindNode || e.Kind == command.KindTold {
 		return nil
 	}
+	return p.markDirty()
+}
+
+// markDirty notes that the log no longer says what runs here.
+func (p *Partner) markDirty() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
-	if p.dirty() {
+	if p.dirty() || p.cfg.Without == pair.ProbeAgain {
 		return nil
 	}
 	err := p.mark(noteDirty, true)
@@ -149,6 +154,9 @@ func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
 // forget has the log forget this machine's history, so that the next DC probes everything here.
 func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 	p.insist(ctx, "recording this node's changes in the replicated log", func() error {
+		if err := p.cfg.Executor.Delivered(ctx); err != nil { // an old result would bring part of the history back
+			return err
+		}
 		attributes := p.entry(command.KindAttrs)
 		attributes.Attrs = &command.Attrs{Node: p.cfg.Name, Changes: carried}
 		if err := p.cfg.Commit(ctx, attributes); err != nil {

@@ -51,7 +51,10 @@ func (p *Partner) exclusive() []*executor.Active {
 }
 
 // Answer answers the peer's request to meet.
-func (p *Partner) Answer(from string, theirs Side) (Side, error) {
+func (p *Partner) Answer(ctx context.Context, from string, theirs Side) (Side, error) {
+	if !p.cfg.Executor.Loaded(ctx) { // before that, nothing seems to run here
+		return Side{}, executor.ErrClosed
+	}
 	p.hear(from, theirs.Pulse, (*pair.Ear).Learn)
 	return p.side()
 }
@@ -102,8 +105,9 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 	return pair.Unsettled
 }
 
-// stop stops resources one after the other. Their results wait for the log.
+// stop stops resources one after the other. Their results wait for the log, and a DC that planned before would see them on both machines.
 func (p *Partner) stop(ctx context.Context, twice []*executor.Active, peer string) {
+	_ = p.markDirty() // they must stop even if the disk takes no writes
 	for _, a := range twice {
 		p.cfg.Log.Warn("a resource is running on both machines; stopping it here", "rsc", a.ID, "peer", peer)
 		op := a.Op

@@ -197,6 +197,8 @@ func (p *Partner) leave(was, is pair.State, now time.Duration) {
 func (p *Partner) carryOut(now time.Duration, s pair.State, f pair.Facts, d pair.Duties, marks Marks, n news, peer string) {
 	if s.Apart() {
 		p.keepBranch(now, s, f, n, peer)
+	} else if !marks.Dirty && !s.Secluded() {
+		p.carried = nil // the log has them
 	}
 	carried, proven, tieBreakers := p.carried, p.proven, p.settings.TieBreakers
 	p.jobs.keep("marks", marks.Armed || d.Arm, p.keepArmed)

@@ -115,6 +115,19 @@ func TestRestartInTheMiddle(t *testing.T) {
 	})
 }
 
+func TestDeliveredWaitsForReportsButNotForOperations(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		w.refuse, w.slow["start b"] = errors.New("no DC"), 15*time.Second
+		n, began := w.boot("i1", nil, 0), time.Now()
+		n.order("start a", "start b")
+		synctest.Wait()
+		time.AfterFunc(time.Second, func() { w.set(func() { w.refuse = nil }) })
+		if err := n.Delivered(t.Context()); err != nil || len(w.committed) != 1 {
+			t.Errorf("after %v: %v, with the reports %+v; want that of a", time.Since(began), err, w.committed)
+		}
+	})
+}
+
 func TestUndeliveredSurviveARestart(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		state := &memory{}

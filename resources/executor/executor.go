@@ -216,13 +216,28 @@ func (e *Executor) Loaded(ctx context.Context) bool {
 
 // Settled waits until no operation is running or waiting and every report is delivered.
 func (e *Executor) Settled(ctx context.Context) error {
-	var done chan struct{}
-	if err := e.ask(ctx, func(m *machine, _ time.Time) {
+	return e.await(ctx, func(m *machine) chan struct{} {
 		if m.idle == nil {
 			m.idle = make(chan struct{})
 		}
-		done = m.idle
-	}); err != nil {
+		return m.idle
+	})
+}
+
+// Delivered waits until the reports that exist now are delivered. It does not wait for operations.
+func (e *Executor) Delivered(ctx context.Context) error {
+	return e.await(ctx, func(m *machine) chan struct{} {
+		if len(m.out) == 0 {
+			return nil
+		}
+		return m.out[len(m.out)-1].delivered
+	})
+}
+
+// await waits until the channel is closed that Run's goroutine picks; nil means that there is nothing to wait for.
+func (e *Executor) await(ctx context.Context, pick func(*machine) chan struct{}) error {
+	var done chan struct{}
+	if err := e.ask(ctx, func(m *machine, _ time.Time) { done = pick(m) }); err != nil || done == nil {
 		return err
 	}
 	select {

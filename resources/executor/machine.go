@@ -445,7 +445,7 @@ func (m *machine) report(r Report) {
 	r.Result.Stdout = nil
 	r.Result.Output = clip(r.Result.Output)
 	r.Result.Reason = clip(r.Result.Reason)
-	m.out = append(m.out, pending{Report: r})
+	m.out = append(m.out, pending{Report: r, delivered: make(chan struct{})})
 	m.dirty = true
 }
 
@@ -455,6 +455,9 @@ const staleMost = 50 * time.Millisecond
 
 // delivered drops the n oldest reports.
 func (m *machine) delivered(n int, now time.Time) {
+	for _, p := range m.out[:n] {
+		close(p.delivered)
+	}
 	m.out = slices.Delete(m.out, 0, n)
 	if m.stale.IsZero() {
 		m.stale = now

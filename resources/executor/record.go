@@ -58,7 +58,8 @@ type jobRecord struct {
 // pending is a report that is not delivered yet.
 type pending struct {
 	Report
-	saved []byte // its part of the saved state
+	saved     []byte        // its part of the saved state
+	delivered chan struct{} // closed when it is delivered
 }
 
 // encode returns the present state in JSON. The result is valid until the next call. The parts and the buffer are kept,
@@ -145,7 +146,7 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 	}
 	m.call, m.seq, m.owner, m.blind, m.dirty = rec.Call, rec.Seq, rec.Owner, rec.Blind, true
 	for _, rep := range rec.Undelivered {
-		m.out = append(m.out, pending{Report: rep})
+		m.out = append(m.out, pending{Report: rep, delivered: make(chan struct{})})
 		m.keys.add(instanceID(rep.Op), rep.Key)
 	}
 	for _, rr := range rec.Resources {
