@@ -141,6 +141,11 @@ func (v view) running() bool { return v.me.ID != 0 && v.Self == v.me.ID }
 
 func (v view) member(space string) bool { return v.Space(space).Stage(v.me.ID) != "" }
 
+// blind says whether this node's kernel would skip the journal of a dead member (L9).
+func (v view) blind(space string) bool {
+	return v.member(space) && v.Space(space).Journals == Lost && v.without != "L9"
+}
+
 // bury deletes a node whose boot has ended (L2).
 func (v view) bury() Step {
 	for _, n := range v.Nodes {
@@ -178,7 +183,7 @@ func (v view) bury() Step {
 	return Step{}
 }
 
-// Fault says why this machine must be fenced; "" if it need not (L7).
+// Fault says why this machine must be fenced; "" if it need not (L7, L9).
 func Fault(r Record, f Facts) string { return view{r, f, r.NodeOf(f.Name, f.Boot)}.fault() }
 
 func (v view) fault() string {
@@ -188,6 +193,8 @@ func (v view) fault() string {
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
 			return fmt.Sprintf("the kernel of %s has the lockspace %s, but the cluster does not count the node as a member", v.Name, l.Name)
+		case v.blind(l.Name) && !l.Unmounting:
+			return fmt.Sprintf("a node failed while the members of %s were changing, and the kernel of %s can no longer replay its journal", l.Name, v.Name)
 		}
 	}
 	return ""
@@ -248,6 +255,8 @@ func (v view) round(s Space, l Local) Step {
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
 	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}):
 		return stop
+	case v.blind(s.Name): // it stays asked, so nobody starts
+		return Step{}
 	case stage == Asked:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
 	case stage == Recovered:

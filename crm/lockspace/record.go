@@ -1,7 +1,7 @@
 // Package lockspace decides who is a member of the kernel's DLM lockspaces, on which GFS2 depends. [Record] is what all nodes
 // share through the log, and [Next] is the next step of one node. It must never drop a member without proof.
 //
-// It is pure; crm/dlm takes the steps. DESIGN.md has the rules L1 to L8.
+// It is pure; crm/dlm takes the steps. DESIGN.md has the rules L1 to L9.
 package lockspace
 
 import (
@@ -37,7 +37,20 @@ type Space struct {
 	Name    string   `json:"name"`
 	Round   int      `json:"round"`
 	Members []Member `json:"members"`
+	// Journals lasts from round to round. Joiner is the node whose mount has begun this round; 0 if it has another cause.
+	Journals Journals `json:"journals,omitempty"`
+	Joiner   int      `json:"joiner,omitempty"`
 }
+
+// Journals says whether the members' kernels know which journal each of the others has (L9).
+type Journals string
+
+// The states of that knowledge.
+const (
+	Known  Journals = ""
+	Unsure Journals = "unsure" // a recovery may have begun, which forgets them until it has reached all members
+	Lost   Journals = "lost"   // a member has died meanwhile, so the others would skip its journal
+)
 
 // Member is a node in a lockspace.
 type Member struct {
@@ -65,10 +78,10 @@ func Parse(text string) (r Record, _ error) {
 	in.DisallowUnknownFields()
 	err := in.Decode(&r)
 	for _, s := range r.Spaces {
-		if slices.ContainsFunc(s.Members, func(m Member) bool {
+		if !slices.Contains([]Journals{Known, Unsure, Lost}, s.Journals) || slices.ContainsFunc(s.Members, func(m Member) bool {
 			return r.Node(m.Node).ID == 0 || !slices.Contains([]Stage{Asked, Stopped, Recovered}, m.Stage)
 		}) {
-			err = errors.New("lockspace " + s.Name + " has a member that cannot be parsed")
+			err = errors.New("lockspace " + s.Name + " has an unknown member or state")
 		}
 	}
 	if err != nil {
@@ -135,12 +148,15 @@ func (r Record) withNode(n Node) Record {
 	return r
 }
 
-// withoutNode deletes a node, and begins a round in every lockspace (L3).
+// withoutNode deletes a node, and begins a round in every lockspace (L3, L9).
 func (r Record) withoutNode(id int) Record {
 	next := r.next()
 	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool { return n.ID == id })
 	for _, s := range r.Spaces {
-		next.begin(s.Name, except(s.Nodes(), id))
+		if s.Journals == Unsure && s.Stage(id) != "" && id != s.Joiner {
+			s.Journals = Lost
+		}
+		next.begin(s, except(s.Nodes(), id))
 	}
 	return next
 }
@@ -148,14 +164,17 @@ func (r Record) withoutNode(id int) Record {
 // withRound begins a round with these members.
 func (r Record) withRound(name string, members []int) Record {
 	r = r.next()
-	r.begin(name, members)
+	r.begin(r.Space(name), members)
 	return r
 }
 
-func (r *Record) begin(name string, members []int) {
-	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == name })
-	s := Space{Name: name, Round: r.Version}
+func (r *Record) begin(was Space, members []int) {
+	r.Spaces = slices.DeleteFunc(r.Spaces, func(s Space) bool { return s.Name == was.Name })
+	s := Space{Name: was.Name, Round: r.Version, Journals: was.Journals}
 	for _, id := range members {
+		if was.Stage(id) == "" {
+			s.Joiner = id
+		}
 		s.Members = append(s.Members, Member{id, Asked})
 	}
 	if len(members) > 0 {
@@ -169,6 +188,12 @@ func (r Record) withStage(name string, node int, stage Stage) Record {
 	s := &r.Spaces[slices.IndexFunc(r.Spaces, func(s Space) bool { return s.Name == name })]
 	s.Members = slices.Clone(s.Members)
 	s.Members[slices.Index(s.Nodes(), node)].Stage = stage
+	switch {
+	case stage == Recovered: // no kernel finishes before all have been reached
+		s.Journals = Known
+	case len(s.Nodes(Asked)) == 0: // all may start
+		s.Journals = Unsure
+	}
 	return r
 }
 

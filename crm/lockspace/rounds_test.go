@@ -24,7 +24,7 @@ func TestRounds(t *testing.T) {
 
 func TestEachRuleIsNeeded(t *testing.T) {
 	for rule, harm := range map[string]string{
-		"L1": "still runs", "L2": "lives", "L3": "no sign", "L4": "missed", "L6": "still runs", "L7": "no sign", "L8": "twice",
+		"L1": "still runs", "L2": "lives", "L3": "no sign", "L4": "missed", "L6": "still runs", "L7": "no sign", "L8": "twice", "L9": "forgotten",
 	} {
 		found := false
 		for seed := uint64(0); seed < 4000 && !found; seed++ {
@@ -75,6 +75,9 @@ type space struct {
 	round   int         // in which it was started; 0 while it is stopped
 	given   map[int]int // the mounts of the members at its start
 	members map[int]int // and those that its recovery has digested
+	begun   int         // the round of its last recovery
+	forgot  bool        // the others' journals, because a recovery has begun and not reached them all
+	usable  bool        // a recovery has reached all members since the mount; before that it cannot write
 }
 
 func (s *space) writes() bool { return s.Listed && !s.Mounting && !s.Unmounting || s.Withdrawn }
@@ -134,7 +137,7 @@ func (w *world) record(h *host, change func(*Machine)) {
 
 func (w *world) cut(h *host) {
 	for name, s := range h.spaces {
-		w.dirty[fmt.Sprint(name, h.self)] = s.writes()
+		w.dirty[fmt.Sprint(name, h.self)] = s.writes() && s.usable
 	}
 	h.on, h.daemon, h.self, h.comms, h.spaces = false, false, 0, nil, nil
 }
@@ -240,16 +243,22 @@ func (w *world) recover(h *host, s *space) {
 	for id := range s.members {
 		_, stays := s.given[id]
 		w.check(!stays && w.dirty[fmt.Sprint(s.Name, id)] && h.comms[id].IsValid(), "%s drops %d from %s with no sign of failure", h.name, id, s.Name)
+		w.check(!stays && w.dirty[fmt.Sprint(s.Name, id)] && s.forgot, "%s has forgotten the journal of %d in %s", h.name, id, s.Name)
 		w.check(stays && s.given[id] != 0 && s.members[id] != 0 && s.given[id] != s.members[id], "%s has missed that %d left %s", h.name, id, s.Name)
 	}
-	s.members = s.given
-	started := 0
+	s.members, s.forgot, s.begun = s.given, s.forgot || s.begun != s.round, s.round
+	var begun []*space
 	for _, o := range w.hosts {
-		if other := o.spaces[s.Name]; other != nil && other.round == s.round {
-			started++
+		if other := o.spaces[s.Name]; other != nil && other.round == s.round && other.begun == s.round {
+			begun = append(begun, other)
 		}
 	}
-	s.Recovered = s.Recovered || started == len(s.members)
+	if len(begun) == len(s.members) {
+		s.Recovered = true
+		for _, other := range begun {
+			other.forgot, other.usable = false, true
+		}
+	}
 }
 
 func (w *world) step(h *host) {
@@ -270,7 +279,7 @@ func (w *world) step(h *host) {
 	case Write:
 		w.underWay = append(w.underWay, step.Record)
 	case Fence:
-		w.check(!strings.Contains(step.Why, "withdrawn"), "%s lives, and %s", h.name, step.Why)
+		w.check(!strings.Contains(step.Why, "withdrawn") && !strings.Contains(step.Why, "journal"), "%s lives, and %s", h.name, step.Why)
 		w.record(h, func(m *Machine) { m.Doomed = true })
 	case Configure:
 		w.check(len(h.spaces) > 0, "%s is configured while it has lockspaces", h.name)

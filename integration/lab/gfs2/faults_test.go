@@ -16,7 +16,8 @@ func TestThreeNodes(t *testing.T) {
 		act{"unmount and mount without a daemon", 0, unheard},
 		act{"power cut of a node with POSIX locks", 1, locks},
 		act{"freeze", 1, freeze},
-		act{"death during recovery", 2, deathDuringRecovery},
+		act{"death during its own mount", 1, deathDuringMount},
+		act{"death during recovery", 3, deathDuringRecovery},
 		act{"withdraw", 1, withdraw},
 		act{"shutdown of one after the other", 0, shutdown},
 		act{"power cut of all", 0, blackout},
@@ -126,20 +127,45 @@ func freeze(s site) {
 	s.recovered(frozen, time.Now())
 }
 
-// deathDuringRecovery: a second node dies while it recovers from the loss of the first. The third has no majority until the first is back.
+// deathDuringMount: a node that has written nothing leaves no journal to replay, so the others go on.
+func deathDuringMount(s site) {
+	n := s.Nodes[2]
+	s.run(n, "pkill -x "+insideName+"; crm -w node standby "+n.Name)
+	arm(s, n)
+	s.run(s.Nodes[0], "crm node online "+n.Name)
+	s.must(n.AwaitOff(s.Context()))
+	s.recovered(n, time.Now())
+}
+
+// arm lets a node die as soon as its kernel begins a recovery.
+func arm(s site, n *lab.Node) {
+	before := n.Log("die.log")
+	s.spawn(n, "die.log", "die")
+	s.eventually("it is armed", func() bool { return n.Log("die.log") != before })
+}
+
+// deathDuringRecovery: a second node dies while it recovers from the loss of the first. The third would skip its journal, so it must be
+// fenced too, as soon as the first is back and the two have a majority.
 func deathDuringRecovery(s site) {
 	last, second, first := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	s.spawn(second, "die.log", "die")
-	s.eventually("it is armed", func() bool { return second.Log("die.log") != "" })
+	arm(s, second)
 	first.PowerCut()
 	s.must(second.AwaitOff(s.Context()))
 	s.Logf("%s: %s", second.Name, strings.Fields(second.Log("die.log")))
-	since := time.Now()
 	s.must(first.Boot(s.Context()))
 	s.must(s.StartDaemon(s.Context(), first))
-	s.employ(first)
-	s.progress(last)
-	s.recovered(second, since)
+	s.eventually(last.Name+" is fenced", func() bool { return !last.Running() })
+	for _, n := range []*lab.Node{second, last} {
+		s.must(n.Boot(s.Context()))
+		s.must(s.StartDaemon(s.Context(), n))
+	}
+	for _, n := range s.Nodes {
+		s.employ(n)
+	}
+	s.intact(first)
+	if events := s.run(first, "crm history events --node "+last.Name); !strings.Contains(events, "replay its journal") {
+		s.Errorf("no problem has said why %s was fenced:\n%s", last.Name, events)
+	}
 }
 
 // withdraw: GFS2 gives up on one node. That cannot unmount it, so it must be fenced, and people must be told why.

@@ -115,10 +115,10 @@ func die() error {
 	for stopped := false; ; time.Sleep(5 * time.Millisecond) {
 		status, err := os.ReadFile("/sys/kernel/dlm/shared/recover_status")
 		switch {
+		case os.IsNotExist(err), string(status) == "0\n":
+			stopped = true
 		case err != nil:
 			return err
-		case string(status) == "0\n":
-			stopped = true
 		case stopped:
 			fmt.Printf("dies at %s", status)
 			return unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
