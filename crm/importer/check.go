@@ -26,7 +26,7 @@ func (r *Report) Check(words Statement) (Statement, bool) {
 		})
 		reason := strings.ReplaceAll(err.Error(), "\n", "; ")
 		if i < 0 {
-			r.Unsupported(words[0].At, "the check %s is left out: %s", words[0].Text, reason)
+			r.Unsupported(words[0].At, "the %s check is left out: %s", words[0].Text, reason)
 			return nil, false
 		}
 		r.Unsupported(words[i+1].At, "%s is left out: %s", words[i+1].Text, reason)

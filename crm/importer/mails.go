@@ -40,7 +40,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 		if len(own) == 0 {
 			continue
 		}
-		r.Changed(own[0].At, "the cluster sends email about real servers, and also about nodes and resources")
+		r.Changed(own[0].At, "the recipients get email about real servers, and now also about the cluster's nodes and resources")
 		for _, a := range own {
 			i, twice := known[a.Text]
 			if !twice {
@@ -51,7 +51,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 			a.as(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "an email that cannot be delivered is retried for %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "this timeout now limits retries: the cluster keeps trying to deliver an email for %ds", max(usual, n))
 			timeout = max(timeout, n)
 		}
 	}
@@ -84,7 +84,7 @@ func (a mailed) as(r *Report, first mailed) {
 		if slices.ContainsFunc(first.how, func(f Word) bool { return f.Text == o.Text }) {
 			r.Taken(o.At)
 		} else {
-			r.Changed(o.At, "%s receives email as configured in %s", a.Text, first.At)
+			r.Changed(o.At, "this setting is not used for %s: that recipient is also listed at %s, and the email settings there are used", a.Text, first.At)
 		}
 	}
 }
@@ -111,11 +111,11 @@ func (m Mails) wanted(r *Report) bool {
 	for _, w := range m.Wanted {
 		switch {
 		case !on:
-			r.Changed(w.At, "this turns email off: recipients that would receive no other email are added with enabled=false")
+			r.Changed(w.At, "this line turns email off: its recipients are imported with enabled=false, unless another setting sends them email")
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:
-			r.Changed(w.At, "email is enabled elsewhere in the file, and the cluster sends email about all resources")
+			r.Changed(w.At, "this line no longer turns email off: another line turns it on, and the cluster then sends email about all resources")
 		}
 	}
 	return on
@@ -131,7 +131,7 @@ func (m Mails) attributes(r *Report) (out Statement) {
 			continue
 		}
 		if err := refusedMail("root@localhost", o.name, o.Text); err != nil {
-			r.Unsupported(o.At, "it is left out: %v", err)
+			r.Unsupported(o.At, "this email setting is left out: %v", err)
 			continue
 		}
 		out = append(out, Word{At: o.At, Text: Set(o.name, o.Text)})
@@ -155,7 +155,7 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 			r.Changed(w.At, "%s is used, because an email address needs an @", a)
 		}
 		if err := refusedMail(a, "from", "root@localhost"); err != nil {
-			r.Unsupported(w.At, "it is left out: %v", err)
+			r.Unsupported(w.At, "this recipient is left out: %v", err)
 			continue
 		}
 		out = append(out, a)

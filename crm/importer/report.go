@@ -224,7 +224,7 @@ func (r *Report) Settle() {
 			l.Fate = Unsupported
 			l.Notes = append(l.Notes, "not understood")
 		case l.Fate == Needless && l.Notes == nil:
-			l.Notes = append(l.Notes, "nothing in the result needs it")
+			l.Notes = append(l.Notes, "the imported configuration does not need this line")
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (s Service) goes(r *Report) {
 	for _, l := range s.Lines {
 		for _, w := range l {
 			if w.At != s.At {
-				r.Unsupported(w.At, "belongs to %s", s.Name())
+				r.Unsupported(w.At, "this line belongs to the service %s, which is left out", s.Name())
 			}
 		}
 	}

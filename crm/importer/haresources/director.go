@@ -16,7 +16,7 @@ func (p *pack) ldirectord(args []string) {
 	if len(args) > 0 && args[0] != "" {
 		name = strings.Join(args, "::")
 	}
-	remedy := "run crm import ldirectord on that file and add the primitive to the group, before the address"
+	remedy := "run crm import ldirectord on that file, and add the resulting primitive to this line's group, before the virtual IP"
 	if p.src.Open == nil {
 		p.lost("%s is not read by this import: %s", name, remedy)
 		return
@@ -45,7 +45,7 @@ func (p *pack) syncDaemon(args []string) {
 		}
 		p.director.Sync.ID = n
 	}
-	p.changed("the director runs the sync daemons, on interface %s: master on the active node, backup on the others", defaultSyncOn)
+	p.changed("the director runs the IPVS connection sync daemons, on interface %s: master on the active node, backup on the others", defaultSyncOn)
 }
 
 // finishDirector puts the director at the front of the line, or beside it where

@@ -14,7 +14,7 @@ var directives = map[string]string{
 	"keepalive": timing, "warntime": timing, "deadtime": timing, "initdead": timing, "deadping": timing,
 	"bcast": network, "mcast": network, "mcast6": network, "ucast": network, "ucast6": network, "udpport": network, "serial": network, "baud": network, "hopfudge": network, "msgfmt": network,
 	"autojoin":    "nodes join with a token (crm cluster join)",
-	"watchdog":    "set the device in systole.conf (watchdog)",
+	"watchdog":    "the watchdog device is not imported: set watchdog in systole.conf on each node",
 	"logfile":     logging,
 	"debugfile":   logging,
 	"logfacility": logging, "use_logd": logging, "debug": logging, "conn_logd_time": logging,
@@ -24,9 +24,9 @@ var directives = map[string]string{
 }
 
 const (
-	timing  = "all timings derive from detect-within in systole.conf, 350ms by default"
+	timing  = "this value is not imported: Systole derives its heartbeat timing from the detect-within setting in systole.conf (350ms by default)"
 	network = "nodes reach each other over TCP and UDP port 7737 at the addresses given when they joined"
-	logging = "the log goes to the journal"
+	logging = "Systole logs to the systemd journal"
 	nothing = "does not apply to Systole"
 )
 
@@ -57,7 +57,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 	switch name := words[0]; name {
 	case "node":
 		t.nodes = append(t.nodes, args...)
-		t.report.Changed(at, "nodes are added with crm cluster join; they must keep the same names")
+		t.report.Changed(at, "the import does not add nodes: add each one with crm cluster join, under the name that it has here")
 	case "auto_failback":
 		t.failback = setting{at, strings.Join(args, " ")}
 	case "crm", "pacemaker":
@@ -65,7 +65,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 			t.report.Unsupported(at, "with the CRM enabled, haresources was not in use: load the CIB instead (crm configure load xml replace FILE)")
 			return
 		}
-		t.report.Changed(at, "Systole always runs a CRM")
+		t.report.Changed(at, "Systole always runs its cluster resource manager (CRM); it cannot be turned off")
 	case "ping":
 		t.pingNodes(at, args)
 	case "ping_group":
@@ -77,7 +77,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 		t.stonith(at, args)
 	case "stonith":
 		t.hadStonith = true
-		t.report.Unsupported(at, "its parameters are in the plugin's own file: create a stonith primitive with them (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
+		t.report.Unsupported(at, "the fence device's parameters are in a separate file, which is not imported: create a stonith primitive with them (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
 	case "hbaping":
 		t.report.Unsupported(at, "fibre channel adapters are not pinged: monitor the path with an agent")
 	default:
@@ -168,7 +168,7 @@ func (t *translator) stonith(at importer.Place, args []string) {
 		words = append(words, importer.Set(name, value))
 	}
 	if !strings.Contains(a.names, "pcmk_host_list") {
-		t.report.Changed(at, "name the PDU's outlets after the nodes, or set pcmk_host_map")
+		t.report.Changed(at, "this line does not say which PDU outlet powers which node: name the outlets after the nodes, or set pcmk_host_map")
 	}
 	words = append(words, importer.Break, "op monitor", "interval=5s", "timeout=20s")
 	t.fencing = true
@@ -179,7 +179,7 @@ func (t *translator) stonith(at importer.Place, args []string) {
 	} else {
 		t.config.Define(importer.Object{Kind: "location", ID: "rsc_location_" + id, Words: []string{id, "rule", "$id=" + importer.Quote("preferred_location_"+id), "100:", "#uname", "eq", importer.Quote(host)}})
 	}
-	t.report.Changed(at, "%s handles this with %s; stonith-enabled is now true", id, a.agent)
+	t.report.Changed(at, "this becomes the fence device %s, with the agent %s; stonith-enabled is now true", id, a.agent)
 }
 
 // With ipfail, one ping node more outweighs what keeps resources where they are, and that

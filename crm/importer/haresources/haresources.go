@@ -252,7 +252,7 @@ func (t *translator) properties() {
 		stickiness = "INFINITY"
 	}
 	if t.failback.at.Line > 0 {
-		t.report.Changed(t.failback.at, "resource-stickiness=%s", stickiness)
+		t.report.Changed(t.failback.at, "failback is now controlled by resource-stickiness, which is set to %s in rsc_defaults", stickiness)
 	}
 	t.config.Define(importer.Object{Kind: "property", ID: "cib-bootstrap-options", Words: append([]string{
 		importer.Break, "symmetric-cluster=true", "no-quorum-policy=stop",

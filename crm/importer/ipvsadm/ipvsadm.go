@@ -37,7 +37,7 @@ func Import(f importer.File, names importer.Names) importer.Result {
 	}
 	d.Sound(t.report)
 	for _, s := range d.Services {
-		t.report.Changed(s.At, "as before, the real servers have no health checks: add a check line to each service, such as check tcp")
+		t.report.Changed(s.At, "as before, the real servers have no health checks: add a check line to each service, such as \"check tcp\"")
 	}
 	if len(d.Services) > 0 {
 		d.Define(&r.Config, t.report, "director")
@@ -187,7 +187,7 @@ func (t *translator) do(at importer.Place, c command) error {
 	i := slices.IndexFunc(t.services, func(s *service) bool { return s.key == key })
 	switch {
 	case i < 0 && c.verb != "add-service":
-		return fmt.Errorf("there is no service %s above", key)
+		return fmt.Errorf("no earlier line adds the service %s", key)
 	case i >= 0 && c.verb == "add-service":
 		return fmt.Errorf("service %s is added twice; the first one, at %s, is used", key, t.services[i].at)
 	}
@@ -247,7 +247,7 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	s.local = slices.DeleteFunc(s.local, func(w importer.Word) bool { return w.Text == addr.Addr().String() })
 	if c.verb == "add-laddr" {
 		s.local = append(s.local, importer.Word{At: at, Text: addr.Addr().String()})
-		t.report.Changed(at, "add the addresses of the other director to local=: each director uses only the addresses that it holds")
+		t.report.Changed(at, "this address goes into the service's local= option; add the other director's local addresses there too, because each director uses only those on its own interfaces")
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func (t *translator) change(s *service, at importer.Place, c command) error {
 	i := slices.IndexFunc(s.servers, func(r server) bool { return r.addr == addr })
 	switch {
 	case i < 0 && c.verb != "add-server":
-		return fmt.Errorf("%s has no server %s above", s.key, addr)
+		return fmt.Errorf("no earlier line adds the server %s to the service %s", addr, s.key)
 	case i >= 0 && c.verb == "add-server":
 		return fmt.Errorf("server %s of %s is added twice; the first one is used", addr, s.key)
 	}
@@ -306,7 +306,7 @@ func serverOptions(at importer.Place, c command) importer.Statement {
 
 // daemon takes a sync daemon over; which of the two runs is the director's affair.
 func (t *translator) daemon(at importer.Place, c command) error {
-	t.report.Changed(at, "the director runs the sync daemons: master on the active node, backup on the others")
+	t.report.Changed(at, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
 	t.sync.At, t.sync.Interface = at, cmp.Or(c.opt["mcast-interface"], "eth0") // the program's own default
 	for _, n := range []struct {
 		name string

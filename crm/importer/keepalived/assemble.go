@@ -53,7 +53,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
-		p.report.Changed(v.At, "no instance has this service's address, so its traffic must reach the director by other means: %s", where)
+		p.report.Changed(v.At, "no vrrp_instance has this service's address, so its traffic must reach the director by other means: %s", where)
 	}
 }
 
@@ -127,13 +127,13 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 				p.report.Taken(i.device.at)
 			}
 			if a.bits != b.bits || a.label != b.label || a.broadcast != b.broadcast || a.preferred != b.preferred {
-				p.report.Unsupported(a.at, "%s has this address with different options, which are used instead", b.at)
+				p.report.Unsupported(a.at, "this address also appears at %s with different options; those options are used instead", b.at)
 			}
 		}
 	}
 	for _, a := range all {
 		if at, taken := p.held[a.ip]; taken {
-			p.report.Unsupported(a.at, "%s already has %s: an address cannot be in two places", at, a.ip)
+			p.report.Unsupported(a.at, "%s is left out here, because it is already defined at %s", a.ip, at)
 			continue
 		}
 		p.held[a.ip] = a.at
@@ -169,7 +169,7 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
-	p.report.Changed(at, "not every file has this address, so %s runs with the group only on %s; a stopped group starts there first", id, strings.Join(nodes, " and "))
+	p.report.Changed(at, "not every file has this address, so its resource %s runs only while the group is on %s; a stopped group prefers to start there", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "the interface has a different name in %s: the address is added to the interface in its subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "the interface has a different name in %s: the address is added to the interface in its subnet", i.at)
+			p.report.Changed(i.device.at, "the interface has a different name at %s, so neither name is used: each address is added to the interface that is in the same subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so neither name is used: each address is added to the interface that is in the same subnet", i.at)
 			return nil
 		}
 	}
@@ -257,14 +257,14 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 	}
 	for _, m := range u.members {
 		for _, i := range m.of {
-			p.report.Needless(i.state.at, "the priorities determine which node is active")
+			p.report.Needless(i.state.at, "the initial state is not used: the priorities determine which node is active")
 			if i.node == "" {
 				p.report.Changed(i.at, "no node is preferred, because it is not known which node this file is from; pass the files as NODE=FILE")
 				continue
 			}
-			p.report.Changed(i.at, "a location constraint gives %s its score on node %s", group, i.node)
+			p.report.Changed(i.at, "a location constraint sets how strongly the group %s prefers node %s", group, i.node)
 			if len(p.sites) == 1 {
-				p.report.Changed(i.at, "any node of the cluster can become active; import the files of all directors to restrict this to them")
+				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to allow only the directors, import all their files together")
 			}
 			first := slices.IndexFunc(of, func(f *instance) bool { return f.node == i.node })
 			switch {
@@ -274,7 +274,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 			case first >= 0 && of[first].score == i.score:
 				p.report.Changed(i.priority.at, "the priority becomes the score of a location constraint%s", times(factor))
 			default:
-				p.report.Changed(i.priority.at, "the group has the priority of %s", u.members[0].name)
+				p.report.Changed(i.priority.at, "this priority is not used: the whole group uses the priority of the instance %s", u.members[0].name)
 			}
 		}
 	}

@@ -76,7 +76,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 		own["nic"][i.node], own["source"][i.node] = i.device.text, v.source.text
 		peers = append(peers, v.peers...)
 		if v.source.text != "" && p.nodes == nil {
-			p.report.Changed(v.source.at, "left out, because it is not known which node this file is from: pass the files as NODE=FILE")
+			p.report.Changed(v.source.at, "the source address is left out, because it is not known which node this file is from: pass the files as NODE=FILE")
 		}
 	}
 	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.of[0].device.text
@@ -130,7 +130,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 		at := cmp.Or(i.priority.at, i.at)
 		switch {
 		case len(m.of) == 1:
-			p.report.Changed(at, "the cluster advertises priority %d, without weights; no other router may use the same priority", priority)
+			p.report.Changed(at, "the cluster always advertises priority %d, and adds no tracking weights to it; no other router may use the same priority", priority)
 		case i.score == highest:
 			p.report.Unsupported(at, "the cluster advertises this same priority, but priorities must be unique: lower keepalived's priority first")
 		case i.score == maxPriority:
@@ -196,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	for _, line := range own.blocks("virtual_ipaddress") {
 		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
-			p.report.Unsupported(line.at, "if keepalived advertises this address, the address lists differ and the cluster does not take over: remove it on all routers first")
+			p.report.Unsupported(line.at, "this address is not imported; while keepalived still advertises it, the address lists differ and the cluster does not take over: remove the address on all routers first")
 		}
 	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"
@@ -224,7 +224,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		p.report.Unsupported(s.at, "the cluster does not support this checksum: remove the line on all routers first")
 	}
 	if s := own.last("vrf"); s != nil {
-		p.report.Unsupported(s.at, "the cluster advertises on the instance's interface, using that interface's routes")
+		p.report.Unsupported(s.at, "the VRF setting is not imported: the cluster sends its advertisements on the instance's interface, using that interface's routes")
 	}
 
 	auth := own.blocks("authentication")

@@ -95,14 +95,14 @@ func checkerKeywords(c *checker) keywords {
 	case "http", "https":
 		k["url"] = func(t *translator, s *statement) { t.url(s, c) }
 		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.said() })
-		k["http_protocol"] = note("checks use HTTP/1.1, with a Host header")
+		k["http_protocol"] = note("the HTTP version cannot be chosen: Systole's checks always use HTTP/1.1, with a Host header")
 		k["fast_recovery"] = idle("a single successful check always brings a server back (rise=1)")
 		k["enable_sni"] = keep(func(t *translator, s *statement) {
 			if c.sni = (said{}); t.on(s) {
 				c.sni = said{s.at, "yes"}
 			}
 		})
-		k["tls_compliant"] = idle("a connection that closes without a TLS close_notify is accepted")
+		k["tls_compliant"] = idle("Systole's checks always accept a connection that closes without a TLS close_notify")
 	case "smtp":
 		k["helo_name"] = option("helo")
 		k["host"] = func(t *translator, s *statement) {
@@ -147,7 +147,7 @@ func checkerKeywords(c *checker) keywords {
 				c.weight = said{s.at, strconv.Itoa(n)}
 			}),
 			"alpha":   k["alpha"],
-			"dynamic": idle("the number in the file is read at every check"),
+			"dynamic": idle("Systole always rereads the number in the file at every check"),
 		}
 	}
 	return k
@@ -168,7 +168,7 @@ func bytes(groups []string) string {
 func replyLength(standard string) handler {
 	return keep(func(t *translator, s *statement) {
 		if s.arg(0) != standard {
-			t.lost(s, "the length of the reply is not checked: use require_reply with the bytes that matter")
+			t.lost(s, "Systole does not check the length of the reply: use require_reply to specify the bytes that you expect")
 		}
 	})
 }
@@ -209,8 +209,8 @@ func (t *translator) url(s *statement, c *checker) {
 			}
 			part = append(part, importer.Word{At: s.at, Silent: true})
 		}),
-		"regex_min_offset": idle("the regular expression is matched against the whole page"),
-		"regex_max_offset": drop("the regular expression is matched against the whole page"),
+		"regex_min_offset": idle("offsets are not used: Systole matches the regular expression against the whole page"),
+		"regex_max_offset": drop("offsets are not used: Systole matches the regular expression against the whole page"),
 		"regex_stack":      idle("regular expressions need no stack setting"),
 	})
 	if regex != nil {

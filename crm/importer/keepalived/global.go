@@ -50,16 +50,16 @@ func init() { // the handlers refer to root through translator.each
 		"vrrp_track_process": collected,
 		"track_file":         collected,
 		"vrrp_track_file":    collected,
-		"track_group":        idle("it only matters for static addresses"),
+		"track_group":        idle("a track_group affects only static addresses, which the cluster does not manage"),
 		"bfd_instance":       drop("BFD is not supported: detect-within in systole.conf sets how quickly a dead node is detected"),
-		"garp_group":         idle("the address agent sends its own announcements"),
+		"garp_group":         idle("the IPaddr2 agent sends gratuitous ARP for each address by itself"),
 		"virtual_server":     func(t *translator, s *statement) { t.virtual(s) },
 		"virtual_server_group": func(t *translator, s *statement) {
 			t.report.Comment(s.at)
 			t.inside(s, func(at importer.Place) { t.report.Needless(at, "") })
 		},
 		"SSL":           drop("checks cannot use client certificates: serve the checked page without one, or use a check script (MISC_CHECK)"),
-		"net_namespace": drop("the daemon runs in the machine's own network namespace"),
+		"net_namespace": drop("Systole cannot switch to another network namespace: systoled runs in the machine's own"),
 		"config_id":     idle("the name given as NODE=FILE determines which @ lines apply"),
 	}
 	root["local_address_group"] = root["virtual_server_group"]
@@ -73,7 +73,7 @@ func (t *translator) linkDelays(s *statement) {
 	t.heard(s)
 	for _, line := range s.block {
 		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
-			t.lost(line, "a link change takes effect immediately; to ride out short outages, set rise and fall on the link's ocf:systole:track resource, and link_check=false on the addresses")
+			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately; to ride out short outages, set rise and fall on the link's ocf:systole:track resource, and link_check=false on the addresses")
 		} else {
 			t.needless(line, noEffect)
 		}
@@ -84,28 +84,28 @@ func global() keywords {
 	k := keywords{
 		"lvs_sync_daemon":    func(t *translator, s *statement) { t.syncDaemon(s) },
 		"lvs_timeouts":       func(t *translator, s *statement) { t.timeouts(s) },
-		"lvs_flush":          idle("the kernel's table is kept in line with the configuration; unrelated services are left alone"),
+		"lvs_flush":          idle("Systole does not flush the IPVS table: it keeps its own services in line with the configuration, and leaves other services alone"),
 		"lvs_flush_on_stop":  idle("a director removes its own services when it stops"),
-		"router_id":          idle("nodes are identified by their names, including in email"),
+		"router_id":          idle("Systole identifies each machine by its node name, including in email"),
 		"script_user":        keep(func(*translator, *statement) {}),
-		"startup_script":     drop("have systemd run this script before systoled"),
-		"shutdown_script":    drop("have systemd run this script after systoled"),
-		"net_namespace":      drop("the daemon runs in the machine's own network namespace"),
-		"net_namespace_ipvs": drop("IPVS is programmed in the machine's own network namespace"),
+		"startup_script":     drop("Systole does not run a startup script: have systemd run this script before systoled starts"),
+		"shutdown_script":    drop("Systole does not run a shutdown script: have systemd run this script after systoled stops"),
+		"net_namespace":      drop("Systole cannot switch to another network namespace: systoled runs in the machine's own"),
+		"net_namespace_ipvs": drop("Systole cannot switch to another network namespace: it configures IPVS in the machine's own"),
 	}
 	k.alias(note("each address of a group becomes a separate service, without a firewall mark; persistence applies per address, not across the group"), "nftables_ipvs")
 	k.alias(drop("events are not written to a FIFO: notify, notify_up, quorum_up and similar scripts are called instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
-	k.alias(idle("programs are run by absolute path, without a shell"), "enable_script_security")
+	k.alias(idle("Systole has no such setting: it runs programs by their absolute paths"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(idle(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
 	k["vrrp_strict"] = strictMode
 	k["vrrp_notify_priority_changes"] = priorityChanges
-	k["vrrp_startup_delay"] = unlessZero(note("a node may take addresses as soon as it has joined and its tracked links are up; to wait longer, delay the start of systoled in its unit"))
-	k["dynamic_interfaces"] = idle("interfaces can always be added and removed: a node is not eligible while the interface is missing")
-	k.alias(idle("the daemon's own priority is set by its unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
+	k["vrrp_startup_delay"] = unlessZero(note("the delay is not imported: a node may take addresses as soon as it has joined and its tracked links are up; to wait longer, delay the start of systoled in its unit"))
+	k["dynamic_interfaces"] = idle("Systole always allows interfaces to be added and removed; a node cannot become active while a required interface is missing")
+	k.alias(idle("keepalived's process settings do not apply to systoled, which has its own systemd unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")
-	k.alias(idle("metrics replace SNMP and D-Bus"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
+	k.alias(idle("Systole provides Prometheus metrics instead of keepalived's SNMP and D-Bus interfaces"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
 	k.alias(idle("crm lvs status shows each server's last failure and its reason"), "checker_log_all_failures")
 	k.alias(idle("does not apply to Systole"), "lvs_id", "rs_init_notifies", "use_pid_dir", "instance", "umask", "reload_time_file", "reload_repeat", "reload_check_config", "reload_file", "config_save_dir", "tmp_config_directory", "data_use_instance", "json_version", "max_open_files", "random_seed", "include_check", "fifo_write_vrrp_states_on_reload", "startup_script_timeout", "shutdown_script_timeout", "plugin_dir",
 		"lvs_netlink_cmd_rcv_bufs", "lvs_netlink_cmd_rcv_bufs_force", "lvs_netlink_monitor_rcv_bufs", "lvs_netlink_monitor_rcv_bufs_force",

@@ -15,13 +15,13 @@ import (
 
 // runnable warns of a tracked script that may not run at all.
 func (t *translator) runnable(s *statement, command string) {
-	const ignored = "keepalived ignores a tracked script that is missing or not executable, but here it counts as failed"
+	const ignored = "keepalived ignores a tracked script that is missing or not executable, but Systole counts such a script as failed"
 	name, f, found := t.source(s, command)
 	t.report.Opened(s.at, f)
 	switch {
 	case name == "":
 	case !found:
-		t.report.Changed(s.at, "%s was not found next to the file, so it was not inspected: check that it runs on every director, and without keepalived; %s", name, ignored)
+		t.report.Changed(s.at, "the script %s was not found next to the imported file, so it was not inspected: check that it works on every director when keepalived is not running; %s", name, ignored)
 	case f.NotExecutable && strings.HasPrefix(strings.TrimLeft(command, " '"), name):
 		t.report.Changed(s.at, "%s is not executable: make it executable on every director, or do not track it; %s", f.Name, ignored)
 	}

@@ -159,19 +159,19 @@ func (t *translator) within(s *statement, k keywords) {
 // changed marks a statement with all that is in its block.
 func (t *translator) changed(s *statement, format string, args ...any) {
 	t.report.Changed(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Changed(at, "belongs to %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Changed(at, "part of the %s block above", s.keyword()) })
 }
 
 // needless marks a statement with all that is in its block as not needed.
 func (t *translator) needless(s *statement, format string, args ...any) {
 	t.report.Needless(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Needless(at, "belongs to %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Needless(at, "part of the %s block above", s.keyword()) })
 }
 
 // lost marks a statement with all that is in its block as not supported.
 func (t *translator) lost(s *statement, format string, args ...any) {
 	t.report.Unsupported(s.at, format, args...)
-	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "belongs to %s above", s.keyword()) })
+	t.inside(s, func(at importer.Place) { t.report.Unsupported(at, "part of the %s block above", s.keyword()) })
 }
 
 // inside calls mark for every line of the statement's block but its first and its braces.
@@ -203,7 +203,7 @@ func idle(text string) handler {
 func drop(text string) handler {
 	return func(t *translator, s *statement) {
 		if (s.open || len(s.words) > 1) && len(s.block) == 0 && s.rest() == "" {
-			t.needless(s, "it is empty")
+			t.needless(s, "the block is empty")
 			return
 		}
 		t.lost(s, "%s", text)
@@ -211,7 +211,7 @@ func drop(text string) handler {
 }
 
 // noEffect is said of a value that is as good as no line.
-const noEffect = "with this value it has no effect"
+const noEffect = "with this value, the setting has no effect"
 
 // unlessZero hands a statement on if its value is not zero.
 func unlessZero(do handler) handler {

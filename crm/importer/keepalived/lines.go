@@ -176,7 +176,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 		return "", false
 	}
 	if own { // else the line says more than this
-		p.report.Needless(at, "this line is not for %s", p.configID)
+		p.report.Needless(at, "the @ condition excludes this line on machine %q", p.configID)
 	}
 	return "", false
 }
@@ -186,9 +186,9 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 func (p *preprocessor) strangers() {
 	for _, l := range p.foreign {
 		if p.selected {
-			p.report.Needless(l.at, "this line is not for %s", p.configID)
+			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)
 		} else {
-			p.report.Unsupported(l.at, "no line here is for %s: if keepalived runs there with --config-id %s, write @%s", p.configID, l.text, p.configID)
+			p.report.Unsupported(l.at, "no @ condition in this file matches machine %q, so this line is left out; if keepalived runs on that machine with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
 		}
 	}
 }
@@ -277,7 +277,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 	case "_BANG":
 		return "!", true
 	case "_PWD":
-		p.report.Changed(at, "${_PWD} is the file's directory on its original machine: %s is used", p.dir)
+		p.report.Changed(at, "keepalived replaced ${_PWD} with the file's directory on the original machine; the import uses %s, so check that path", p.dir)
 		return p.dir, true
 	case "_INSTANCE":
 		return p.configID, p.configID != ""

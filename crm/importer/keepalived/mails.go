@@ -55,7 +55,7 @@ func mails() keywords {
 		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.truth(t) },
 		"smtp_alert_vrrp":    mailSwitch,
 	}
-	return k.alias(note("the alert also reports failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
+	return k.alias(note("Systole's email alert always includes failures"), "smtp_alert_fault", "email_faults", "no_email_faults")
 }
 
 // mailSwitch is smtp_alert for what the cluster mails too: that addresses move.

@@ -57,7 +57,7 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 					}
 				}
 				if first, twice := commands[i.node]; twice && first != call.command {
-					p.report.Changed(call.at, "%s is run instead; if this is another machine's file, pass the files as NODE=FILE", first)
+					p.report.Changed(call.at, "this script is not run, because the same event already runs %s; if this is another machine's file, pass the files as NODE=FILE", first)
 					continue
 				}
 				p.report.Taken(call.at)

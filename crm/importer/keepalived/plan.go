@@ -143,11 +143,11 @@ func (p *plan) group() {
 					in[m] = u
 					u.members = append(u.members, m)
 				case in[m] != u:
-					p.report.Unsupported(g.at, "%s is in two groups: it moves with %s", m.name, in[m].name)
+					p.report.Unsupported(g.at, "the instance %s is in two sync groups: it moves with the group %s", m.name, in[m].name)
 				}
 			}
 			u.groups = append(u.groups, g)
-			p.report.Changed(g.at, "its instances become one resource group")
+			p.report.Changed(g.at, "the instances of this sync group become one resource group")
 		}
 	}
 	for _, m := range p.members {
@@ -169,7 +169,7 @@ func (p *plan) lead(u *unit) {
 	for _, m := range u.members[1:] {
 		for _, i := range m.of {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
-				p.report.Unsupported(i.at, "this instance moves with %s, which %s does not have, so it never runs there: give all files the same sync group", u.members[0].name, i.node)
+				p.report.Unsupported(i.at, "this instance moves with the instance %s, which the file of node %s does not have, so it never runs on that node: give all files the same sync group", u.members[0].name, i.node)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (p *plan) distribute() (rest importer.Director) {
 		case i < 0 && len(p.units) == 1:
 			i = 0
 		case i < 0 && len(p.units) > 1 && !v.Addr.IsValid():
-			p.report.Changed(v.At, "this service runs where %s is active; move it if its firewall mark matches another group's addresses", p.units[0].name)
+			p.report.Changed(v.At, "a firewall mark does not show which addresses the service belongs to, so the service runs where %s is active; if the mark is for another group's addresses, move the service to that group's director", p.units[0].name)
 			i = 0
 		case i < 0:
 			rest.Services = append(rest.Services, v)
@@ -249,7 +249,7 @@ func (p *plan) timeouts() (found importer.Statement) {
 		case found == nil:
 			found = s.timeouts
 		case s.timeouts != nil && s.timeouts.String() != found.String():
-			p.report.Unsupported(s.timeouts[0].At, "%s has a different setting, which is used instead", found[0].At)
+			p.report.Unsupported(s.timeouts[0].At, "this setting differs from the one at %s, which is used instead", found[0].At)
 		case s.timeouts != nil:
 			p.report.Taken(s.timeouts[0].At)
 		}
@@ -277,11 +277,11 @@ func (p *plan) sync(u *unit) importer.Sync {
 		devices[s.node] = d.Interface
 		switch same := d.ID == found.ID && d.Group == found.Group && d.MaxLen == found.MaxLen; {
 		case !same:
-			p.report.Unsupported(d.At, "%s has a different setting, which is used instead", found.At)
+			p.report.Unsupported(d.At, "this setting differs from the one at %s, which is used instead", found.At)
 		case p.nodes == nil && d.Interface != found.Interface:
-			p.report.Unsupported(d.At, "%s has %s, which is used instead; pass the files as NODE=FILE to keep both", found.At, found.Interface)
+			p.report.Unsupported(d.At, "the line at %s names the interface %s, which is used instead; pass the files as NODE=FILE to keep both", found.At, found.Interface)
 		default:
-			p.report.Changed(d.At, "the director runs the sync daemons: master on the active node, backup on the others")
+			p.report.Changed(d.At, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
 		}
 	}
 	for _, device := range devices {

@@ -67,16 +67,16 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 		for _, i := range m.of {
 			switch rival := slices.ContainsFunc(rivals, func(j *instance) bool { return j.node == i.node }); {
 			case r.stays && rival:
-				p.report.Changed(i.noPreempt.at, "stickiness %d is higher than any priority, so resources do not fail back to a node that returns", sticky)
+				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d, which is higher than any priority, so resources do not fail back to a node that returns", sticky)
 			case rival:
 				p.report.Taken(i.noPreempt.at)
 			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
-				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "preemption is determined by %s, which has the highest priority", rivals[0].at)
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is not used: the group follows the instance at %s, which has the highest priority", rivals[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)
 			} else if r.delayed() {
-				p.report.Changed(i.delay.at, "the group has the delay of %s", u.members[0].name)
+				p.report.Changed(i.delay.at, "this delay is not used: the whole group uses the preempt_delay of the instance %s", u.members[0].name)
 			}
 		}
 	}

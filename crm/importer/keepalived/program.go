@@ -42,7 +42,7 @@ func (t *translator) script(s *statement) {
 		"rise":      value(&p.rise),
 		"fall":      value(&p.fall),
 		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
-		"init_fail": idle("a node is never chosen before its scripts have a result"),
+		"init_fail": idle("Systole never makes a node active until its tracked scripts have returned a result"),
 	}))
 	if p.program == nil {
 		t.lost(s, "no script is specified")
@@ -58,7 +58,7 @@ func (t *translator) script(s *statement) {
 // process makes a script of a vrrp_track_process, which asks for processes by their whole name.
 func (t *translator) process(s *statement) {
 	t.heard(s)
-	const byName = "one process with this name is enough: use a vrrp_script to count processes or match their parameters"
+	const byName = "Systole checks only that at least one process with this name is running: use a vrrp_script to count processes or match their parameters"
 	p := &script{at: s.at} // keepalived.conf(5) says that the default weight is 1, but keepalived 2.2.7 takes 0
 	// The check runs every second, so a delay is a number of checks after the first.
 	delay := func(counts ...*said) handler {

@@ -49,14 +49,14 @@ func (p *plan) compare(first, other importer.Service) {
 	firsts, others := parts(first), parts(other)
 	for _, l := range first.Lines {
 		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
-			p.report.Changed(l[0].At, "%s has no such server, but every director will now use it", other.At)
+			p.report.Changed(l[0].At, "the same service at %s does not list this server, but every director will now use the server", other.At)
 		}
 	}
 	for _, head := range other.Lines {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
 		case firsts[key] == nil:
-			p.report.Unsupported(head[0].At, "%s has no such line for %s: that file's settings are used", first.At, first.Name())
+			p.report.Unsupported(head[0].At, "this line is left out: the definition at %s is used for the service %s, and has no such line", first.At, first.Name())
 		default:
 			p.comparePart(firsts[key], others[key])
 		}
@@ -89,7 +89,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 			if i := sameWord(like, w); i >= 0 {
 				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
 			} else if partKey(l) != noCheck {
-				p.report.Unsupported(w.At, "%s has different settings, which are used instead: make the files agree", first[0][0].At)
+				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: make the files agree", first[0][0].At)
 			}
 		}
 	}

@@ -94,7 +94,7 @@ func (t *translator) guessProtocol(v *virtual) {
 			}
 		}
 	}
-	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s: %s is used, based on the checks", said, v.protocol.text)
+	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s: %s is used, judging by the service's health checks", said, v.protocol.text)
 }
 
 // key is how a virtual service is named in the director's text.
@@ -250,7 +250,7 @@ func virtualKeywords(v *virtual) keywords {
 	})
 	k["ha_suspend"] = idle("the director and its health checks run only on the node that has the address")
 	k["sorry_server"] = keep(func(_ *translator, s *statement) { v.sorry = s })
-	k["sorry_server_inhibit"] = idle("the sorry server is in the table only while it is needed")
+	k["sorry_server_inhibit"] = idle("Systole does not keep an idle sorry server at weight 0: it adds the server to the IPVS table only while it is needed")
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
 	k["smtp_alert"] = told(&v.options)
 	k["snmp_name"] = idle("these names are only for SNMP; metrics identify services by address")
@@ -434,11 +434,11 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 		}
 	}
 	if total = max(total, 1); quorum > total {
-		t.report.Changed(v.quorum.at, "the weights of all servers add up to only %d, so that is used as the quorum", total)
+		t.report.Changed(v.quorum.at, "the weights of all servers add up to only %d, so the quorum is lowered to that number", total)
 		quorum = total
 	}
 	if hysteresis >= quorum {
-		t.report.Changed(v.hysteresis.at, "the value must be below the quorum: %d is used", quorum-1)
+		t.report.Changed(v.hysteresis.at, "the hysteresis must be below the quorum, so it is lowered to %d", quorum-1)
 		hysteresis = quorum - 1
 	}
 	return importer.Statement{
@@ -460,7 +460,7 @@ func (t *translator) sorryLine(v *virtual, k key) importer.Statement {
 		method = v.sorryOpt
 	}
 	if own := cmp.Or(k.port, "0"); !changesPort(method) && port != own {
-		t.report.Changed(v.sorry.at, "only NAT changes the port: %s is used", own)
+		t.report.Changed(v.sorry.at, "only NAT can forward to a different port, so the sorry server uses the service's port, %s", own)
 		port = own
 	}
 	return append(importer.Statement{{At: v.sorry.at, Text: "sorry"}, {At: v.sorry.at, Text: hostPort(addr.Unmap(), port)}}, v.sorryOpt...)
@@ -474,7 +474,7 @@ func (t *translator) realLines(v *virtual, r real, k key) []importer.Statement {
 	if !changesPort(r.method) && port != cmp.Or(k.port, "0") {
 		port = cmp.Or(k.port, "0")
 		if port != "0" {
-			t.report.Changed(r.at, "only NAT changes the port: connections go to %s, checks to %s", port, checked)
+			t.report.Changed(r.at, "only NAT can forward to a different port, so connections go to the service's port, %s; health checks go to port %s", port, checked)
 		}
 	}
 	weight := r.weight.option("weight")

@@ -59,11 +59,11 @@ func (t *translator) instance(s *statement) {
 	}
 	t.each(s.block, instanceKeywords(i))
 	if i.noPreempt != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Changed(i.noPreempt.at, "keepalived ignores this with state MASTER, and so does the import, so the node takes its addresses back when it returns. To prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
+		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
 		i.noPreempt = said{}
 	}
 	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Needless(i.delay.at, "keepalived ignores this with state MASTER, and so does the import")
+		t.report.Needless(i.delay.at, "keepalived ignores preempt_delay with state MASTER, and so does the import")
 		i.delay = said{}
 	}
 	if len(i.addresses) == 0 && len(i.routes) == 0 {
@@ -74,17 +74,17 @@ func (t *translator) instance(s *statement) {
 
 // What there is in the place of VRRP's own words.
 const (
-	announced = "the address agent sends announcements at start and at each refresh (arp_count, arp_interval, announce_refresh)"
+	announced = "the IPaddr2 agent sends the gratuitous ARP; to tune it, set the agent's parameters arp_count, arp_interval and announce_refresh"
 	reached   = "nodes reach each other at the addresses given when they joined"
 	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
-	neverText = "Systole has no such event"
-	accepting = "the node accepts packets for its virtual addresses: if it must not, drop them in the firewall"
+	neverText = "Systole has no such event, so this script is never run"
+	accepting = "under Systole a node always accepts packets for its virtual addresses: to block them, use the firewall"
 )
 
 // Switches that global_defs and instances have alike.
 var (
-	strictMode      = unlessOff(note("strict mode implies no_accept, but here " + accepting))
-	priorityChanges = unlessOff(note("no program is notified when a priority changes: crm_mon -A shows the tracked results that affect it"))
+	strictMode      = unlessOff(note("strict mode implies no_accept, but " + accepting))
+	priorityChanges = unlessOff(note("no program is notified when a priority changes: crm_mon -A shows the results of the tracked scripts, files and interfaces"))
 )
 
 func instanceKeywords(i *instance) keywords {
@@ -129,7 +129,7 @@ func instanceKeywords(i *instance) keywords {
 			}
 		}),
 		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
-		"advert_int":         note("detect-within in systole.conf sets how quickly a dead node is detected, 350ms by default"),
+		"advert_int":         note("this interval is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)"),
 		"unicast_peer":       idle("nodes know each other's addresses from joining the cluster"),
 		"authentication": func(t *translator, s *statement) {
 			t.needless(s, "nodes authenticate with certificates over TLS")
@@ -213,26 +213,26 @@ func (t *translator) address(s *statement) (a address, problem string) {
 			}
 		case "scope":
 			if value != "global" {
-				t.report.Changed(s.at, "the scope is derived from the type of the address")
+				t.report.Changed(s.at, "the scope option is left out: the scope is derived from the type of the address")
 			}
 		case "preferred_lft":
 			switch _, err := strconv.ParseUint(value, 10, 32); {
 			case err != nil && value != "forever":
 				t.report.Unsupported(s.at, "%q is not a valid preferred lifetime, so it is left out: use a number of seconds, or forever", value)
 			case a.ip.Is4():
-				t.report.Changed(s.at, "preferred_lft applies only to IPv6")
+				t.report.Changed(s.at, "preferred_lft is left out: it applies only to IPv6 addresses")
 			default:
 				a.preferred = strings.TrimSuffix(value, "forever")
 			}
 		case "peer":
 			return a, "an address with a peer is not supported: the agent handles only subnet addresses"
 		case "track_group":
-			t.report.Changed(s.at, "the option %s is left out: the address agent decides this itself", words[i])
+			t.report.Changed(s.at, "the address option %q is left out: the IPaddr2 agent does not let you set it", words[i])
 		case "no_track":
 			a.untracked = true
 			continue
 		case "home", "mngtmpaddr", "noprefixroute", "-nodad", "autojoin", "use_vmac":
-			t.report.Changed(s.at, "the option %s is left out: the address agent decides this itself", words[i])
+			t.report.Changed(s.at, "the address option %q is left out: the IPaddr2 agent does not let you set it", words[i])
 			continue
 		default:
 			t.report.Unsupported(s.at, "the address option %q is unknown and is left out", words[i])

@@ -46,13 +46,13 @@ func (p *plan) tracksOf(u *unit) []tracked {
 					continue // whose device it is, is not known; the address still notices its own
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:
-					p.report.Changed(t.at, "in a sync group keepalived uses weight 0: any value other than 0 in the tracked file makes the group fail over")
+					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import: any value other than 0 in the tracked file makes the group fail over")
 					t.weight = 0
 				case u.grouped(i.node):
-					p.report.Needless(t.at, "in a sync group keepalived ignores this entry, since it has a weight; without a weight, its failure would move the group")
+					p.report.Needless(t.at, "in a sync group, keepalived ignores a tracked item that has a weight, and so does the import; remove the weight if a failure of this item should move the group")
 					continue
 				case i.score == maxPriority:
-					p.report.Needless(t.at, "with priority %d keepalived ignores this entry, since it has a weight", maxPriority)
+					p.report.Needless(t.at, "at priority %d, keepalived ignores a tracked item that has a weight, and so does the import", maxPriority)
 					continue
 				}
 				add(i.node, t)
@@ -284,7 +284,7 @@ func (p *plan) scriptSource(name string) watcher {
 		}
 		for _, v := range [][2]said{{def.interval, first.interval}, {def.timeout, first.timeout}, {def.rise, first.rise}, {def.fall, first.fall}} {
 			if v[0].text != v[1].text {
-				p.report.Changed(cmp.Or(v[0].at, def.at), "%s has a different setting, which is used instead", first.at)
+				p.report.Changed(cmp.Or(v[0].at, def.at), "this setting differs from the one at %s, which is used instead", first.at)
 			}
 		}
 	}

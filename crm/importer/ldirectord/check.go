@@ -46,7 +46,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	case kind.value == "on":
 		return none, false
 	case kind.value == "off":
-		t.report.Changed(q.at, "checktype=off: the server has weight 0 until you set a different weight")
+		t.report.Changed(q.at, "with checktype=off, ldirectord never used this server; it is imported with weight 0 and no health check, so raise its weight to use it")
 		return none, true
 	case kind.value == "connect":
 		check = t.connect(v, q)
@@ -59,12 +59,12 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:
 		if kind.value != "negotiate" {
-			t.report.Changed(kind.at, "every check is a full check (negotiate)")
+			t.report.Changed(kind.at, "ldirectord ran this many connect checks for each negotiate check; Systole runs the negotiate check every time")
 		}
 		timeout = "negotiatetimeout"
 		check = t.negotiate(v, q)
 	default:
-		t.report.Unsupported(kind.at, "%q is not a checktype: a connection is tried instead", kind.value)
+		t.report.Unsupported(kind.at, "%q is not a valid checktype, so checktype=connect is used instead", kind.value)
 		check = t.connect(v, q)
 	}
 	if check == nil {
@@ -77,7 +77,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	if line, ok := t.report.Check(check); ok {
 		return line, false
 	}
-	t.report.Unsupported(q.at, "a connection is tried instead")
+	t.report.Unsupported(q.at, "this server's health check cannot be imported, so checktype=connect is used instead")
 	if line, ok := t.report.Check(append(t.connect(v, q), importer.Word{Text: "initial=down"})); ok {
 		return line, false
 	}
@@ -110,7 +110,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
-		t.report.Needless(interval.at, "without fork=yes, ldirectord uses only the global setting")
+		t.report.Needless(interval.at, "without fork=yes, ldirectord ignores a service's own checkinterval and uses the global one; so does the import")
 		if interval = (setting{value: "10"}); ok {
 			interval = global
 		}
@@ -186,8 +186,8 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		}
 		return begin("smtp")
 	case "ftp":
-		lost(request, "the check logs in, but does not fetch a file")
-		lost(receive, "the check logs in, but does not compare a file")
+		lost(request, "ldirectord downloaded this file; Systole's FTP check goes no further than the login, so use a check script to test the download")
+		lost(receive, "ldirectord looked for this text in the downloaded file; Systole's FTP check downloads nothing, so use a check script to test the file's contents")
 		return t.login(v, begin("ftp"))
 	case "imap", "imaps":
 		return t.login(v, begin("imap", secure("imap", service, q)...))
@@ -198,7 +198,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		if request.value != "" {
 			check = append(check, request.option("base"))
 		}
-		lost(receive, "the entry must exist; its text is not compared")
+		lost(receive, "ldirectord looked for this text in the LDAP search result; Systole's LDAP check tests only that the entry named in \"request\" exists, so use a check script to test the entry's contents")
 		return t.login(v, check)
 	case "mysql", "pgsql":
 		check := begin(service.value)
@@ -226,7 +226,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 	if at == (importer.Place{}) {
 		at = q.at
 	}
-	t.report.Unsupported(at, "checks do not support the protocol %s: only a connection is tried (a ping for UDP); a check script can do more", service.value)
+	t.report.Unsupported(at, "Systole has no health check for the protocol %q, so it only connects to the server (or pings it, for UDP); use a check script to test the protocol itself", service.value)
 	return t.connect(v, q)
 }
 
@@ -243,7 +243,7 @@ func (t *translator) page(v *section, request setting) importer.Statement {
 		if addr, err := netip.ParseAddr(u.Hostname()); err == nil {
 			out = append(out, setting{request.at, addr.String()}.option("connect-to"))
 		} else {
-			t.report.Changed(request.at, "the page is requested from the real server, with %s as the Host header", u.Host)
+			t.report.Changed(request.at, "Systole does not connect to the host in this URL: it requests the page from the real server, with %s as the Host header", u.Host)
 		}
 		if u.Port() != "" {
 			out = append(out, setting{request.at, u.Port()}.option("port"))
@@ -274,7 +274,7 @@ func secure(kind string, service setting, q question) (out importer.Statement) {
 func (t *translator) login(v *section, check importer.Statement) importer.Statement {
 	user, password := t.get(v, "login", ""), t.get(v, "passwd", "")
 	if user.value == "" {
-		t.report.Needless(password.at, "login is not set, so the check does not log in")
+		t.report.Needless(password.at, "this password is not used, because the service has no \"login\" setting")
 		return check
 	}
 	check = append(check, user.option("user"))
@@ -296,7 +296,7 @@ func (t *translator) login(v *section, check importer.Statement) importer.Statem
 		}
 		t.passwords[key] = file
 	}
-	t.report.Changed(password.at, "secrets are not kept in the CIB: write the password into %s on each director, readable by root alone", file)
+	t.report.Changed(password.at, "secrets are not kept in the CIB: write the password into %s on each director, readable only by root", file)
 	return append(check, setting{password.at, file}.option("password-file"))
 }
 

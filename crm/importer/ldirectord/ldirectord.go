@@ -85,7 +85,7 @@ func (t *translator) execute(s setting) {
 	}
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
-			t.report.Changed(s.at, "its services are added to the same director")
+			t.report.Changed(s.at, "ldirectord ran a second process for this file; Systole adds the file's services to the same director")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}
@@ -142,27 +142,27 @@ var keys = map[string]struct {
 	"checktimeout": {kind: anywhere}, "negotiatetimeout": {kind: anywhere}, "checkinterval": {kind: anywhere}, "failurecount": {kind: anywhere},
 	"checkcount": {kind: anywhere},
 	"fallback":   {kind: anywhere}, "fallback6": {kind: anywhere}, "fallbackcommand": {kind: anywhere}, "quiescent": {kind: anywhere},
-	"cleanstop":      {kind: anywhere, note: "a director removes its services when it stops; restarting the daemon does not stop the director"},
-	"readdquiescent": {kind: anywhere, note: "the kernel's table is always kept in line with the configuration; use crm lvs drain for maintenance"},
-	"connecttimeout": {kind: globally, note: "checktimeout applies, as in ldirectord since 1.5"},
+	"cleanstop":      {kind: anywhere, note: "a Systole director always removes its services when it stops; restarting systoled does not stop the director"},
+	"readdquiescent": {kind: anywhere, note: "Systole always keeps the IPVS table in line with the configuration; to take a server out for maintenance, use crm lvs drain"},
+	"connecttimeout": {kind: globally, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord since version 1.5"},
 	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
 	"callback":       {kind: globally, note: "the configuration is in the CIB and needs no copying to other machines"},
-	"logfile":        {kind: globally, note: "the log goes to the journal"},
+	"logfile":        {kind: globally, note: "Systole logs to the systemd journal"},
 	"supervised":     {kind: globally, note: "the cluster supervises the director"},
-	"fork":           {kind: globally, note: "all checks run independently in one process"},
-	"maintenancedir": {kind: globally, note: "instead of a file, use crm lvs drain NODE and crm lvs undrain NODE"},
+	"fork":           {kind: globally, note: "Systole always runs health checks in parallel, without forking"},
+	"maintenancedir": {kind: globally, note: "Systole does not read maintenance files: take a server out with crm lvs drain NODE, and bring it back with crm lvs undrain NODE"},
 	"execute":        {kind: globally},
 	"emailalert":     {kind: anywhere}, "emailalertfrom": {kind: anywhere}, "emailalertstatus": {kind: anywhere}, "smtp": {kind: anywhere},
-	"emailalertfreq": {kind: anywhere, note: "each event is emailed once; crm status shows what is still failing"},
+	"emailalertfreq": {kind: anywhere, note: "Systole sends one email for each event and does not repeat it; crm status shows what is still failing"},
 	"checktype":      {kind: virtually}, "service": {kind: virtually}, "checkcommand": {kind: virtually}, "checkport": {kind: virtually},
 	"request": {kind: virtually}, "receive": {kind: virtually}, "httpmethod": {kind: virtually}, "virtualhost": {kind: virtually},
 	"login": {kind: virtually}, "passwd": {kind: virtually}, "database": {kind: virtually}, "scheduler": {kind: virtually},
 	"schedflags": {kind: virtually}, "persistent": {kind: virtually}, "netmask": {kind: virtually}, "protocol": {kind: virtually}, "ops": {kind: virtually},
-	"secret":      {kind: virtually, lost: true, note: "checks do not support RADIUS"},
-	"load":        {kind: virtually, lost: true, note: "for a weight that follows the load, use a check script (dynamic) that reports the weight"},
-	"monitorfile": {kind: virtually, note: "each server's last failure and its reason are shown by crm lvs status and logged in the journal"},
-	"servicename": {kind: virtually, note: "services are identified by their addresses"},
-	"comment":     {kind: virtually, note: "put comments in the description of the resource"},
+	"secret":      {kind: virtually, lost: true, note: "Systole has no RADIUS health check, so this secret is not used"},
+	"load":        {kind: virtually, lost: true, note: "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight"},
+	"monitorfile": {kind: virtually, note: "Systole writes no monitor file: crm lvs status and the journal show each server's last failure and its reason"},
+	"servicename": {kind: virtually, note: "Systole identifies services by address, not by name"},
+	"comment":     {kind: virtually, note: "the comment is not imported: you can put it in the description of the director resource"},
 }
 
 // read sorts the lines into the global section and those of virtual services.
@@ -281,7 +281,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 		s.Addr, port = ap.Addr(), ap.Port()
 		if protocol.value != "tcp" && protocol.value != "udp" {
 			if protocol.value != "" {
-				t.report.Changed(protocol.at, "a service with an address must use tcp or udp")
+				t.report.Changed(protocol.at, "a service with an address must use tcp or udp, so the default is used: udp for port 53, otherwise tcp")
 			}
 			protocol.value = "tcp"
 			if port == 53 {
@@ -301,7 +301,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	}
 	quiescent := t.get(v, "quiescent", "")
 	if quiescent.value == "" {
-		t.report.Changed(v.at, "quiescent is not set: a dead server is removed, which is what ldirectord does (although its manual says weight 0)")
+		t.report.Changed(v.at, "quiescent is not set, so a failed server is removed from the IPVS table; ldirectord does the same, although its manual says that it sets the weight to 0")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
 	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {
@@ -377,7 +377,7 @@ func (t *translator) sorry(v *section, port uint16) importer.Statement {
 	}
 	if !has || forward != "masq" {
 		if has && port != 0 && ap.Port() != port {
-			t.report.Changed(fallback.at, "the port can differ from the service's port only with masq, so the service's port is used")
+			t.report.Changed(fallback.at, "only masq can forward to a different port, so the fallback server uses the port of its virtual service, not the one given here")
 		}
 		ap = netip.AddrPortFrom(ap.Addr(), port)
 	}
@@ -422,7 +422,7 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 	port := first.Port()
 	if forward := words[1]; forward != "masq" && port != vport {
 		if has && vport != 0 {
-			t.report.Changed(r.at, "only masq changes the port: the service's port, %d, is used", vport)
+			t.report.Changed(r.at, "only masq can forward to a different port, so this real server uses the service's port, %d", vport)
 		}
 		port = vport
 	} else if !has {

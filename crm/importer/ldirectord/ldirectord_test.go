@@ -56,7 +56,7 @@ func TestMeaning(t *testing.T) {
 		"two blanks":             {"virtual=192.0.2.1:80\n  real=10.0.0.1:80 gate\n", []string{"real 10.0.0.1:80", "as its indentation suggests"}},
 		"weight as an option":    {"virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate -w 5\n\trequest=\"/health\"\n", []string{"real 10.0.0.1:80 forward=gate weight=5", "path=/health"}},
 		"two passwords":          {"virtual=192.0.2.1:389\n\treal=10.0.0.1:389 masq\n\tlogin=m\n\tpasswd=geheim\nvirtual=192.0.2.2:389\n\treal=10.0.0.1:389 masq\n\tlogin=m\n\tpasswd=tief\n", []string{"password-file=/etc/systole/check-m ", "password-file=/etc/systole/check-m-2 ", "!geheim", "!tief"}},
-		"file of an FTP server":  {"virtual=192.0.2.1:21\n\treal=10.0.0.1:21 masq\n\treceive=\"Welcome\"\n", []string{"check ftp", `not supported\s+receive=`, "does not compare a file"}},
+		"file of an FTP server":  {"virtual=192.0.2.1:21\n\treal=10.0.0.1:21 masq\n\treceive=\"Welcome\"\n", []string{"check ftp", `not supported\s+receive=`, "FTP check downloads nothing"}},
 		"answer without a use":   {"virtual=192.0.2.1:25\n\treal=10.0.0.1:25 masq\n\treceive=\"Welcome\"\n", []string{"check smtp", `not needed\s+receive=`}},
 		"netmask alone":          {"virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n\tnetmask=255.255.255.0\n", []string{"real 10.0.0.1:80", "!netmask=255.255.255.0 panic", `not needed\s+netmask`, "0 not supported"}},
 		"IPv6 mark":              {"virtual6=7\n\treal6=[2001:db8::1] gate\n\tchecktype=ping\n", []string{"virtual fwmark 7 family=ipv6"}},
@@ -66,7 +66,7 @@ func TestMeaning(t *testing.T) {
 		"colon too many":         {"virtual=192.0.2.1:5060\n\treal=10.0.0.1::5060 gate\n\tchecktype=ping\n", []string{"real 10.0.0.1:5060"}},
 		"interval without fork":  {"checkinterval=3\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n\tcheckinterval=9\n", []string{"interval=3s"}},
 		"interval with fork":     {"fork=yes\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n\tcheckinterval=9\n", []string{"interval=9s"}},
-		"another file":           {"execute=other.cf\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", []string{"virtual tcp 192.0.2.9:80", "virtual tcp 192.0.2.1:80", "its services are added to the same director"}},
+		"another file":           {"execute=other.cf\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", []string{"virtual tcp 192.0.2.9:80", "virtual tcp 192.0.2.1:80", "adds the file's services to the same director"}},
 		"odd option of a server": {"virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate 1 \"/\" \"ok\" \"more\"\n", []string{"real 10.0.0.1:80"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -44,7 +44,7 @@ func (t *translator) service(b *block) error {
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
 		return errors.New("the service needs a start_cmd and a stop_cmd that can be run")
 	}
-	t.report.Changed(b.at, "as before, a failure of this service moves all services, and they start on the other machine without proof that the first is off; to wait for proof, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
+	t.report.Changed(b.at, "as with Piranha, a failure of this service moves all services, and the other machine takes over without fencing the first; to fence it first, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=60s")
@@ -94,14 +94,14 @@ func (t *translator) monitor(b *block, ip netip.Addr, port uint16) []string {
 	script, args := askPort, []string{ip.String(), fmt.Sprint(port), visible.Replace(strings.ReplaceAll(unescaped(get["send"].text), `\`, `\\`))}
 	want := get["expect"].text
 	if argv := t.sendProgram(b, ip.String()); argv != nil {
-		t.report.Changed(get["send_program"].at, "the program is run on the active node")
+		t.report.Changed(get["send_program"].at, "this check program is run on the node where the service is active")
 		if script, args = askProgram, argv; want == "" {
 			return argv
 		}
 	} else if t.report.Taken(get["port"].at); get["send_program"].set() {
 		args[2], want = "", "" // the answer was that of the program
 	} else {
-		t.report.Changed(get["send"].at, "the active node checks its own service")
+		t.report.Changed(get["send"].at, "this check is run on the node where the service is active")
 	}
 	switch {
 	case want == "":

@@ -31,7 +31,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 	timeout, reentry := b.values["timeout"], b.values["reentry"]
 	every := t.number(timeout, defaultTimeout, 1, maxSeconds)
 	rise := min(max((t.number(reentry, defaultReentry, 0, maxSeconds)+every-1)/every, 1), maxRise)
-	t.report.Changed(reentry.at, "a failed server returns after passing its checks for this long: rise=%d", rise)
+	t.report.Changed(reentry.at, "this delay becomes rise=%d, the number of consecutive health checks that a failed server must pass before it is used again", rise)
 	rest := importer.Statement{
 		{At: timeout.at, Text: fmt.Sprintf("interval=%ds", every)}, {At: timeout.at, Text: fmt.Sprintf("timeout=%ds", every)},
 		{At: reentry.at, Text: fmt.Sprintf("rise=%d", rise)}, {At: b.at, Text: "fall=1"},
@@ -60,13 +60,13 @@ func (t *translator) question(b *block, protocol string) (words importer.Stateme
 		for _, a := range argv[1:] {
 			add(program, "arg", a)
 		}
-		t.report.Changed(program.at, "the program must be installed on every director, and must also exit with status 0")
+		t.report.Changed(program.at, "install the program on every director; under Systole, the check passes only if the program also exits with status 0")
 	} else if program.set() {
 		return importer.Statement{{At: b.at, Text: protocol}}
 	} else if m := plainRequest.FindStringSubmatch(unescaped(send.text)); m != nil && protocol == "tcp" && (pattern == "^HTTP" || pattern == "HTTP") {
 		words = importer.Statement{{At: send.at, Text: "http"}, {At: expect.at, Text: "status=100-599"}}
 		add(send, "path", m[1])
-		t.report.Changed(expect.at, "as before, every HTTP status counts as healthy; delete status=100-599 to remove a server that returns errors")
+		t.report.Changed(expect.at, "as with Piranha, every HTTP status counts as healthy; to treat HTTP errors as failures, delete status=100-599 from the imported check")
 		return words
 	} else if words = (importer.Statement{{At: b.at, Text: protocol}}); send.text != "" {
 		add(send, "send", "hex:"+hex.EncodeToString([]byte(unescaped(send.text))))
@@ -120,7 +120,7 @@ func (t *translator) sendProgram(b *block, host string) []string {
 	if !v.set() {
 		return nil
 	}
-	t.report.Needless(b.values["send"].at, "send_program is used instead")
+	t.report.Needless(b.values["send"].at, "this text is not sent, because send_program is set and takes precedence")
 	argv := t.program(v)
 	for i := 1; i < len(argv); i++ {
 		argv[i] = strings.ReplaceAll(argv[i], "%h", host)

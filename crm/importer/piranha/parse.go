@@ -108,10 +108,10 @@ func unquoted(s string) string {
 func (b *block) leave(mark func(importer.Place, string, ...any), why string) {
 	mark(b.at, "%s", why)
 	for _, v := range b.values {
-		mark(v.at, "belongs to %s %s above", b.kind, b.name)
+		mark(v.at, "part of the block \"%s %s\" above", b.kind, b.name)
 	}
 	for _, sub := range b.blocks {
-		sub.leave(mark, fmt.Sprintf("belongs to %s %s above", b.kind, b.name))
+		sub.leave(mark, fmt.Sprintf("part of the block \"%s %s\" above", b.kind, b.name))
 	}
 }
 
@@ -120,9 +120,9 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 	for _, b := range in.blocks {
 		switch {
 		case b.kind != kind:
-			b.leave(t.report.Needless, "with the current \"service\" setting, Piranha did not run this block either")
+			b.leave(t.report.Needless, "this block is left out: the file's \"service\" setting (lvs or fos) made Piranha ignore it too")
 		case t.number(b.values["active"], 1, 0, 1) == 0:
-			b.leave(t.report.Needless, "it is disabled; set active = 1 to import it")
+			b.leave(t.report.Needless, "this block is disabled; set active = 1 to import it")
 		default:
 			t.report.Taken(b.values["active"].at)
 			on = append(on, b)

@@ -109,10 +109,10 @@ func (t *translator) confine(rsc string) {
 func (t *translator) pulse() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
-		t.report.Changed(at("primary"), "this is node %s, which is preferred at the first start; as before, resources do not fail back to a node that returns", t.src.Primary)
+		t.report.Changed(at("primary"), "this machine becomes node %s, where resources start first; as with Piranha, resources do not fail back to a node that returns", t.src.Primary)
 	}
 	if t.src.Backup != "" {
-		t.report.Changed(at("backup"), "this is node %s", t.src.Backup)
+		t.report.Changed(at("backup"), "this machine becomes node %s", t.src.Backup)
 		if t.top.values["backup_active"].text == "0" {
 			t.report.Changed(at("backup_active"), "%s may become active, because --backup names it", t.src.Backup)
 		}
@@ -124,13 +124,13 @@ func (t *translator) pulse() {
 		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses given when they joined")
 	}
 	for _, key := range []string{"keepalive", "deadtime"} {
-		t.report.Changed(at(key), "detect-within in systole.conf sets how quickly a dead node is detected, 350ms by default")
+		t.report.Changed(at(key), "this value is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)")
 	}
-	t.report.Needless(at("heartbeat"), "the nodes of a cluster always watch each other")
-	t.report.Needless(at("serial_no"), "the cluster keeps the history of its configuration")
+	t.report.Needless(at("heartbeat"), "the nodes of a cluster always exchange heartbeats")
+	t.report.Needless(at("serial_no"), "the cluster numbers the versions of its configuration by itself")
 	t.report.Needless(at("rsh_command"), "the cluster copies its configuration to all nodes by itself")
-	t.report.Needless(at("debug_level"), "the log goes to the journal")
-	t.report.Needless(at("reservation_conflict_action"), "no disk is reserved; a site with a shared disk needs a fence device, stonith-enabled=true and two-node-takeover=fenced")
+	t.report.Needless(at("debug_level"), "Systole logs to the systemd journal")
+	t.report.Needless(at("reservation_conflict_action"), "Systole does not use SCSI reservations; a site with a shared disk needs a fence device, stonith-enabled=true and two-node-takeover=fenced")
 	t.report.Needless(at("hard_shutdown"), "a director that stops always removes its services from the kernel")
 	t.report.Changed(at("monitor_links"), "an address always fails over when its interface loses the link")
 }
@@ -139,7 +139,7 @@ func (t *translator) pulse() {
 func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
 	if first, twice := t.held[ip]; twice {
 		t.report.Taken(address.at)
-		t.report.Needless(mask.at, "the address gets its interface and netmask from %s", first)
+		t.report.Needless(mask.at, "this address is already defined at %s; the interface and netmask there are used", first)
 		return
 	}
 	t.held[ip] = address.at
@@ -184,7 +184,7 @@ func (t *translator) commands() {
 	var params []string
 	for _, c := range []struct{ key, param string }{{"active_cmd", "start"}, {"inactive_cmd", "stop"}} {
 		if v := t.top.values[c.key]; v.set() && t.program(v) != nil {
-			t.report.Changed(v.at, "the command is run at each %s of the group on a node", c.param)
+			t.report.Changed(v.at, "the command is run on a node whenever the resource group %ss there", c.param)
 			params = append(params, importer.Set(c.param, v.text))
 		}
 	}

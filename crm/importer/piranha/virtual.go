@@ -64,7 +64,7 @@ func (t *translator) forward() (w importer.Word, known bool) {
 func (t *translator) router(forward importer.Word) {
 	v := t.top.values["nat_router"]
 	if !v.set() || forward.Text != "forward=masq" {
-		t.report.Needless(v.at, "this applies only with an address and with network = nat")
+		t.report.Needless(v.at, "nat_router is used only if it has an address and the file has network = nat")
 		return
 	}
 	if ip, err := t.address(v); err != nil {
@@ -94,7 +94,7 @@ func (t *translator) sync() importer.Sync {
 		return importer.Sync{}
 	}
 	s := importer.Sync{At: on.at, Interface: cmp.Or(device.text, "eth0"), ID: t.number(id, 0, 0, 255)}
-	t.report.Changed(on.at, "the director runs the sync daemons, on interface %s: master on the active node, backup on the others", s.Interface)
+	t.report.Changed(on.at, "the director runs the IPVS connection sync daemons, on interface %s: master on the active node, backup on the others", s.Interface)
 	t.report.Taken(device.at)
 	t.report.Taken(id.at)
 	return s
@@ -175,7 +175,7 @@ func (t *translator) options(b *block) (words importer.Statement) {
 		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a returning server gets too many connections at once")
 	}
 	if load := get["load_monitor"]; load.set() && load.text != "none" {
-		t.report.Unsupported(load.at, "weights do not follow the servers' load: add check script dynamic=yes, with a program that reports a weight")
+		t.report.Unsupported(load.at, "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight")
 	}
 	// nanny takes the last server out too when its check fails.
 	return append(words, importer.Word{At: b.at, Text: "panic=off"})
@@ -204,7 +204,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	port := checked
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "only NAT without a firewall mark changes the port: connections keep their port, and checks go to %d", checked)
+		t.report.Changed(get["port"].at, "only NAT without a firewall mark can forward to a different port, so connections keep their port; health checks go to port %d", checked)
 	}
 	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{
@@ -222,13 +222,13 @@ func (t *translator) bundle(d *importer.Director, v *virtual) bool {
 		return false
 	}
 	first := &d.Services[i]
-	t.report.Changed(v.At, "it has the same firewall mark as %s, so they become one service; a server must pass the checks of both", first.At)
+	t.report.Changed(v.At, "this virtual server has the same firewall mark as the one at %s, so they become one service; a server must pass the checks of both", first.At)
 	same := func(l, kept importer.Statement) {
 		for _, w := range l {
 			if w.Silent || slices.ContainsFunc(kept, func(k importer.Word) bool { return k.Text == w.Text }) {
 				t.report.Taken(w.At)
 			} else {
-				t.report.Changed(w.At, "%s is left out: the setting in %s is used", w.Text, kept[0].At)
+				t.report.Changed(w.At, "%s is left out: the setting of the virtual server at %s is used", w.Text, kept[0].At)
 			}
 		}
 	}
