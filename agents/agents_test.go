@@ -164,7 +164,7 @@ func TestStandAlone(t *testing.T) {
 		t.Errorf("metadata %q", out)
 	}
 	env = append(env, "OCF_RESKEY_fail_start_on=n1")
-	if _, errs := call(resources.ErrGeneric, "Dummy", "start"); !strings.Contains(errs, "ocf-exit-reason:told to fail on n1") {
+	if _, errs := call(resources.ErrGeneric, "Dummy", "start"); !strings.Contains(errs, "ocf-exit-reason:the start failed on purpose, because fail_start_on is set to n1") {
 		t.Errorf("standard error %q", errs)
 	}
 	call(resources.ErrUnimplemented, "Dummy", "promote")

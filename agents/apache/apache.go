@@ -74,7 +74,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			err = s.tests.Validate()
 		}
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "apache has no action %s", op.Action)
+		err = ocferr.Unsupported("apache", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

@@ -180,7 +180,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 			errs = append(errs, fmt.Errorf("%s: unknown option %q; valid options: %s", place, w.name, names(allowed)))
 			continue
 		case seen[w.name] && !options[i].repeat:
-			errs = append(errs, fmt.Errorf("%s: option %s is given twice: remove one", place, w.name))
+			errs = append(errs, fmt.Errorf("%s: option %q is given twice: remove one", place, w.name))
 			continue
 		}
 		seen[w.name] = true
@@ -188,7 +188,7 @@ func (s *Spec) set(place string, words []word, allowed func(option) bool) error 
 		if _, isBool := v.(*boolValue); isBool && w.bare {
 			w.value = "yes"
 		} else if w.bare {
-			errs = append(errs, fmt.Errorf("%s: option %s has no value; expected %s=…", place, w.name, w.name))
+			errs = append(errs, fmt.Errorf("%s: option %q has no value; expected %s=…", place, w.name, w.name))
 			continue
 		}
 		if err := v.set(w.value); err != nil {

@@ -76,7 +76,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = a.monitor()
 	case resources.ActionValidateAll:
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "controld has no action %s", op.Action)
+		err = ocferr.Unsupported("controld", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }
@@ -150,7 +150,7 @@ func stop() error {
 	}
 	spaces, err := kernel.Spaces()
 	if len(spaces) > 0 {
-		err = fmt.Errorf("the lockspace %s is in use: unmount its file system first, and order each Filesystem of type gfs2 after controld", spaces[0])
+		err = fmt.Errorf("the lockspace %q is still in use: unmount its GFS2 file system, and add an order constraint so that each GFS2 Filesystem resource starts after controld", spaces[0])
 	}
 	if err != nil {
 		return err

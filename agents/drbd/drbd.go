@@ -114,7 +114,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		err = m.validate(ctx)
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "drbd has no action %s", op.Action)
+		err = ocferr.Unsupported("drbd", op.Action)
 	}
 	if ocferr.Is(err, resources.ErrInstalled) {
 		return ocferr.Absent(op, err)

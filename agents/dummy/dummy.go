@@ -74,7 +74,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Configured(err)
 	}
 	if op.Action != "status" && !a.meta.Offers(string(op.Action)) {
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("%s has no action %s", a.meta.Name, op.Action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported(a.meta.Name, op.Action).Error()}
 	}
 	if err := sleep(ctx, a.pause(v, op)); err != nil {
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric, Reason: err.Error()}
@@ -85,7 +85,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return failed(err)
 	}
 	if a.meta.Name == "Dummy" && op.Action == resources.ActionStart && v.String("fail_start_on") != "" && v.String("fail_start_on") == op.Node {
-		return resources.Result{Code: resources.ErrGeneric, Reason: "told to fail on " + op.Node + " by the fail_start_on parameter"}
+		return resources.Result{Code: resources.ErrGeneric, Reason: "the start failed on purpose, because fail_start_on is set to " + op.Node}
 	}
 	return a.act(ctx, op, name, state)
 }

@@ -289,7 +289,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		return a.Use(ctx, Call{Params: op.Params, Action: "validate-all"})
 	}
-	return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("fence devices have no action %s", op.Action)}
+	return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("fence devices do not support the action %q", op.Action)}
 }
 
 // monitorTries is the default of pcmk_monitor_retries.

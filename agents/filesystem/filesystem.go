@@ -64,7 +64,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		err = a.validate(ctx, c, op)
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "Filesystem has no action %s", op.Action)
+		err = ocferr.Unsupported("Filesystem", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

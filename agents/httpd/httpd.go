@@ -117,7 +117,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = s.answers(ctx)
 	case resources.ActionValidateAll:
 	default:
-		code, err = resources.ErrUnimplemented, fmt.Errorf("httpd has no action %s", op.Action)
+		code, err = resources.ErrUnimplemented, ocferr.Unsupported("httpd", op.Action)
 	}
 	if err != nil {
 		res := resources.Result{Code: code, Reason: err.Error()}

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/agents/ipvs/control"
 	"systole/agents/ipvs/kernel"
@@ -167,7 +168,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		code, err = i.validate()
 	default:
-		code, err = resources.ErrUnimplemented, fmt.Errorf("ipvs has no action %s", op.Action)
+		code, err = resources.ErrUnimplemented, ocferr.Unsupported("ipvs", op.Action)
 	}
 	if err != nil {
 		res := failed(code, err)

@@ -298,7 +298,7 @@ func (k *keeper) measure(now time.Time) error {
 	}
 	count, err := k.synced()
 	if err == nil && k.warmth.observe(count, now) {
-		k.events.add(fmt.Sprintf("the connection table counts as complete: %d connections synchronised", count))
+		k.events.add(fmt.Sprintf("this standby director now considers its connection table complete: %d connections synchronised", count))
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionReload:
 		verb = "force-reload"
 	default:
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("init scripts have no action %s", op.Action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("init scripts do not support the action %q", op.Action)}
 	}
 	exit, err := process.Run(ctx, process.Command{Path: a.path, Args: []string{verb}, Env: environment})
 	res := resources.Result{Code: actionCode(exit.Code), Output: exit.Text()}

@@ -130,7 +130,7 @@ func judge(f Facts) (v Verdict, err error) {
 		if !f.Accept {
 			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true to accept losing data that only it has", err)
 		}
-		why, v.Loss = "accept_data_loss is set although "+err.Error(), true
+		why, v.Loss = "accept_data_loss allows the promotion although "+err.Error(), true
 	}
 	v.Proof = fmt.Sprintf("%s is at position %q, the most advanced of %s; %s", best.Node, v.Target, describe(line), why)
 	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
@@ -246,7 +246,7 @@ func Joins(self, primary Instance) error {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("transactions (up to %q, beyond the position %q at which promotion %d of %s began)", self.Applied, next.At, next.Term, next.Node)
+		return diverged("transactions (up to %q, beyond the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
 	}
 	return nil
 }

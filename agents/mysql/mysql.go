@@ -78,7 +78,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = s.overruled(ctx, op)
 	case resources.ActionNotify:
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "mysql has no action %s outside of a promotable clone", op.Action)
+		err = fmt.Errorf("outside a promotable clone, %w", ocferr.Unsupported("mysql", op.Action))
 	}
 	return ocferr.Result(ctx, err)
 }
@@ -201,7 +201,7 @@ func (r *replica) name() string { return cmp.Or(r.op.Instance, r.op.Resource) }
 func (r *replica) lineageAttr() string { return r.name() + "-lineage" }
 
 func (r *replica) unknown() error {
-	return ocferr.Errorf(resources.ErrUnimplemented, "mysql has no action %s", r.op.Action)
+	return ocferr.Unsupported("mysql", r.op.Action)
 }
 
 func (r *replica) String() string { return fmt.Sprintf("%s on %s", r.name(), r.op.Node) }

@@ -124,7 +124,7 @@ func TestJudge(t *testing.T) {
 			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="},
 			says:  "b may lack writes that a accepted as primary; repair the database on a, or set accept_data_loss=true"},
 		{name: "and those writes are given up", instances: []string{"b 1 x 0-1-8"}, accept: true,
-			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, source: "b", says: "accept_data_loss is set"},
+			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, source: "b", says: "accept_data_loss allows the promotion"},
 		{name: "the record was deleted", instances: []string{"b 1 x 0-1-8"}, says: "record of promotion 1 is missing"},
 	} {
 		f := Facts{Self: "b", Notes: map[string]Note{}, Accept: c.accept}

@@ -51,7 +51,7 @@ func (a *Exporter) Execute(ctx context.Context, op resources.Op) resources.Resul
 	case resources.ActionValidateAll:
 		err = installed("exportfs")
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "exportfs has no action %s", op.Action)
+		err = ocferr.Unsupported("exportfs", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

@@ -65,7 +65,7 @@ func (a *Server) Execute(ctx context.Context, op resources.Op) resources.Result 
 	case resources.ActionValidateAll:
 		err = installed(s.programs()...)
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "nfsserver has no action %s", op.Action)
+		err = ocferr.Unsupported("nfsserver", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

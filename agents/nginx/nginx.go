@@ -170,7 +170,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			err = s.tests.Validate()
 		}
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "nginx has no action %s", op.Action)
+		err = ocferr.Unsupported("nginx", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

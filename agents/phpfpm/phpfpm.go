@@ -164,7 +164,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		err = s.test(ctx)
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "php-fpm has no action %s", op.Action)
+		err = ocferr.Unsupported("php-fpm", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }
@@ -233,7 +233,7 @@ func (s server) listens(ctx context.Context, master proc.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
 		if err := daemon.Listens(ctx, master, network, addr); err != nil {
-			return fmt.Errorf("pool %s: %w", p.name, err)
+			return fmt.Errorf("pool %q: %w", p.name, err)
 		}
 	}
 	return nil
@@ -294,10 +294,10 @@ func ping(ctx context.Context, pools []pool) error {
 		path := cmp.Or(p.pingPath, "/ping")
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: path, URL: path})
 		if err != nil {
-			return fmt.Errorf("the ping of pool %s failed: %w", p.name, err)
+			return fmt.Errorf("the ping of pool %q failed: %w", p.name, err)
 		}
 		if p.pingPath != "" && r.Status != http.StatusOK {
-			return fmt.Errorf("pool %s answered the ping with status %d and %q", p.name, r.Status, clip(r.Body))
+			return fmt.Errorf("pool %q answered the ping with status %d and %q", p.name, r.Status, clip(r.Body))
 		}
 	}
 	return nil
@@ -313,16 +313,16 @@ func (s server) queues(ctx context.Context) error {
 		}
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: p.statusPath, URL: p.statusPath + "?json"})
 		if err != nil {
-			return fmt.Errorf("cannot get the status of pool %s: %w", p.name, err)
+			return fmt.Errorf("cannot get the status of pool %q: %w", p.name, err)
 		}
 		var status struct {
 			Queue int `json:"listen queue"`
 		}
 		if err := json.Unmarshal(r.Body, &status); err != nil {
-			return fmt.Errorf("cannot parse the status of pool %s (response %d, %q): %w", p.name, r.Status, clip(r.Body), err)
+			return fmt.Errorf("cannot parse the status of pool %q (response %d, %q): %w", p.name, r.Status, clip(r.Body), err)
 		}
 		if status.Queue > s.maxQueue {
-			return fmt.Errorf("%d requests are queued in pool %s, more than max_listen_queue", status.Queue, p.name)
+			return fmt.Errorf("%d requests are queued in pool %q, more than max_listen_queue", status.Queue, p.name)
 		}
 	}
 	return nil

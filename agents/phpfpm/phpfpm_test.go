@@ -146,9 +146,9 @@ func TestQueue(t *testing.T) {
 		says          string
 	}{
 		{"2", `{"listen queue": 2}`, resources.OK, ""},
-		{"2", `{"listen queue": 3}`, resources.ErrGeneric, "3 requests are queued in pool www"},
+		{"2", `{"listen queue": 3}`, resources.ErrGeneric, `3 requests are queued in pool "www"`},
 		{"0", `{"listen queue": 3}`, resources.OK, ""}, // no limit
-		{"2", `File not found.`, resources.ErrGeneric, "status of pool www"},
+		{"2", `File not found.`, resources.ErrGeneric, `status of pool "www"`},
 	} {
 		s.params["max_listen_queue"] = c.limit
 		status.Store(c.status)

@@ -134,7 +134,7 @@ func (p outlived) wait(ctx context.Context) error {
 		close(exited)
 	}()
 	if !endGroup(p.pid, exited) {
-		return fmt.Errorf("cannot kill process %d, left from an operation that the previous daemon started: %w", p.pid, ErrStuck)
+		return fmt.Errorf("cannot kill process %d, which is left over from an operation started before the daemon restarted: %w", p.pid, ErrStuck)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func read(params map[string]string) (config, error) {
 		}
 	}
 	if len(c.vips) == 0 && c.mode != nat && v.String("vip") == "" {
-		problem("vip", "mode=%s needs the virtual addresses; set this parameter", c.mode)
+		problem("vip", "required with mode=%s; set it to the virtual addresses", c.mode)
 	}
 	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
 		problem("nic", "%q is not a valid device name", c.nic)

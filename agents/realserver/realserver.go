@@ -82,7 +82,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		_, err = c.towards()
 	default:
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("%s has no action %s", Metadata.Name, op.Action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported(Metadata.Name, op.Action).Error()}
 	}
 	if err != nil {
 		return resources.Result{Code: resources.ErrGeneric, Reason: err.Error(), Output: note}
@@ -332,9 +332,9 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 		}
 	}
 	if n := len(gone); n > 0 && n == len(c.local()) {
-		return resources.Result{Code: resources.NotRunning, Reason: "missing from this node: " + strings.Join(gone, ", ")}
+		return resources.Result{Code: resources.NotRunning, Reason: "virtual addresses missing from this node: " + strings.Join(gone, ", ")}
 	} else if n > 0 {
-		return failed("missing from this node: " + strings.Join(gone, ", "))
+		return failed("virtual addresses missing from this node: " + strings.Join(gone, ", "))
 	}
 	device, err := c.towards()
 	if err != nil {

@@ -59,7 +59,7 @@ func (Route) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		_, err = r.make()
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "Route has no action %s", op.Action)
+		err = ocferr.Unsupported("Route", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

@@ -47,7 +47,7 @@ func (Source) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = s.monitor()
 	case resources.ActionValidateAll:
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "IPsrcaddr has no action %s", op.Action)
+		err = ocferr.Unsupported("IPsrcaddr", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }
@@ -151,7 +151,7 @@ func (s source) start() error {
 	case err != nil:
 		return err
 	case !f.here:
-		return ocferr.Errorf(resources.ErrInstalled, "%v is not on this node: order IPsrcaddr after its IPaddr2, on the same node", s.ip)
+		return ocferr.Errorf(resources.ErrInstalled, "%v is not on this node: make IPsrcaddr start after the IPaddr2 resource for that address, and on the same node", s.ip)
 	case len(f.routes) == 0:
 		return fmt.Errorf("there is no route to %v", s.to)
 	case len(f.routes) > 1:

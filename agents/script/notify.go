@@ -2,7 +2,6 @@ package script
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -125,7 +124,7 @@ func (n *Notifier) Execute(ctx context.Context, op resources.Op) resources.Resul
 	case action == resources.ActionValidateAll, action == resources.ActionNotify, action == resources.ActionStop && !runs:
 		return resources.Result{}
 	case !slices.ContainsFunc(NotifyMetadata.Actions, func(a resources.ActionSpec) bool { return a.Name == string(action) }):
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("notify has no action %s", action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("notify", action).Error()}
 	case action != resources.ActionStart && !runs:
 		return resources.Result{Code: resources.NotRunning}
 	case action == resources.ActionMonitor && s.Promoted:

@@ -14,7 +14,6 @@ package script
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
 	"systole/agents/internal/ocferr"
@@ -89,7 +88,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case "reload-agent", "validate-all":
 		return resources.Result{}
 	}
-	return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("script has no action %s", op.Action)}
+	return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("script", op.Action).Error()}
 }
 
 func (a *Agent) start(ctx context.Context, op resources.Op, v resources.Values) resources.Result {

@@ -125,7 +125,7 @@ func (t Tracker) Execute(ctx context.Context, op resources.Op) resources.Result 
 		note = initialise(v)
 		r.Counts, r.Seen = v.Int("initial"), v.Int("initial")
 	case action != resources.ActionStart && action != resources.ActionMonitor && action != resources.ActionReloadAgent:
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("track has no action %s", action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("track", action).Error()}
 	case !runs:
 		return resources.Result{Code: resources.NotRunning}
 	}

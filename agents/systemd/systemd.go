@@ -152,7 +152,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		err = a.validate(ctx, bus)
 	default:
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("systemd units have no action %s", op.Action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("systemd units do not support the action %q", op.Action)}
 	}
 	if err == nil {
 		return resources.Result{}

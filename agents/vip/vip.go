@@ -79,7 +79,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		_, err = c.destine()
 	default:
-		return resources.Result{Code: resources.ErrUnimplemented, Reason: fmt.Sprintf("IPaddr2 has no action %s", op.Action)}
+		return resources.Result{Code: resources.ErrUnimplemented, Reason: ocferr.Unsupported("IPaddr2", op.Action).Error()}
 	}
 	if err != nil {
 		return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}

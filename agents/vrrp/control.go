@@ -149,7 +149,7 @@ func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err 
 	}
 	if !s.State.holds() {
 		l.Close()
-		return nil, fmt.Errorf("VRRP does not allow %v on this node: %s", ip, s.Why)
+		return nil, fmt.Errorf("this node cannot take %v, because it is not the VRRP master: %s", ip, s.Why)
 	}
 	return func() { l.Close() }, nil
 }

@@ -172,7 +172,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	switch {
 	case own && f.source.Less(h.from):
 		r.rival, r.stubborn = h.from, true
-		return giveWay(backup, "with the cluster's own priority %d and a higher address; if it is not a cluster node, give it a different priority", h.priority)
+		return giveWay(backup, "with priority %d, the same as the cluster's, and wins because its IP address is higher; if it is not a cluster node, give it a different priority", h.priority)
 	case now.Sub(r.first) >= r.down(h.interval):
 		r.rival, r.stubborn = h.from, true
 		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)

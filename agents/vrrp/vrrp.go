@@ -69,7 +69,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		}
 	case resources.ActionValidateAll:
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "vrrp has no action %s", op.Action)
+		err = ocferr.Unsupported("vrrp", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

@@ -103,7 +103,7 @@ func (s site) installed(ctx context.Context) error {
 	case has:
 		return nil
 	case !s.install:
-		return fmt.Errorf("database %s has no site: install WordPress in it, or set install=true", s.db.name)
+		return fmt.Errorf("database %q has no site: install WordPress in it, or set install=true", s.db.name)
 	}
 	lock := "systole." + s.db.name + "." + s.db.prefix
 	var got sql.NullInt64

@@ -140,7 +140,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionValidateAll:
 		_, err = s.version()
 	default:
-		err = ocferr.Errorf(resources.ErrUnimplemented, "wordpress has no action %s", op.Action)
+		err = ocferr.Unsupported("wordpress", op.Action)
 	}
 	return ocferr.Result(ctx, err)
 }

@@ -27,6 +27,11 @@ func Errorf(code resources.Code, format string, args ...any) error {
 	return Error{code, fmt.Errorf(format, args...)}
 }
 
+// Unsupported is the error of an agent that is asked for an action that it does not implement.
+func Unsupported(agent string, action resources.Action) error {
+	return Errorf(resources.ErrUnimplemented, "the %s agent does not support the action %q", agent, action)
+}
+
 // Is tells whether the error has the code.
 func Is(err error, code resources.Code) bool {
 	e, ok := errors.AsType[Error](err)

@@ -80,7 +80,7 @@ func (f TestFile) read() (pageTest, error) {
 	}
 	t, err := f.prepare(tests[i])
 	if err != nil && !ocferr.Is(err, resources.ErrInstalled) {
-		err = ocferr.Errorf(resources.ErrConfigured, "%s: test %s: %w", f.Path, tests[i]["test"], err)
+		err = ocferr.Errorf(resources.ErrConfigured, "%s: test %q: %w", f.Path, tests[i]["test"], err)
 	}
 	return t, err
 }
@@ -119,7 +119,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, fmt.Errorf("client_opts: %w", err)
 	}
 	if client, err = exec.LookPath(client); err != nil {
-		return t, ocferr.Errorf(resources.ErrInstalled, "client of test %s of %s: %w", k["test"], f.Agent, err)
+		return t, ocferr.Errorf(resources.ErrInstalled, "client of test %q of %s: %w", k["test"], f.Agent, err)
 	}
 	t.client = slices.Concat([]string{client}, toDump, opts)
 	return t, nil
@@ -168,7 +168,7 @@ func parseTests(text string) (tests []keywords, err error) {
 	}
 	switch {
 	case open != nil:
-		return nil, fmt.Errorf("test %s has no \"end\"", open["test"])
+		return nil, fmt.Errorf("test %q has no \"end\"", open["test"])
 	case tests == nil:
 		return nil, errors.New("no tests are defined")
 	}

@@ -17,7 +17,7 @@ func TestParseTests(t *testing.T) {
 		"":                             "no test",
 		"# nothing":                    "no test",
 		"url /\ntest a\nend":           "line 1: a test must begin",
-		"test a\nurl /":                "test a has no",
+		"test a\nurl /":                `test "a" has no`,
 		"test a\nurl /\ntest b\nend":   "line 3",
 		"test a\nurl /\nurl /b\nend":   "line 3",
 		"test a\npass sesame\nend":     "line 2",

@@ -281,7 +281,7 @@ func (p *parser) finishVirtual() {
 			r.Checks = v.checks
 		}
 		if len(r.Checks) == 0 {
-			p.problem(r.Line, "real %s of %s: no health check is specified: add a line such as \"check ping\" or \"check none\"", r.Addr, v.Key)
+			p.problem(r.Line, "real server %s of %s has no health check: add a line such as \"check ping\" or \"check none\"", r.Addr, v.Key)
 		}
 	}
 	p.validate(v)
@@ -310,7 +310,7 @@ func (p *parser) validate(v *virtual) {
 			p.problem(r.Line, "%w", err)
 		}
 		if first, twice := seen[r.Addr]; twice {
-			p.problem(r.Line, "real %s of %s is already defined on line %d: remove one", r.Addr, v.Key, first)
+			p.problem(r.Line, "real server %s of %s is already defined on line %d: remove one", r.Addr, v.Key, first)
 		}
 		seen[r.Addr] = r.Line
 	}
@@ -359,10 +359,10 @@ func (p *parser) options(l line, words []word, known []option, of any) {
 			p.problem(l.number, "%s has no option %q; valid options are %s", l.words[0].value, name, strings.Join(names, " "))
 			continue
 		case seen[name]:
-			p.problem(l.number, "option %s is given twice: remove one", name)
+			p.problem(l.number, "option %q is given twice: remove one", name)
 			continue
 		case bare && !known[i].flag:
-			p.problem(l.number, "option %s has no value; expected %s=…", name, name)
+			p.problem(l.number, "option %q has no value; expected %s=…", name, name)
 			continue
 		}
 		seen[name] = true
