@@ -40,7 +40,7 @@ func (d Deliverer) Deliver(ctx context.Context, c Call) error {
 	var failed error // with secrets in its text
 	r := lend(ctx, c.Alert, asked, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 {
-			return resources.Result{Reason: fmt.Sprintf("secret %s is not set on this node; run crm resource secret -C set %s %s", strings.Join(missing, ", "), c.Alert, missing[0])}
+			return resources.Result{Reason: fmt.Sprintf("secret \"%s\" is not set on this node; run crm resource secret -C set %s %s", strings.Join(missing, `", "`), c.Alert, missing[0])}
 		}
 		c.Params = maps.Clone(params)
 		c.Recipient = params[c.ID]

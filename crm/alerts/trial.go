@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -60,7 +61,7 @@ func (t Trial) run(ctx context.Context, alert string) ([]Outcome, error) {
 		}
 	}
 	if len(calls) == 0 && alert != "" {
-		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + alert + ", or it is disabled"}
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: "there is no alert " + strconv.Quote(alert) + ", or it is disabled"}
 	}
 	var wait sync.WaitGroup
 	for i, call := range calls {

@@ -45,8 +45,8 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	return a.secrets.Lend(ctx, op.Resource, op.Params, func(params map[string]string, missing []string) resources.Result {
 		if len(missing) > 0 && op.Action != resources.ActionStop {
 			return resources.Result{Status: resources.StatusNoSecrets, Code: resources.ErrConfigured, Reason: fmt.Sprintf(
-				"secret %s of %s is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup %[2]s\"",
-				strings.Join(missing, ", "), base(op.Resource))}
+				"secret \"%s\" of %s is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup %[2]s\"",
+				strings.Join(missing, `", "`), base(op.Resource))}
 		}
 		op.Params = params
 		return a.Agent.Execute(ctx, op)

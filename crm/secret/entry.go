@@ -50,10 +50,10 @@ func (k Key) Check() error {
 
 func (e Entry) check() error {
 	if len(e.Value) > maxValue {
-		return fmt.Errorf("secret %s of %s: the value has %d bytes; the limit is %d", e.Parameter, e.Resource, len(e.Value), maxValue)
+		return fmt.Errorf("secret %q of %s: the value has %d bytes; the limit is %d", e.Parameter, e.Resource, len(e.Value), maxValue)
 	}
 	if bytes.IndexByte(e.Value, 0) >= 0 {
-		return fmt.Errorf("secret %s of %s: a NUL byte cannot be passed to an agent", e.Parameter, e.Resource)
+		return fmt.Errorf("secret %q of %s: the value contains a NUL byte, which cannot be passed to an agent", e.Parameter, e.Resource)
 	}
 	return e.Key.Check()
 }

@@ -244,7 +244,7 @@ func TestChangesAreInTheHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"root created console account alice", "root changed the password of console account alice", "root deleted console account alice", "root set secret test_passwd of db"}
+	want := []string{"root created console account alice", "root changed the password of console account alice", "root deleted console account alice", "root set secret \"test_passwd\" of db"}
 	if !slices.Equal(told, want) {
 		t.Errorf("told %q, want %q", told, want)
 	}
@@ -313,7 +313,7 @@ func TestAgentsGetSecrets(t *testing.T) {
 	}
 	op := resources.Op{Resource: "db:0", Action: resources.ActionStart, Params: map[string]string{"test_passwd": Reference, "user": "x"}}
 	if res := a.Execute(t.Context(), op); res.Status != resources.StatusNoSecrets || inner.got != nil ||
-		res.Reason != "secret test_passwd of db is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup db\"" {
+		res.Reason != "secret \"test_passwd\" of db is not known on this node: set it with \"crm resource secret set\", then run \"crm resource cleanup db\"" {
 		t.Errorf("without a secret: %+v, agent got %v", res, inner.got)
 	}
 	op.Action = resources.ActionStop

@@ -180,7 +180,7 @@ func (s *Server) set(ctx context.Context, c Change) (Spread, error) {
 // event says who made the change. known says whether the secret existed before.
 func (c Change) event(by api.Peer, known bool) command.Told {
 	t := command.Told{Kind: string(api.EventChange), Time: time.Now(), User: by.User}
-	did, what := "set", fmt.Sprintf("secret %s of %s", c.Parameter, c.Resource)
+	did, what := "set", fmt.Sprintf("secret %q of %s", c.Parameter, c.Resource)
 	switch {
 	case c.Resource != Accounts:
 		t.Resources = []string{c.Resource}
@@ -244,7 +244,7 @@ func (s *Server) Sync(ctx context.Context) error {
 }
 
 func notSet(k Key) error {
-	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %s: set it with \"crm resource secret set\"", k.Resource, k.Parameter)}
+	return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s has no secret %q: set it with \"crm resource secret set\"", k.Resource, k.Parameter)}
 }
 
 // peer asks another node.

@@ -121,7 +121,7 @@ func TestAlertTest(t *testing.T) {
 		{"alert test", 105, "no alerts are configured"},
 		{"configure alert people mail to root@example.org", 0, ""},
 		{"alert test", 0, "people to people-recipient-1: delivered by a\n"},
-		{"alert test nobody", 105, "there is no alert nobody"},
+		{"alert test nobody", 105, `there is no alert "nobody"`},
 		{"configure alert chat webhook to https://chat.example.org/x", 0, ""},
 		{"alert test", 1, "people to people-recipient-1: delivered by a\nchat to chat-recipient-1: not delivered by a: the server answers 404 Not Found\n"},
 		{"alert test people", 0, "people to people-recipient-1: delivered by a\n"},

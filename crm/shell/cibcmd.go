@@ -55,7 +55,7 @@ func cibNew(ctx context.Context, c *call) error {
 	}
 	p := c.shadow(c.args[0])
 	if _, err := os.Stat(p.Path); err == nil && !force {
-		return exit.Errorf(exit.Exists, "the shadow CIB %s already exists; use it, or add force to replace it", c.args[0])
+		return exit.Errorf(exit.Exists, "the shadow CIB %q already exists; use it, or add \"force\" to replace it", c.args[0])
 	}
 	doc := cib.Empty()
 	if !empty {
@@ -169,7 +169,7 @@ func cibDelete(ctx context.Context, c *call) error {
 		return err
 	}
 	if p == c.src.Place() && len(c.args) > 0 {
-		return exit.Errorf(exit.Unsafe, "%s is in use; first switch to another CIB with \"cib use\"", p.Name)
+		return exit.Errorf(exit.Unsafe, "the shadow CIB %q is in use; first switch to another CIB with \"cib use\"", p.Name)
 	}
 	if err := os.Remove(p.Path); err != nil {
 		return source.Coded(err)

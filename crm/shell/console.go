@@ -96,7 +96,7 @@ func consolePasswd(ctx context.Context, c *call) error {
 	}
 	late, err := secret.Admin{API: client}.Set(ctx, change)
 	if exit.Of(source.Coded(err)) == exit.NoSuch {
-		return exit.Errorf(exit.NoSuch, "the console has no account %s", name)
+		return exit.Errorf(exit.NoSuch, "the console has no account %q", name)
 	}
 	if err != nil {
 		return source.Coded(err)
@@ -116,7 +116,7 @@ func (c *call) sayRights(ctx context.Context, name string) {
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return
 	}
-	c.info("%s has no role; assign one with crm configure acl_target %s ROLE. Without enable-acl, all accounts are read-only", name, name)
+	c.info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Without enable-acl, all accounts are read-only", name, name)
 }
 
 // newPassword is typed twice unseen, or the first line of standard input.

@@ -29,7 +29,7 @@ var substitutes = []substitute{
 	{"", "assist", "write the rsc_template or the colocation with `crm configure edit`"},
 	{"", "-n --no", "crm prompts only on a terminal and refuses otherwise: redirect standard input from /dev/null"},
 	{"", "-H --history", "`crm history events` queries the running cluster; for a report, unpack it and read its files"},
-	{"", "-o --opt", "use `crm options set` in a session"},
+	{"", "-o --opt", "use `crm options set` in an interactive session"},
 	{"", "-X --scriptdir", "there are no profiles and no cluster scripts: omit the option"},
 	{"cluster", "copy", "use scp or rsync"},
 	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},

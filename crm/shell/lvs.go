@@ -173,7 +173,7 @@ func lvsWeight(ctx context.Context, c *call) error {
 		return c.update(ctx, "lvs weight", c.without(lvs.AttrWeight, []string{node}))
 	}
 	if !lvs.ValidWeight(text) {
-		return exit.Errorf(exit.Usage, "%q is not a valid weight: expected a number from 0 to %d, or - for the configured one", text, lvs.MaxWeight)
+		return exit.Errorf(exit.Usage, "%q is not a valid weight: expected a number from 0 to %d, or \"-\" for the configured weight", text, lvs.MaxWeight)
 	}
 	c.args = []string{node}
 	return nodeSwitch("lvs weight", lvs.AttrWeight, text)(ctx, c)

@@ -30,7 +30,7 @@ func setOption(ctx context.Context, c *call) error {
 	setting := c.set.switches()[name]
 	switch {
 	case setting == nil && (slices.Contains(crmshOptions, name) || strings.HasPrefix(name, "color.") || strings.HasPrefix(name, "path.")):
-		c.warn("%s is a crmsh preference and has no effect here", c.args[0])
+		c.warn("%q is a crmsh preference and has no effect here", c.args[0])
 		return nil
 	case setting == nil:
 		return noOption(c.args[0])
@@ -40,7 +40,7 @@ func setOption(ctx context.Context, c *call) error {
 	}
 	on, ok := cib.ParseBool(c.args[1])
 	if !ok {
-		return exit.Errorf(exit.Usage, "expected yes or no after %s", name)
+		return exit.Errorf(exit.Usage, "expected yes or no after %q", name)
 	}
 	*setting = on
 	return nil

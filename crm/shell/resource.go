@@ -237,9 +237,9 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	case len(found) == 0 && value == "0":
 		return nil
 	case len(found) == 0:
-		return exit.Errorf(exit.NoSuch, "%s has no fail count on %s; specify the operation: failcount %s set %s %s monitor 10", rsc, node, rsc, node, value)
+		return exit.Errorf(exit.NoSuch, "fail counts are kept per operation, and resource %s has none on node %s yet; add the operation and its interval in seconds, as in: crm resource failcount %[1]s set %[2]s %s monitor 10", rsc, node, value)
 	default:
-		return exit.Errorf(exit.Multiple, "%s has several fail counts on %s (%s); specify the operation", rsc, node, strings.Join(found, ", "))
+		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several on node %s (%s); add the operation and its interval in seconds after the value", rsc, node, strings.Join(found, ", "))
 	}
 	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }

@@ -177,7 +177,7 @@ func (sh *Shell) walk(path string) (*command, error) {
 				return nil, err
 			}
 			if !next.isLevel() {
-				return nil, exit.Errorf(exit.Usage, "%s is a command, not a level", step)
+				return nil, exit.Errorf(exit.Usage, "%q is a command, not a level", step)
 			}
 			to = next
 		}
@@ -201,7 +201,7 @@ func (sh *Shell) leave(ctx context.Context, to *command) error {
 			return nil
 		case "y", "yes":
 		default:
-			return errors.New("still in configure; run \"commit\" to apply the changes, or \"refresh\" to discard them")
+			return errors.New("you are still at the configure level; run \"commit\" to apply the changes, or \"refresh\" to discard them")
 		}
 	}
 	err := sh.commit(ctx, sh.set.force)

@@ -229,7 +229,7 @@ func (c *call) asker(ctx context.Context) template.Question {
 		}
 		answer, err := prompt(v.Name + def + ": ")
 		if err != nil {
-			return "", exit.With(exit.NoInput, fmt.Errorf("%s has no value, so nothing was written: %w", v.Name, err))
+			return "", exit.With(exit.NoInput, fmt.Errorf("the variable %q has no value, so nothing was written: %w", v.Name, err))
 		}
 		return strings.TrimSpace(answer), nil
 	}

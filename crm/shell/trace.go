@@ -70,7 +70,7 @@ func resourceTrace(ctx context.Context, c *call) error {
 			}
 		}
 		if !found {
-			return nil, exit.Errorf(exit.NoSuch, "%s has no operation %s; crm configure show %[1]s lists its operations (to trace the initial monitor, specify \"probe\")", id, strings.TrimSpace(t.op+" "+t.interval))
+			return nil, exit.Errorf(exit.NoSuch, "%s has no operation %q; crm configure show %[1]s lists its operations (to trace the initial monitor, specify \"probe\")", id, strings.TrimSpace(t.op+" "+t.interval))
 		}
 		return root, nil
 	}, nil)

@@ -142,7 +142,7 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 		return fmt.Errorf("cannot read the saved list of active resources: %w", err)
 	}
 	if rec.Version > recordVersion {
-		return fmt.Errorf("a newer version of systoled has saved the list of active resources (version %d, this program knows %d): start that version", rec.Version, recordVersion)
+		return fmt.Errorf("the list of active resources was saved by a newer systoled (format %d; this one reads format %d): start the newer systoled", rec.Version, recordVersion)
 	}
 	m.call, m.seq, m.owner, m.blind, m.dirty = rec.Call, rec.Seq, rec.Owner, rec.Blind, true
 	for _, rep := range rec.Undelivered {

@@ -98,7 +98,7 @@ func (m Model) balancing() []Line {
 
 // service is one of an active director, with its servers.
 func service(v director.Virtual, where string) []Line {
-	style, text := Plain, fmt.Sprintf(" %s (%s, by %s): weight %d up, %d needed", v.Service, v.Scheduler, where, v.Alive, v.Needed)
+	style, text := Plain, fmt.Sprintf(" %s (%s, on %s): total weight %d, required %d", v.Service, v.Scheduler, where, v.Alive, v.Needed)
 	if !v.Quorum {
 		style, text = Alert, text+": NOT ENOUGH"
 	}
@@ -106,7 +106,7 @@ func service(v director.Virtual, where string) []Line {
 		text += ", answered by the sorry server " + v.Sorry
 	}
 	if v.Panic {
-		style, text = Alert, text+", too many down: health checks are ignored"
+		style, text = Alert, text+", too many servers are down: health checks are ignored"
 	}
 	out := []Line{line(style, text)}
 	for _, s := range v.Servers {
