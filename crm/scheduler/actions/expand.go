@@ -79,8 +79,15 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
 		case primary.Kind == model.Primitive || b.verb == demote || p.relocates(primary):
 			p.relateAll(ends, first, e&breaks)
-		default: // a part that stops for good does so when the migration is over; one that restarts beside it cannot wait for that
-			p.beside(ends, slices.DeleteFunc(p.members(b), func(x id) bool { return p.node[p.steps[x].res] == status.NoNode }), e&breaks, first)
+		default: // a part that stops for good does so when the migration is over; one that restarts at either end cannot wait for that
+			for _, y := range p.members(b) {
+				at := p.node[p.steps[y].res]
+				for _, x := range ends {
+					if at != status.NoNode && (p.steps[y].node == p.steps[x].node || p.steps[y].node == p.node[a.res]) {
+						p.relations = append(p.relations, relation{x, y, e & breaks, first[0], y})
+					}
+				}
+			}
 		}
 		return
 	}

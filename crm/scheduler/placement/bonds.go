@@ -154,10 +154,10 @@ func limit(role string) status.Role {
 // implied binds the members of a group, and the parts of a bundle's replicas.
 func (p *run) implied(r *status.Resource) {
 	if c := r.Container; c != status.NoRes && (r.Orphan || !p.s.Resources[c].ReplicaContainer) && p.livesOn(r) == status.NoNode {
-		if !r.Blocked {
+		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
 			p.imply(containerBond, r.Index, c, infinity, true)
 		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
-			p.add(c, here, infinity, "it contains "+r.ID+", which is blocked")
+			p.add(c, here, infinity, "it contains "+r.ID+", which the cluster may not move")
 		}
 	}
 	switch r.Kind {
