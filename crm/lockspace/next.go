@@ -255,11 +255,9 @@ func (v view) round(s Space, l Local) Step {
 		return Step{Verb: Write, Record: v.withRound(s.Name, except(s.Nodes(), v.me.ID))}
 	case stage == Asked && l.Memory != (Memory{Halted: true, Round: s.Round}):
 		return stop
-	case v.blind(s.Name): // it stays asked, so nobody starts
-		return Step{}
 	case stage == Asked:
 		return Step{Verb: Write, Record: v.withStage(s.Name, v.me.ID, Stopped)}
-	case stage == Recovered:
+	case stage == Recovered, v.blind(s.Name):
 		return Step{}
 	case l.Round != s.Round && v.without != "L8":
 		return Step{Verb: Write, Record: v.withRound(s.Name, s.Nodes())}

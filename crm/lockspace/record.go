@@ -191,7 +191,7 @@ func (r Record) withStage(name string, node int, stage Stage) Record {
 	switch {
 	case stage == Recovered: // no kernel finishes before all have been reached
 		s.Journals = Known
-	case len(s.Nodes(Asked)) == 0: // all may start
+	case s.Journals == Known && len(s.Nodes(Asked)) == 0: // all may start
 		s.Journals = Unsure
 	}
 	return r
