@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 
 	"systole/crm/cib"
@@ -15,12 +14,14 @@ import (
 func (c *Controller) fenceCause(node string) string {
 	r := c.record(node)
 	switch m := c.member(node); {
+	case cib.True(r.Attribute("terminate")) && r.Attribute(command.AttrTerminateFor) != "": // a DC that fences itself is lost for the next one
+		return r.Attribute(command.AttrTerminateFor)
 	case m.life.unproven() || m.life == proven:
 		return m.lossCause
 	case !r.Exists():
 		return "it has not joined since the cluster was started"
 	case cib.True(r.Attribute("terminate")):
-		return cmp.Or(r.Attribute(command.AttrTerminateFor), "an administrator asked for it")
+		return "an administrator asked for it"
 	}
 	if resource, op := lastFailure(r); op.Exists() {
 		what := fmt.Sprintf("%s of %s failed there", op.Action(), resource)

@@ -23,6 +23,11 @@ func TestFencingHasACause(t *testing.T) {
 			s.step(CIBChanged{CIB: s.cib, Index: s.index})
 			s.commit()
 		}, "an administrator asked for it"},
+		{"its own wish, and then silence", func(s *script) {
+			s.apply(command.Entry{Kind: command.KindAttrs, Time: s.now, Attrs: &command.Attrs{Node: "b",
+				Changes: []command.AttrChange{{Name: "terminate", Value: "true"}, {Name: command.AttrTerminateFor, Value: "GFS2 has withdrawn"}}}})
+			s.step(NodeLost{Node: "b"})
+		}, "GFS2 has withdrawn"},
 		{"a stop that failed", func(s *script) {
 			s.commitResult(command.Result{Node: "b", Resource: "db", Operation: "stop", RC: int(resources.ErrGeneric), Reason: "still mounted",
 				Key: transition.Key{UUID: NoTransition}.String(), LastChange: s.now, Failure: command.Fatal})

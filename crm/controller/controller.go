@@ -176,7 +176,7 @@ func (c *Controller) Wake() (at time.Time) {
 		}
 	case c.run != nil:
 		at, _ = c.run.Deadline()
-		at = earliest(at, c.nextJobAt())
+		at = earliest(earliest(at, c.nextJobAt()), c.leaveDevicesAt())
 		if len(c.run.suspects) > 0 {
 			at = earliest(at, c.run.surveyAt)
 		}
@@ -256,6 +256,9 @@ func (c *Controller) advance() {
 			c.state = Idle
 		case c.run != nil:
 			c.walk()
+			if at := c.leaveDevicesAt(); !at.IsZero() && !c.now.Before(at) {
+				c.run.Terminate("a fence device is slow to answer")
+			}
 			if c.run.State() == transition.Active {
 				return
 			}
@@ -332,7 +335,7 @@ func (c *Controller) finish() {
 		c.cause, c.origins = "", origins{} // the same plan would stall again; wait for a new fact or the recheck
 	default:
 		if c.cause == "" && !c.run.fenceFailed {
-			c.cause = "transition " + state.String()
+			c.cause = cmp.Or(c.run.basis.changed, "transition "+state.String())
 		}
 	}
 	c.logEvent(level, "transition ended", "transition", c.transition, "state", state.String(),

@@ -59,6 +59,24 @@ func (c *Controller) walk() {
 	c.survey()
 }
 
+// devicePatience is how long the next plan waits for an operation on a fence device.
+const devicePatience = time.Second
+
+// leaveDevicesAt is when the transition is given up because the next plan waits only for operations on fence devices; zero if it does not.
+// The device of a machine without power does not answer, just when that machine's resources need a plan. The operations go on.
+func (c *Controller) leaveDevicesAt() (at time.Time) {
+	if c.cause == "" && c.run.basis.changed == "" {
+		return at
+	}
+	for _, p := range c.run.InFlight() {
+		if a := p.Action; a.Kind != transition.KindResource || resources.Class(a.Resource.Class) != resources.ClassStonith {
+			return time.Time{}
+		}
+		at = p.Since.Add(devicePatience)
+	}
+	return at
+}
+
 // sendRecorded has orders recorded as pending, and then sends them. If a node was lost meanwhile, its orders are not sent.
 // Their records stay, as if the orders had been lost on their way.
 func (c *Controller) sendRecorded(orders []Order) {

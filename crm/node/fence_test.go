@@ -187,3 +187,36 @@ func TestDeviceFencesAsItIsMonitored(t *testing.T) {
 		}
 	})
 }
+
+// A BMC that has lost power lets each operation on its device run into the timeout. A failover takes several plans, which must not wait for that.
+func TestPlansDoNotWaitForAFenceDevice(t *testing.T) {
+	for _, answers := range []time.Duration{5 * time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			c := grow(t, 3, 0)
+			c.until("all is done", c.settled)
+			c.world.change(func() {
+				c.world.during = func(op resources.Op) {
+					if op.Resource == "bmc" && !op.IsProbe() && op.Action != resources.ActionStop && answers < time.Hour {
+						time.Sleep(answers)
+					}
+				}
+				if answers == time.Hour {
+					c.world.hang = "start bmc a"
+				}
+			})
+			c.configure("constraints", `<rsc_location id="bmc-a" rsc-pattern="bmc" node="a" score="INFINITY"/>`)
+			c.configure("resources", `<primitive id="bmc" class="stonith" type="fence_toy"><operations><op id="bmc-m" name="monitor" interval="1h"/></operations></primitive>`)
+			for _, id := range []string{"db", "web", "mail"} {
+				time.Sleep(100 * time.Millisecond)
+				c.configure("resources", watchedAs(id, "Slow"))
+				if took := c.until(id+" runs", func() bool { return len(c.world.where(id)) == 1 }); took > 1500*time.Millisecond {
+					t.Errorf("%s was started after %v", id, took)
+				}
+			}
+			time.Sleep(90 * time.Second)
+			if on := c.world.where("bmc"); len(on) != 1 || on[0] == "a" != (answers < time.Hour) || !c.settled() || c.world.count("start bmc a") > 4 {
+				t.Errorf("the device is on %v, settled: %v, calls: %v", on, c.settled(), c.world.calls)
+			}
+		})
+	}
+}
