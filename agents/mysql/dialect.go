@@ -65,9 +65,9 @@ var (
 
 	// rebuild copies the primary's data. The arguments are: data directory, primary, socket.
 	rebuild = phrase{
-		"mkdir %[1]s; ssh %[2]s mariadb-backup --backup --socket=%[3]s --stream=mbstream | mbstream -x -C %[1]s; mariadb-backup --prepare --target-dir=%[1]s",
-		`ssh %[2]s 'install -d -m 1777 %[1]s.copy; mysql -S %[3]s -e "CLONE LOCAL DATA DIRECTORY='"'%[1]s.copy/data'"'"'; ` +
-			"scp -r %[2]s:%[1]s.copy/data %[1]s; ssh %[2]s rm -r %[1]s.copy"}
+		"mkdir %[1]s && ssh %[2]s mariadb-backup --backup --socket=%[3]s --stream=mbstream | mbstream -x -C %[1]s && mariadb-backup --prepare --target-dir=%[1]s",
+		`ssh %[2]s 'install -d -m 1777 %[1]s.copy && mysql -S %[3]s -e "CLONE LOCAL DATA DIRECTORY='"'%[1]s.copy/data'"'"' && ` +
+			"scp -r %[2]s:%[1]s.copy/data %[1]s && ssh %[2]s rm -r %[1]s.copy"}
 )
 
 // askDialect has the number of the dialect for an answer: only MariaDB runs what is in such a comment. VERSION() can be configured.

@@ -55,7 +55,10 @@ func tellHealth(c *call, a healthAnswer) error {
 	for _, p := range a.Problems {
 		text += "\n" + c.describeProblem(p)
 	}
-	c.io.Printf("%s", strings.ReplaceAll(text, "|", "¦")) // for Nagios, performance data begins at a bar
+	if !c.io.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
+		text = strings.ReplaceAll(text, "|", "¦")
+	}
+	c.io.Printf("%s", text)
 	return nil
 }
 
