@@ -169,8 +169,10 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	exit, err := a.exec(ctx, input, c.Target != "") // a recovery waits for it
 	if err != nil {
 		res := failure(ctx, err)
-		if res.Output = exit.Text(); res.Output != "" {
+		if res.Output = exit.Text(); strings.Contains(res.Output, errorMark) {
 			res.Reason += ": " + lastLine(exit)
+		} else if res.Status == resources.StatusTimeout { // anything else that it has printed, such as Python's warnings, is not the cause
+			res.Reason += "; check that the device has power and can be reached"
 		}
 		return res
 	}
@@ -196,11 +198,14 @@ func failure(ctx context.Context, err error) resources.Result {
 	return res
 }
 
+// errorMark precedes the errors of fence agents.
+const errorMark = "ERROR: "
+
 // lastLine is the agent's last error, without the time, or else the last thing it said.
 func lastLine(exit process.Exit) string {
 	text := exit.Text()
-	if at := strings.LastIndex(text, "ERROR: "); at >= 0 { // advice on usage may follow it
-		line, _, _ := strings.Cut(text[at+len("ERROR: "):], "\n")
+	if at := strings.LastIndex(text, errorMark); at >= 0 { // advice on usage may follow it
+		line, _, _ := strings.Cut(text[at+len(errorMark):], "\n")
 		return strings.TrimSpace(line)
 	}
 	return cmp.Or(exit.LastLine(), "it printed no message")

@@ -102,7 +102,7 @@ func TestResults(t *testing.T) {
 			"fence_test off: exit 1: Failed: Unable to obtain plug status"},
 		{"echo 'ERROR: Failed: no plug' >&2; echo \"Please use '-h' for usage\" >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: Failed: no plug"},
 		{"echo wrong password; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: wrong password"},
-		{"sleep 60", "off", resources.ErrGeneric, resources.StatusTimeout, "did not finish in time"},
+		{"echo 'DeprecationWarning' >&2; sleep 60", "off", resources.ErrGeneric, resources.StatusTimeout, "; check that the device has power"},
 	} {
 		a, _ := device(t, true, c.body)
 		if _, err := a.MetaData(t.Context()); err != nil {

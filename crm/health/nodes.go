@@ -94,7 +94,7 @@ func (c *cluster) unfenced(n *status.Node) {
 		Remedy: "Bring " + n.Name + " back, or make sure that it is off and run %s."}
 	why, tried := "The node is lost", ""
 	if n.Online {
-		why = "The node must be fenced, because " + cmp.Or(c.failedStop(n), n.UncleanReason)
+		why = "The node must be fenced, because " + cmp.Or(c.failedStop(n), command.ReadRecord(n.State).Attribute(command.AttrTerminateFor), n.UncleanReason)
 	}
 	switch f := c.Fencings[n.Name]; {
 	case f.Failures > 0:

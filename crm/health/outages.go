@@ -66,16 +66,14 @@ func (o outage) down(v *service) {
 	if !starts {
 		r = &o.s.Resources[o.First(r.Index)]
 	}
-	failed := o.failuresOf(r.BaseID)
+	failed, whole := o.failuresOf(r.BaseID), r
+	r = o.leaves(r)[0] // of a group or clone that is stopped as a whole
 	if at := slices.IndexFunc(o.found, func(p problem.Problem) bool {
-		waits := p.Kind == problem.Unfenced && failed == nil && o.plan.Placement.Node[r.Index] != status.NoNode
-		return waits || p.Subject == r.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
+		waits := p.Kind == problem.Unfenced && failed == nil && o.plan.Placement.Node[whole.Index] != status.NoNode
+		return waits || p.Subject == whole.BaseID && p.Kind != problem.NodeOffline || p.Severity == problem.Critical && slices.Contains(p.Resources, r.BaseID)
 	}); at >= 0 {
 		o.join(at, v.name)
 		return
-	}
-	if len(r.Children) > 0 { // a group or clone that is stopped as a whole
-		r = o.leaves(r)[0]
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: r.BaseID + " runs nowhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),

@@ -74,7 +74,7 @@ func (r Report) Sentence() string {
 	case r.Failure != "":
 		confirm = "fencing has failed (%[3]s) and is being retried; " + confirm
 	case f.Fencing && f.Armed && r.State != Isolated:
-		confirm = "it is about to fence %[2]s"
+		confirm = `it will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 	}
 	var text string
 	switch s := r.State; {
