@@ -297,6 +297,8 @@ func (v view) objection(l Local) string {
 		return v.Objection
 	case twin.Name != "":
 		return "its name has the same checksum as " + twin.Name + ": rename it with tunegfs2"
+	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
+		return "the nodes that have it mounted must be fenced first"
 	case l.Overdue:
 		return "the mount has waited too long for the other nodes"
 	}

@@ -159,6 +159,8 @@ func deathDuringRecovery(s site) {
 		s.must(n.Boot(s.Context()))
 		s.must(s.StartDaemon(s.Context(), n))
 	}
+	s.mounted(second)
+	s.run(first, "crm resource cleanup everywhere") // its mount was refused if it came before that fencing
 	for _, n := range s.Nodes {
 		s.employ(n)
 	}
