@@ -113,7 +113,8 @@ func (s site) play(acts ...act) {
 			s, before := site{t, s.Cluster}, s.fenced()
 			a.play(s)
 			s.progress(s.Nodes...)
-			if fenced := s.fenced()[len(before):]; len(fenced) != a.fencings {
+			// A DC that has fenced itself could not record that, so the next one does it again.
+			if fenced := slices.Compact(s.fenced()[len(before):]); len(fenced) != a.fencings {
 				t.Errorf("%d nodes must be fenced, and these were: %v", a.fencings, fenced)
 			}
 		}) {
