@@ -48,7 +48,7 @@ func recorded(dir string) (out []cluster, err error) {
 			if err != nil {
 				return story{}, err
 			}
-			return story{root: asInTheReference(dated(root)), now: world.Now}, nil
+			return story{root: dated(root), now: world.Now}, nil
 		}})
 	}
 	return out, err
@@ -68,15 +68,6 @@ func dated(root *cib.Element) *cib.Element {
 		}
 		return e
 	})
-}
-
-// asInTheReference asks for what the reference's release does without being asked: it is older than that option.
-func asInTheReference(root *cib.Element) *cib.Element {
-	options := root.Path("configuration", "crm_config")
-	if options == nil {
-		return root
-	}
-	return replaced(root, options, withValue(options, "cluster_property_set", "fence-remote-without-quorum", "true"))
 }
 
 // drawnClusters are those of the scheduler's property tests. Many of their histories could not come about.

@@ -14,6 +14,7 @@ import (
 
 	"systole/crm/audit"
 	"systole/crm/scheduler"
+	"systole/crm/status"
 )
 
 // A view is one way to look at what a program has decided. Each is finer than the one before it.
@@ -155,7 +156,18 @@ type judge struct {
 	scratch         string // a directory
 }
 
+// asInTheReference asks for what the reference's release, which is older than that option, does without being asked: it needs no quorum to
+// fence a remote node, unless that is offline.
+func asInTheReference(s story) story {
+	options, st := s.root.Path("configuration", "crm_config"), status.Unpack(s.root, s.now)
+	if options != nil && st.HaveRemotes && !slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Kind == status.Remote && n.Unclean && !n.Online }) {
+		s.root = replaced(s.root, options, withValue(options, "cluster_property_set", "fence-remote-without-quorum", "true"))
+	}
+	return s
+}
+
 func (j *judge) compare(s story) (difference, error) {
+	s = asInTheReference(s)
 	file := filepath.Join(j.scratch, "cib.xml")
 	if err := os.WriteFile(file, s.document(), 0o600); err != nil {
 		return difference{}, err
