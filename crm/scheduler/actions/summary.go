@@ -92,7 +92,9 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		return out
 	}
 	if place == status.NoNode || up.impossible && up.needed {
-		was = strings.TrimPrefix(was, status.RoleStarted.String())
+		if place == status.NoNode {
+			was = strings.TrimPrefix(was, status.RoleStarted.String())
+		}
 		nodes := r.Active
 		if place != status.NoNode && at(stop, from).needed {
 			nodes = []status.NodeID{from} // the format has one line for a resource that has a place and cannot start there
@@ -143,11 +145,13 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	return out
 }
 
-// onlyStarted tells of a member that is not called unpromoted, because another member of its group is promoted or has failed.
+// onlyStarted tells of a member that is not called unpromoted, because another member of its group has been promoted or demoted, or has failed to start.
 func (p *planner) onlyStarted(r *status.Resource) bool {
 	group := &p.s.Resources[r.Parent]
-	return r.Role == status.RoleStarted && !r.Failed && group.Kind == model.Group && slices.ContainsFunc(group.Children, func(m status.ResID) bool {
-		return p.s.Resources[m].Role == status.RolePromoted || p.s.Resources[m].Failed
+	return r.Role == status.RoleStarted && group.Kind == model.Group && slices.ContainsFunc(group.Children, func(m status.ResID) bool {
+		return p.s.Resources[m].Role > status.RoleStarted || m != r.Index && slices.ContainsFunc(p.s.Failures, func(f status.Failure) bool {
+			return f.Res == m && f.Op.Get("operation") == "start"
+		})
 	})
 }
 
