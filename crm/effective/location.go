@@ -11,12 +11,12 @@ import (
 	"systole/crm/score"
 )
 
-// Named are the resources that a name in a constraint stands for, which may be a tag or a template. What is inside a clone or a
-// bundle cannot be named.
+// Named are the resources that a name in a constraint stands for, which may be a tag or a template. The name of what is inside a clone or a
+// bundle stands for that clone or bundle.
 func (v *View) Named(name string) []*model.Resource {
 	if v.named == nil {
 		v.named = map[string][]*model.Resource{}
-		v.name(v.Config.Resources)
+		v.name(v.Config.Resources, nil)
 	}
 	if found := v.named[name]; found != nil {
 		return found
@@ -28,15 +28,19 @@ func (v *View) Named(name string) []*model.Resource {
 	return out
 }
 
-func (v *View) name(list []*model.Resource) {
+// name notes what the ids and templates of some resources stand for: each resource itself, or else the clone or bundle around them.
+func (v *View) name(list []*model.Resource, around *model.Resource) {
 	for _, r := range list {
-		v.named[r.ID] = append(v.named[r.ID], r)
-		if r.Template != "" {
-			v.named[r.Template] = append(v.named[r.Template], r)
+		meant := cmp.Or(around, r)
+		for _, name := range [...]string{r.ID, r.Template} {
+			if name != "" && (around == nil || !slices.Contains(v.named[name], meant)) {
+				v.named[name] = append(v.named[name], meant)
+			}
 		}
 		if r.Kind == model.Group {
-			v.name(r.Members)
+			meant = around
 		}
+		v.name(r.Members, meant)
 	}
 }
 

@@ -67,7 +67,7 @@ func (c *checker) names(e *cib.Element, id string) {
 	case c.parent[id] != nil && c.parent[id].Name() == "group" && e.Name() != "rsc_order":
 		c.add(cib.Warning, e.ID(), "%s is in the group %s; put the constraint on the group instead", id, c.parent[id].ID())
 	case c.parent[id] != nil && c.parent[id].Name() != "group" && c.parent[id].Name() != "bundle":
-		c.add(cib.Warning, e.ID(), "%s is in the %s %s; constraints must refer to that parent resource", id, c.parent[id].Name(), c.parent[id].ID())
+		c.add(cib.Warning, e.ID(), "%s is in the %s %s, so the constraint applies to %[3]s as a whole; name %[3]s instead", id, c.parent[id].Name(), c.parent[id].ID())
 	}
 }
 

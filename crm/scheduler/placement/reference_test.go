@@ -45,8 +45,9 @@ func TestReferenceScores(t *testing.T) {
 	}
 }
 
-// known is how many of the reference's cases are decided otherwise.
-const known = 0
+// known is how many of the reference's cases have other scores. In promoted-ordering, constraints name the primitive inside a clone,
+// which the reference ignores until the primitive has a history.
+const known = 1
 
 // TestExamples runs the examples of the rules, whose scores stand in the order in which they are found.
 func TestExamples(t *testing.T) {
