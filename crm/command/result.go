@@ -39,7 +39,7 @@ func (e Entry) results(c *cib.CIB, status *cib.Element) (_ *cib.Element, duplica
 func (r Result) check() error {
 	switch {
 	case r.Node == "" || r.Resource == "" || r.Operation == "":
-		return exit.Errorf(exit.DataErr, "result of %s on %s for %s: node, resource and operation must be named", r.Operation, r.Node, r.Resource)
+		return exit.Errorf(exit.DataErr, "incomplete operation result (node %q, resource %q, operation %q): all three are required", r.Node, r.Resource, r.Operation)
 	case r.IntervalMS < 0:
 		return exit.Errorf(exit.DataErr, "result of %s on %s for %s: the interval is negative", r.Operation, r.Node, r.Resource)
 	}

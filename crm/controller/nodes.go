@@ -258,7 +258,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		}
 	}
 	if len(underWay[CancelPending](c)) > 0 {
-		out = append(out, "the orders of the previous DC are being cancelled")
+		out = append(out, "the pending actions of the previous DC are being cancelled")
 	}
 	slices.Sort(out)
 	return out

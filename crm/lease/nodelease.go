@@ -12,13 +12,13 @@ var ErrNoLease = errors.New("this node's lease has expired: the DC has not answe
 
 // ErrStale refuses an order that was on its way for too long. In the meantime the DC may have counted this node as lost and
 // given the same order to another node.
-var ErrStale = errors.New("the order came too late: it was in transit for longer than a lease lasts")
+var ErrStale = errors.New("the action arrived too late: it was in transit for longer than a lease lasts")
 
 // OldTermError refuses an order of a DC that has been replaced.
 type OldTermError struct{ Order, Acknowledged uint64 }
 
 func (e OldTermError) Error() string {
-	return fmt.Sprintf("the order is from a former DC (term %d); this node follows the DC of term %d", e.Order, e.Acknowledged)
+	return fmt.Sprintf("the action was sent by a former DC (term %d); this node follows the DC of term %d", e.Order, e.Acknowledged)
 }
 
 // NodeLease is the lease of this node: while it lasts, the node may run cluster resources. It also keeps what the node

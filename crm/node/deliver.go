@@ -174,7 +174,7 @@ func (c *courier) relyOn(m *orderMessage, node string, losses int) *refusal {
 		m.Beat = h.beat
 		return nil
 	}
-	return &refusal{Reason: node + " has not answered since the order was planned", Later: true}
+	return &refusal{Reason: node + " has not answered since the action was scheduled", Later: true}
 }
 
 // ordersAnswer is the answer to POST /rpc/orders.

@@ -87,7 +87,7 @@ func forged(r *http.Request, messages ...orderMessage) string {
 	peer := transport.RequestPeer(r)
 	for _, m := range messages {
 		if m.DC != peer {
-			return "an order on behalf of " + m.DC + " came from " + peer
+			return "node " + peer + " sent an action that claims to come from the DC " + m.DC
 		}
 	}
 	return ""
@@ -117,7 +117,7 @@ func (in *intake) acceptAll(ctx context.Context, messages []orderMessage) orders
 // accept hands an order to this node's executor, or refuses it.
 func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 	if m.Incarnation != 0 && m.Incarnation != in.incarnation {
-		return &refusal{Reason: fmt.Sprintf("the order is for an earlier start of systoled (run %d) on %s; the daemon has since been restarted (run %d)", m.Incarnation, in.name, in.incarnation)}
+		return &refusal{Reason: fmt.Sprintf("systoled on %s has restarted since this action was scheduled (its run ID was %d, and is now %d)", in.name, m.Incarnation, in.incarnation)}
 	}
 	if refused := in.outOfScope(m); refused != nil {
 		return refused
