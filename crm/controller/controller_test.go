@@ -449,7 +449,7 @@ func TestRefusedOrderTakesThePendingRecordBack(t *testing.T) {
 	o := s.orders["start r b"]
 	s.saw()
 	s.step(OrderRefused{Transition: o.Transition, Action: o.Action, Reason: "busy"})
-	s.want("warn a node refused an order", "propose cancel pending r on b")
+	s.want("warn a node refused an action", "propose cancel pending r on b")
 	s.commit()
 	if r := s.cib.Status().Children()[1].Path("lrm", "lrm_resources", "lrm_resource"); r != nil {
 		t.Errorf("left in the history: %s", r)

@@ -224,7 +224,7 @@ func (c *Controller) refused(e OrderRefused) {
 	if !ok {
 		return
 	}
-	c.log(Warn, "a node refused an order", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
+	c.log(Warn, "a node refused an action", "node", o.Node, "action", o.Op.Resource+" "+string(o.Op.Action), "reason", e.Reason)
 	c.run.refused = true
 	c.missed(o)
 	if o.Op.Action.MayActivate() { // the node did not begin it, so the pending record is wrong

@@ -82,7 +82,7 @@ func TestOrderInTheNameOfTheDC(t *testing.T) {
 		forged := orderMessage{DC: dc.name, Term: dc.Store().DC().Term, Key: "1:1:0:forged",
 			Op: resources.Op{Instance: "x", Resource: "x", Node: others[1].name, Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "test", Type: "Toy"}}}
 		for path, body := range map[string]any{pathOrder: forged, pathOrders: []orderMessage{forged}} {
-			if err := others[0].gateway.rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "came from "+others[0].name) {
+			if err := others[0].gateway.rpc.call(t.Context(), others[1].name, path, body, nil); err == nil || !strings.Contains(err.Error(), "node "+others[0].name+" sent an action") {
 				t.Errorf("%s: %v, want it refused", path, err)
 			}
 		}

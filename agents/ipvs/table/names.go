@@ -53,42 +53,18 @@ var protocols = []name[Protocol]{{TCP, "tcp"}, {UDP, "udp"}, {SCTP, "sctp"}}
 // Scheduler is the name of a kernel scheduler.
 type Scheduler string
 
-// Schedulers are the kernel's (net/netfilter/ipvs/Kconfig), and what each does.
-var Schedulers = []struct {
-	Name  Scheduler
-	Short string
-}{
-	{"rr", "each server in turn"},
-	{"wrr", "in turn, as often as the weight says"},
-	{"lc", "fewest connections"},
-	{"wlc", "fewest connections for its weight"},
-	{"lblc", "by destination, else fewest connections (proxies)"},
-	{"lblcr", "as lblc, with several servers for a destination"},
-	{"dh", "by a hash of the destination"},
-	{"sh", "by a hash of the client"},
-	{"sed", "shortest expected delay"},
-	{"nq", "an idle server, else shortest expected delay"},
-	{"fo", "the server of the highest weight"},
-	{"ovf", "the highest weight until it has as many connections"},
-	{"mh", "by a consistent (Maglev) hash of the client"},
-	{"twos", "the better of two drawn at random"},
-}
+// schedulers are the kernel's (net/netfilter/ipvs/Kconfig).
+var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh", "sed", "nq", "fo", "ovf", "mh", "twos"}
 
 // DefaultScheduler is ipvsadm's.
 const DefaultScheduler Scheduler = "wlc"
 
 // ParseScheduler reads the name of a scheduler.
 func ParseScheduler(s string) (Scheduler, error) {
-	for _, k := range Schedulers {
-		if string(k.Name) == s {
-			return k.Name, nil
-		}
+	if !slices.Contains(schedulers, s) {
+		return "", fmt.Errorf("scheduler %q is not known: use one of %s", s, strings.Join(schedulers, " "))
 	}
-	names := make([]string, len(Schedulers))
-	for i, k := range Schedulers {
-		names[i] = string(k.Name)
-	}
-	return "", fmt.Errorf("scheduler %q is not known: use one of %s", s, strings.Join(names, " "))
+	return Scheduler(s), nil
 }
 
 // Flags of a service (IP_VS_SVC_F_*).

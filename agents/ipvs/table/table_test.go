@@ -161,9 +161,9 @@ func TestNames(t *testing.T) {
 			t.Errorf("ParseProtocol(%s) = %v, %v", p, got, err)
 		}
 	}
-	for _, s := range Schedulers {
-		if got, err := ParseScheduler(string(s.Name)); got != s.Name || err != nil {
-			t.Errorf("ParseScheduler(%s) = %v, %v", s.Name, got, err)
+	for _, s := range schedulers {
+		if got, err := ParseScheduler(s); string(got) != s || err != nil {
+			t.Errorf("ParseScheduler(%s) = %v, %v", s, got, err)
 		}
 	}
 	for text, want := range map[string]Forward{"DR": DirectRouting, "NAT": Masquerade, "TUN": Tunneling, "gate": DirectRouting, "ipip": Tunneling, "masq": Masquerade} {
