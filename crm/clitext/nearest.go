@@ -6,10 +6,13 @@ import (
 )
 
 // Nearest is the known word a misspelled one was most likely meant to be: the
-// only one that begins with it, or the one with the smallest edit distance, if
+// same word in another case, the only one that begins with it, or the one with the smallest edit distance, if
 // that is at most a third of its length (at least 2, for up to three letters 1).
 // "" when none is near. Ties go to the first in sorted order.
 func Nearest(word string, known []string) string {
+	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, word) }); i >= 0 && !slices.Contains(known, word) {
+		return known[i]
+	}
 	if only := onlyWithPrefix(word, known); only != "" {
 		return only
 	}

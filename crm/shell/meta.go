@@ -22,6 +22,9 @@ func (c *call) changeEach(ctx context.Context, words []string, edit func(root *c
 	err = c.update(ctx, c.name, func(root *cib.Element) (_ *cib.Element, err error) {
 		ids = expanded(root, words)
 		for _, id := range ids {
+			if err = noInstance(root, id); err != nil {
+				return nil, err
+			}
 			if root, err = edit(root, id); err != nil {
 				return nil, err
 			}

@@ -36,8 +36,8 @@ func reportFlags(fs *pflag.FlagSet) {
 	fs.BoolP("single-node", "S", false, "collect only from this node")
 }
 
-// endsInClock matches what is meant as a time, even if it cannot be read as one.
-var endsInClock = regexp.MustCompile(`(^|\s)\d+:\d+(:\d+)?$`)
+// meantAsTime matches what is no file name, even if it cannot be read as a time: 25:00, 1 hour ago, 12H, 27.12.2026.
+var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[./]\d+[./]\d+)$`)
 
 // reportWords gives -f and DEST their meaning, as --from and --file. In crmsh -f is the time.
 func (c *call) reportWords() error {
@@ -57,7 +57,7 @@ func (c *call) reportWords() error {
 	switch {
 	case word == "":
 		return nil
-	case c.flags.Changed("file"), !c.flags.Changed("from") && (err == nil || endsInClock.MatchString(word)):
+	case c.flags.Changed("file"), !c.flags.Changed("from") && (err == nil || meantAsTime.MatchString(word)):
 		return set("from", word)
 	}
 	return set("file", word)

@@ -13,6 +13,7 @@ func TestReportWords(t *testing.T) {
 	for args, want := range map[string]string{
 		"-f 0:00": "0:00||", "-f 2pm -t 3pm night": "2pm|3pm|night.tar.gz", "-f out.tar.gz": "||out.tar.gz", "-f at-12:00.tar.gz": "||at-12:00.tar.gz",
 		"--from 1:00 -f today": "1:00||today", "--file today": "||today", "-f 25:00": "25:00||", "-f soon night.tar.gz": "soon||night.tar.gz", "--file a b": "refused",
+		"-f 12H": "12H||", "-f 27.12.2026": "27.12.2026||", "-f ago": "ago||", "-f chicago": "||chicago", "-f 2026-report": "||2026-report",
 	} {
 		sh := &Shell{root: tree(), now: time.Now}
 		c, err := leaves(sh.root)["report"].parse(sh, clitext.Statement{}, strings.Fields(args))

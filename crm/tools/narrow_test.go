@@ -164,6 +164,19 @@ func TestStateBesideTheAnswer(t *testing.T) {
 	}
 }
 
+// Of two targets, none may be dropped silently.
+func TestTwoTargets(t *testing.T) {
+	s := newSite(t, "primitive web ocf:test:Toy\nprimitive db ocf:test:Toy\nlocation near web 1: b\norder first Mandatory: db web\n")
+	before := s.cib()
+	const twice = "is given twice"
+	s.play(CrmResource, step{"-r web -r db --meta -p target-role -v Stopped", 64, twice}, step{"-r web --ban -N a --host-uname b", 64, twice},
+		step{"-r web -r web --clear", 0, ""})
+	s.play(cibtools.Cibadmin, step{"-D -A //rsc_location -X <rsc_order/>", 64, "nothing was deleted"}, step{"-D -A //rsc_location -A //rsc_order", 64, twice})
+	if s.cib() != before {
+		t.Errorf("the CIB has changed:\n%s", s.cib())
+	}
+}
+
 // An unset variable in a script must not let the default step in.
 func TestEmptyNames(t *testing.T) {
 	s := newSite(t, "primitive web ocf:test:Toy\nlocation cli-ban-web-on-b web role=Started -inf: b\n")

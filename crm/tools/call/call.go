@@ -80,7 +80,7 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		}
 	})
 	o := t.common(fs, c)
-	err := fs.Parse(args)
+	err := fs.ParseAll(args, t.once(fs))
 	switch {
 	case errors.Is(err, pflag.ErrHelp) || err == nil && (o.help || o.helpAll):
 		stdio.Printf("%s - %s\n\nOptions:\n%s%s", t.Name, t.About, Usages(fs, o.helpAll), t.Notes)

@@ -52,6 +52,19 @@ func Hide(fs *pflag.FlagSet, names ...string) {
 	}
 }
 
+// once sets options, and refuses a second value that would replace the first. Agents do override those that go with every command.
+func (t Tool) once(fs *pflag.FlagSet) func(*pflag.Flag, string) error {
+	return func(f *pflag.Flag, value string) error {
+		if of := f.Annotations[aliasOf]; of != nil {
+			f = fs.Lookup(of[0])
+		}
+		if f.Changed && f.Value.Type() == "string" && f.Value.String() != value && !slices.Contains(strings.Fields(t.Always), f.Name) {
+			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run one command for each value", f.Name)
+		}
+		return fs.Set(f.Name, value)
+	}
+}
+
 // choose finds the command of a call, and refuses whatever that command would not read: an option or a word that is
 // dropped makes a command do something else than was meant, and often more. own are the names of the tool's options.
 func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {

@@ -118,6 +118,8 @@ func (a *admin) run(r *call.Call, args []string) error {
 		return call.Stray(r.Tool, args[1])
 	case a.paths && a.xpath == "":
 		return exit.Errorf(exit.Usage, "--node-path prints the paths of XPath matches: specify an XPath with --xpath")
+	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
+		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; select the elements with only one of them")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
 		return call.Plain(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
 	}
