@@ -84,7 +84,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	s.tests.Base = s.url
 	if s.status == "" && v.String("testregex") != "" {
 		if s.status = s.statusPath; s.status == "" {
-			return s, ocferr.Errorf(resources.ErrInstalled, "%s has no \"SetHandler server-status\" page for testregex to match: set statusurl", s.configfile)
+			return s, ocferr.Errorf(resources.ErrInstalled, "testregex is set, but %s has no \"SetHandler server-status\" page to match it against: set the statusurl parameter", s.configfile)
 		}
 	}
 	s.status, err = web.OnServer(s.status, s.url, "")
@@ -127,7 +127,7 @@ func fromValues(v resources.Values) (server, error) {
 	root := append([]string{l.root}, values(s.options, "-d")...)
 	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
 	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),
-		"options", "the agent starts the server in the background; remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS")
+		"options", "remove -k, -X, FOREGROUND, NO_DETACH and ONE_PROCESS from the options: they conflict with the agent, which starts the server in the background")
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
 	for _, name := range []string{"statusurl", "testurl"} {
 		page, err := web.OnServer(v.String(name), "", "")

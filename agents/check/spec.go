@@ -205,7 +205,7 @@ func (s Spec) validate() error {
 		errs = append(errs, fmt.Errorf("check %s: option %s: %s", s.Kind, option, text))
 	}
 	if s.Jitter >= s.Interval {
-		problem("jitter", fmt.Sprintf("%s is not shorter than the interval of %s: use a fraction of the interval", s.Jitter, s.Interval))
+		problem("jitter", fmt.Sprintf("%s is too long; it must be shorter than the check interval (%s)", s.Jitter, s.Interval))
 	}
 	switch s.Kind {
 	case Script, File:

@@ -386,7 +386,7 @@ func (v *patternValue) set(s string) error {
 	if isHex {
 		digits = strings.ToLower(digits)
 		if len(digits)%2 != 0 || digits == "" || strings.Trim(digits, "0123456789abcdefx") != "" {
-			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits or x", s)
+			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits, in which x stands for any digit", s)
 		}
 		*v = patternValue{text: hexPrefix + digits}
 		return nil

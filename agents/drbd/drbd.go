@@ -80,7 +80,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 		m.conf = conf
 	}
 	if v.Bool("connect_only_after_promote") {
-		return m, Metadata.Wrong("connect_only_after_promote", "this agent always connects at start; use ocf:linbit:drbd")
+		return m, Metadata.Wrong("connect_only_after_promote", "this agent always connects to the peer when it starts; if you need this parameter, use ocf:linbit:drbd instead")
 	}
 	words := strings.Fields(v.String("adjust_master_score"))
 	for i, w := range words {
@@ -152,7 +152,7 @@ func (m mirror) fits() error {
 		return err
 	}
 	if least := m.values.String("require_drbd_module_version_ge"); least != "" && older(v, least) {
-		return ocferr.Errorf(resources.ErrInstalled, "the DRBD kernel module is version %s, but %s is the oldest allowed", v, least)
+		return ocferr.Errorf(resources.ErrInstalled, "the DRBD kernel module is version %s, but version %s or later is required", v, least)
 	}
 	if limit := m.values.String("require_drbd_module_version_lt"); limit != "" && !older(v, limit) {
 		return ocferr.Errorf(resources.ErrInstalled, "the DRBD kernel module is version %s, but it must be older than %s", v, limit)
@@ -177,7 +177,7 @@ func older(a, b string) bool {
 func (m mirror) start(ctx context.Context) error {
 	if _, err := m.version(); errors.Is(err, fs.ErrNotExist) {
 		if _, err := run(ctx, "/sbin/modprobe", "drbd"); err != nil {
-			return ocferr.Errorf(resources.ErrInstalled, "the kernel has no DRBD: %w", err)
+			return ocferr.Errorf(resources.ErrInstalled, "the kernel has no DRBD support: %w", err)
 		}
 	}
 	if err := m.fits(); err != nil {

@@ -218,7 +218,7 @@ func Input(meta *resources.Metadata, c Call) (string, error) {
 	var errs []error
 	line := func(name, value string) {
 		if strings.ContainsAny(name+value, "\n\r\x00") || strings.ContainsAny(name, "= ") {
-			errs = append(errs, fmt.Errorf("parameter %q of %s: the name or value cannot be written on one line", name, meta.Name))
+			errs = append(errs, fmt.Errorf("parameter %q of %s cannot be passed to the fence agent: names and values must not contain line breaks, and names must not contain spaces or \"=\"", name, meta.Name))
 			return
 		}
 		b.WriteString(name + "=" + value + "\n")

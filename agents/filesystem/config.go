@@ -107,7 +107,7 @@ func read(params map[string]string) (config, error) {
 	switch c.kind() {
 	case onTree:
 		if !filepath.IsAbs(c.device) {
-			problem("device", "%q is not the absolute path of a directory, as the mount options %q require", c.device, strings.Join(c.options, ","))
+			problem("device", "%q must be the absolute path of a directory when the mount options are %q", c.device, strings.Join(c.options, ","))
 		}
 	case onBlock, onCluster:
 		if _, tagged := c.tag(); !tagged && !filepath.IsAbs(c.device) {

@@ -65,7 +65,7 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 	}
 	switch its, name, _ := strings.Cut(table, ":"); {
 	case protocol != "lock_dlm" && c.sharedByClone(op):
-		return ocferr.Errorf(resources.ErrConfigured, "%s has the lock protocol %s, so a clone would destroy it: use lock_dlm (tunegfs2 -o lockproto=lock_dlm)", c.device, protocol)
+		return ocferr.Errorf(resources.ErrConfigured, "%s uses the lock protocol %s, so mounting it on several nodes would corrupt it: switch to lock_dlm (tunegfs2 -o lockproto=lock_dlm)", c.device, protocol)
 	case protocol != "lock_dlm":
 	case cluster == "":
 		return errors.New("GFS2 needs a clone of ocf:systole:controld that starts before it")

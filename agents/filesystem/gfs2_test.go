@@ -14,8 +14,8 @@ func TestGFS2MustLockAcrossNodes(t *testing.T) {
 		protocol, option, cluster, error string
 	}{
 		{clone, "lock_dlm", "", "lab", ""},
-		{clone, "lock_nolock", "", "lab", "would destroy it"},
-		{clone, "lock_dlm", "lockproto=lock_nolock", "lab", "would destroy it"},
+		{clone, "lock_nolock", "", "lab", "would corrupt it"},
+		{clone, "lock_dlm", "lockproto=lock_nolock", "lab", "would corrupt it"},
 		{resources.Op{}, "lock_nolock", "", "", ""},
 		{clone, "lock_dlm", "", "", "controld"},
 		{clone, "lock_dlm", "", "other", "tunegfs2 -o locktable=other:web /dev/x"},

@@ -73,9 +73,9 @@ func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mo
 	case is == stranger:
 		return place{m, stranger, fmt.Sprintf("%s (%s) is mounted on %s instead of %s", m.Source, m.Type, c.dir, c.device)}, nil
 	case covered:
-		return place{m, buried, fmt.Sprintf("%s is mounted on %s, but covered by %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
+		return place{m, buried, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
 	case m.ID != top.ID:
-		return place{m, astray, fmt.Sprintf("%s is mounted on %s, but covered by %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
+		return place{m, astray, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s (%s)", c.device, c.dir, top.Source, top.Type)}, nil
 	case is == astray:
 		return place{m, astray, fmt.Sprintf("the bind mount on %s is out of date: another file system has since been mounted over its source, %s", c.dir, c.device)}, nil
 	}

@@ -79,7 +79,7 @@ func TestCoveredStackedAndNested(t *testing.T) {
 	does("start", resources.OK)
 	w.foreign("above", "/a")
 	does("monitor", resources.ErrGeneric)
-	if why := does("stop", resources.ErrGeneric); !strings.Contains(why, "covered by above on "+w.dir+"/a") {
+	if why := does("stop", resources.ErrGeneric); !strings.Contains(why, "hidden by a later mount of above on "+w.dir+"/a") {
 		t.Error(why)
 	}
 	w.left("above", "ours")

@@ -28,7 +28,7 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 		case err != nil:
 			return err
 		case p.state == buried:
-			return fmt.Errorf("%s; remove the covering mount first", p.why)
+			return fmt.Errorf("%s; unmount that first", p.why)
 		case p.state == absent, p.state == stranger: // a stranger's mount is not ours to end
 			if c.kind() == onBlock {
 				return a.released(ctx, c, unmounted)
@@ -179,7 +179,7 @@ func (l ladder) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 		case len(left) == 0: // also if an unmount that was given up has come to its end meanwhile
 			return nil
 		case covered:
-			return fmt.Errorf("%s is covered by %s on %s; remove the covering mount first", l.dir, cover.Source, cover.Point)
+			return fmt.Errorf("%s is hidden by a later mount of %s on %s; unmount that first", l.dir, cover.Source, cover.Point)
 		case failed != nil && left[0].ID == tried.ID:
 			return failed
 		}

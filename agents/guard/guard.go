@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables cannot guard addresses here, so a guard process is used instead; the cluster will wait longer before taking over addresses from a lost node", "err", nftErr)
+	g.log.Warn("nftables is not available to block this node's virtual IPs when its lease expires, so a guard process will remove them instead; if this node is lost, its addresses will take longer to fail over", "err", nftErr)
 	return g, nil
 }
 
@@ -295,7 +295,7 @@ func (g *Guard) mend() bool {
 		g.log.Debug("the address guard could not be restored", "err", err)
 	}
 	if mended {
-		g.log.Warn("the address guard was removed from nftables and has been restored")
+		g.log.Warn("the nftables rules that guard the virtual IPs were deleted externally and have been restored")
 	}
 	return mended
 }
@@ -314,7 +314,7 @@ func (g *Guard) adopt(ctx context.Context) bool {
 			}
 			return true
 		}
-		g.log.Warn("cannot determine yet which addresses are guarded; no address can start until this is known", "err", err)
+		g.log.Warn("cannot read the address guard's state yet; until then, no virtual IP can start on this node", "err", err)
 		select {
 		case <-ctx.Done():
 			return false

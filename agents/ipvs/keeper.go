@@ -200,7 +200,7 @@ func (k *keeper) do(ctx context.Context, r control.Request) error {
 		return nil
 	case control.Configure:
 		if r.Setup == nil {
-			return errors.New("a configure request must include a setup")
+			return errors.New("the request to configure the director contains no configuration")
 		}
 		if k.configured && r.Setup.File == "" && reflect.DeepEqual(*r.Setup, k.setup) {
 			return nil // a promotion says it again, and the address waits for that; a file may have changed

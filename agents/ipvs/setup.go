@@ -78,7 +78,7 @@ func oneFamily(c config.Config) error {
 	for _, v := range c.Virtuals {
 		for _, r := range v.Reals {
 			if table.FamilyOf(r.Addr.Addr()) != v.Family {
-				errs = append(errs, fmt.Errorf("line %d: real %s of %s: when sync_interface is set, the server and the service must be in the same address family (IPv4 or IPv6)", r.Line, r.Addr, v.Key))
+				errs = append(errs, fmt.Errorf("line %d: real server %s of %s: when sync_interface is set, the server and the service must be in the same address family (IPv4 or IPv6)", r.Line, r.Addr, v.Key))
 			}
 		}
 	}

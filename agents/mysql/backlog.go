@@ -15,7 +15,7 @@ import (
 // is gone it is the only copy: so it is applied, and nothing fails meanwhile, since the cluster answers a failure with a restart.
 
 // errBacklog: there is still something to apply.
-var errBacklog = errors.New("received transactions are not applied yet")
+var errBacklog = errors.New("this replica has not yet applied all the transactions that it has received")
 
 // applyBacklog applies what was received, and waits for that at most for d. It disconnects the clients if their locks are in the way.
 func (r *replica) applyBacklog(ctx context.Context, c *session, d time.Duration) error {

@@ -25,7 +25,7 @@ func (r *replica) demote(ctx context.Context) (err error) {
 		return err
 	}
 	if err := r.farewell(ctx, c); err != nil {
-		r.log.Warn("the instance was demoted, but the cluster has no record of the demotion, so this node still counts as the last primary", "err", err)
+		r.log.Warn("the instance was demoted, but the demotion could not be recorded, so the cluster still regards this node as the last primary", "err", err)
 	}
 	return nil
 }

@@ -112,7 +112,7 @@ func (s server) stranger() error {
 	const remedy = "stop and disable that service (check units such as mariadb.service and mariadb.socket), or give this resource a pid file and a socket of its own"
 	if p, ok := s.named(); ok {
 		data, _ := os.Readlink(inProc(p, "cwd")) // else it stays unnamed
-		return fmt.Errorf("%s belongs to another server, process %d with the data directory %q and not %q: %s", s.pidfile, p.PID, data, s.datadir, remedy)
+		return fmt.Errorf("%s belongs to another server (process %d), whose data directory is %q instead of %q: %s", s.pidfile, p.PID, data, s.datadir, remedy)
 	}
 	if listens(s.socket) {
 		return fmt.Errorf("another program is listening on %s: %s", s.socket, remedy)
@@ -149,7 +149,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 		return 0, err
 	}
 	if data := rows[0]["datadir"]; !same(data, s.datadir) {
-		return 0, fmt.Errorf("%w: the server on %s has the data directory %q and not %q", errOther, s.socket, data, s.datadir)
+		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errOther, s.socket, data, s.datadir)
 	}
 	if cwd := inProc(p, "cwd"); exists(cwd) && !same(cwd, s.datadir) {
 		return 0, fmt.Errorf("%w: %s was moved, mounted or unmounted since process %d opened it", errOther, s.datadir, p.PID)
@@ -160,7 +160,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 		files = []string{file}
 	}
 	if exists(s.config) && !slices.ContainsFunc(files, func(f string) bool { return same(f, s.config) }) {
-		return 0, fmt.Errorf("%w: process %d was started with %s and not with %s", errOther, p.PID, strings.Join(files, " or "), s.config)
+		return 0, fmt.Errorf("%w: process %d was started with %s instead of %s", errOther, p.PID, strings.Join(files, " or "), s.config)
 	}
 	if rows[0]["dialect"] == "0" {
 		return mariaDB, nil

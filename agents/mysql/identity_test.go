@@ -53,8 +53,8 @@ func testAnotherServerIsNotTheResource(t *testing.T) {
 	}
 	m.do(resources.ActionStart, resources.OK)
 	m.but("socket", foreign.params["socket"]).says(resources.ActionMonitor, resources.ErrGeneric, "is answering on")
-	m.but("config", config).says(resources.ActionMonitor, resources.ErrGeneric, "and not with "+config)
-	m.but("config", config).says(resources.ActionStart, resources.ErrGeneric, "and not with "+config)
+	m.but("config", config).says(resources.ActionMonitor, resources.ErrGeneric, "instead of "+config)
+	m.but("config", config).says(resources.ActionStart, resources.ErrGeneric, "instead of "+config)
 	data := m.params["datadir"]
 	if os.Rename(data, data+".old") != nil || os.Mkdir(data, 0o700) != nil {
 		t.Fatal("the data cannot be moved")

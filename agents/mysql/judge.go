@@ -128,7 +128,7 @@ func judge(f Facts) (v Verdict, err error) {
 	why, err := complete(f, line, best, node, last, known)
 	if err != nil {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true to accept losing data that only it has", err)
+			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true if you can afford to lose the writes that only that instance has", err)
 		}
 		why, v.Loss = "accept_data_loss allows the promotion although "+err.Error(), true
 	}
@@ -204,7 +204,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("%s may have acknowledged transactions of the last primary, %s, but its copy of them is not available now", m.Node, node)
+			return "", fmt.Errorf("%s may be the only replica with the latest transactions of the last primary, %s, and its data is not available now", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}

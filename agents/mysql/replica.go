@@ -170,7 +170,7 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		r.log.Info("cannot start the server in the mode that removes unacknowledged transactions; restarting the server with its whole binary log", "reason", err)
+		r.log.Info("the server could not be started in the recovery mode that discards unacknowledged transactions; starting it normally, with its whole binary log", "reason", err)
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {

@@ -88,11 +88,11 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case notFollowing != nil:
 		trouble = fmt.Errorf("this replica is not following the primary %s: %w", node, notFollowing)
 	case !now.connected:
-		trouble = fmt.Errorf("this replica cannot fetch from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
+		trouble = fmt.Errorf("this replica cannot replicate from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
-		trouble = fmt.Errorf("this replica lacks the row for promotion %d in %s and cannot take over: it is behind, or a replication filter excludes the row", last.Term, termTable)
+		trouble = fmt.Errorf("this replica cannot take over, because it has not received the marker row that promotion %d wrote to %s; either it is lagging, or a replication filter excludes that table", last.Term, termTable)
 	case now.delay > 0: // it loses nothing by that, and stays a member
-		trouble = fmt.Errorf("this replica applies writes %d seconds late, which would delay a failover by the same amount; set %s=0", now.delay, sourceDelay[c.dialect])
+		trouble = fmt.Errorf("this replica is configured with a replication delay of %d seconds, which would also delay a failover; set %s=0", now.delay, sourceDelay[c.dialect])
 	}
 	lag, known := seconds(now.lag)
 	late := known && lag > r.maxLag

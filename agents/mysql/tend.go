@@ -22,7 +22,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	}
 	note := notes[r.op.Node]
 	if note.Role != RolePrimary {
-		return fmt.Errorf("%s is accepting writes but is not on record as primary; demote it", r)
+		return fmt.Errorf("%s is accepting writes, but the cluster has not promoted it; demote it", r)
 	}
 	if err := r.publish(ctx, scorePrimary, "0", true); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (r *replica) tend(ctx context.Context, c *session) error {
 	case r.semiSync:
 		err = r.manage(ctx, c, note, sight)
 	case len(sight.Connected) == 0:
-		err = errors.New("no replica is fetching from this primary")
+		err = errors.New("no replica is connected to this primary")
 	}
 	if err != nil && len(sight.Connected) == 0 {
 		if why := r.obstacle(ctx, c); why != "" {

@@ -71,7 +71,7 @@ func readServer(params map[string]string) (server, error) {
 		problem("nfsv4_leasetime", "%v is not between %v and %v", s.lease, shortestLease, longestLease)
 	}
 	if s.grace < s.lease || s.grace > longestLease {
-		problem("nfsv4_gracetime", "%v is not between the lease time %v and %v", s.grace, s.lease, longestLease)
+		problem("nfsv4_gracetime", "%v must be at least the lease time (%v) and at most %v", s.grace, s.lease, longestLease)
 	}
 	if s.threads < 1 || s.threads > maxThreads {
 		problem("threads", "%d is not between 1 and %d", s.threads, maxThreads)

@@ -28,7 +28,7 @@ func (a *Server) bound(s server) (ours bool, other string, err error) {
 		return true, "", nil
 	}
 	if _, hidden := a.recovery(t, s); hidden {
-		return false, "", fmt.Errorf("%s is mounted on %s, but another mount covers one of these directories", s.infodir, a.paths.lib)
+		return false, "", fmt.Errorf("%s is mounted on %s, but a later mount hides one of these directories", s.infodir, a.paths.lib)
 	}
 	if mounted {
 		other = fmt.Sprintf("%s of %s", top.Root, top.Source)
@@ -120,7 +120,7 @@ func (a *Server) letGo(ctx context.Context, s server) error {
 			return nil
 		}
 		if cover, covered := t.Cover(m); covered {
-			return fmt.Errorf("the recovery directory on %s is covered by %s on %s; remove the covering mount first", a.paths.lib, cover.Source, cover.Point)
+			return fmt.Errorf("the recovery directory on %s is hidden by a later mount of %s on %s; unmount that first", a.paths.lib, cover.Source, cover.Point)
 		}
 		next := t.Unmounts(m)[0].Point
 		switch err := unix.Unmount(next, unix.UMOUNT_NOFOLLOW); {

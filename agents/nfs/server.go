@@ -100,7 +100,7 @@ func (a *Server) running(s server) (bool, error) {
 	case err != nil:
 		return false, err
 	case threads == 0 && ours && s.infodir != "":
-		return false, fmt.Errorf("the server has no threads, but %s is still mounted on %s", s.infodir, a.paths.lib)
+		return false, fmt.Errorf("the NFS server is not running, but %s is still mounted on %s", s.infodir, a.paths.lib)
 	case threads == 0:
 		return false, nil
 	case other != "":

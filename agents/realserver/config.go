@@ -65,7 +65,7 @@ func read(params map[string]string) (config, error) {
 		if c.gateway, err = netip.ParseAddr(s); err != nil {
 			problem("gateway", "%q is not an IP address", s)
 		} else if c.mode != nat {
-			problem("gateway", "only mode=nat sends replies through the director: remove this parameter or set mode=nat")
+			problem("gateway", "this parameter applies only to mode=nat, where replies pass through the director: remove it, or set mode=nat")
 		}
 		c.gateway = c.gateway.Unmap()
 	}

@@ -49,17 +49,17 @@ func (c config) towards() (string, error) {
 	}
 	routes, err := netlink.RouteGet(c.gateway.AsSlice())
 	if err != nil || len(routes) == 0 {
-		return "", fmt.Errorf("there is no route to the gateway %v: it must be on a network of this node (%w)", c.gateway, cmpErr(err))
+		return "", fmt.Errorf("there is no route to the gateway %v: it must be on a directly connected network (%w)", c.gateway, cmpErr(err))
 	}
 	if routes[0].Gw != nil {
-		return "", fmt.Errorf("the gateway %v is behind the router %v: it must be on a network of this node", c.gateway, routes[0].Gw)
+		return "", fmt.Errorf("the gateway %v can be reached only through the router %v: it must be on a directly connected network", c.gateway, routes[0].Gw)
 	}
 	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
 	if err != nil {
 		return "", err
 	}
 	if routes[0].Type == unix.RTN_LOCAL {
-		return "", fmt.Errorf("the gateway %v is an address of this node: a node that is the director needs no gateway", c.gateway)
+		return "", fmt.Errorf("the gateway %v is one of this node's own addresses; if this node is also the director, omit the gateway parameter", c.gateway)
 	}
 	return link.Attrs().Name, nil
 }

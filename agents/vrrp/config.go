@@ -126,7 +126,7 @@ func read(params map[string]string) (config, error) {
 	if c.version == 2 {
 		step, most = time.Second, 255*time.Second
 	}
-	require(c.interval >= step && c.interval <= most && c.interval%step == 0, "interval", "version %d needs a multiple of %v, up to %gs", c.version, step, most.Seconds())
+	require(c.interval >= step && c.interval <= most && c.interval%step == 0, "interval", "with VRRP version %d, the interval must be a multiple of %v and at most %gs", c.version, step, most.Seconds())
 	require(c.version == 3 || !v6, "version", "IPv6 needs version 3")
 	require(v.Bool("pseudo_header") || !v6, "pseudo_header", "cannot be false for IPv6, where the checksum always includes the pseudo-header")
 	c.pseudo = c.version == 3 && v.Bool("pseudo_header")

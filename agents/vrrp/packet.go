@@ -67,7 +67,7 @@ func parse(b []byte, from, to netip.Addr) (advert, error) {
 		a.interval = time.Duration(binary.BigEndian.Uint16(b[4:])&0xfff) * centisecond
 		a.pseudo = from.Is6() || checksum(b, true, from, to) == 0
 	default:
-		return advert{}, fmt.Errorf("%d bytes are not a valid version %d advertisement with %d addresses", len(b), a.version, b[3])
+		return advert{}, fmt.Errorf("a packet of %d bytes has the wrong length for a version %d advertisement with %d addresses", len(b), a.version, b[3])
 	}
 	if checksum(b, a.pseudo, from, to) != 0 {
 		return advert{}, errors.New("wrong checksum")

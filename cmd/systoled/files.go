@@ -42,7 +42,7 @@ func (l *lateNode) SetAttribute(ctx context.Context, name, value string, delay t
 	if n := l.node.Load(); n != nil {
 		return n.SetAttribute(ctx, name, value, delay)
 	}
-	return errors.New("the node has not started yet")
+	return errors.New("this node has not finished starting yet")
 }
 
 // Remember is [node.Node.Remember].

@@ -30,7 +30,7 @@ func prioritize(realtime bool) string {
 	case err == nil:
 		got = append(got, fmt.Sprintf("nice %d", wantedNice))
 	default:
-		got = append(got, fmt.Sprintf("ordinary priority (%v; CAP_SYS_NICE is needed)", err))
+		got = append(got, fmt.Sprintf("running at normal priority (%v; CAP_SYS_NICE is needed)", err))
 	}
 	// On fault: locking what is mapped but never used would multiply the memory in use.
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err == nil {

@@ -18,7 +18,7 @@ func (s *Sight) Change(next *cib.Element) (*cib.Element, error) {
 		return after, err
 	}
 	if blots(after.Child("configuration")) > blots(s.whole.Child("configuration")) { // a rollback to what [Sight.Of] has shown
-		return after, exit.Errorf(exit.InsufficientPriv, "the change contains %s in place of a value that user %s may not see; ask root", redact.Blotted, s.rules.user)
+		return after, exit.Errorf(exit.InsufficientPriv, "the change contains the placeholder %s, which stands for a value that user %s is not allowed to see; ask root to make the change", redact.Blotted, s.rules.user)
 	}
 	return after, nil
 }

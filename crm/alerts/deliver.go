@@ -121,7 +121,7 @@ func (w way) check(t Target) error {
 		if near := clitext.Nearest(name, w.params); near != "" {
 			return fmt.Errorf("%s has no attribute %q; did you mean %s?", t.Path, name, near)
 		}
-		return fmt.Errorf("%s has no attribute %q; it takes %s", t.Path, name, cmp.Or(strings.Join(w.params, ", "), "none"))
+		return fmt.Errorf("%s has no attribute %q; valid attributes are %s", t.Path, name, cmp.Or(strings.Join(w.params, ", "), "none"))
 	}
 	if t.Recipient == "" {
 		return fmt.Errorf("%s needs a recipient: %s", t.Path, w.recipient)

@@ -135,7 +135,7 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nNot shown (use -o json to see them): %s.\n", strings.Join(more, ", "))
 	}
 	if harmless > 0 {
-		fmt.Fprintf(&b, "\nOther resource failures, which stop nothing and leave nothing unprotected: %d.\n", harmless)
+		fmt.Fprintf(&b, "\nHarmless resource failures, not listed: %d.\n", harmless)
 	}
 	if r.Pair != "" {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)

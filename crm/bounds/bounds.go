@@ -60,7 +60,7 @@ func number(before, after *cib.Element) error {
 	if n <= MaxResources || n <= primitives(before) {
 		return nil
 	}
-	return fmt.Errorf("the configuration would have %d resources, but the limit is %d: use a second cluster for the rest", n, MaxResources)
+	return fmt.Errorf("the configuration would have %d resources, but the limit is %d: move some resources to a second cluster", n, MaxResources)
 }
 
 func primitives(root *cib.Element) (n int) {
@@ -127,13 +127,13 @@ func (env environment) size() (sum int) {
 func (env environment) outgrows(was environment, id string) (errs []error) {
 	for v, length := range env {
 		if most := MaxString - v.overhead(); length > most && length > was[v] {
-			errs = append(errs, fmt.Errorf("parameter %s of %s is %d bytes long, but a program cannot be started with more than %d: store the value in a file and refer to the file",
+			errs = append(errs, fmt.Errorf("parameter %s of %s is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file and pass the file name instead",
 				v.name, id, length, most))
 		}
 	}
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	if sum := env.size(); sum > MaxEnvironment && sum > was.size() {
-		errs = append(errs, fmt.Errorf("the parameters of %s total %d bytes, but a program cannot be started with more than %d: store long values in files and refer to the files", id, sum, MaxEnvironment))
+		errs = append(errs, fmt.Errorf("the parameters of %s total %d bytes, but the kernel can pass at most %d bytes to an agent: store long values in files and pass the file names instead", id, sum, MaxEnvironment))
 	}
 	return errs
 }

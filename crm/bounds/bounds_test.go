@@ -48,7 +48,7 @@ func TestCheck(t *testing.T) {
 		want          string
 	}{
 		{"fits", with("a"), with("a", text(most)), ""},
-		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r is %d bytes long, but a program cannot be started with more than %d: store the value in a file", most+1, most)},
+		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file", most+1, most)},
 		{"longer than before", with("a", text(most+1)), with("a", text(most+2)), "parameter n0 of r"},
 		{"as long as before", with("a", text(most+1)), with("a", text(most+1), "new"), ""},
 		{"of a template's agent", with("a"), templated(text(most + 1)), "parameter n0 of r"},

@@ -12,7 +12,7 @@ import (
 func (u *upgrader) ancient(e *Element) []*Element {
 	switch e.name {
 	case "attributes": // the wrapper around nvpairs
-		u.note("nvpairs are now directly in their sets, without <attributes>")
+		u.note("the obsolete <attributes> elements were removed; their nvpairs were moved into the enclosing sets")
 		return e.children
 	case "cluster_property_set", "crm_config":
 		return []*Element{u.propertySet(e)}

@@ -18,7 +18,7 @@ func (u *upgrader) former(root *Element) *Element {
 	root = rewrite(root, func(e *Element) []*Element {
 		switch e.name {
 		case "attributes": // the wrapper around nvpairs
-			u.note("nvpairs are now directly in their sets, without <attributes>")
+			u.note("the obsolete <attributes> elements were removed; their nvpairs were moved into the enclosing sets")
 			return e.children
 		case "lrm_rsc_op":
 			return []*Element{u.result(e)}

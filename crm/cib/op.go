@@ -94,7 +94,7 @@ func (c *CIB) advance(root *Element, bumped, patched bool, by Stamp) (*CIB, erro
 		return c, nil
 	}
 	if d := depth(root); d > DefaultMaxDepth {
-		return c, exit.Errorf(exit.Config, "elements would be nested %d deep, and a document deeper than %d cannot be read back", d, DefaultMaxDepth)
+		return c, exit.Errorf(exit.Config, "the change would nest elements %d levels deep, but the limit is %d", d, DefaultMaxDepth)
 	}
 	if configuration {
 		if err := c.accept(root); err != nil {
@@ -119,7 +119,7 @@ func (c *CIB) nextVersion(written Version, configuration, patched bool) (Version
 	v := c.version
 	switch order := cmp.Or(cmp.Compare(written.AdminEpoch, v.AdminEpoch), cmp.Compare(written.Epoch, v.Epoch)); {
 	case order < 0:
-		return v, exit.Errorf(exit.Old, "the change would take the version from %s back to %s", v, written)
+		return v, exit.Errorf(exit.Old, "the change would lower the CIB version from %s to %s", v, written)
 	case order > 0 && patched:
 		return written, nil
 	case order > 0:

@@ -88,7 +88,7 @@ func (v *validator) agent(at Path, e *Element) {
 	case class == "ocf" && provider == "":
 		v.add(Error, at, "an ocf resource needs a provider, such as heartbeat")
 	case class != "ocf" && hasProvider:
-		v.add(Error, at, "a resource of class %s cannot have a provider: remove it", class)
+		v.add(Error, at, "a resource of class %s cannot have a provider: remove the provider", class)
 	}
 }
 
@@ -180,7 +180,7 @@ func (v *validator) bundle(at Path, e *Element) {
 		v.add(Error, at, "the bundle may contain only one primitive, but has %d", primitives)
 	}
 	if n := e.Child("network"); primitives == 1 && (n == nil || n.Get("ip-range-start") == "" && n.Get("control-port") == "") {
-		v.add(Warning, at, "the bundle's primitive cannot be reached: give its network an ip-range-start or a control-port")
+		v.add(Warning, at, "the cluster cannot connect to the bundle's primitive: set ip-range-start or control-port in the bundle's network element")
 	}
 }
 
@@ -192,11 +192,11 @@ func (v *validator) location(at Path, e *Element) {
 	rules := e.Child("rule") != nil
 	switch {
 	case node && !hasScore && v.schema == schemaCurrent && e.Child("lifetime") == nil:
-		v.add(Error, at, "a location with a node needs a score")
+		v.add(Error, at, "a location constraint that names a node also needs a score")
 	case node && rules:
-		v.add(Error, at, "a location can have a node or rules, but not both")
+		v.add(Error, at, "a location constraint can have a node or rules, but not both")
 	case !node && !rules:
-		v.add(Error, at, "a location needs a node with a score, or a rule")
+		v.add(Error, at, "a location constraint needs either a node and a score, or a rule")
 	}
 }
 
@@ -242,14 +242,14 @@ func (v *validator) exactlyOne(at Path, e *Element, names ...string) {
 		}
 	}
 	if n != 1 {
-		v.add(Error, at, "<%s> needs exactly one of %s, but has %d", e.name, strings.Join(names, ", "), n)
+		v.add(Error, at, "<%s> needs exactly one of these: %s; it has %d", e.name, strings.Join(names, ", "), n)
 	}
 }
 
 func (v *validator) level(at Path, e *Element) {
 	v.exactlyOne(at, e, "target", "target-pattern", "target-attribute")
 	if len(e.Get("index")) > 1 {
-		v.add(Warning, at, "index=%q: levels are 1 to 9, so this fencing level will not be tried", e.Get("index"))
+		v.add(Warning, at, "index=%q is not between 1 and 9, so this fencing level will never be used", e.Get("index"))
 	}
 	_, attribute := e.Lookup("target-attribute")
 	if _, value := e.Lookup("target-value"); attribute != value {

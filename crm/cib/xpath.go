@@ -57,7 +57,7 @@ func (x *XPath) find(root *Element, maxSteps int) (found []Path, err error) {
 			found = append(found, v.Current().(*navigator).path())
 		}
 	default:
-		return nil, exit.Errorf(exit.DataErr, "XPath %q returns a single value, not elements", clip([]byte(x.expr.String())))
+		return nil, exit.Errorf(exit.DataErr, "XPath %q evaluates to a value; it must select elements", clip([]byte(x.expr.String())))
 	}
 	sortPaths(found)
 	return slices.CompactFunc(found, func(a, b Path) bool { return slices.Equal(a, b) }), nil

@@ -100,7 +100,7 @@ func permissions(right word, s *scan) (all []*cib.Element, _ error) {
 		}
 	}
 	if all == nil {
-		return nil, errorAt(right, "%s needs a part of the configuration after it, such as xpath:, ref:, type: or status", right.text)
+		return nil, errorAt(right, "%s must be followed by a selector, such as xpath:, ref:, type: or status", right.text)
 	}
 	return all, nil
 }

@@ -72,7 +72,7 @@ func (b *builder) selectEvents(s *scan, id string) (*cib.Element, error) {
 	case at < 0:
 		e = e.Append(cib.New("select_attributes").Append(problems))
 	case len(e.Children()[at].Children()) == 0:
-		return nil, errorAt(s.peek(), "when combined with \"problems\", \"attributes\" needs a list of names; use attributes { NAME… }, or use a second alert")
+		return nil, errorAt(s.peek(), "\"select problems\" can be combined with \"attributes\" only if you list the attribute names; use attributes { NAME… }, or use a second alert")
 	default:
 		e = e.ReplaceChild(at, e.Children()[at].Append(problems))
 	}

@@ -145,7 +145,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	if first := optionSets["property"]; keyword == "property" && id != first && e.Child("rule") != nil {
 		for nv := range e.Each("nvpair") {
 			if o, ok := b.draft.find(first); ok && hasValue(o.elem, nv.Get("name")) {
-				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; remove it there, or the rule has no effect", nv.Get("name"), first))
+				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; remove it there, or this rule will have no effect", nv.Get("name"), first))
 			}
 		}
 	}
@@ -292,7 +292,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 				}
 			}
 			if targets == nil {
-				return nil, errorAt(w, "devices listed without a node apply to all nodes, but the configuration has no nodes yet; put NODE: before the devices")
+				return nil, errorAt(w, "devices listed without a node apply to all nodes, but the configuration has no nodes yet; write the node name first, as in NODE: DEVICE")
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {

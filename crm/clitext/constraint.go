@@ -43,7 +43,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		}
 		e = e.Append(r)
 	}
-	return e, s.done("a rule can only be followed by another rule")
+	return e, s.done("only another rule may follow a rule")
 }
 
 // locationOptions reads role= and resource-discovery=, which may stand before the score or after the node.
@@ -142,7 +142,7 @@ func (b *builder) colocation(s *scan) (*cib.Element, error) {
 	case r.sets != nil:
 		e = e.WithChildren(r.sets...)
 	case len(r.simple) != 2:
-		return nil, errorAt(s.peek(), "a colocation needs two resources: the dependent one and the one it is placed with")
+		return nil, errorAt(s.peek(), "a colocation needs two resources: first the dependent resource, then the resource that it must follow")
 	default:
 		e = withRef(e, "rsc", "rsc-role", r.simple[0])
 		e = withRef(e, "with-rsc", "with-rsc-role", r.simple[1])
@@ -222,7 +222,7 @@ func (b *builder) order(s *scan) (*cib.Element, error) {
 	case r.sets != nil:
 		return e.WithChildren(r.sets...), nil
 	case len(r.simple) != 2:
-		return nil, errorAt(s.peek(), "an order needs two resources: the first and the one that follows")
+		return nil, errorAt(s.peek(), "an order constraint needs at least two resources, listed in the order in which they start")
 	}
 	e = withRef(e, "first", "first-action", r.simple[0])
 	return withRef(e, "then", "then-action", r.simple[1]), nil

@@ -59,7 +59,7 @@ func (b *builder) container(s *scan, tag string, mayHold ...string) (*cib.Elemen
 func (b *builder) member(w word, container string, mayHold []string) (*cib.Element, error) {
 	id := w.text
 	if name, _, ok := w.pair(); ok {
-		return nil, errorAt(w, "not expected here; put meta or params before %s=", name)
+		return nil, errorAt(w, "not expected here; put the keyword meta or params before %s=", name)
 	}
 	m, parent := b.draft.resource(id)
 	if m == nil {

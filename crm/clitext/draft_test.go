@@ -163,7 +163,7 @@ func TestErrors(t *testing.T) {
 		{"fencing_topology n:", `no fencing device given`},
 		{"fencing_topology n: a,,b", `a device is missing next to a comma`},
 		{"bundle bu network x=y", `bundle bu has no container engine`},
-		{"alert x mail select problems attributes", `when combined with "problems", "attributes" needs a list of names`},
+		{"alert x mail select problems attributes", `only if you list the attribute names`},
 		{"alert x", `the path of the alert program is missing`},
 		{"user joe role:r", `the keyword user is obsolete ACL syntax`},
 		{`primitive x Dummy params p="open`, `line 6: the quote is not closed`},

@@ -191,7 +191,7 @@ func (o *operations) op(b *builder, s *scan) error {
 // set reads op_params or op_meta into the operation before it.
 func (o *operations) set(b *builder, s *scan, w word) error {
 	if len(o.ops) == 0 {
-		return errorAt(w, "this belongs to an operation; put op NAME before it")
+		return errorAt(w, "this setting belongs to an operation; put op NAME before it")
 	}
 	last := len(o.ops) - 1
 	set, err := b.nvset(s, setTags[w.text], o.ops[last].ID(), primitiveWords...)

@@ -219,7 +219,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	}
 	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
-		report.Done = append(report.Done, fmt.Sprintf("Node %s must join again with a new token (empty its cluster directory first).", n))
+		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: empty its cluster directory, then join it with a new token.", n))
 	}
 	return report, nil
 }
@@ -243,7 +243,7 @@ func oldClusterIsGone(ctx context.Context, old manifest, self []string) error {
 		return err
 	})
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: the cluster that this backup came from still has nodes that answer: %s. Their resources would start here as well. To add this node to that cluster, run \"crm cluster join HOST\". To start over, stop systoled on those nodes first. To restore anyway, use crm -F", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: nodes of the original cluster are still running (%s), so restoring the backup here would run their resources twice. To add this node to that cluster, run \"crm cluster join HOST\". To start over, stop systoled on those nodes first. To restore anyway, use crm -F", strings.Join(alive, ", "))
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func makeDir(path string) (*Dir, error) {
 	}
 	if _, err := os.Lstat(d.file(fileLeft)); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(d.StorePath()); err == nil {
-			return nil, refuse(api.CodeExists, "%s contains a store but no node identity: its files may be the only copy of a cluster's CIB; move %s away first", path, d.StorePath())
+			return nil, refuse(api.CodeExists, "%s contains cluster data but no node identity; because it may be the only copy of a cluster's CIB, it was left untouched; move %s out of the way first", path, d.StorePath())
 		}
 	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {

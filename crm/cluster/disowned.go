@@ -16,7 +16,7 @@ func (s *Server) knock(ctx context.Context) {
 	defer cancel()
 	s.each(ctx, s.o.Dir.Members(), func(ctx context.Context, m Member) {
 		if err := s.peer(ctx, m.Name, verbHello, struct{}{}, nil); errors.Is(err, transport.ErrDisowned) && !s.disowned.Swap(true) {
-			s.o.Log.Error("the cluster has continued without this node, so the node cannot rejoin with its old data: stop systoled, empty the cluster directory, and join again",
+			s.o.Log.Error("this node is no longer a member of the cluster, and cannot rejoin with its old data: stop systoled, empty the cluster directory, and join again",
 				"peer", m.Name, "err", errors.Join(err, s.reload()))
 		}
 	})

@@ -90,7 +90,7 @@ func (s *Server) askable(first string) []string {
 // admit answers Enter.
 func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	if from := asker(ctx); from != e.Name {
-		return enterReply{}, refuse(api.CodeConfig, "node %s asked to be admitted as %s", from, e.Name)
+		return enterReply{}, refuse(api.CodeConfig, "node %s asked to join under another name, %s", from, e.Name)
 	}
 	dc, self := s.o.Host.DC()
 	if !self {
@@ -106,10 +106,10 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	// A node whose store was lost comes with a new raft id from its old address.
 	// The same name from elsewhere while it is alive is a second machine.
 	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
-		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, and this one is at %s: two machines have the same name; delete this machine's cluster directory and join it under another name", e.Name, m.Addr, e.Addr)
+		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, so this machine (%s) cannot use the same name; delete this machine's cluster directory and join it under another name", e.Name, m.Addr, e.Addr)
 	}
 	if s.elsewhere(e.Name, e.Addr) {
-		return enterReply{}, refuse(api.CodeTemporary, "node %s still answers at an address other than %s: is this machine a copy of that node?", e.Name, e.Addr)
+		return enterReply{}, refuse(api.CodeTemporary, "node %s is still responding at an address other than %s; check whether this machine is a clone of that node", e.Name, e.Addr)
 	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
 		return enterReply{}, err
@@ -216,11 +216,11 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		m, ok := find(members, r.Node)
 		switch {
 		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
-			return Report{}, refuse(api.CodeNoSuch, "there is no node %s: \"crm cluster status\" lists the nodes; if a machine may still have a cluster certificate with this name, use --force to revoke that certificate", r.Node)
+			return Report{}, refuse(api.CodeNoSuch, "there is no node %s (\"crm cluster status\" lists the nodes); to revoke a certificate that was issued for this name, repeat with --force", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on it, or stop it and remove it from another node", r.Node)
 		case m.Online && !r.Force:
-			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or force the removal, which moves its resources away and stops its daemon", r.Node)
+			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or run \"crm cluster remove --force %[1]s\" here, which moves its resources away and stops its daemon", r.Node)
 		}
 		if m.Online { // it may have the only copy of a secret; if it does not answer, it is removed anyway
 			_ = s.o.SyncSecrets(ctx)

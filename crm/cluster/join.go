@@ -140,7 +140,7 @@ func ask(ctx context.Context, host string, t token, r joinRequest) (joinReply, e
 		issuer := reply.Redirect
 		reply, err = askOne(ctx, issuer, t.ca, r)
 		if err == nil && reply.Redirect != "" {
-			err = refuse(api.CodeUnavailable, "%s and %s redirect to each other for the token of node %s: create a new token with \"crm cluster token\"", host, issuer, t.issuer)
+			err = refuse(api.CodeUnavailable, "%s and %s each report that the other one issued the token for node %s: create a new token with \"crm cluster token\"", host, issuer, t.issuer)
 		}
 	}
 	return reply, err
@@ -260,7 +260,7 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 	// A node that the CIB names and raft does not know was lost to a recovery, or
 	// configured before it came: it may join.
 	if m, ok := find(members, r.Node); ok && (m.RaftID != "" || m.Online) {
-		return joinReply{}, refuse(api.CodeExists, "a node named %s is already in the cluster, at %s: choose another --node, or if this is the same machine reinstalled, run \"crm cluster remove %s\" on another node first", r.Node, m.Addr, r.Node)
+		return joinReply{}, refuse(api.CodeExists, "a node named %s is already in the cluster, at %s: choose another name with --node; if you have reinstalled that machine, first run \"crm cluster remove %s\" on another node", r.Node, m.Addr, r.Node)
 	}
 	if owner := s.o.Dir.ownerOf(r.Addr, members); owner != "" && owner != r.Node {
 		return joinReply{}, refuse(api.CodeExists, "node %s already has the address %s: specify another one with --bind", owner, r.Addr)

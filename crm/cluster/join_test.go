@@ -81,7 +81,7 @@ func TestJoinRefusals(t *testing.T) {
 		{"damaged token", good[:len(good)-2], "n3", nil, api.CodeUsage, "the join token is incomplete"},
 		{"no token", "", "n3", nil, api.CodeUsage, "the join token is incomplete"},
 		{"wrong secret", wrongSecret.text(), "n3", nil, api.CodePrivilege, "token is wrong"},
-		{"token of another cluster", x.token(), "n3", nil, api.CodeConfig, "does not belong to the cluster of this token"},
+		{"token of another cluster", x.token(), "n3", nil, api.CodeConfig, "is not in the cluster that issued this token"},
 		{"token of a removed node", gone.text(), "n3", nil, api.CodePrivilege, "unknown here"},
 		{"name in use", good, "n2", nil, api.CodeExists, "crm cluster remove n2"},
 		{"bad name", good, "-n3", nil, api.CodeUsage, "is not a valid node name"},
@@ -164,13 +164,13 @@ func TestSecondMachineOfANameIsRefused(t *testing.T) {
 	b := w.join("n2", a)
 	id := b.dir.Identity()
 	err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: "127.0.0.1:1", RaftID: "n2/other", Protocol: Protocol})
-	wantRefusal(t, err, api.CodeExists, "two machines have the same name", id.Addr)
+	wantRefusal(t, err, api.CodeExists, "cannot use the same name", id.Addr)
 	// The same machine with a new store is let in, and so is one that asks under its own name only.
 	if err := b.server.Enter(t.Context(), Entrant{Name: "n2", Addr: id.Addr, RaftID: "n2/new", Protocol: Protocol}); err != nil {
 		t.Errorf("n2 with a new store: %v", err)
 	}
 	err = b.server.Enter(t.Context(), Entrant{Name: "n7", Addr: id.Addr, RaftID: "n7/1", Protocol: Protocol})
-	wantRefusal(t, err, api.CodeConfig, "node n2 asked to be admitted as n7")
+	wantRefusal(t, err, api.CodeConfig, "node n2 asked to join under another name, n7")
 }
 
 // A node that a recovery dropped is in the CIB still, and joins again.

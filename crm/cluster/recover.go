@@ -119,7 +119,7 @@ func namedLost(others []Member, lost []string) error {
 func nobodyAnswers(ctx context.Context, d *Dir, members []Member) error {
 	alive := answering(ctx, everywhere(members, d.Addresses()), func(ctx context.Context, m Member) error { return sayHello(ctx, d.Credentials(), m) })
 	if len(alive) > 0 {
-		return refuse(api.CodeUnsafe, "refused: these nodes are not lost, because they are still responding: %s. If the nodes that are up form a majority, start systoled here instead; otherwise stop systoled there first", strings.Join(alive, ", "))
+		return refuse(api.CodeUnsafe, "refused: these nodes cannot be declared lost, because they are still responding: %s. If a majority of the nodes is up, no recovery is needed: just start systoled here. Otherwise, stop systoled on those nodes first", strings.Join(alive, ", "))
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func TestBackupAndRestore(t *testing.T) {
 	path := t.TempDir()
 	o := RestoreOptions{Dir: path, Addr: "10.0.0.1:7737", Node: "n2", User: "tester", Now: w.now()}
 	_, err = Restore(t.Context(), bytes.NewReader(r.Archive), o)
-	wantRefusal(t, err, api.CodeUnsafe, "nodes that answer: n1", "crm -F")
+	wantRefusal(t, err, api.CodeUnsafe, "still running (n1)", "crm -F")
 	forced := o
 	forced.Dir, forced.Force = t.TempDir(), true
 	if _, err := Restore(t.Context(), bytes.NewReader(r.Archive), forced); err != nil {
@@ -39,7 +39,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 must join again") {
+	if !strings.Contains(strings.Join(report.Done, "\n"), "Node n1 must rejoin the cluster") {
 		t.Errorf("report: %q", report.Done)
 	}
 	d, err := OpenDir(path)
@@ -242,7 +242,7 @@ func TestStatusNamesALostQuorum(t *testing.T) {
 	if st.Voters != 2 || st.Majority != 2 || st.Online != 2 || !st.HasCAKey || st.DC != "n1" {
 		t.Errorf("status: %+v", st)
 	}
-	if len(st.Warnings) != 1 || !strings.Contains(st.Warnings[0], "Only two nodes are voters") {
+	if len(st.Warnings) != 1 || !strings.Contains(st.Warnings[0], "only two of them have a vote") {
 		t.Errorf("warnings: %q", st.Warnings)
 	}
 	w.dc = ""
@@ -252,7 +252,7 @@ func TestStatusNamesALostQuorum(t *testing.T) {
 	b.stop()                                       // the CIB goes on calling it online
 	for _, w.unknown = range []bool{false, true} { // true: started again without a majority
 		got := strings.Join(a.server.Warnings(t.Context()), "\n")
-		if !strings.Contains(got, "Quorum is lost: of the 2 voters, there is no answer from n2") || !strings.Contains(got, `"crm cluster recover --lost n2"`) {
+		if !strings.Contains(got, "Quorum is lost: the cluster has 2 voters, and there is no answer from n2") || !strings.Contains(got, `"crm cluster recover --lost n2"`) {
 			t.Errorf("warnings: %s", got)
 		}
 	}

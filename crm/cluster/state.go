@@ -136,7 +136,7 @@ func (d *Dir) adopt(t Trust) (changed bool, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if t.ClusterID != d.trust.ClusterID {
-		return false, refuse(api.CodeConfig, "keys and certificates of cluster %s were sent to a node of cluster %s", t.ClusterID, d.trust.ClusterID)
+		return false, refuse(api.CodeConfig, "received the keys and certificates of cluster %s, but this node belongs to cluster %s", t.ClusterID, d.trust.ClusterID)
 	}
 	if !t.newerThan(d.trust) {
 		return false, nil

@@ -140,17 +140,17 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 	}
 	if st.DC == "" {
 		if lost := absentVoters(st); joined != 2 && len(lost) > 0 && st.Voters-len(lost) < st.Majority {
-			add("Quorum is lost: of the %d voters, there is no answer from %s. Bring them back. Only if they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
+			add("Quorum is lost: the cluster has %d voters, and there is no answer from %s. Bring them back. If, and only if, they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
 				st.Voters, strings.Join(lost, ", "), strings.Join(lost, " --lost "))
 		} else {
 			add("There is no DC at the moment.")
 		}
 	}
 	if joined > 2 && st.Voters == 2 {
-		add("Only two nodes are voters, but %d have joined, so the cluster is not a pair: the loss of a voter may stop the cluster. Bring the other nodes online, so that they get a vote, or remove them.", joined)
+		add("%d nodes have joined, but only two of them have a vote, so losing either of those two may stop the cluster. Bring the other nodes online so that they get a vote, or remove them.", joined)
 	}
 	for _, name := range st.Outside {
-		add("Node %s has joined but is not in the cluster yet: start systoled there to complete the join, or revoke its certificate: crm cluster remove %s", name, name)
+		add("Node %s has not finished joining. Start systoled there, or cancel the join with: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
 		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when it expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))

@@ -179,7 +179,7 @@ func TestRotationStopsForAnAbsentNode(t *testing.T) {
 	_, a, b, c := three(t)
 	c.stop()
 	_, err := a.server.rotate(t.Context(), RotateRequest{})
-	wantRefusal(t, err, api.CodeTemporary, "node n3", "stopped after step 1 of 3 (install)", "both old and new keys work")
+	wantRefusal(t, err, api.CodeTemporary, "node n3", "stopped after step 1 of 3 (install)", "both the old and the new keys are still valid")
 	wantAllConnected(t, a, b)
 	if got := a.server.Warnings(t.Context()); !slices.ContainsFunc(got, func(s string) bool { return strings.Contains(s, "was not finished") }) {
 		t.Errorf("warnings: %q", got)

@@ -100,7 +100,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
 		if err := http.NewCrossOriginProtection().Check(r); err != nil {
-			refuse(w, http.StatusForbidden, "this request came from another site")
+			refuse(w, http.StatusForbidden, "this request was refused, because it came from another website")
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxBody)

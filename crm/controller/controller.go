@@ -296,7 +296,7 @@ func (c *Controller) makePlan() {
 		c.recheck = p.RecheckBy
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
-		c.log(Warn, "a resource is still running on a node that left while the resource was unmanaged; treating the node as lost", "node", node, "rsc", rsc)
+		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
 		c.because(origin{rsc + " runs on " + node + ", which has left", node})
 		c.writeNodes()
 		return

@@ -386,7 +386,7 @@ func TestFailedFencingIsTriedAgainLater(t *testing.T) {
 		}
 	}
 	if warnings := slices.DeleteFunc(s.saw(), func(l string) bool { return !strings.HasPrefix(l, "warn") }); !slices.Equal(warnings, []string{
-		"warn fencing failed", "warn fencing failed too often: the cluster will try again after a configuration change or at the next recheck"}) {
+		"warn fencing failed", "warn fencing has failed too many times; the cluster will try again after a configuration change or at the next recheck"}) {
 		t.Errorf("warnings %q", warnings)
 	}
 	if len(s.fences) != maxFenceFailures {

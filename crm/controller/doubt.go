@@ -104,7 +104,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
 		if s.doubt != outnumbered {
-			c.log(Warn, "not fencing yet: this DC is not receiving heartbeats from a majority of the voters, although they are alive; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)
+			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this DC; check whether a firewall blocks UDP here, or this machine is overloaded", "target", s.Target)
 		}
 		return outnumbered
 	case s.doubt == asking:
@@ -116,7 +116,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	case s.online || h.NoDoubt || !c.doubtful(s.Target, h):
 		return decided
 	default:
-		c.log(Info, "checking once more before fencing: several nodes fell silent at once, or this DC was delayed", "target", s.Target)
+		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at once, or because this DC was itself stalled", "target", s.Target)
 		s.until = c.now.Add(h.DetectWithin)
 	}
 	return asking

@@ -91,7 +91,7 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	a.again = c.now.Add(wait)
 	switch {
 	case !a.due:
-		c.logEvent(Warn, "fencing failed too often: the cluster will try again after a configuration change or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
+		c.logEvent(Warn, "fencing has failed too many times; the cluster will try again after a configuration change or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
 		c.tellNotFenced(e, fmt.Sprintf("giving up after %d attempts, until the configuration changes or the next recheck is due", a.failures))
 	case e.Reason != a.reason:
 		c.logEvent(Warn, "fencing failed", "target", e.Target, "reason", e.Reason, "failures", a.failures, "again_in", wait)

@@ -253,7 +253,7 @@ func (t *teller) restraints(id status.ResID) []string {
 	case s.Options.StopAll:
 		say("Property stop-all-resources is true.")
 	case s.Options.Fencing && !s.HaveFencing:
-		say("Property stonith-enabled is true and there is no fence device, so nothing is started.")
+		say("The property stonith-enabled is true, but there is no fence device, so no resources will be started.")
 	}
 	if !s.Quorum && r.NeedsQuorum && s.Options.NoQuorum != status.NoQuorumIgnore {
 		say("This part of the cluster has no quorum.")
@@ -265,7 +265,7 @@ func (t *teller) restraints(id status.ResID) []string {
 				owner = p
 			}
 		}
-		say("Meta attribute target-role of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
+		say("The meta attribute target-role of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
 	}
 	switch {
 	case s.Options.Maintenance: // said already

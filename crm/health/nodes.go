@@ -50,7 +50,7 @@ func (c *cluster) noQuorum() {
 func (c *cluster) pairWaits() {
 	r := c.Pair
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: fmt.Sprintf("Node %s of the pair has lost %s, and is waiting for proof that it is off", r.Node, r.Peer),
+		Summary: fmt.Sprintf("Node %s has lost contact with its peer %s, and is waiting for proof that the peer is off", r.Node, r.Peer),
 		Cause:   r.Sentence(), Nodes: []string{r.Node, r.Peer}, Command: "stonith_admin --confirm " + r.Peer}
 	for _, v := range c.services {
 		if slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice && !c.servesOn(v, r.Node) {

@@ -40,7 +40,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 		if len(own) == 0 {
 			continue
 		}
-		r.Changed(own[0].At, "the recipients get email about real servers, and now also about the cluster's nodes and resources")
+		r.Changed(own[0].At, "these recipients will still get email about real servers, and will now also get email about the cluster's nodes and resources")
 		for _, a := range own {
 			i, twice := known[a.Text]
 			if !twice {
@@ -51,7 +51,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 			a.as(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "this timeout now limits retries: the cluster keeps trying to deliver an email for %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "this timeout now applies to retries: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
 			timeout = max(timeout, n)
 		}
 	}
@@ -84,7 +84,7 @@ func (a mailed) as(r *Report, first mailed) {
 		if slices.ContainsFunc(first.how, func(f Word) bool { return f.Text == o.Text }) {
 			r.Taken(o.At)
 		} else {
-			r.Changed(o.At, "this setting is not used for %s: that recipient is also listed at %s, and the email settings there are used", a.Text, first.At)
+			r.Changed(o.At, "this setting is ignored for %s, because that recipient is also listed at %s, whose email settings take precedence", a.Text, first.At)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (m Mails) wanted(r *Report) bool {
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:
-			r.Changed(w.At, "this line no longer turns email off: another line turns it on, and the cluster then sends email about all resources")
+			r.Changed(w.At, "this line no longer turns email off, because another line turns it on, and Systole's email alert covers all resources")
 		}
 	}
 	return on

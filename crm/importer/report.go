@@ -162,7 +162,7 @@ func (r *Report) Changed(at Place, format string, args ...any) {
 // Opened tells at the line that names a file if it is only a guess that this is the file.
 func (r *Report) Opened(at Place, f File) {
 	if f.Guessed {
-		r.Changed(at, "%s was read instead of the file named here, because their paths end in the same way: check that it is the right copy", f.Name)
+		r.Changed(at, "no file was found at that path, so %s was read instead: check that it is the right file", f.Name)
 	}
 }
 

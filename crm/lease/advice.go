@@ -38,7 +38,7 @@ func Remedy(t Timing, m Measured, rule string) string {
 	case ruleVoters:
 		return ""
 	case ruleGiveUp:
-		return "configure fencing, or find out why programs wake up late here; changing detect-within does not help"
+		return "configure fencing, or find out why timers fire late here; changing detect-within does not help"
 	}
 	if d := firstWithout(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
 		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
@@ -56,7 +56,7 @@ func Warnings(t Timing, m Measured) []string {
 		case v.Name == ruleVoters:
 			out = append(out, v.Text)
 		case v.Name == ruleGiveUp:
-			out = append(out, fmt.Sprintf("Programs on this machine wake up %v late, so if this node is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
+			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this node is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
 		case !v.Warning:
 			danger, rule = "Healthy nodes may be declared lost.", v.Name
 		case danger == "":
@@ -66,6 +66,6 @@ func Warnings(t Timing, m Measured) []string {
 	if danger == "" {
 		return out
 	}
-	return append(out, fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, programs wake up %v late, and the DC answers in %v. %s To fix that, %s; see \"crm cluster timing\" for details.",
+	return append(out, fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, timers fire %v late, and the DC answers in %v. %s To fix that, %s; see \"crm cluster timing\" for details.",
 		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, Remedy(t, m, rule)))
 }

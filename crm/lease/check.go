@@ -54,7 +54,7 @@ func Check(t Timing, m Measured) []Violation {
 	atLeast("I5", "a node's lease must outlast four heartbeats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
 	atLeast("I6", "the heartbeat timeout must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
-		warn("I7", "a lost DC is replaced later than it should be (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
+		warn("I7", "replacing a lost DC would take too long (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
 	if !m.Fencing {
 		atLeast("I8", "the give-up bound must be longer than the time it takes to silence a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
@@ -62,7 +62,7 @@ func Check(t Timing, m Measured) []Violation {
 	atLeast("I9", "a disk write must take much less time than the limit after which the disk counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
 	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
 	if m.Voters > 2 && m.Voters%2 == 0 { // two are a pair
-		warn("I11", "with %d voters the cluster stops when it loses %d, and with %d only when it loses %d: add one voter, or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
+		warn("I11", "a cluster of %d voters stops when it loses %d of them, whereas a cluster of %d stops only when it loses %d: add a voter or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
 	}
 	if m.Pausable && !m.Waiver {
 		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or set the dated waiver"})

@@ -12,7 +12,7 @@ var ErrNoLease = errors.New("this node's lease has expired: the DC has not answe
 
 // ErrStale refuses an order that was on its way for too long. In the meantime the DC may have counted this node as lost and
 // given the same order to another node.
-var ErrStale = errors.New("the action arrived too late: it was in transit for longer than a lease lasts")
+var ErrStale = errors.New("the action was rejected, because it took longer than one lease period to arrive")
 
 // OldTermError refuses an order of a DC that has been replaced.
 type OldTermError struct{ Order, Acknowledged uint64 }

@@ -76,7 +76,7 @@ func TestCheckNamesTheInequality(t *testing.T) {
 		{"I8", derive(brief), Measured{Watchdog: 10 * time.Second}, "30ms is less than 10s", false},
 		{"I9", derive(brief), Measured{Fsync: 26 * ms}, "250ms is less than 260ms", false},
 		{"I10", derive(brief), Measured{Apply: 76 * ms}, "75ms is less than 76ms", false},
-		{"I11", derive(brief), Measured{Voters: 4}, "add one voter, or a witness", true},
+		{"I11", derive(brief), Measured{Voters: 4}, "add a voter or a witness", true},
 		{"I11", derive(brief), Measured{Pausable: true}, "there is no fencing", false},
 		{"I13", with(func(t *Timing) { t.FormerDC = 188 * ms }), Measured{}, "488ms is less than 488.88", false},
 		{"I12", derive(brief), Measured{WakeLag: 31 * ms}, "400ms is less than 401ms", true},

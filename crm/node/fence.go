@@ -125,7 +125,7 @@ func (f *fences) tellOfCancelled(ctx context.Context) {
 func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 	if target == f.name {
 		if err := f.store.HandOver(ctx); err != nil {
-			return fmt.Errorf("only another DC can fence %s by its watchdog: %w", target, err)
+			return fmt.Errorf("%s is the DC and cannot fence itself by watchdog; another node must become DC first: %w", target, err)
 		}
 		return fmt.Errorf("the next DC will fence %s by its watchdog", target)
 	}

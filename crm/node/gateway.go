@@ -327,4 +327,4 @@ func (g *gateway) userEntry(ctx context.Context, k command.Kind, client string) 
 	return e
 }
 
-var errNoDC = errors.New("there is no DC now: no node has the support of a majority of the voters")
+var errNoDC = errors.New("there is currently no DC, because no node has been elected by a majority of the voters")

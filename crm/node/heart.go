@@ -417,7 +417,7 @@ func (h *heart) event(e lease.Event) controller.Event {
 		h.log.Info("the lost node's lease has expired, so its virtual IPs are no longer active", "node", e.Node, "silent", e.Silent)
 		return controller.NodeSilenced{Node: e.Node}
 	case lease.NodeProven:
-		h.log.Log(context.Background(), events.LevelFact, "loss proven: the lost node's resources are no longer active", "node", e.Node, "silent", e.Silent)
+		h.log.Log(context.Background(), events.LevelFact, "the lost node's resources are now known to be stopped", "node", e.Node, "silent", e.Silent)
 		return controller.NodeProven{Node: e.Node}
 	case lease.NodeLeft:
 		return controller.NodeLeft{Node: e.Node}

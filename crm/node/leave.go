@@ -73,7 +73,7 @@ func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
 	d.resign(ctx)
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
-	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes within shutdown-escalation"))
+	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
 	defer cancel()
 	if optionsOf(d.cib()).Maintenance() && d.right.Policy() == lease.PolicyIgnore && len(d.exec.Active()) > 0 {
 		return d.leaveRunning(ctx)
@@ -171,7 +171,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
 		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
-			d.log.Warn("this node stays in the cluster, but could not notify the DC: run \"crm node ready\"", "err", err)
+			d.log.Warn("this node will stay in the cluster, but could not tell the DC so: run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
 		d.partner.Stay()

@@ -229,7 +229,7 @@ func (in *intake) try(ctx context.Context, op resources.Op) (resources.Result, e
 	covered, cancel := context.WithTimeout(ctx, orderRetryFor)
 	defer cancel()
 	if !wake.Until(covered, orderRetry, func() bool { return in.bound.covers(op) }) {
-		return resources.Result{}, errors.New("the DC has not recorded how long the stop of this resource may take")
+		return resources.Result{}, errors.New("the DC has not recorded this resource's stop timeout yet")
 	}
 	c := in.cib()
 	return in.exec.Try(ctx, executor.Order{Op: op, Own: in.configured.own(c, op), StopTimeout: in.configured.stopTimeout(c, op)})

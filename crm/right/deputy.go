@@ -50,7 +50,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	go func() { ended <- k.exec.Run(ctx) }()
 	needed := !k.exec.Loaded(ctx) || len(k.exec.Active()) > 0
 	if needed {
-		cfg.Log.Warn("the daemon is dead and this node's lease has expired: the deputy process now applies no-quorum-policy to the resources here")
+		cfg.Log.Warn("the daemon has died and this node's lease has expired; the deputy process is now applying no-quorum-policy to this node's resources")
 	}
 	for needed && !k.act(ctx, r.look()) {
 		select {

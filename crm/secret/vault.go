@@ -190,7 +190,7 @@ func (v *Vault) Export() (plain cluster.Secret, count int, err error) {
 func Import(clusterDir string, plain cluster.Secret, keys [][]byte) error {
 	var entries []Entry
 	if json.Unmarshal(plain, &entries) != nil { // whose error would quote it
-		return errors.New("the secrets were written by a different release")
+		return errors.New("cannot read the secrets, because they were written by a different release of Systole")
 	}
 	v, _, err := Open(Dir(clusterDir), keys)
 	if err != nil {

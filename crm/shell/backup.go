@@ -133,13 +133,13 @@ func clusterRecover(ctx context.Context, c *call) error {
 	}
 	lost, _ := c.flags.GetStringArray("lost")
 	if len(lost) == 0 {
-		return exit.Errorf(exit.Usage, "name every lost voter with --lost NODE; any voter that you do not name must come back online")
+		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; all other voters must come back online")
 	}
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {
 		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
 		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
-			return exit.Errorf(exit.Unsafe, "not recovered: if a lost node is still running, resources would run twice; once all lost nodes are permanently off, repeat with --yes")
+			return exit.Errorf(exit.Unsafe, "nothing was recovered, because resources would run twice if a lost node is still running; once all lost nodes are permanently off, repeat with --yes")
 		}
 	}
 	dir, err := cluster.OpenDir(cfg.ClusterDir)

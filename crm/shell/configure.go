@@ -151,7 +151,7 @@ func (sh *Shell) takeOver(e *editing, doc *cib.Element) {
 	}
 	if doc != nil && change.ChangesOver(e.base.Root(), doc, sh.now()) {
 		e.predecessor = doc
-		sh.info("the old cluster is in maintenance, so its transient node attributes are imported")
+		sh.info("the old cluster is in maintenance mode, so its transient node attributes are imported too")
 	}
 }
 

@@ -11,16 +11,16 @@ import (
 var (
 	// ErrMaybe means that an entry may or may not be committed: the leader was lost, or the caller
 	// did not wait long enough.
-	ErrMaybe = errors.New("the outcome is unknown: the change may still be committed")
+	ErrMaybe = errors.New("cannot tell whether the change was made; it may still take effect")
 	// ErrLeaseLost refuses a read that must have the newest state: this node leads, but its DC lease
 	// is not valid now.
-	ErrLeaseLost = errors.New("the DC lease is not valid now: a majority of voters has not answered")
+	ErrLeaseLost = errors.New("the DC does not hold a valid lease, because a majority of the voters have not answered")
 	// ErrTooLarge refuses an entry with more than command.MaxEntry bytes.
 	ErrTooLarge = command.ErrTooLarge
 	// ErrClosed is returned by all methods once the store has stopped.
 	ErrClosed = errors.New("the store is closed")
 	// ErrApart refuses a change of the configuration on a branch.
-	ErrApart = errors.New("this machine has lost its peer and has no proof that the peer is off, so it refuses changes")
+	ErrApart = errors.New("this machine refuses changes, because it has lost contact with its peer and has no proof that the peer is off")
 	// ErrDiscarded ends Run after [Store.Discard]. The next Open finds an empty store.
 	ErrDiscarded = errors.New("this node has discarded its copy of the replicated log and must restart")
 
@@ -55,7 +55,7 @@ func (e *MajorityError) Error() string {
 	if len(e.Absent) == 0 {
 		return fmt.Sprintf("node %s is the only voter: wait until \"crm cluster status\" shows another voter", e.Node)
 	}
-	return fmt.Sprintf("without node %s the cluster would lose its quorum and stop all resources, because these voters are offline, shutting down or not working: %s; bring them back, or remove them first (\"crm cluster remove %s\")",
+	return fmt.Sprintf("without node %s the cluster would lose its quorum and stop all resources, because these voters are offline, shutting down or not working: %s. Bring them back, or remove them first (\"crm cluster remove %s\")",
 		e.Node, strings.Join(e.Absent, ", "), e.Absent[0])
 }
 

@@ -17,12 +17,12 @@ import (
 // two nodes could be DC at the same time.
 
 var (
-	errBound       = errors.New("this voter is still bound by its promise to another leader")
+	errBound       = errors.New("this voter cannot vote yet, because the lease that it granted to another leader has not expired")
 	errNewer       = errors.New("this voter follows the leader of a newer term")
-	errMute        = errors.New("this node has given up the leadership of its term, or its store has failed")
-	errDeaf        = errors.New("this node is continuing without its peer, and follows no leader")
+	errMute        = errors.New("this node is no longer the leader, or its store has failed")
+	errDeaf        = errors.New("this node is running without its peer, so it does not accept a leader")
 	errStalled     = errors.New("a write to this node's disk is hanging: check the disk")
-	errNotReleased = errors.New("TimeoutNow refused: the leader has not released this voter from its promise")
+	errNotReleased = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
 )
 
 // askAgain is the pause before a voter is asked again for a pre-vote, if it was still bound to

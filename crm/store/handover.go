@@ -126,7 +126,7 @@ func (s *Store) releaseVoters(ctx context.Context, term uint64) (raft.Server, er
 		}
 	}
 	if free < quorum.Of(voters) || best.voter.ID == "" {
-		return raft.Server{}, fmt.Errorf("too few voters answered, so they cannot elect a new DC at once: %w", errors.Join(problems...))
+		return raft.Server{}, fmt.Errorf("too few voters answered to elect a new DC immediately: %w", errors.Join(problems...))
 	}
 	return best.voter, nil
 }
@@ -152,7 +152,7 @@ func (s *Store) askRelease(ctx context.Context, to raft.ServerAddress, term uint
 		return 0, fmt.Errorf("%s did not answer the handover request: %w", to, err)
 	}
 	if b[0] != 1 {
-		return 0, fmt.Errorf("%s has made its promise to another leader", to)
+		return 0, fmt.Errorf("%s has already granted a lease to another leader", to)
 	}
 	return binary.BigEndian.Uint64(b[1:]), nil
 }

@@ -113,7 +113,7 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 			})
 		}
 	}
-	return fmt.Errorf("cannot give a vote to %s: this cluster has no such server", id)
+	return fmt.Errorf("cannot give a vote to %s, because it is not a member of this cluster", id)
 }
 
 // Demote takes a server's vote away. It returns a [MajorityError] if too few of the other voters answer.

@@ -92,7 +92,7 @@ func checkDir(dir string) error {
 		return nil
 	}
 	if old, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); len(old) > 0 {
-		return fmt.Errorf("%s: %w, but there are snapshots in %s: put the file back, or move the whole directory away and let this node join again",
+		return fmt.Errorf("%s: %w, but there are snapshots in %s: restore the file, or move the whole directory out of the way and join this node again",
 			log, ErrMissing, filepath.Join(dir, snapshotDir))
 	}
 	return nil
@@ -160,7 +160,7 @@ func explain(path string, err error) error {
 }
 
 func corrupt(path string, err error) error {
-	return fmt.Errorf("%s: %w (%v): move the directory %s away, remove this node from the cluster and let it join again; the other nodes have all the data. If this is the only node, restore a backup with \"crm cluster restore\"",
+	return fmt.Errorf("%s: %w (%v). The other nodes have all the data: move the directory %s out of the way, remove this node from the cluster, and join it again. If this is the only node, restore a backup with \"crm cluster restore\"",
 		path, ErrCorrupt, err, filepath.Dir(path))
 }
 

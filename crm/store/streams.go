@@ -108,14 +108,14 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 		return 0, err
 	}
 	if string(id) != string(s.self) {
-		return 0, fmt.Errorf("the peer wants to talk to server %q, but this is server %q: this node has a new store; remove the old server from the cluster", id, s.self)
+		return 0, fmt.Errorf("the peer expected server %q, but this node's store was recreated and is now server %q; remove the old server from the cluster", id, s.self)
 	}
 	theirs := time.Duration(binary.BigEndian.Uint64(b[2:]))
 	if theirs <= 0 || theirs > lease.LongestDCLease() {
-		return 0, fmt.Errorf("the peer has a DC lease of %v, which no value of detect-within allows", theirs)
+		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range that detect-within allows", theirs)
 	}
 	if err := s.cover(lease.PromiseFor(theirs)); err != nil {
-		return 0, fmt.Errorf("cannot write the promise for a DC lease of %v to the disk: %w", theirs, err)
+		return 0, fmt.Errorf("cannot record the DC lease (%v) on disk: %w", theirs, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -118,7 +118,7 @@ func (p *planner) options() {
 			continue
 		}
 		if want != "" && differs && (set || p.cluster.Runs) {
-			p.refuse("the site needs %s, but the template does not change the options of a cluster that is in use; set it yourself: crm configure property %[1]s", pair)
+			p.refuse("the site needs the cluster property %s, but a template does not change the properties of a cluster that is in use; set it yourself: crm configure property %[1]s", pair)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (p *planner) options() {
 func (p *planner) freeNames() {
 	for _, id := range p.Named("primitive", "group", "clone", "rsc_template") {
 		if slices.Contains(p.cluster.Resources, id) {
-			p.refuse("the cluster already has a resource %s, perhaps from another template, and the site needs that name; rename it with crm configure rename", id)
+			p.refuse("the site needs the resource name %s, which is already in use (perhaps by another template); rename the existing resource with crm configure rename", id)
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (p *planner) fencing() {
 	case way != "configured" && p.cluster.Devices:
 		p.refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete them", way)
 	case way == "watchdog" && p.cluster.Voters < 3:
-		p.refuse("fencing=watchdog needs a third voter, because only a majority can rely on a watchdog; add one with crm cluster join --witness")
+		p.refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the voters is up; add one with crm cluster join --witness")
 	}
 }
 
@@ -147,7 +147,7 @@ func (p *planner) sameUsers() {
 	b, _ := p.cluster.machine(p.Nodes[1])
 	for _, name := range p.needs.users {
 		if x, y := a.Users[name], b.Users[name]; x != y && x != "" && y != "" {
-			p.refuse("the user %s has UID %s on %s and %s on %s, but must own the same files on both; make the UIDs match with usermod -u", name, x, a.Node, y, b.Node)
+			p.refuse("the user %s has UID %s on %s but %s on %s; shared files need the same UID on both machines, so change one with usermod -u", name, x, a.Node, y, b.Node)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (p *planner) software(m inspect.Machine) {
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
-		p.refuse("%s has no unit %s, or it is masked; install it there, or specify service=UNIT", m.Node, p.needs.unit)
+		p.refuse("%s has no systemd unit %s, or the unit is masked; install it there, or specify another one with service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
 		p.refuse("the unit on %s is systoled, the cluster's own daemon, which cannot be a resource; specify another unit with service=UNIT", m.Node)
 	}
@@ -221,13 +221,13 @@ func (p *planner) network(m inspect.Machine, side int) {
 		return slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Address.Addr().String() == address })
 	}
 	if own := p.values[fmt.Sprint("mirror_", side)]; own != "" && !has(own) {
-		p.refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS in the order %s", m.Node, own, p.values["nodes"])
+		p.refuse("%s does not have the address %s; specify mirror=ADDRESS,ADDRESS with one address for each machine, in this order: %s", m.Node, own, p.values["nodes"])
 	}
 	if p.plan.Loaded { // the addresses and ports are the site's own
 		return
 	}
 	if has(p.values["tiebreaker"]) {
-		p.refuse("the tie-breaker is %s itself; specify a third host, such as the gateway", m.Node)
+		p.refuse("the tie-breaker must not be one of the nodes (%s); specify a third host, such as the gateway", m.Node)
 	}
 	for _, a := range p.needs.addresses {
 		network, nic := netOf(m, a).Address, p.values["interface"]

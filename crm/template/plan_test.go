@@ -185,7 +185,7 @@ func TestDataIsCreatedOnce(t *testing.T) {
 		want   string
 	}{
 		{0, func(c *Cluster) { c.Machines[1].Disks[2].Size-- }, "smaller than the disk on a, which has the data"},
-		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up as an empty mirror"},
+		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up earlier as an empty mirror"},
 		{0, func(c *Cluster) { delete(c.Machines[0].Files, storageMark) }, "on a has data (drbd)"},
 		{0, func(c *Cluster) { c.Machines[0].Answers = "" }, "<nil>"},
 	} {
@@ -326,12 +326,12 @@ func TestRefusals(t *testing.T) {
 			delete(b.Files, "/usr/bin/php")
 		}, "b is missing packages; on Debian: apt install php-cli drbd-utils"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel of b has no module drbd"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a and 107 on b"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a but 107 on b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is listening on port 80 of b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "apache2 is listening on port 80 of b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")} }, "b found another machine already using 192.0.2.10"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Silent = []string{"192.0.2.1"} }, "b got no response from 192.0.2.1"},
-		{lamp, func(c *Cluster, _ *inspect.Machine) { c.Resources = []string{"db"} }, "the cluster already has a resource db"},
+		{lamp, func(c *Cluster, _ *inspect.Machine) { c.Resources = []string{"db"} }, "the site needs the resource name db"},
 		{lamp + " mirror=192.0.2.12,192.0.2.11", nil, "a does not have the address 192.0.2.12"},
 		{lamp + " fencing=watchdog", nil, "needs a third voter"},
 		{lamp + " fencing=configured", nil, "the cluster has no fence device"},
@@ -339,14 +339,14 @@ func TestRefusals(t *testing.T) {
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files["/etc/wordpress/config-default.php"] = inspect.File{} }, "which the cluster must write itself"},
 		{"vip address=192.0.2.10", func(c *Cluster, _ *inspect.Machine) { c.Runs = true }, "crm configure property two-node-takeover=addresses"},
 		{"vip address=192.0.2.10 bmc=10.9.0.1,10.9.0.2", func(c *Cluster, _ *inspect.Machine) { c.Options = optionsOf("stonith-enabled=no") }, "crm configure property stonith-enabled=true"},
-		{"vip address=192.0.2.10 tiebreaker=192.0.2.12", nil, "the tie-breaker is b itself"},
+		{"vip address=192.0.2.10 tiebreaker=192.0.2.12", nil, "must not be one of the nodes (b)"},
 		{"vip address=192.0.2.10/24", nil, "omit the prefix length"},
 		{"vip address=192.0.2.12", nil, "b already has the address 192.0.2.12"},
 		{"vip address=192.0.2.255", nil, "the first or last address"},
 		{"vip address=198.51.100.1", nil, "interface is missing"},
 		{"vip address=198.51.100.1 interface=eth7", nil, "a has no NIC eth7"},
 		{"vip address=192.0.2.10 interface=ens4", nil, "specify interface=ens3"},
-		{"vip address=192.0.2.10 service=varnish", nil, "a has no unit varnish"},
+		{"vip address=192.0.2.10 service=varnish", nil, "a has no systemd unit varnish"},
 		{"vip address=192.0.2.10 nodes=a,c interface=ens3", nil, "c is not a cluster member"},
 		{"lvs-pair address=192.0.2.10 servers=10.1.0.21 gateway=10.2.0.1", nil, "10.2.0.1 is not in any network that a is connected to"},
 	} {

@@ -122,7 +122,7 @@ func render(f File, literals []literal) (string, error) {
 				}))
 			}
 		default:
-			return "", fmt.Errorf("%s:%d names several nodes of a list, but not all of them in order, so it cannot be adapted to a different number of nodes", f.Path, number)
+			return "", fmt.Errorf("%s:%d cannot be adapted to a different number of nodes, because it lists only some of the nodes, or lists them out of order", f.Path, number)
 		}
 	}
 	return b.String(), nil

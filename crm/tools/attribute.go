@@ -323,7 +323,7 @@ func (a *attribute) aimAtID(p *program) error {
 	case len(pairs) > 0:
 		a.set = pairs[0].Set.ID()
 	case a.id != cmp.Or(a.set, "status-"+state.ID())+"-"+cib.CleanID(a.name):
-		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and the cluster assigns the ids of new attributes: omit --id", a.node, a.name, a.id)
+		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and you cannot choose the id of a new attribute: omit --id", a.node, a.name, a.id)
 	}
 	return nil
 }

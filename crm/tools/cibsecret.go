@@ -250,12 +250,12 @@ func (c *secretCall) stash([]string) error {
 	case slices.Contains(values, secret.Reference):
 		return exit.Errorf(exit.Exists, "parameter %s of %s is already a secret", c.key.Parameter, c.key.Resource)
 	case len(values) > 1:
-		return exit.Errorf(exit.Config, "rules select one of %d values for %s of %s, but a secret can have only one: remove the others first", len(values), c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.Config, "rules define %d different values for %s of %s, but a secret can have only one value: remove the others first", len(values), c.key.Parameter, c.key.Resource)
 	}
 	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err
 	}
-	c.IO.Errorf("the value is still in the configuration history, and in any template, group or shared set that it came from: change the value if other users can read those")
+	c.IO.Errorf("the old value is still in the configuration history, and in any template, group or shared set that it was inherited from; change the secret if other users can read those")
 	return nil
 }
 

@@ -162,7 +162,7 @@ primitive ruled ocf:heartbeat:Dummy params 2: rule #uname eq a state=one params 
 	s.play(Cibsecret,
 		step{"stash made fake", 0, ""}, step{"get made fake", 0, "plain\n"},
 		step{"stash scored state", 0, ""}, step{"get scored state", 0, "new\n"},
-		step{"stash ruled state", 78, "rules select one of 2 values"},
+		step{"stash ruled state", 78, "rules define 2 different values"},
 	)
 	s.play(CrmResource, step{"-r made -g fake", 0, "lrm://\n"}, step{"-r scored -g state", 0, "lrm://\n"}, step{"-r owner -g state", 0, "lrm://\n"})
 }

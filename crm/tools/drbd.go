@@ -105,7 +105,7 @@ func (m mirror) fence(p *program) error {
 		return err
 	}
 	if !disk.Current() {
-		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so promotion of the peer is not blocked", m.resource, disk.Disks())
+		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so the peer will not be prevented from being promoted", m.resource, disk.Disks())
 	}
 	for {
 		c, err := p.src.Read(p.Ctx)

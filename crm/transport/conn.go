@@ -87,7 +87,7 @@ func (s *Secure) register(c *conn) error {
 // can open one, and they must not use up the daemon's file descriptors.
 const maxJoiners = 16
 
-var errJoiners = errors.New("too many connections without a certificate are open")
+var errJoiners = errors.New("too many unauthenticated connections are open")
 
 // connections returns a copy of the open connections, because closing one changes the map.
 func (s *Secure) connections() []*conn {

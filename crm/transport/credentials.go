@@ -38,7 +38,7 @@ var (
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("another node answers at this address")
 
-	errApart = errors.New("the cluster has continued without this node, so the node cannot rejoin")
+	errApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
 )
 
 // NodeOf returns the node that a certificate was issued for, and the trust generation in which it was issued.

@@ -20,7 +20,7 @@ type Fingerprint [sha256.Size]byte
 func FingerprintOf(ca *x509.Certificate) Fingerprint { return sha256.Sum256(ca.Raw) }
 
 // ErrWrongCA means that a server cannot prove that it belongs to the cluster of the token.
-var ErrWrongCA = errors.New("the host does not belong to the cluster of this token: check the host name, or create a new token on that host")
+var ErrWrongCA = errors.New("the host is not in the cluster that issued this token: check the host name, or create a new token on that host")
 
 // DialJoin opens a ProtoJoin stream without any credentials. It sends nothing before the server has
 // shown a node certificate that the CA with this fingerprint has signed.

@@ -372,7 +372,7 @@ func (l *listener) Handle(_ context.Context, r slog.Record) error {
 		l.m.c.trace.add(l.m.name, "%s", line)
 	}
 	switch r.Message {
-	case "loss proven: the lost node's resources are no longer active":
+	case "the lost node's resources are now known to be stopped":
 		l.m.c.world.note("proofs")
 	case "DC":
 		r.Attrs(func(a slog.Attr) bool {

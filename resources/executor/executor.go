@@ -171,7 +171,7 @@ func (e *Executor) Kill(ctx context.Context, demote bool) error {
 }
 
 func (e *Executor) policy(ctx context.Context, reason string, demote bool) error {
-	e.log.Warn("stopping resources without an order from the DC", "reason", reason, "demote", demote)
+	e.log.Warn("stopping resources without instructions from the DC", "reason", reason, "demote", demote)
 	done := make(chan error, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
 		silent := e.cfg.Guarded

@@ -16,7 +16,7 @@ var (
 	// ErrFrozen: Freeze is in force (no-quorum-policy freeze).
 	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze): nothing may be started here")
 	// ErrStopping: a StopAll or DemoteAll is under way.
-	ErrStopping = errors.New("this node is stopping its resources on its own, without an order from the DC")
+	ErrStopping = errors.New("this node is stopping its resources without instructions from the DC")
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
 	ErrBusy = errors.New("too many results are waiting to be recorded: try again")
 	// ErrOccupied: the announced resource may already run here, with other parameters.

@@ -81,7 +81,7 @@ func (q *question) judge(status int, body []byte) error {
 	case q.NoRegex != nil && q.NoRegex.Match(body):
 		return fmt.Errorf("HTTP status %d, but the body matches the regex-not option", status)
 	case q.Digest.Algorithm != "" && q.Digest.Of(body) != q.Digest.Sum:
-		return fmt.Errorf("HTTP status %d, but the body's digest is %s:%s", status, q.Digest.Algorithm, q.Digest.Of(body))
+		return fmt.Errorf("HTTP status %d, but the body has an unexpected digest (%s:%s)", status, q.Digest.Algorithm, q.Digest.Of(body))
 	}
 	return nil
 }

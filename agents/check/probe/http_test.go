@@ -59,7 +59,7 @@ func TestHTTP(t *testing.T) {
 		{"http regex-not=hello", false, "the body matches the regex-not option"},
 		{"http digest=md5:5eb63bbbe01eeed093cb22bb8f5acdc3", true, "200"},
 		{"http digest=sha256:b94d27b9934d3e08a52e52d7da7dabfac484efe37a5380ee9088f7ace2efcde9", true, "200"},
-		{"http digest=md5:00000000000000000000000000000000", false, "the body's digest is md5:5eb63bbbe01eeed093cb22bb8f5acdc3"},
+		{"http digest=md5:00000000000000000000000000000000", false, "unexpected digest (md5:5eb63bbbe01eeed093cb22bb8f5acdc3"},
 		{"http path=/broken", false, "HTTP status 500: expected 200-299"},
 		{"http path=/broken status=500", true, "500"},
 		{"http path=/none", false, "404"},

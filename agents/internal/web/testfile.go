@@ -76,7 +76,7 @@ func (f TestFile) read() (pageTest, error) {
 	}
 	i := slices.IndexFunc(tests, func(t keywords) bool { return f.Name == "" || t["test"] == f.Name })
 	if i < 0 {
-		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s has no test %q: correct %s, or write the test", f.Path, f.Name, f.NameParam)
+		return pageTest{}, ocferr.Errorf(resources.ErrConfigured, "%s has no test %q: correct the parameter %s, or add the test to that file", f.Path, f.Name, f.NameParam)
 	}
 	t, err := f.prepare(tests[i])
 	if err != nil && !ocferr.Is(err, resources.ErrInstalled) {
@@ -119,7 +119,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, fmt.Errorf("client_opts: %w", err)
 	}
 	if client, err = exec.LookPath(client); err != nil {
-		return t, ocferr.Errorf(resources.ErrInstalled, "client of test %q of %s: %w", k["test"], f.Agent, err)
+		return t, ocferr.Errorf(resources.ErrInstalled, "cannot use the client program of test %q in %s: %w", k["test"], f.Agent, err)
 	}
 	t.client = slices.Concat([]string{client}, toDump, opts)
 	return t, nil

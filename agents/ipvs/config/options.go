@@ -244,7 +244,7 @@ func pool(s string, family table.Family) (all []netip.Addr, err error) {
 		last, _ := netip.ParseAddr(to)
 		for _, a := range []netip.Addr{first, last} {
 			if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() || table.FamilyOf(a) != family || last.Less(first) {
-				return nil, fmt.Errorf("%q is neither a unicast address of the service's family (%s) nor a range of them; expected ADDRESS or FIRST-LAST", part, family)
+				return nil, fmt.Errorf("%q is not valid: expected a unicast %s address (the same family as the service), or a range written as FIRST-LAST", part, family)
 			}
 		}
 		for a := first; !last.Less(a); a = a.Next() {

@@ -323,7 +323,7 @@ func (p *parser) validate(v *virtual) {
 		}
 	}
 	if len(v.Local) > 0 && len(v.Servers()) > 0 && !v.Translates() {
-		p.problem(v.Line, "virtual %s: local= is only for fullnat: add forward=fullnat, or remove local=", v.Key)
+		p.problem(v.Line, "virtual %s: the local= option applies only to fullnat: add forward=fullnat, or remove local=", v.Key)
 	}
 	if v.Quorum < 1 || v.Hysteresis < 0 || v.Hysteresis >= v.Quorum {
 		p.problem(v.Line, "virtual %s: quorum %d, hysteresis %d: the quorum must be at least 1 and greater than the hysteresis", v.Key, v.Quorum, v.Hysteresis)

@@ -54,7 +54,7 @@ func Choose(resource string, family table.Family) (Backend, error) {
 	if ipt == nil {
 		return Iptables, nil
 	}
-	return "", fmt.Errorf("forward=fullnat needs NAT for %s in nftables (%w) or in iptables (%w): install the package iptables, or boot a kernel with nftables", family, nft, ipt)
+	return "", fmt.Errorf("forward=fullnat needs %s NAT support, but neither nftables (%w) nor iptables (%w) provides it: install the iptables package, or boot a kernel with nftables", family, nft, ipt)
 }
 
 // Write replaces the rules in one step: a packet meets the old ones or the new

@@ -263,7 +263,7 @@ func (h *Handle) startDaemon(d table.Daemon) error {
 	case errors.Is(err, syscall.ENODEV):
 		err = fmt.Errorf("there is no interface %s", d.Interface)
 	case errors.Is(err, syscall.EINVAL):
-		err = errors.New("the kernel cannot synchronise connections while a service has servers of the other address family")
+		err = errors.New("the kernel cannot synchronise connections while a service mixes IPv4 and IPv6 addresses")
 	case err != nil:
 		err = explain(err, table.Op{})
 	}

@@ -36,11 +36,11 @@ func (s Service) Validate() error {
 	}
 	switch {
 	case s.IsMark() && (s.Addr.IsValid() || s.Protocol != 0):
-		problem("both a mark and an address are set; use only one of them")
+		problem("both a firewall mark and an address are set; use only one of them")
 	case !s.IsMark() && !s.Addr.IsValid():
-		problem("neither a mark nor an address is set; specify one, such as tcp 192.0.2.10:80")
+		problem("neither a firewall mark nor an address is set; specify one, such as tcp 192.0.2.10:80")
 	case !s.IsMark() && s.Addr.Port() == 0 && s.Persistent == 0:
-		problem("port 0 (all ports) is only for a persistent service; add persistent=300")
+		problem("port 0 (all ports) requires a persistent service; add persistent=300")
 	}
 	if _, err := ParseScheduler(string(s.Scheduler)); err != nil {
 		problem("%w", err)
@@ -49,10 +49,10 @@ func (s Service) Validate() error {
 		problem("persistent %s: expected whole seconds, at most %d", s.Persistent, MaxPersistent/time.Second)
 	}
 	if s.Persistent == 0 && s.Engine != "" {
-		problem("engine %s is only for a persistent service: add persistent=300", s.Engine)
+		problem("the persistence engine %s requires a persistent service: add persistent=300", s.Engine)
 	}
 	if s.Persistent == 0 && s.Mask != 0 && s.Mask != FullMask(s.Family) {
-		problem("a mask is only for a persistent service: add persistent=300")
+		problem("a mask requires a persistent service: add persistent=300")
 	}
 	if s.Family == IPv6 && s.Mask > 128 {
 		problem("mask %d: for IPv6, use a prefix length from 1 to 128", s.Mask)
@@ -94,12 +94,12 @@ func (s Service) ValidateServer(r Server) error {
 		problem("weight %d: expected 0 to %d", r.Weight, MaxWeight)
 	}
 	if r.Lower > 0 && r.Upper == 0 {
-		problem("a lower threshold without an upper one does nothing: add upper=")
+		problem("a lower threshold has no effect without an upper threshold: add the upper= option")
 	} else if r.Lower > r.Upper {
-		problem("the lower threshold %d is above the upper one, %d: make it smaller", r.Lower, r.Upper)
+		problem("the lower threshold (%d) must not exceed the upper threshold (%d)", r.Lower, r.Upper)
 	}
 	if r.Forward != DirectRouting && r.Forward != Tunneling && r.Forward != Masquerade {
-		problem("forwarding %s is reserved for the kernel; use dr, tun or masq", r.Forward)
+		problem("the forwarding method %s is reserved for the kernel; use dr, tun or masq", r.Forward)
 	}
 	if err := r.validateTunnel(); err != nil {
 		problem("%w", err)
@@ -111,11 +111,11 @@ func (r Server) validateTunnel() error {
 	t := r.Tunnel
 	switch {
 	case r.Forward != Tunneling && t != (Tunnel{}):
-		return errors.New("a tunnel is only for forward=tun")
+		return errors.New("the tunnel options require forward=tun")
 	case t.Type == GUE && t.Port == 0:
 		return errors.New("a gue tunnel needs a port: add tunnel-port=6080")
 	case t.Type != GUE && t.Port != 0:
-		return fmt.Errorf("a tunnel port is only for gue, not %s: leave it out", t.Type)
+		return fmt.Errorf("a tunnel port applies only to gue tunnels, not to %s: remove it", t.Type)
 	case t.Type == IPIP && t.Flags != NoChecksum:
 		return errors.New("an ipip tunnel has no checksums: leave tunnel-checksum out")
 	case t.Type == GRE && t.Flags == RemoteChecksum:

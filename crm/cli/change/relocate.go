@@ -102,7 +102,7 @@ func BanFrom(root *cib.Element, r Relocation, now time.Time) (*cib.Element, Relo
 			}
 		}
 		if len(at) != 1 {
-			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes, not exactly one; specify the node to move it away from", r.Resource, len(at))
+			return root, out, exit.Errorf(exit.Usage, "%s is active on %d nodes; specify the node to move it away from", r.Resource, len(at))
 		}
 		r.Node = s.Nodes[at[0]].Name
 	} else if _, ok := s.Node(r.Node); !ok {

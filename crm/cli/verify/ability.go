@@ -21,13 +21,13 @@ func (c *checker) abilities() {
 		clone, cloned := c.view.Cloned(r)
 		bundle := r.Outermost().Bundle
 		if (clone.Promotable || bundle != nil && effective.Number(bundle.PromotedMax) > 0) && effective.TruthOr(meta["promotable"], true) {
-			c.add(cib.Error, r.ID, "%s is promotable, but only OCF agents can be promoted, not %s; choose an OCF agent (crm ra list ocf), or a plain clone", r.Outermost().ID, r.Agent())
+			c.add(cib.Error, r.ID, "%s is promotable, but its agent (%s) is not an OCF agent and cannot be promoted; choose an OCF agent (crm ra list ocf), or use a plain clone", r.Outermost().ID, r.Agent())
 		}
 		if cloned && cib.True(meta["notify"]) && !effective.Any([]*model.Resource{r.Outermost()}, isOCF) {
-			c.add(cib.Warning, r.ID, "notify=true has no effect: only OCF agents are notified, not %s", r.Agent())
+			c.add(cib.Warning, r.ID, "notify=true has no effect, because %s is not an OCF agent and cannot receive notifications", r.Agent())
 		}
 		if cib.True(c.view.Values(r.Source, "meta_attributes")["allow-migrate"]) {
-			c.add(cib.Warning, r.ID, "allow-migrate=true is set, but only OCF agents can migrate, not %s; delete the attribute", r.Agent())
+			c.add(cib.Warning, r.ID, "allow-migrate=true is set, but %s is not an OCF agent and cannot migrate; delete the attribute", r.Agent())
 		}
 	}
 }
@@ -43,6 +43,6 @@ func (c *checker) instances(r effective.Resource, meta map[string]string) {
 	case cib.True(meta["globally-unique"]):
 		c.note(fails, "globally-unique=true is ignored, because an init script or a unit cannot distinguish between instances: choose an OCF agent, or delete the attribute")
 	case clone.NodeMax > 1:
-		c.note(fails, "clone-node-max=%d is ignored, because instances on one node must be distinguishable, which requires globally-unique=true and an OCF agent", clone.NodeMax)
+		c.note(fails, "clone-node-max=%d is ignored: running several instances on one node requires globally-unique=true and an OCF agent", clone.NodeMax)
 	}
 }

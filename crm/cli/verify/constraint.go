@@ -129,7 +129,7 @@ func (c *checker) fencing() {
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-watchdog-timeout asks for fencing by watchdog, but no node has a watchdog, and there is no fence device, so no resource will be started; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: stonith-watchdog-timeout enables watchdog fencing, but no node has a watchdog, and there is no fence device; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
 		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if nothing here can be damaged by running twice")
 	}

@@ -82,7 +82,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	switch name {
 	case "fence_scsi", "fence_mpath":
 		if c.view.Meta(r)["provides"] != "unfencing" {
-			c.notHere(r.ID, "%s does not unfence automatically, so no node would register its key: add meta provides=unfencing", name)
+			c.notHere(r.ID, "%s does not unfence nodes automatically, so no node would register its reservation key with the disk: add meta provides=unfencing", name)
 		}
 	case "ClusterMon":
 		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {

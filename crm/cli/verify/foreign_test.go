@@ -30,7 +30,7 @@ func TestAbilities(t *testing.T) {
 		name, text string
 		want       []string
 	}{
-		{"promotable unit", "primitive x systemd:nginx\nclone c x meta promotable=true", []string{"error: x: c is promotable, but only OCF agents can be promoted"}},
+		{"promotable unit", "primitive x systemd:nginx\nclone c x meta promotable=true", []string{"error: x: c is promotable, but its agent"}},
 		{"promotable group with a script", "primitive x lsb:nginx\ngroup g d x\nms c g", []string{"error: x: c is promotable"}},
 		{"member that is not to be promoted", "primitive x lsb:nginx meta promotable=false\ngroup g d x\nms c g", nil},
 		{"unique scripts", "primitive x lsb:nginx\nclone c x meta globally-unique=true", []string{"warning: c: globally-unique=true is ignored"}},
@@ -38,7 +38,7 @@ func TestAbilities(t *testing.T) {
 		{"unique agents", "clone c d meta globally-unique=true", nil},
 		{"anonymous twice on a node", "clone c d meta globally-unique=false clone-node-max=2", []string{"warning: c: clone-node-max=2 is ignored"}},
 		{"notified unit", "primitive x systemd:nginx\nclone c x meta notify=true", []string{"warning: x: notify=true has no effect"}},
-		{"migrating unit", "primitive x systemd:nginx meta allow-migrate=true", []string{"warning: x: allow-migrate=true is set, but only OCF agents"}},
+		{"migrating unit", "primitive x systemd:nginx meta allow-migrate=true", []string{"warning: x: allow-migrate=true is set, but systemd:nginx is not an OCF agent"}},
 	} {
 		if got := said(t, tt.text, func(Finding) bool { return true }); !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)

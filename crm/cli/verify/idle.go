@@ -32,7 +32,7 @@ func (c *checker) value(object string, set, nv *cib.Element) {
 	case !given:
 		c.add(cib.Warning, object, "%s has no value and therefore no effect; use NAME=VALUE, and quote a value that contains spaces", nv.Get("name"))
 	case set.Name() == "utilization" && err != nil:
-		c.add(cib.Warning, object, "utilization %s=%s counts as %d; use a whole number without a unit", nv.Get("name"), value, effective.Number(value))
+		c.add(cib.Warning, object, "utilization %s=%s is treated as %d; use a whole number without a unit", nv.Get("name"), value, effective.Number(value))
 	}
 }
 

@@ -36,7 +36,7 @@ func (c *checker) pair() {
 	case s.Takeover != pair.Nothing:
 		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())
 	case !s.Fencing && o.Text("no-quorum-policy") == "ignore":
-		c.notHere("property", "no-quorum-policy=ignore does not let one of two nodes take over from the other; for automatic failover, %s", choices)
+		c.notHere("property", "in a two-node cluster, no-quorum-policy=ignore does not make one node take over from the other; for automatic failover, %s", choices)
 	case !s.Fencing:
 		c.notHere("property", `if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"; for automatic failover, %s`, choices)
 	}
@@ -44,7 +44,7 @@ func (c *checker) pair() {
 		all := fencing.Read(c.view, node, nodes)
 		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
 		if by := all.ByPower(); s.Fencing && meant && (len(by.Devices) == 0 || by.Topology && len(by.Levels) == 0) {
-			c.notHere("property", "in a two-node cluster, a watchdog or a device that only blocks storage does not prove that a node is down, so failover needs manual confirmation: add a fence device that cuts the power, or a witness")
+			c.notHere("property", "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, so every failover needs manual confirmation: add a witness, or a fence device that cuts the power")
 		}
 	}
 }
@@ -63,7 +63,7 @@ func (c *checker) tieBreaker(host string) {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
 		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; specify addresses such as the gateway's, separated by spaces", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
-		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is on the nodes themselves, so reaching it does not show that a node's network works; use the gateway's address", host)
+		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is a local address of the nodes, so it cannot be used to test their network; use the gateway's address", host)
 	}
 }
 

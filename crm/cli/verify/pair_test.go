@@ -12,13 +12,13 @@ import (
 // Each text of want must begin one finding, in this order, and nothing else may be found.
 func TestPair(t *testing.T) {
 	const base, off, power = "node a\nnode b\nprimitive vip IPaddr2 params ip=192.0.2.10\n", "property stonith-enabled=false", "primitive s stonith:fence_pdu params pcmk_host_list=a,b\n"
-	const noProof = "warning: property: in a two-node cluster, a watchdog or a device that only blocks storage does not prove that a node is down"
+	const noProof = "warning: property: in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down"
 	for text, want := range map[string][]string{
 		power: nil,
 		power + "property no-quorum-policy=ignore": nil,
 		"node c\n" + off:                     nil,
 		off:                                  {`warning: property: if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"`},
-		off + " no-quorum-policy=ignore":     {"warning: property: no-quorum-policy=ignore does not let one of two nodes take over"},
+		off + " no-quorum-policy=ignore":     {"warning: property: in a two-node cluster, no-quorum-policy=ignore does not make one node take over"},
 		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: if the two nodes cannot reach each other"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything": {
 			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: this resource writes shared data, and with two-node-takeover=everything"},
@@ -31,7 +31,7 @@ func TestPair(t *testing.T) {
 		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:                              nil,
 		power + `property two-node-tiebreaker="gateway 192.0.2.1/24 0.0.0.0 127.0.0.1 192.0.2.10"`: {
 			`error: property: two-node-tiebreaker: "gateway"`, `error: property: two-node-tiebreaker: "192.0.2.1/24"`, `error: property: two-node-tiebreaker: "0.0.0.0"`,
-			"warning: property: two-node-tiebreaker: 127.0.0.1 is on the nodes", "warning: property: two-node-tiebreaker: 192.0.2.10 is on the nodes"},
+			"warning: property: two-node-tiebreaker: 127.0.0.1 is a local address", "warning: property: two-node-tiebreaker: 192.0.2.10 is a local address"},
 	} {
 		d := clitext.NewDraft(nil)
 		if err := d.Load(base+text+"\n", clitext.LoadUpdate); err != nil {

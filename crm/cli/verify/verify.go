@@ -185,7 +185,7 @@ func (c *checker) nesting(e, in *cib.Element) {
 		"group primitive": true, "clone primitive": true, "clone group": true, "master primitive": true, "master group": true, "bundle primitive": true,
 	}
 	if !allowed[in.Name()+" "+e.Name()] {
-		c.add(cib.Error, in.ID(), "a %s cannot hold the %s %s; a clone holds one primitive or group, and groups and bundles hold only primitives", in.Name(), e.Name(), e.ID())
+		c.add(cib.Error, in.ID(), "a %s cannot contain the %s %s; a clone contains one primitive or group, and groups and bundles contain only primitives", in.Name(), e.Name(), e.ID())
 	}
 }
 

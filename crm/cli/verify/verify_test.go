@@ -90,7 +90,7 @@ func TestCheck(t *testing.T) {
 		{"property value", "property no-quorum-policy=shrug", []string{"error: property: no-quorum-policy:"}},
 		{"default that is not of its type", "primitive x Dummy params dampen=30s", nil},
 		{"no fencing", "property stonith-enabled=true", []string{"warning: property: stonith-enabled is true and there is no fence device"}},
-		{"watchdog that no node has", "property stonith-enabled=true stonith-watchdog-timeout=-1", []string{"warning: property: stonith-watchdog-timeout asks for fencing by watchdog, but no node has a watchdog"}},
+		{"watchdog that no node has", "property stonith-enabled=true stonith-watchdog-timeout=-1", []string{"warning: property: no resource will be started: stonith-watchdog-timeout enables watchdog fencing, but no node has a watchdog"}},
 		{"start of a fence device", "primitive x stonith:fence_pdu params ip=192.0.2.1 op start timeout=60s", nil},
 		{"fencing by watchdog", "property stonith-enabled=true have-watchdog=true stonith-watchdog-timeout=-1", nil},
 		{"alert without its program", "alert a /no/such/program", []string{"error: a: /no/such/program does not exist on this node"}},
@@ -147,7 +147,7 @@ func TestNesting(t *testing.T) {
 		text = append(text, f.String())
 	}
 	all := strings.Join(text, "\n")
-	for _, want := range []string{"error: outer: a clone cannot hold the clone inner", "error: g: the group has no resource"} {
+	for _, want := range []string{"error: outer: a clone cannot contain the clone inner", "error: g: the group has no resource"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("not found: %s\nin:\n%s", want, all)
 		}

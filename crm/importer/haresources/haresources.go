@@ -148,7 +148,7 @@ func (t *translator) line(l logical) {
 	p.finishDirector()
 	if len(p.members) == 0 {
 		if len(p.clones) == 0 {
-			t.report.Unsupported(l.at[0], "nothing on this line has an equivalent")
+			t.report.Unsupported(l.at[0], "nothing on this line has an equivalent in Systole")
 		}
 		return
 	}

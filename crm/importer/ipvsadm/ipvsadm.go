@@ -247,7 +247,7 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	s.local = slices.DeleteFunc(s.local, func(w importer.Word) bool { return w.Text == addr.Addr().String() })
 	if c.verb == "add-laddr" {
 		s.local = append(s.local, importer.Word{At: at, Text: addr.Addr().String()})
-		t.report.Changed(at, "this address goes into the service's local= option; add the other director's local addresses there too, because each director uses only those on its own interfaces")
+		t.report.Changed(at, "this address is added to the service's local= option; add the other director's local addresses to that option too, because each director uses only the addresses on its own interfaces")
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
-		p.report.Changed(v.At, "no vrrp_instance has this service's address, so its traffic must reach the director by other means: %s", where)
+		p.report.Changed(v.At, "this service's address is not in any vrrp_instance, so the cluster will not manage it; make sure that traffic for it reaches the director: %s", where)
 	}
 }
 
@@ -165,11 +165,11 @@ func (p *plan) covers(m *member, u *unit) bool {
 func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
-		p.report.Changed(at, "not every file has this address, but it follows the other addresses to every node; pass the files as NODE=FILE to keep it on its own node")
+		p.report.Changed(at, "this address appears in only some of the files, but it will now fail over to any node with the other addresses; to keep it on its own node, pass the files as NODE=FILE")
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
-	p.report.Changed(at, "not every file has this address, so its resource %s runs only while the group is on %s; a stopped group prefers to start there", id, strings.Join(nodes, " and "))
+	p.report.Changed(at, "this address appears in only some of the files, so its resource %s runs only while the group is on %s; when the group starts, it prefers that node", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "the interface has a different name at %s, so neither name is used: each address is added to the interface that is in the same subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so neither name is used: each address is added to the interface that is in the same subnet", i.at)
+			p.report.Changed(i.device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to the interface that is in the same subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to the interface that is in the same subnet", i.at)
 			return nil
 		}
 	}
@@ -257,14 +257,14 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 	}
 	for _, m := range u.members {
 		for _, i := range m.of {
-			p.report.Needless(i.state.at, "the initial state is not used: the priorities determine which node is active")
+			p.report.Needless(i.state.at, "the initial state is ignored: the priorities alone determine which node is active")
 			if i.node == "" {
 				p.report.Changed(i.at, "no node is preferred, because it is not known which node this file is from; pass the files as NODE=FILE")
 				continue
 			}
 			p.report.Changed(i.at, "a location constraint sets how strongly the group %s prefers node %s", group, i.node)
 			if len(p.sites) == 1 {
-				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to allow only the directors, import all their files together")
+				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to restrict this to the directors, import all of their files together")
 			}
 			first := slices.IndexFunc(of, func(f *instance) bool { return f.node == i.node })
 			switch {

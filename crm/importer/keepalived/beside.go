@@ -66,7 +66,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 			if n == 0 {
 				params[name] = value.text
 			} else if name != "excluded" && !sameWords(value.text, params[name]) {
-				p.report.Unsupported(cmp.Or(value.at, i.at), "%s uses a different %s for VRRP, so the two routers ignore each other: make them match", m.of[0].at, name)
+				p.report.Unsupported(cmp.Or(value.at, i.at), "%s uses a different %s for VRRP, so the two routers ignore each other: use the same value on both", m.of[0].at, name)
 			}
 		}
 		if v.common["password"].text != "" {
@@ -132,7 +132,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 		case len(m.of) == 1:
 			p.report.Changed(at, "the cluster always advertises priority %d, and adds no tracking weights to it; no other router may use the same priority", priority)
 		case i.score == highest:
-			p.report.Unsupported(at, "the cluster advertises this same priority, but priorities must be unique: lower keepalived's priority first")
+			p.report.Unsupported(at, "the cluster will advertise this same priority, and VRRP priorities must be unique: lower keepalived's priority first")
 		case i.score == maxPriority:
 			p.report.Unsupported(at, "with this priority keepalived takes the addresses whenever it starts, without waiting for the cluster: set its priority below %d first", highest)
 		default:
@@ -196,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	for _, line := range own.blocks("virtual_ipaddress") {
 		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
-			p.report.Unsupported(line.at, "this address is not imported; while keepalived still advertises it, the address lists differ and the cluster does not take over: remove the address on all routers first")
+			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived advertises an address that it lacks: first remove the address on all routers")
 		}
 	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"
@@ -221,7 +221,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		v.peers = []string{take(cmp.Or(own.last("mcast_dst_ip"), global.last(group))).text}
 	}
 	if s := own.last("old_unicast_checksum"); s != nil && s.arg(0) != "never" {
-		p.report.Unsupported(s.at, "the cluster does not support this checksum: remove the line on all routers first")
+		p.report.Unsupported(s.at, "the cluster does not support this checksum variant: first remove this line on all routers")
 	}
 	if s := own.last("vrf"); s != nil {
 		p.report.Unsupported(s.at, "the VRF setting is not imported: the cluster sends its advertisements on the instance's interface, using that interface's routes")
@@ -236,7 +236,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		take(kind)
 		v.common["password"] = said{take(pass).at, redact.Reference}
 	case kind.arg(0) == "AH":
-		p.report.Unsupported(kind.at, "the cluster supports only auth_type PASS, and would not take over: change auth_type on all routers first")
+		p.report.Unsupported(kind.at, "the cluster supports only auth_type PASS, so it could not take over from this instance: first change auth_type on all routers")
 	}
 	return v
 }

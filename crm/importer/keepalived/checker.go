@@ -96,7 +96,7 @@ func checkerKeywords(c *checker) keywords {
 		k["url"] = func(t *translator, s *statement) { t.url(s, c) }
 		k["virtualhost"] = keep(func(_ *translator, s *statement) { c.virtualhost = s.said() })
 		k["http_protocol"] = note("the HTTP version cannot be chosen: Systole's checks always use HTTP/1.1, with a Host header")
-		k["fast_recovery"] = idle("a single successful check always brings a server back (rise=1)")
+		k["fast_recovery"] = idle("with Systole, one successful check always brings a server back (rise=1)")
 		k["enable_sni"] = keep(func(t *translator, s *statement) {
 			if c.sni = (said{}); t.on(s) {
 				c.sni = said{s.at, "yes"}
@@ -211,7 +211,7 @@ func (t *translator) url(s *statement, c *checker) {
 		}),
 		"regex_min_offset": idle("offsets are not used: Systole matches the regular expression against the whole page"),
 		"regex_max_offset": drop("offsets are not used: Systole matches the regular expression against the whole page"),
-		"regex_stack":      idle("regular expressions need no stack setting"),
+		"regex_stack":      idle("Systole's regular expression engine has no stack size to set"),
 	})
 	if regex != nil {
 		part = append(part, t.expression(regex, modifiers, not)...)

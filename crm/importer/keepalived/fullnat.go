@@ -33,7 +33,7 @@ func (t *translator) localAddresses(s *statement, v *virtual) {
 		v.options = append(v.options, importer.Word{At: l.at, Text: "address", Silent: true})
 	}
 	v.options = v.options.With(importer.Word{At: s.at, Text: "local=" + strings.Join(pool, ",")})
-	t.report.Changed(s.at, "each director uses only those local addresses that are on its own interfaces; real servers no longer see the client's address, as they did with the TOA module")
+	t.report.Changed(s.at, "each director uses only the local addresses that are on its own interfaces; without the TOA module, real servers will no longer see the client's address")
 }
 
 // sharePools gives a service the local addresses of all files: each director has its own, and the cluster has one text for all.

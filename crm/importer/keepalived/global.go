@@ -59,12 +59,12 @@ func init() { // the handlers refer to root through translator.each
 			t.inside(s, func(at importer.Place) { t.report.Needless(at, "") })
 		},
 		"SSL":           drop("checks cannot use client certificates: serve the checked page without one, or use a check script (MISC_CHECK)"),
-		"net_namespace": drop("Systole cannot switch to another network namespace: systoled runs in the machine's own"),
-		"config_id":     idle("the name given as NODE=FILE determines which @ lines apply"),
+		"net_namespace": drop("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
+		"config_id":     idle("the node name that you pass as NODE=FILE determines which @ lines apply"),
 	}
 	root["local_address_group"] = root["virtual_server_group"]
 	root.alias(idle("does not apply to Systole"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
-	root.alias(idle("link state is read directly from the kernel"), "linkbeat_interfaces")
+	root.alias(idle("Systole always reads the link state directly from the kernel"), "linkbeat_interfaces")
 	root["interface_up_down_delays"] = (*translator).linkDelays
 }
 
@@ -73,7 +73,7 @@ func (t *translator) linkDelays(s *statement) {
 	t.heard(s)
 	for _, line := range s.block {
 		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
-			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately; to ride out short outages, set rise and fall on the link's ocf:systole:track resource, and link_check=false on the addresses")
+			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately; to tolerate short outages, set rise and fall on the link's ocf:systole:track resource, and set link_check=false on the virtual IPs")
 		} else {
 			t.needless(line, noEffect)
 		}
@@ -84,18 +84,18 @@ func global() keywords {
 	k := keywords{
 		"lvs_sync_daemon":    func(t *translator, s *statement) { t.syncDaemon(s) },
 		"lvs_timeouts":       func(t *translator, s *statement) { t.timeouts(s) },
-		"lvs_flush":          idle("Systole does not flush the IPVS table: it keeps its own services in line with the configuration, and leaves other services alone"),
-		"lvs_flush_on_stop":  idle("a director removes its own services when it stops"),
+		"lvs_flush":          idle("Systole never flushes the IPVS table: it manages only the services in its own configuration, and leaves all others alone"),
+		"lvs_flush_on_stop":  idle("Systole's director always removes its own services when it stops"),
 		"router_id":          idle("Systole identifies each machine by its node name, including in email"),
 		"script_user":        keep(func(*translator, *statement) {}),
 		"startup_script":     drop("Systole does not run a startup script: have systemd run this script before systoled starts"),
 		"shutdown_script":    drop("Systole does not run a shutdown script: have systemd run this script after systoled stops"),
-		"net_namespace":      drop("Systole cannot switch to another network namespace: systoled runs in the machine's own"),
-		"net_namespace_ipvs": drop("Systole cannot switch to another network namespace: it configures IPVS in the machine's own"),
+		"net_namespace":      drop("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
+		"net_namespace_ipvs": drop("Systole cannot switch to another network namespace: it always configures IPVS in the host's namespace"),
 	}
-	k.alias(note("each address of a group becomes a separate service, without a firewall mark; persistence applies per address, not across the group"), "nftables_ipvs")
-	k.alias(drop("events are not written to a FIFO: notify, notify_up, quorum_up and similar scripts are called instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
-	k.alias(idle("Systole has no such setting: it runs programs by their absolute paths"), "enable_script_security")
+	k.alias(note("each address in a group becomes a separate service without a firewall mark, so persistence applies to each address rather than to the whole group"), "nftables_ipvs")
+	k.alias(drop("Systole does not write events to a FIFO: use notify, notify_up, quorum_up and similar scripts instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
+	k.alias(idle("Systole runs programs by their absolute paths"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(idle(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")

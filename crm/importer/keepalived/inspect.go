@@ -21,7 +21,7 @@ func (t *translator) runnable(s *statement, command string) {
 	switch {
 	case name == "":
 	case !found:
-		t.report.Changed(s.at, "the script %s was not found next to the imported file, so it was not inspected: check that it works on every director when keepalived is not running; %s", name, ignored)
+		t.report.Changed(s.at, "the script %s was not found in the directory of the imported file, so it was not inspected: check that it works on every director when keepalived is not running; %s", name, ignored)
 	case f.NotExecutable && strings.HasPrefix(strings.TrimLeft(command, " '"), name):
 		t.report.Changed(s.at, "%s is not executable: make it executable on every director, or do not track it; %s", f.Name, ignored)
 	}

@@ -130,7 +130,7 @@ func (t *translator) each(block []*statement, k keywords) {
 		if do, ok := k[s.keyword()]; ok {
 			do(t, s)
 			if i := slices.IndexFunc(s.words[1:], func(w word) bool { return !w.quoted && k[w.text] != nil }); i >= 0 {
-				t.report.Changed(s.at, "keepalived reads one keyword per line, so %q and the rest of the line had no effect; if you want them, put each on its own line", s.words[i+1].text)
+				t.report.Changed(s.at, "keepalived reads only one keyword per line, so it ignored %q and the rest of the line; to use those keywords, put each on its own line", s.words[i+1].text)
 			}
 			continue
 		}

@@ -126,7 +126,7 @@ func TestMeaning(t *testing.T) {
 		"password in a definition":        {"$PW=hunter22\n" + director("authentication {\n auth_pass $PW\n}"), []string{"!hunter22"}},
 		"definition inside a block":       {"$RS= \\\n real_server 10.0.0.${N} 80 { \\\n @a weight 5 \\\n\n @b weight 1 \\\n}\nvirtual_server 192.0.2.1 80 {\n protocol TCP\n $N=7\n $RS\n}\n", []string{"real 10.0.0.7:80 weight=5"}},
 		"condition after a tab":           {director("@a\tpriority 77"), []string{"VI_1 77: a"}},
-		"names given to keepalived":       {director("@main priority 77"), []string{"if keepalived runs on that machine with --config-id main, change @main to @a"}},
+		"names given to keepalived":       {director("@main priority 77"), []string{"if that machine runs keepalived with --config-id main, change @main to @a"}},
 		"hexadecimal sequence":            {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQx(N, 0x9, 2, 0xd) fe80::${N}\n }\n}\n", []string{"ip=fe80::9 ", "ip=fe80::b ", "ip=fe80::d "}},
 		"list of pairs":                   {"vrrp_instance V {\n virtual_ipaddress {\n ~LST({A, B}, {1,2}, {3,4}) 10.0.${A}.${B}\n }\n}\n", []string{"ip=10.0.1.2 ", "ip=10.0.3.4 "}},
 		"sequence that counts down":       {"vrrp_instance V {\n virtual_ipaddress {\n ~SEQ(N, 3, 2) 10.0.0.${N}\n }\n}\n", []string{"ip=10.0.0.3 ", "ip=10.0.0.2 "}},
@@ -153,9 +153,9 @@ func TestMeaning(t *testing.T) {
 		"switch without mails":            {director("smtp_alert"), []string{"!alert mails", "not needed +smtp_alert", "0 not supported"}},
 		"mails to a user":                 {"global_defs {\n notification_email {\n root\n Ops <ops@example.org>\n [email protected]\n }\n}\n", []string{`to "root@localhost"`, `to "Ops <ops@example.org>"`, "!protected@", "1 not supported"}},
 		"default route":                   {director("virtual_routes {\n default via 192.0.2.1\n}"), []string{"destination=default gateway=192.0.2.1", "0 not supported"}},
-		"two keywords on a line":          {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `"TCP_CHECK" and the rest of the line had no effect`}},
+		"two keywords on a line":          {service("", "weight 1 TCP_CHECK {\n connect_timeout 3\n}"), []string{"check none", `changed +weight 1 TCP_CHECK`, `ignored "TCP_CHECK" and the rest of the line`}},
 		"comment in Latin-1":              {director("priority 7 # B\xfcro"), []string{"VI_1 7: a", "# Büro", "0 not supported"}},
-		"line break in a value":           {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "is replaced by a space"}},
+		"line break in a value":           {director("interface \"eth\\n0\""), []string{`nic="eth 0"`, "was replaced by a space"}},
 		"typographic quotation marks":     {director("notify_master “/bin/up web”"), []string{`master="/bin/up web"`}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -178,9 +178,9 @@ func TestDirectorsDiffer(t *testing.T) {
 	}{
 		"device":                         {director(""), strings.Replace(director(""), "eth0", "ens192", 1), []string{"params rule #uname eq a nic=eth0", "params rule #uname eq b nic=ens192", "changed +interface ens192"}},
 		"name":                           {director("priority 150"), strings.Replace(director(""), "VI_1", "STANDBY", 1), []string{"VI_1 150: a", "VI_1 100: b", "!STANDBY-", "merged with VI_1 at a.conf:1"}},
-		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "not every file has this address, so "}},
+		"address":                        {director(""), strings.Replace(director(""), "192.0.2.10/24", "192.0.2.10/24\n 192.0.2.11/24", 1), []string{"ip=192.0.2.11 cidr_netmask=24 nic=eth0", "this address appears in only some of the files, so "}},
 		"instance":                       {director(""), director("") + "vrrp_instance OWN {\n virtual_ipaddress {\n 192.0.2.99\n}\n}\n", []string{"location OWN-place OWN rule -inf: #uname ne b$"}},
-		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "is in this file only"}},
+		"service":                        {director(""), director("") + service("", ""), []string{"virtual tcp 192.0.2.10:80", "appears only in this file"}},
 		"time":                           {director("") + service("delay_loop 6", "TCP_CHECK {\n}"), director("") + service("delay_loop 9", "TCP_CHECK {\n}"), []string{"interval=6s", "not supported +delay_loop 9", "these settings differ"}},
 		"nopreempt":                      {director("priority 150"), director("nopreempt"), []string{"resource-stickiness=0"}},
 		"nopreempt that counts":          {director("priority 150\n nopreempt"), director(""), []string{"resource-stickiness=10000"}},
@@ -191,10 +191,10 @@ func TestDirectorsDiffer(t *testing.T) {
 		"routes":                         {director("virtual_routes {\n default via 10.0.0.1\n}"), director("virtual_routes {\n default via 10.0.0.2\n 10.3.0.0/16 dev eth0\n}"), []string{"#uname eq a gateway=10.0.0.1", "#uname eq b gateway=10.0.0.2", "#uname eq a skip=true", "!VI_1-route-3"}},
 		"nopreempt of one, with weights": {director("priority 150\n nopreempt\n track_interface {\n eth1 weight -90\n}"), director(""), []string{"resource-stickiness=0", "20000: #uname eq b and VI_1-here eq 1", "!eq a and VI_1-here"}},
 		"directors without VRRP":         {service("", ""), service("", ""), []string{"clone directors director", "directors rule -inf: #uname ne a and #uname ne b"}},
-		"server":                         {director("") + service("", ""), director("") + strings.Replace(service("", ""), "10.0.0.11", "10.0.0.12", 1), []string{"real 10.0.0.11:80", "b.conf:8 does not list this server", "not supported +real_server 10.0.0.12"}},
+		"server":                         {director("") + service("", ""), director("") + strings.Replace(service("", ""), "10.0.0.11", "10.0.0.12", 1), []string{"real 10.0.0.11:80", "missing from the same service at b.conf:8", "not supported +real_server 10.0.0.12"}},
 		"sync daemon":                    {"global_defs {\n lvs_sync_daemon eth1 VI_1\n}\n" + director("") + service("", ""), "global_defs {\n lvs_sync_daemon eth2 VI_1\n}\n" + director("") + service("", ""), []string{"#uname eq b sync_interface=eth2"}},
 		"recipient of mails":             {mailing(""), strings.ReplaceAll(mailing(""), "sysadmin", "ops"), []string{`to "sysadmin@firewall.loc"`, `to "ops@firewall.loc"$`, "0 not supported"}},
-		"mail server":                    {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc: that recipient is also listed at a.conf:3", "0 not supported"}},
+		"mail server":                    {mailing(""), strings.NewReplacer("sysadmin", "ops", "200.1", "200.2").Replace(mailing("")), []string{`attributes server=192.168.200.1 `, `to "ops@firewall.loc" attributes server=192.168.200.2 `, "acassen@firewall.loc, because that recipient is also listed at a.conf:3", "0 not supported"}},
 		"notification":                   {director("notify_master /bin/a"), director("notify_master /bin/b"), []string{"#uname eq b master=/bin/b"}},
 	} {
 		t.Run(name, func(t *testing.T) {

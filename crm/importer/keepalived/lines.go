@@ -68,7 +68,7 @@ func (p *preprocessor) file(f importer.File, dir string) {
 	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
 		if p.read++; p.read > maxRead {
-			p.err = fmt.Errorf("%s: the files of one machine are limited to %d lines in total; import them in parts", at, maxRead)
+			p.err = fmt.Errorf("%s: the files of one machine may have at most %d lines in total; import them in several parts", at, maxRead)
 			return
 		}
 		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
@@ -151,7 +151,7 @@ func (p *preprocessor) expand(at []importer.Place, text string, depth int) {
 		return
 	}
 	if name, ok := included(text); ok {
-		p.report.Unsupported(at[0], "keepalived follows an include only if the line has no substitution and no condition: if %s was in use, include it with a plain include line", name)
+		p.report.Unsupported(at[0], "keepalived ignores an include line that contains a substitution or a condition, and so does the import; if you need %s, use a plain include line", name)
 		return
 	}
 	p.lines = append(p.lines, line{at[0], text})
@@ -166,7 +166,7 @@ func (p *preprocessor) condition(at importer.Place, text string, own bool) (rest
 	id, not := strings.CutPrefix(id, "^")
 	switch {
 	case p.configID == "":
-		p.report.Unsupported(at, "this line depends on whether the machine's config-id is %q; name the machine this file is from (NODE=FILE)", id)
+		p.report.Unsupported(at, "this line depends on whether the machine's config-id is %q; specify which machine this file is from (NODE=FILE)", id)
 		return "", false
 	case (id == p.configID) != not:
 		p.selected = true
@@ -188,7 +188,7 @@ func (p *preprocessor) strangers() {
 		if p.selected {
 			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)
 		} else {
-			p.report.Unsupported(l.at, "no @ condition in this file matches machine %q, so this line is left out; if keepalived runs on that machine with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
+			p.report.Unsupported(l.at, "this line is left out, because no @ condition in this file matches machine %q; if that machine runs keepalived with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
 		}
 	}
 }
@@ -286,7 +286,7 @@ func (p *preprocessor) value(at importer.Place, name string) (string, bool) {
 		if from == "" {
 			from = "0"
 		}
-		p.report.Changed(at, "${%s} had a new random value at each start: it is now fixed at %s", name, from)
+		p.report.Changed(at, "keepalived gave ${%s} a new random value at each start; the import always uses %s", name, from)
 		return from, true
 	}
 	return "", false

@@ -49,7 +49,7 @@ func mails() keywords {
 			}
 			t.site.mails.Timeout = importer.Word{At: s.at, Text: strconv.Itoa(int(math.Ceil(n.Seconds())))}
 		}),
-		"smtp_helo_name":     note("the sending node identifies itself to the mail server by its own name"),
+		"smtp_helo_name":     note("each node identifies itself to the mail server by its own name"),
 		"smtp_alert_checker": keep(func(t *translator, s *statement) { t.site.checkerMails = s.truth(t) }),
 		"no_checker_emails":  keep(func(t *translator, s *statement) { t.site.checkerMails = said{s.at, "no"} }),
 		"smtp_alert":         func(t *translator, s *statement) { mailSwitch(t, s); t.site.anyMails = s.truth(t) },

@@ -53,11 +53,11 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 					call.command += " " + kind + " " + quoted(i.name)
 					priorities[i.node] = strconv.Itoa(i.score)
 					if kind == "INSTANCE" && slices.ContainsFunc(i.tracks, func(t track) bool { return t.weight != 0 }) {
-						p.report.Changed(call.at, "the script's last argument, the priority, is always %d, regardless of any weights added to it", i.score)
+						p.report.Changed(call.at, "Systole always passes %d as the script's last argument (the priority), without adding any tracking weights", i.score)
 					}
 				}
 				if first, twice := commands[i.node]; twice && first != call.command {
-					p.report.Changed(call.at, "this script is not run, because the same event already runs %s; if this is another machine's file, pass the files as NODE=FILE", first)
+					p.report.Changed(call.at, "this script will not be run, because %s is already set for the same event; if the two files are from different machines, pass them as NODE=FILE", first)
 					continue
 				}
 				p.report.Taken(call.at)

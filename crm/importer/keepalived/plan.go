@@ -105,7 +105,7 @@ func (p *plan) join(s *site, i *instance) {
 		name := i.name
 		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
 			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
-			p.report.Changed(i.at, "%s uses this name for another virtual router, with a different id and addresses: this one is renamed %s", p.members[k].of[0].at, name)
+			p.report.Changed(i.at, "this instance is renamed, because %s uses the same name for a different virtual router; its new name is %s", p.members[k].of[0].at, name)
 		}
 		p.members = append(p.members, &member{name, []*instance{i}})
 		return
@@ -169,7 +169,7 @@ func (p *plan) lead(u *unit) {
 	for _, m := range u.members[1:] {
 		for _, i := range m.of {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
-				p.report.Unsupported(i.at, "this instance moves with the instance %s, which the file of node %s does not have, so it never runs on that node: give all files the same sync group", u.members[0].name, i.node)
+				p.report.Unsupported(i.at, "this instance moves with the instance %s, which is missing from the file of node %s, so neither can run on that node: define the same sync group in all files", u.members[0].name, i.node)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (p *plan) distribute() (rest importer.Director) {
 		case i < 0 && len(p.units) == 1:
 			i = 0
 		case i < 0 && len(p.units) > 1 && !v.Addr.IsValid():
-			p.report.Changed(v.At, "a firewall mark does not show which addresses the service belongs to, so the service runs where %s is active; if the mark is for another group's addresses, move the service to that group's director", p.units[0].name)
+			p.report.Changed(v.At, "the import cannot tell which addresses carry this firewall mark, so the service will run wherever %s is active; if the mark is for another group's addresses, move the service to that group's director", p.units[0].name)
 			i = 0
 		case i < 0:
 			rest.Services = append(rest.Services, v)

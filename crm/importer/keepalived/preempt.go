@@ -67,11 +67,11 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 		for _, i := range m.of {
 			switch rival := slices.ContainsFunc(rivals, func(j *instance) bool { return j.node == i.node }); {
 			case r.stays && rival:
-				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d, which is higher than any priority, so resources do not fail back to a node that returns", sticky)
+				p.report.Changed(i.noPreempt.at, "nopreempt becomes resource-stickiness=%d; this outweighs every priority, so resources do not fail back when a node returns", sticky)
 			case rival:
 				p.report.Taken(i.noPreempt.at)
 			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
-				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is not used: the group follows the instance at %s, which has the highest priority", rivals[0].at)
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance, at %s", rivals[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)

@@ -172,7 +172,7 @@ func (t *translator) commandLine(s *statement, words []string) string {
 	written := make([]string, len(words))
 	for i, w := range words {
 		if strings.Contains(w, "'") && strings.Contains(w, `"`) {
-			t.report.Unsupported(s.at, "an argument with both single and double quotes loses the double quotes: use a wrapper script")
+			t.report.Unsupported(s.at, "an argument cannot contain both single and double quotes, so the double quotes are removed: use a wrapper script")
 		}
 		written[i] = quoted(w)
 	}

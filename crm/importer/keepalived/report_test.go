@@ -27,7 +27,7 @@ func TestOnlyOneFileHasIt(t *testing.T) {
 		"instance of a sync group": {"vrrp_sync_group G {\n group {\n W\n VI_1\n}\n}\n" + second + director(""), director(""), []string{
 			"group G G-vip meta", "G 100: b", "G-vip-2 resource-discovery=never rule -inf: #uname ne a$", "#uname eq a and link-eth5 eq 0", "changed +10.5.0.1"}},
 		"router of the same name": {director("virtual_router_id 1"), strings.Replace(director("virtual_router_id 2"), "2.10", "2.20", 1), []string{
-			`group VI_1-\d `, "rule -inf: #uname ne a$", "rule -inf: #uname ne b$", "another virtual router"}},
+			`group VI_1-\d `, "rule -inf: #uname ne a$", "rule -inf: #uname ne b$", "a different virtual router"}},
 		"notify_down":         {service("", "notify_down /bin/x"), service("", ""), []string{"(changed|not supported) +notify_down"}},
 		"quorum_up":           {service("quorum_up /bin/x", ""), service("", ""), []string{"(changed|not supported) +quorum_up"}},
 		"sorry_server":        {service("sorry_server 127.0.0.1 80", ""), service("", ""), []string{"(changed|not supported) +sorry_server"}},

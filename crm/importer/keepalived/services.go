@@ -22,7 +22,7 @@ func (p *plan) serve() {
 			own[v.Name()] = true
 			switch w, ok := first[v.Name()]; {
 			case !ok && n > 0:
-				p.report.Changed(v.At, "%s is in this file only, but every director will now serve it", v.Name())
+				p.report.Changed(v.At, "%s appears only in this file, but every director will now serve it", v.Name())
 				fallthrough
 			case !ok:
 				first[v.Name()] = known{v, s}
@@ -49,14 +49,14 @@ func (p *plan) compare(first, other importer.Service) {
 	firsts, others := parts(first), parts(other)
 	for _, l := range first.Lines {
 		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
-			p.report.Changed(l[0].At, "the same service at %s does not list this server, but every director will now use the server", other.At)
+			p.report.Changed(l[0].At, "this server is missing from the same service at %s, but every director will now use it", other.At)
 		}
 	}
 	for _, head := range other.Lines {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
 		case firsts[key] == nil:
-			p.report.Unsupported(head[0].At, "this line is left out: the definition at %s is used for the service %s, and has no such line", first.At, first.Name())
+			p.report.Unsupported(head[0].At, "this line is left out, because the import uses the definition at %s for the service %s, and that definition has no such line", first.At, first.Name())
 		default:
 			p.comparePart(firsts[key], others[key])
 		}

@@ -95,7 +95,7 @@ func (i *instance) trackOwnLinks(report *importer.Report) {
 	i.tracks = slices.DeleteFunc(i.tracks, func(t track) bool {
 		own := t.kind == aLink && t.name == i.device.text
 		if own {
-			report.Needless(t.at, "keepalived ignores this: only dont_track_primary controls whether an instance tracks its own interface")
+			report.Needless(t.at, "keepalived ignores this line, and so does the import: only dont_track_primary controls whether an instance tracks its own interface")
 		}
 		return own
 	})

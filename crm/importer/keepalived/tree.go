@@ -58,7 +58,7 @@ func tree(lines []line, report *importer.Report) ([]*statement, error) {
 		var s *statement // what this line has begun
 		for _, w := range words(l.text) {
 			if strings.ContainsFunc(w.text, control) {
-				report.Changed(l.at, "a line break or control character is replaced by a space: crm configure and the CIB do not allow them")
+				report.Changed(l.at, "a line break or control character was replaced by a space, because crm configure and the CIB do not allow such characters")
 				w.text = strings.Map(func(r rune) rune {
 					if control(r) {
 						return ' '

@@ -67,7 +67,7 @@ func (t *translator) virtual(s *statement) {
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
 	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
-		t.lost(s, "one machine is limited to %d services and real servers in total, each counted once per address: use a firewall mark for many addresses", maxEntries)
+		t.lost(s, "the import handles at most %d services and real servers per machine, and counts them separately for each virtual address: use a firewall mark to cover many addresses with one service", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -238,7 +238,7 @@ func virtualKeywords(v *virtual) keywords {
 	k["ops"] = keep(func(_ *translator, s *statement) {
 		v.options = v.options.With(importer.Word{At: s.at, Text: "ops=yes"})
 	})
-	k["hashed"] = idle("services are always in the kernel's hash table")
+	k["hashed"] = idle("the kernel always hashes services")
 	k["nat_mask"] = idle("this setting has had no effect since Linux 2.2")
 	k["ip_family"] = value(&v.family)
 	k["quorum"] = value(&v.quorum)
@@ -253,7 +253,7 @@ func virtualKeywords(v *virtual) keywords {
 	k["sorry_server_inhibit"] = idle("Systole does not keep an idle sorry server at weight 0: it adds the server to the IPVS table only while it is needed")
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
 	k["smtp_alert"] = told(&v.options)
-	k["snmp_name"] = idle("these names are only for SNMP; metrics identify services by address")
+	k["snmp_name"] = idle("keepalived uses this name only for SNMP; Systole's metrics identify services by address")
 	k["laddr_group_name"] = keep(func(t *translator, s *statement) { t.localAddresses(s, v) })
 	k["syn_proxy"] = drop("IPVS in mainline kernels has no SYN proxy: use the firewall to protect against SYN floods")
 	k["real_server"] = func(t *translator, s *statement) { t.real(s, v) }
@@ -339,7 +339,7 @@ func realKeywords(r *real) keywords {
 	k["notify_up"] = hook("notify-up")
 	k["notify_down"] = hook("notify-down")
 	k["smtp_alert"] = told(&r.options)
-	k["snmp_name"] = idle("these names are only for SNMP; metrics identify servers by address")
+	k["snmp_name"] = idle("keepalived uses this name only for SNMP; Systole's metrics identify servers by address")
 	for name := range checkers {
 		k[name] = func(t *translator, s *statement) { t.checker(s, r) }
 	}
@@ -397,7 +397,7 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 				continue
 			}
 			if name != f.text {
-				t.report.Changed(f.at, "this flag is called %s for the scheduler %s", name, v.scheduler.text)
+				t.report.Changed(f.at, "this flag is imported as %s, which is its name for the scheduler %s", name, v.scheduler.text)
 			}
 		}
 		if !slices.Contains(flags, name) {

@@ -67,7 +67,7 @@ func (t *translator) instance(s *statement) {
 		i.delay = said{}
 	}
 	if len(i.addresses) == 0 && len(i.routes) == 0 {
-		t.report.Unsupported(i.at, "an instance without addresses has nothing to fail over")
+		t.report.Unsupported(i.at, "this instance is left out, because it has no addresses to fail over")
 	}
 	t.site.instances = append(t.site.instances, i)
 }
@@ -84,7 +84,7 @@ const (
 // Switches that global_defs and instances have alike.
 var (
 	strictMode      = unlessOff(note("strict mode implies no_accept, but " + accepting))
-	priorityChanges = unlessOff(note("no program is notified when a priority changes: crm_mon -A shows the results of the tracked scripts, files and interfaces"))
+	priorityChanges = unlessOff(note("Systole does not run a script when a priority changes; crm_mon -A shows the results of the tracked scripts, files and interfaces"))
 )
 
 func instanceKeywords(i *instance) keywords {
@@ -122,7 +122,7 @@ func instanceKeywords(i *instance) keywords {
 			case err != nil || !(d >= 0 && d <= maxDelay):
 				t.lost(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
 			case d == 0:
-				t.report.Needless(s.at, "there is no delay by default")
+				t.report.Needless(s.at, "by default, there is no delay")
 				i.delay = said{}
 			default:
 				i.delay = s.said()
@@ -130,9 +130,9 @@ func instanceKeywords(i *instance) keywords {
 		}),
 		"dont_track_primary": keep(func(_ *translator, s *statement) { i.untracked = said{s.at, "yes"} }),
 		"advert_int":         note("this interval is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)"),
-		"unicast_peer":       idle("nodes know each other's addresses from joining the cluster"),
+		"unicast_peer":       idle("nodes learn each other's addresses when they join the cluster"),
 		"authentication": func(t *translator, s *statement) {
-			t.needless(s, "nodes authenticate with certificates over TLS")
+			t.needless(s, "nodes authenticate each other with TLS certificates")
 			for _, line := range s.block {
 				if line.keyword() == "auth_pass" {
 					for _, at := range append([]importer.Place{line.at}, t.defined...) {
@@ -143,7 +143,7 @@ func instanceKeywords(i *instance) keywords {
 		},
 	}
 	k.alias(func(t *translator, s *statement) {
-		t.needless(s, "the address is added to the interface itself, and a failover is announced by ARP and neighbour advertisements")
+		t.needless(s, "Systole uses no virtual MAC address: it adds the address directly to the interface, and announces a failover with ARP and neighbour advertisements")
 		i.vmac = said{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")
@@ -154,10 +154,10 @@ func instanceKeywords(i *instance) keywords {
 	k.alias(idle(announced), "garp_master_delay", "garp_master_repeat", "garp_lower_prio_delay", "garp_lower_prio_repeat", "garp_master_refresh", "garp_master_refresh_repeat", "garp_interval", "gna_interval", "garp_extra_if")
 	k.alias(idle(noVRRP), "version", "native_ipv6", "old_unicast_checksum", "skip_check_adv_addr", "higher_prio_send_advert", "lower_prio_no_advert", "down_timer_adverts", "kernel_rx_buf_size", "vmac_xmit_base", "use_vmac_addr", "owner_ignore_adverts")
 	k.alias(idle("does not apply to Systole"), "linkbeat_use_polling", "debug", "track_src_ip", "thread_timer_expired", "snmp_name")
-	k["accept"] = idle("a virtual address always accepts packets, because the services on it need them")
+	k["accept"] = idle("with Systole, the active node always accepts packets for its virtual addresses")
 	k["no_accept"] = drop(accepting)
 	k["strict_mode"] = strictMode
-	k.alias(idle("a virtual address never depends on a primary address in its subnet: it is added as specified"), "promote_secondaries")
+	k.alias(idle("Systole adds each virtual address as specified, whether or not its subnet has a primary address"), "promote_secondaries")
 	k["smtp_alert"] = mailSwitch
 	return k.with(tracking(i))
 }

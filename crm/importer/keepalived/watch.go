@@ -46,7 +46,7 @@ func (p *plan) tracksOf(u *unit) []tracked {
 					continue // whose device it is, is not known; the address still notices its own
 				case t.weight == 0:
 				case u.grouped(i.node) && t.kind == aFile:
-					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import: any value other than 0 in the tracked file makes the group fail over")
+					p.report.Changed(t.at, "in a sync group, keepalived treats this weight as 0, and so does the import; as a result, the group fails over whenever the tracked file contains a non-zero value")
 					t.weight = 0
 				case u.grouped(i.node):
 					p.report.Needless(t.at, "in a sync group, keepalived ignores a tracked item that has a weight, and so does the import; remove the weight if a failure of this item should move the group")

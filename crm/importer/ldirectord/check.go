@@ -59,7 +59,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:
 		if kind.value != "negotiate" {
-			t.report.Changed(kind.at, "ldirectord ran this many connect checks for each negotiate check; Systole runs the negotiate check every time")
+			t.report.Changed(kind.at, "this number made ldirectord run several connect checks between negotiate checks; Systole runs the negotiate check every time")
 		}
 		timeout = "negotiatetimeout"
 		check = t.negotiate(v, q)
@@ -110,7 +110,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
-		t.report.Needless(interval.at, "without fork=yes, ldirectord ignores a service's own checkinterval and uses the global one; so does the import")
+		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set, so the import also uses the global interval")
 		if interval = (setting{value: "10"}); ok {
 			interval = global
 		}
@@ -156,7 +156,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 			return nil
 		}
 		if _, err := regexp.Compile(receive.value); err != nil {
-			t.report.Unsupported(receive.at, "regular expressions use RE2 syntax (no look-around, no back-references), so the reply is not compared: %v", err)
+			t.report.Unsupported(receive.at, "the reply will not be checked, because this regular expression is not valid in RE2 syntax (no look-around, no back-references): %v", err)
 			return nil
 		}
 		return importer.Statement{receive.option(name)}

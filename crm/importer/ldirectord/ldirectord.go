@@ -85,7 +85,7 @@ func (t *translator) execute(s setting) {
 	}
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
-			t.report.Changed(s.at, "ldirectord ran a second process for this file; Systole adds the file's services to the same director")
+			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole adds the file's services to the same director as the others")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}
@@ -180,7 +180,7 @@ func (t *translator) read(f importer.File) {
 		key, value, ok := strings.Cut(line, "=")
 		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
 		if k := keys[key].kind; !indented && margin != "" && current != &t.global && (k == virtually || k == anywhere || strings.HasPrefix(key, "real")) {
-			t.report.Changed(at, "treated as part of the service above, as its indentation suggests")
+			t.report.Changed(at, "this line is treated as part of the service above, because it is indented")
 			indented = true
 		}
 		if !indented {
@@ -301,7 +301,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	}
 	quiescent := t.get(v, "quiescent", "")
 	if quiescent.value == "" {
-		t.report.Changed(v.at, "quiescent is not set, so a failed server is removed from the IPVS table; ldirectord does the same, although its manual says that it sets the weight to 0")
+		t.report.Changed(v.at, "quiescent is not set, so failed servers are removed from the IPVS table. This matches what ldirectord actually does, although its manual says that it sets their weight to 0")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
 	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {

@@ -53,7 +53,7 @@ func TestMeaning(t *testing.T) {
 		"mails of one service":   {"emailalert=ops@example.org\nemailalertstatus=none\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\nvirtual=192.0.2.2:80\n\treal=10.0.0.1:80 gate\n\temailalert=web@example.org\n\temailalertstatus=all\n", []string{`virtual tcp 192.0.2.1:80 .* alerts=no`, `!virtual tcp 192.0.2.2:80 .* alerts=no`, `to "ops@example.org" meta enabled=false`, `to "web@example.org"$`, "changed +emailalertstatus=none", "0 not supported"}},
 		"no mails":               {"emailalert=ops@example.org\nemailalertstatus=none\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", []string{"meta enabled=false"}},
 		"blank and tab":          {"virtual=192.0.2.1:80\n \treal=10.0.0.1:80 gate 3\n", []string{"real 10.0.0.1:80 forward=gate weight=3"}},
-		"two blanks":             {"virtual=192.0.2.1:80\n  real=10.0.0.1:80 gate\n", []string{"real 10.0.0.1:80", "as its indentation suggests"}},
+		"two blanks":             {"virtual=192.0.2.1:80\n  real=10.0.0.1:80 gate\n", []string{"real 10.0.0.1:80", "because it is indented"}},
 		"weight as an option":    {"virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate -w 5\n\trequest=\"/health\"\n", []string{"real 10.0.0.1:80 forward=gate weight=5", "path=/health"}},
 		"two passwords":          {"virtual=192.0.2.1:389\n\treal=10.0.0.1:389 masq\n\tlogin=m\n\tpasswd=geheim\nvirtual=192.0.2.2:389\n\treal=10.0.0.1:389 masq\n\tlogin=m\n\tpasswd=tief\n", []string{"password-file=/etc/systole/check-m ", "password-file=/etc/systole/check-m-2 ", "!geheim", "!tief"}},
 		"file of an FTP server":  {"virtual=192.0.2.1:21\n\treal=10.0.0.1:21 masq\n\treceive=\"Welcome\"\n", []string{"check ftp", `not supported\s+receive=`, "FTP check downloads nothing"}},

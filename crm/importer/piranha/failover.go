@@ -44,17 +44,17 @@ func (t *translator) service(b *block) error {
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
 		return errors.New("the service needs a start_cmd and a stop_cmd that can be run")
 	}
-	t.report.Changed(b.at, "as with Piranha, a failure of this service moves all services, and the other machine takes over without fencing the first; to fence it first, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
+	t.report.Changed(b.at, "as with Piranha, if this service fails, all services move to the other machine, and the failed machine is not fenced; to enable fencing, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=60s")
-		t.report.Changed(start.at, "the cluster starts, stops and monitors the system service %s, so it must not start at boot", name)
+		t.report.Changed(start.at, "the cluster starts, stops and monitors the system service %s, so make sure that it does not start at boot", name)
 		t.report.Like(stop.at, start.at)
 	} else {
 		t.member(cmp.Or(b.name, "service"), "ocf:systole:script", importer.Break, "params", importer.Set("start", start.text), importer.Set("stop", stop.text),
 			importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s")
 		t.report.Taken(start.at)
-		t.report.Changed(stop.at, "the cluster assumes that this command stops the service; a service that must never run twice needs a systemd unit or an agent")
+		t.report.Changed(stop.at, "the cluster cannot verify that this command has stopped the service; if the service must never run on two nodes at once, use a systemd unit or a resource agent")
 	}
 	every := t.number(get["timeout"], defaultTimeout, 1, maxSeconds)
 	t.report.Taken(get["timeout"].at)

@@ -31,7 +31,7 @@ func (t *translator) check(b *block, protocol string, port uint16, withPort bool
 	timeout, reentry := b.values["timeout"], b.values["reentry"]
 	every := t.number(timeout, defaultTimeout, 1, maxSeconds)
 	rise := min(max((t.number(reentry, defaultReentry, 0, maxSeconds)+every-1)/every, 1), maxRise)
-	t.report.Changed(reentry.at, "this delay becomes rise=%d, the number of consecutive health checks that a failed server must pass before it is used again", rise)
+	t.report.Changed(reentry.at, "this delay becomes rise=%d, which is the number of consecutive health checks that a failed server must pass before it is used again", rise)
 	rest := importer.Statement{
 		{At: timeout.at, Text: fmt.Sprintf("interval=%ds", every)}, {At: timeout.at, Text: fmt.Sprintf("timeout=%ds", every)},
 		{At: reentry.at, Text: fmt.Sprintf("rise=%d", rise)}, {At: b.at, Text: "fall=1"},

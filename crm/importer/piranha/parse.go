@@ -73,7 +73,7 @@ func parse(f importer.File, report *importer.Report) (*block, error) {
 			b := &block{kind: head[0], name: strings.Join(head[1:], " "), at: at, values: map[string]value{}}
 			in.blocks, open = append(in.blocks, b), append(open, b)
 		default:
-			broken(at, "this is neither KEY = VALUE nor a block that may begin or end here: check the braces above")
+			broken(at, "expected KEY = VALUE, or the start or end of a block; check the braces above this line")
 		}
 	}
 	for _, b := range open[1:] {
@@ -120,7 +120,7 @@ func (t *translator) active(in *block, kind string) (on []*block) {
 	for _, b := range in.blocks {
 		switch {
 		case b.kind != kind:
-			b.leave(t.report.Needless, "this block is left out: the file's \"service\" setting (lvs or fos) made Piranha ignore it too")
+			b.leave(t.report.Needless, "this block is left out, because the file's \"service\" setting (lvs or fos) disables it; Piranha ignored it too")
 		case t.number(b.values["active"], 1, 0, 1) == 0:
 			b.leave(t.report.Needless, "this block is disabled; set active = 1 to import it")
 		default:

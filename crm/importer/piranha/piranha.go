@@ -109,37 +109,37 @@ func (t *translator) confine(rsc string) {
 func (t *translator) pulse() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
-		t.report.Changed(at("primary"), "this machine becomes node %s, where resources start first; as with Piranha, resources do not fail back to a node that returns", t.src.Primary)
+		t.report.Changed(at("primary"), "this machine becomes node %s, and resources start there by default; as with Piranha, they do not fail back when a node returns", t.src.Primary)
 	}
 	if t.src.Backup != "" {
 		t.report.Changed(at("backup"), "this machine becomes node %s", t.src.Backup)
 		if t.top.values["backup_active"].text == "0" {
-			t.report.Changed(at("backup_active"), "%s may become active, because --backup names it", t.src.Backup)
+			t.report.Changed(at("backup_active"), "this setting is ignored: %s may become active, because you named it with --backup", t.src.Backup)
 		}
 	}
 	if t.machines() == nil {
 		t.report.Changed(cmp.Or(at("primary"), at("backup")), "any node of the cluster can become active; use --primary and --backup to restrict this to two nodes")
 	}
 	for _, key := range []string{"primary_private", "backup_private", "heartbeat_port"} {
-		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses given when they joined")
+		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses that they joined with")
 	}
 	for _, key := range []string{"keepalive", "deadtime"} {
 		t.report.Changed(at(key), "this value is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)")
 	}
 	t.report.Needless(at("heartbeat"), "the nodes of a cluster always exchange heartbeats")
-	t.report.Needless(at("serial_no"), "the cluster numbers the versions of its configuration by itself")
-	t.report.Needless(at("rsh_command"), "the cluster copies its configuration to all nodes by itself")
+	t.report.Needless(at("serial_no"), "the cluster keeps its own version number for the configuration")
+	t.report.Needless(at("rsh_command"), "the cluster copies its configuration to all nodes automatically")
 	t.report.Needless(at("debug_level"), "Systole logs to the systemd journal")
 	t.report.Needless(at("reservation_conflict_action"), "Systole does not use SCSI reservations; a site with a shared disk needs a fence device, stonith-enabled=true and two-node-takeover=fenced")
-	t.report.Needless(at("hard_shutdown"), "a director that stops always removes its services from the kernel")
-	t.report.Changed(at("monitor_links"), "an address always fails over when its interface loses the link")
+	t.report.Needless(at("hard_shutdown"), "Systole's director always removes its services from the kernel when it stops")
+	t.report.Changed(at("monitor_links"), "with Systole, an address always fails over when its interface loses the link")
 }
 
 // hold adds an address of the form "192.0.2.1 eth0:1" to the group, once.
 func (t *translator) hold(id string, ip netip.Addr, address, mask value) {
 	if first, twice := t.held[ip]; twice {
 		t.report.Taken(address.at)
-		t.report.Needless(mask.at, "this address is already defined at %s; the interface and netmask there are used", first)
+		t.report.Needless(mask.at, "this address is already defined at %s, so the interface and netmask from that definition are used", first)
 		return
 	}
 	t.held[ip] = address.at

@@ -60,7 +60,7 @@ func TestMeaning(t *testing.T) {
 		"unknown network":      {site("network = bridge", "", ""), []string{"!primitive", "use nat, direct or tunnel"}},
 		"router without NAT":   {site("nat_router = 10.0.0.254 eth1:1", "", ""), []string{"!nat-router", " 0 not supported"}},
 		"empty router":         {site("network = nat\nnat_router = 0.0.0.0 eth1:1", "", ""), []string{"!nat-router", " 0 not supported"}},
-		"port without NAT":     {site("", "", "port = 8080"), []string{"real 10.0.0.1:80;", "port=8080", "connections keep their port"}},
+		"port without NAT":     {site("", "", "port = 8080"), []string{"real 10.0.0.1:80;", "port=8080", "forwarded to their original port"}},
 		"mask alone":           {site("", "persistent = 0\npmask = 255.255.255.0", ""), []string{"!netmask=255", "!persistent=", " 0 not supported"}},
 		"no mark":              {site("", "fwmark = 0", ""), []string{"virtual tcp"}},
 		"UDP":                  {site("", "protocol = udp", ""), []string{"virtual udp", "check udp", " 0 not supported"}},

@@ -204,7 +204,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	port := checked
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "only NAT without a firewall mark can forward to a different port, so connections keep their port; health checks go to port %d", checked)
+		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because only NAT without a firewall mark can change it; health checks go to port %d", checked)
 	}
 	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{

@@ -149,7 +149,7 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 			}
 			seen[c.Hardware] = true
 			if n := d.station(c.Hardware); n != nil {
-				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers on the local network for %v (from %s), but the director is %s", vip, c.Hardware, director.Node),
+				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (from %s), but only the director, %s, should", vip, c.Hardware, director.Node),
 					"run ocf:systole:realserver there, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
 			} else {
 				d.find(AnswersARP, "", fmt.Sprintf("a machine with the MAC address %s, which is not a node of this cluster, answers for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the address from it")
@@ -232,7 +232,7 @@ func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "run ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
 		if v := n.effective("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
-			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1: packets from the tunnel are dropped, because the return route uses another interface", device),
+			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1, so packets from the tunnel are dropped (their return route uses another interface)", device),
 				"run ocf:systole:realserver with mode=tun, or run sysctl -w net.ipv4.conf."+device+".rp_filter=2")
 		}
 	}
@@ -256,7 +256,7 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 		largest = min(largest, outside.MSS+headers)
 	}
 	if fits := inner.MTU - overhead; largest > fits {
-		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d fit through the tunnel from %s: uploads hang where ICMP is filtered", largest, fits, director.Node),
+		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but the tunnel carries at most %d bytes from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
 			fmt.Sprintf("raise the MTU between director and real servers by %d, or run this on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
 }
@@ -305,7 +305,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 		}
 		for _, t := range n.Tried {
 			if t.To == s.Addr && t.Failed > 0 {
-				d.find(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), although the table has servers that passed their checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
+				d.find(PathDead, director.Node, fmt.Sprintf("of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
 					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); crm lvs list -c on the director shows which server does not answer")
 			}
 		}

@@ -111,14 +111,14 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	}
 	for _, local := range s.FullNAT.Local {
 		if len(director.devices(local)) == 0 {
-			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections of %s from %v, but does not have that address, so replies do not come back", s.Service, local),
+			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach it", s.Service, local),
 				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 for it to the group of the virtual address")
 			continue
 		}
 		for _, server := range s.FullNAT.Servers {
 			if n := d.owner(server.Addr()); n != nil {
 				if way, asked := n.route(local); asked && way.Device == "" {
-					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections of %s come from %v, but this node has no route to that address", s.Service, local),
+					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections for %s arrive with the source address %v, but this node has no route back to that address", s.Service, local),
 						"add a route there, or choose addresses for local= from a network that the real servers reach")
 				}
 			}

@@ -111,7 +111,7 @@ func checkRule(root *cib.Element, id string, now time.Time) (text string, code e
 	}
 	switch {
 	case len(dates) == 0:
-		return "", exit.Unimplemented, errors.New("it has no date_expression, and other expressions cannot be evaluated without a node")
+		return "", exit.Unimplemented, errors.New("it has no date_expression; other kinds of expression depend on a node and cannot be checked here")
 	case len(dates) > 1:
 		return "", exit.Unimplemented, errors.New("it has more than one date_expression")
 	}

@@ -153,7 +153,7 @@ func (r *request) complete() error {
 	r.execute = r.execute || r.inPlace || len(r.fail) > 0
 	r.run = r.run || r.execute || r.scores || r.capacity || r.graph != "" || r.dot != "" || len(r.changes) > 0
 	if r.format == "xml" && r.output == "-" && slices.Contains([]string{r.saveInput, r.saveOut, r.graph, r.dot}, "-") {
-		return exit.Errorf(exit.Usage, "standard output is already used for the XML result: save to a file instead of -")
+		return exit.Errorf(exit.Usage, "cannot save to \"-\", because standard output is already used for the XML result; specify a file")
 	}
 	return nil
 }

@@ -170,7 +170,7 @@ func packetsDropped(s story) {
 		return strings.Contains(s.crm("status"), "commits are blocked") || s.clients.wroteAfter(since)
 	})
 	s.writes(since, patience)
-	s.reports("cannot fetch from the primary", told)
+	s.reports("cannot replicate from the primary", told)
 	s.reports("no replica can take over", told)
 	primary.Mend()
 	s.recovers()

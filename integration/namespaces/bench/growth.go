@@ -23,7 +23,7 @@ type GrowthOptions struct {
 }
 
 // alarms are the log messages of daemons that were too busy to send their beats in time.
-var alarms = []string{"node lost", "no longer DC", "node lease ended: no DC has answered", "stopping resources without an order from the DC"}
+var alarms = []string{"node lost", "no longer DC", "node lease ended: no DC has answered", "this node is stopping its resources without instructions from the DC"}
 
 // Growth forms a cluster of each size and adds resources to it, each step in one commit. That must not disturb what runs
 // already: no lease may end, no node may be lost, and the DC must stay.

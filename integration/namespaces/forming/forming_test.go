@@ -257,7 +257,7 @@ func (l *life) rekeyWithout(away, other *netlab.Node) {
 func (l *life) leaveAndReturn(a, c *netlab.Node) {
 	l.crm(c, "-F", "cluster", "leave")
 	s := l.await(a, "c is out", func(s status) bool { return s.online() == "a b" && len(s.Nodes) == 2 })
-	if slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "Only two nodes are voters") }) {
+	if slices.ContainsFunc(append(s.Warnings, s.Administration.Warnings...), func(w string) bool { return strings.Contains(w, "only two of them have a vote") }) {
 		l.Errorf("a pair is warned of its two votes: %q", s.Warnings)
 	}
 	l.ended(c)
@@ -320,7 +320,7 @@ func (l *life) restore(n *netlab.Node, backup string) {
 		l.Fatal(err)
 	}
 	l.forget(n)
-	l.refused(107, "still has nodes that answer", n, "cluster", "restore", backup, "--key-file", backup+".key", "--bind", n.Addr.String())
+	l.refused(107, "original cluster are still running", n, "cluster", "restore", backup, "--key-file", backup+".key", "--bind", n.Addr.String())
 	l.crm(n, "-F", "cluster", "restore", backup, "--key-file", backup+".key", "--bind", n.Addr.String())
 	if err := l.c.StartDaemon(n); err != nil {
 		l.Fatal(err)

@@ -122,7 +122,7 @@ func (l *life) underLoad(what, bin string, change func()) {
 	if after.Body != before.Body || outage >= unhurried {
 		l.Errorf("%s: served by %s after %s, with an outage of %v", what, after.Body, before.Body, outage)
 	}
-	harm := []string{"node lost", "resource stopped", "stopping resources without an order", "lost its copy of the secrets",
+	harm := []string{"node lost", "resource stopped", "stopping resources without", "lost its copy of the secrets",
 		"stopping by policy", "secrets lost on this node"} // the same two, in the words of earlier releases
 	for i, count := range l.c.CountSince(since, harm...) {
 		if count > 0 {

@@ -110,7 +110,7 @@ func TestPowerCut(t *testing.T) {
 func TestPairWaitsForProof(t *testing.T) {
 	s := begin(t, 2, "b", "")
 	s.Node("a").PowerCut()
-	p := told{summary: "Node b of the pair has lost a", cause: "not served by b", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := told{summary: "Node b has lost contact with its peer a", cause: "not served by b", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.crm("b", "-F", "node", "clearstate", "a")
 	s.resolved("b", p)

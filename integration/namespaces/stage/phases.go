@@ -52,7 +52,7 @@ var markOf = map[string]string{
 	"node lost":  "detect",
 	"elected DC": "detect",
 	"the lost node's lease has expired, so its virtual IPs are no longer active": "prove",
-	"loss proven: the lost node's resources are no longer active":                "prove",
+	"the lost node's resources are now known to be stopped":                      "prove",
 	"resource started":              "start",
 	pairChanged + " to provisional": "prove",
 	pairChanged + " to proven":      "prove",
