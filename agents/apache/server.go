@@ -84,7 +84,7 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	s.tests.Base = s.url
 	if s.status == "" && v.String("testregex") != "" {
 		if s.status = s.statusPath; s.status == "" {
-			return s, ocferr.Errorf(resources.ErrInstalled, "testregex is set, but %s has no \"SetHandler server-status\" page to match it against: set the statusurl parameter", s.configfile)
+			return s, ocferr.Errorf(resources.ErrInstalled, "testregex needs a status page to check, but %s has no \"SetHandler server-status\" page; set the statusurl parameter", s.configfile)
 		}
 	}
 	s.status, err = web.OnServer(s.status, s.url, "")

@@ -218,7 +218,7 @@ func (s Spec) validate() error {
 		}
 	}
 	if s.PasswordFile != "" && s.PasswordEnv != "" {
-		problem("password-env", "password-file is also set: use only one of them")
+		problem("password-env", "password-file is also set; set password-env or password-file, not both")
 	}
 	if s.User == "" && (s.PasswordFile != "" || s.PasswordEnv != "") {
 		problem("user", "required when a password is set")

@@ -94,7 +94,7 @@ func TestParseRefuses(t *testing.T) {
 		"http regex=\"open":              `option regex: the quote " is not closed`,
 		"http regex='a\nb'":              "unexpected control character (0x0a); specify binary data as hex:…",
 		"http \"path\"=/":                "column 6: quotes are only allowed around a value",
-		"http user=u password-file=/a password-env=A": "option password-env: password-file is also set: use only one of them",
+		"http user=u password-file=/a password-env=A": "option password-env: password-file is also set; set password-env or password-file, not both",
 		"http password-env=A":                         "option user: required when a password is set",
 		"mysql query=x":                               "option user: required when the database or query option is set",
 		"script":                                      "option path: required; specify path=/…",

@@ -87,7 +87,7 @@ func validate(params map[string]string) error {
 		return err
 	}
 	if args := v.String("args"); !acceptedArgs.MatchString(args) {
-		err = Metadata.Wrong("args", "%q contains options for dlm_controld, which is not used; remove them", args)
+		err = Metadata.Wrong("args", "%q contains options for dlm_controld, but this agent does not run dlm_controld; remove those options", args)
 	}
 	if daemon := v.String("daemon"); !strings.HasPrefix(path.Base(daemon), foreignDaemon) {
 		err = errors.Join(err, Metadata.Wrong("daemon", "this agent replaces only dlm_controld, not %q; GFS2 needs no other daemon, so delete this resource", daemon))

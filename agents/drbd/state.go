@@ -91,7 +91,7 @@ func (s State) peerPromoted() bool { return slices.Contains(s.Peers, primary) }
 func (s State) unfit() error {
 	switch {
 	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
-		return fmt.Errorf("its data here is %s, and no up-to-date copy is reachable", s.Disks())
+		return fmt.Errorf("the local disk is %s, and no up-to-date copy is reachable", s.Disks())
 	case !s.each(func(v Volume) bool { return v.Quorum }):
 		return errors.New("it does not have DRBD quorum")
 	case s.Failing:

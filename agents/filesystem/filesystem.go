@@ -128,13 +128,13 @@ func (a *Agent) alone(ctx context.Context, c config, d device) (hint string, err
 	}
 	for _, m := range t {
 		if d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev) {
-			return "", fmt.Errorf("%s is mounted on %s already: unmount it there", c.device, m.Point)
+			return "", fmt.Errorf("%s is mounted on %s already; unmount it from there first", c.device, m.Point)
 		}
 	}
 	ext, err := a.try(ctx, "claim", d.path)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return "", fmt.Errorf("%s is in use: mounted in another mount namespace%s, or part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
+		return "", fmt.Errorf("%s is in use: it is either mounted in another mount namespace%s or part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
 	case err != nil:
 		return "", err
 	case ext == "mmp":
@@ -307,7 +307,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		})
 	}
 	if err != nil {
-		a.cfg.Log.Warn("cannot watch for mount changes; only monitors will detect them", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch for mount changes; a lost mount will not be noticed until the next monitor operation", "rsc", op.Resource, "err", err)
 		<-ctx.Done()
 	}
 	return gone

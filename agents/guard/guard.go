@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables is not available to block this node's virtual IPs when its lease expires, so a guard process will remove them instead; if this node is lost, its addresses will take longer to fail over", "err", nftErr)
+	g.log.Warn("nftables is not available, so when this node's lease expires, its virtual IPs will be removed by a guard process instead of being blocked; if this node is lost, they will take longer to fail over", "err", nftErr)
 	return g, nil
 }
 
@@ -344,7 +344,7 @@ func (g *Guard) renew(until time.Duration) time.Duration {
 		}
 		if err := g.backend.renew(remaining - g.delay); err != nil {
 			g.unsure()
-			g.log.Error("address lease not renewed; the addresses will stop responding when the current lease expires", "err", err)
+			g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
 			return until
 		}
 		took, expected := boottime()-read, g.delay

@@ -63,7 +63,7 @@ func (h *hooks) finish(limit time.Duration) {
 	select {
 	case <-h.done:
 	case <-time.After(limit):
-		h.say(fmt.Sprintf("the notification programs took more than %v when the director stopped, and were killed", limit))
+		h.say(fmt.Sprintf("the notification programs were killed, because they were still running %v after the director stopped", limit))
 	}
 }
 

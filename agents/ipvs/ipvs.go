@@ -99,7 +99,7 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		i.setup.Tell = append(slices.Clone(a.cfg.Tell), i.name)
 	}
 	if i.setup.Services != "" && i.setup.File != "" {
-		return i, Metadata.Wrong("config", "the parameter services is also set: use only one of them")
+		return i, Metadata.Wrong("config", "the services parameter is also set; set config or services, not both")
 	}
 	if i.setup.Sync, err = readSync(v); err != nil {
 		return i, err

@@ -113,14 +113,14 @@ func judge(f Facts) (v Verdict, err error) {
 		case len(line) > 0: // accept_data_loss does not apply
 			return Verdict{}, fmt.Errorf("%s; %s has newer data and must be promoted instead", lacks, line[0].Node)
 		case !f.Accept:
-			return Verdict{}, fmt.Errorf("%s; repair the database on %s, or set accept_data_loss=true to accept losing those writes", lacks, node)
+			return Verdict{}, fmt.Errorf("%s; repair the database on %s, or set accept_data_loss=true if you can afford to lose those writes", lacks, node)
 		}
 		line, v.Loss = f.Instances, true
 	}
 	best, found := furthest(line, f.Self)
 	if !found {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and none contains all the others: rebuild all but one", describe(line))
+			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; choose the instance to keep, and rebuild the others", describe(line))
 		}
 		best, v.Loss = line[slices.IndexFunc(line, func(i Instance) bool { return i.Node == f.Self })], true
 	}
@@ -128,7 +128,7 @@ func judge(f Facts) (v Verdict, err error) {
 	why, err := complete(f, line, best, node, last, known)
 	if err != nil {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true if you can afford to lose the writes that only that instance has", err)
+			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true if you can afford to lose any writes that exist only on that instance", err)
 		}
 		why, v.Loss = "accept_data_loss allows the promotion although "+err.Error(), true
 	}
@@ -193,7 +193,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	case last.Role == RoleDemoted && best.reach().Covers(last.At):
 		return fmt.Sprintf("%s was demoted cleanly at position %q", node, last.At), nil
 	case present(node):
-		return fmt.Sprintf("the last primary, %s, is among them", node), nil
+		return fmt.Sprintf("the last primary, %s, is among those instances", node), nil
 	case last.Role == RoleDemoted:
 		return "", fmt.Errorf("%s was demoted at position %q, which no available instance has reached", node, last.At)
 	case len(last.With) == 0:
@@ -246,7 +246,7 @@ func Joins(self, primary Instance) error {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("transactions (up to %q, beyond the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
+		return diverged("transactions (it is at position %q, past the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func (n Note) String() string {
 func ParseNote(s string) (Note, error) {
 	n, err := parseNote(s)
 	if err != nil {
-		return Note{}, fmt.Errorf("invalid replication record %q: %w; delete that node attribute only if all instances are running", s, err)
+		return Note{}, fmt.Errorf("invalid replication record %q: %w; you can delete the node attribute that holds this record, but only while all instances are running", s, err)
 	}
 	return n, nil
 }

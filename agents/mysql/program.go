@@ -31,7 +31,7 @@ func program(configured string) (string, error) {
 	}
 	i := slices.IndexFunc(candidates, exists)
 	if i < 0 {
-		return "", ocferr.Errorf(resources.ErrInstalled, "no server program: none of %q exists; install mariadb-server or mysql-server, or set the binary parameter", candidates)
+		return "", ocferr.Errorf(resources.ErrInstalled, "cannot find the database server binary: none of %q exists; install mariadb-server or mysql-server, or set the binary parameter", candidates)
 	}
 	return candidates[i], nil
 }
@@ -98,7 +98,7 @@ func (s server) overruled(ctx context.Context, op resources.Op) error {
 	}
 	set, _ := s.settings(ctx) // what cannot be read is for a start to report
 	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
-		return fmt.Errorf("%s has datadir=%s, but the server uses %s, the default of the datadir parameter; set that parameter to the correct directory", s.config, dir, s.datadir)
+		return fmt.Errorf("%s has datadir=%s, but the server uses %s because the resource's datadir parameter is not set; set that parameter to the correct directory", s.config, dir, s.datadir)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 		return nil, err
 	}
 	if err := set.unfit(d, atStart); err != nil {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "%w (look in %s, in additional_parameters%s)", err, r.config, phrase{"", ", and for SET PERSIST"}[d])
+		return nil, ocferr.Errorf(resources.ErrInstalled, "%w (check %s and the parameter additional_parameters%s)", err, r.config, phrase{"", ", as well as settings saved with SET PERSIST"}[d])
 	}
 	return set, r.hasPlugins(ctx, set)
 }
@@ -158,7 +158,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled, "%s is neither a database nor empty, so no database will be created in it", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: the directory holds no database, but it is not empty", s.datadir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {

@@ -318,7 +318,7 @@ func (r *replica) follow(ctx context.Context) error {
 		return fmt.Errorf("%w: %s", err, r.linkAdvice(ctx, c))
 	}
 	if primary.ReadOnly || !last.Is(primary.Term, primary.Nonce) {
-		return fmt.Errorf("the server on %s is not the primary now", node)
+		return fmt.Errorf("the server on %s is not currently acting as the primary", node)
 	}
 	if own := notes[r.op.Node]; last.Is(own.Term, own.Nonce) { // what is not applied is thrown away
 		if err := r.resign(ctx, notes); err != nil {

@@ -139,7 +139,7 @@ func (s settings) unfit(d dialect, least firmness) error {
 	}
 	for _, o := range cloneOptions[d] {
 		if value, is := s[o.name]; is && o.holds >= least && spelled(value) != spelled(o.value) {
-			return fmt.Errorf("%s is %s, but acknowledged writes are only safe with %s: remove that setting", o.name, value, o.value)
+			return fmt.Errorf("%s is %s, but must be %s to keep acknowledged writes safe; remove that setting", o.name, value, o.value)
 		}
 	}
 	loaded := s["plugin-load"] + s["plugin-load-add"]

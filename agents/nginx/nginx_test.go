@@ -241,7 +241,7 @@ func TestTestFile(t *testing.T) {
 	s.monitor(10, resources.OK, "", "the last one")
 	s.run(resources.ActionValidateAll, resources.ErrConfigured)
 	s.params["test20conffile"] += ".missing"
-	s.monitor(20, resources.ErrInstalled, "every node needs the file", "no file")
+	s.monitor(20, resources.ErrInstalled, "the file must be present on every node", "no file")
 	s.run(resources.ActionStop, resources.OK)
 	s.run(resources.ActionMonitor, resources.NotRunning)
 }

@@ -45,7 +45,7 @@ func (s Scope) enclose(ctx context.Context, pid int) {
 		err = s.ask(ctx, pid)
 	}
 	if log, ok := ctx.Value(logKey{}).(*slog.Logger); ok && log != nil && err != nil {
-		log.Warn("systemd did not create a scope: the service runs in the control group of the daemon", "err", fmt.Errorf("%s: %w", s.name, err))
+		log.Warn("systemd did not create a scope for the service, so the service runs in systoled's control group", "err", fmt.Errorf("%s: %w", s.name, err))
 	}
 }
 
@@ -75,7 +75,7 @@ func (s Scope) ask(ctx context.Context, pid int) error {
 	}
 	for !s.Has(pid) {
 		if !pause(ctx, time.Millisecond) {
-			return errors.New("the request was accepted, but the process was not moved")
+			return errors.New("systemd accepted the request, but did not move the process into the scope")
 		}
 	}
 	// With version 1 of control groups there are several to enter. systemd does one thing at a time.

@@ -310,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("connections left open after %v: %d", took, left)
+	return fmt.Sprintf("connections still open after draining for %v: %d", took, left)
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
@@ -391,7 +391,7 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 	}()
 	if err := netlink.AddrSubscribe(updates, done); err != nil {
 		close(updates)
-		a.cfg.Log.Warn("cannot watch for address changes; only monitors will detect them", "rsc", op.Resource, "err", err)
+		a.cfg.Log.Warn("cannot watch for address changes; a lost address will not be noticed until the next monitor operation", "rsc", op.Resource, "err", err)
 		<-ctx.Done()
 		return false
 	}

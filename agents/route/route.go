@@ -160,7 +160,7 @@ func readRoute(params map[string]string) (route, error) {
 		problem("metric", fmt.Errorf("%d is not between 0 and %d", r.metric, uint32(math.MaxUint32)))
 	}
 	if r.onlink && (r.device == "" || !r.gateway.IsValid()) {
-		problem("onlink", errors.New("requires a device and a gateway"))
+		problem("onlink", errors.New("requires both the device and gateway parameters"))
 	}
 	if r.device == "" && !r.gateway.IsValid() && !r.skip {
 		problem("device", errors.New("set a device, a gateway or both"))

@@ -47,7 +47,7 @@ func (s site) renders(ctx context.Context) error {
 		return fmt.Errorf("the login page does not render: status %d%s", login.status, said(login))
 	}
 	if host := login.formHost(); host != "" && !strings.EqualFold(host, s.url.Hostname()) {
-		return retry.Final(fmt.Errorf("%s returned the login page of another site, %s: %s", cmp.Or(s.fpm, s.address), host, s.remedy()))
+		return retry.Final(fmt.Errorf("%s returned the login page of another site (%s); %s", cmp.Or(s.fpm, s.address), host, s.remedy()))
 	}
 	if s.post == "" {
 		return nil

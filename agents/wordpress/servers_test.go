@@ -91,7 +91,7 @@ func TestWhoseLoginPage(t *testing.T) {
 		t.Errorf("left in the uploads: %v", left)
 	}
 	form = "http://shop.example/wp-login.php"
-	if err := s.renders(t.Context()); err == nil || !strings.Contains(err.Error(), "another site, shop.example") {
+	if err := s.renders(t.Context()); err == nil || !strings.Contains(err.Error(), "another site (shop.example)") {
 		t.Errorf("the login page of another site: %v", err)
 	}
 }

@@ -115,7 +115,7 @@ func (m Mails) wanted(r *Report) bool {
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:
-			r.Changed(w.At, "this line no longer turns email off, because another line turns it on, and Systole's email alert covers all resources")
+			r.Changed(w.At, "this line no longer turns email off: Systole's email alert covers all resources at once, and another line turns email on")
 		}
 	}
 	return on
@@ -152,7 +152,7 @@ func (r *Report) mailAddresses(w Word) (out []string) {
 	for _, a := range all {
 		if !strings.Contains(a, "@") {
 			a += "@localhost"
-			r.Changed(w.At, "%s is used, because an email address needs an @", a)
+			r.Changed(w.At, "this email address has no domain, so %s is used", a)
 		}
 		if err := refusedMail(a, "from", "root@localhost"); err != nil {
 			r.Unsupported(w.At, "this recipient is left out: %v", err)

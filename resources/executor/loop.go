@@ -168,7 +168,7 @@ func (l *loop) save() {
 		err = l.cfg.State.Save(data)
 	}
 	if err != nil && !l.unsaved {
-		l.log.Error("the list of active resources could not be saved: after a restart the daemon would not know about the latest changes", "err", err)
+		l.log.Error("the list of active resources could not be saved; if the daemon restarts now, it will not know about the latest changes", "err", err)
 	}
 	l.m.dirty, l.unsaved = err != nil, err != nil
 }

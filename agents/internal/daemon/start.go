@@ -94,7 +94,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 		} else if missed++; missed >= goneAfter {
 			return retry.Final(fmt.Errorf("%s was started but has exited", d.Name))
 		}
-		return fmt.Errorf("%s was started but the pid file %s names no running master process", d.Name, d.PIDFile)
+		return fmt.Errorf("%s was started but the pid file %s does not contain the PID of a running master process", d.Name, d.PIDFile)
 	})
 }
 

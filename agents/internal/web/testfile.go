@@ -68,7 +68,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 func (f TestFile) read() (pageTest, error) {
 	text, err := os.ReadFile(f.Path)
 	if err != nil {
-		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w; every node needs the file", f.PathParam, f.Agent, err)
+		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w; the file must be present on every node", f.PathParam, f.Agent, err)
 	}
 	tests, err := parseTests(string(text))
 	if err != nil {
@@ -160,7 +160,7 @@ func parseTests(text string) (tests []keywords, err error) {
 			tests, open = append(tests, open), nil
 			continue
 		case again:
-			return nil, fmt.Errorf("line %d: a second %q in one test: is the previous test missing its \"end\"?", number, word)
+			return nil, fmt.Errorf("line %d: %q appears twice in one test; check whether an \"end\" line is missing above", number, word)
 		case !slices.Contains(allKeywords, word):
 			return nil, fmt.Errorf("line %d: expected \"end\" or one of %q", number, allKeywords)
 		}

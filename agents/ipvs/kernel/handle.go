@@ -328,5 +328,5 @@ func address(b []byte, f table.Family) (netip.Addr, error) {
 	if f == table.IPv6 && len(b) >= 16 {
 		return netip.AddrFrom16([16]byte(b[:16])), nil
 	}
-	return netip.Addr{}, fmt.Errorf("the kernel sent an address of %d bytes for %s", len(b), f)
+	return netip.Addr{}, fmt.Errorf("the kernel sent only %d bytes for an %s address", len(b), f)
 }

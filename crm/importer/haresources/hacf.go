@@ -62,7 +62,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 		t.failback = setting{at, strings.Join(args, " ")}
 	case "crm", "pacemaker":
 		if len(args) > 0 && args[0] != "off" && args[0] != "no" && args[0] != "false" {
-			t.report.Unsupported(at, "with the CRM enabled, haresources was not in use: load the CIB instead (crm configure load xml replace FILE)")
+			t.report.Unsupported(at, "this line enables the CRM, so Heartbeat did not use haresources; load the old cluster's CIB instead (crm configure load xml replace FILE)")
 			return
 		}
 		t.report.Changed(at, "Systole always runs its cluster resource manager (CRM); it cannot be turned off")
@@ -122,7 +122,7 @@ func (t *translator) respawn(at importer.Place, args []string) {
 		t.report.Changed(at, "location rules move all resources to the node that can reach the most ping hosts")
 		return
 	}
-	t.report.Unsupported(at, "the cluster does not start helper programs: make this one a systemd unit or a resource")
+	t.report.Unsupported(at, "the cluster does not start helper programs; run this program as a systemd unit or as a cluster resource")
 }
 
 // fenceAgents do what the plugins of stonith_host did, with their parameters in the order of the

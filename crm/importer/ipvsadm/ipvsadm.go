@@ -131,7 +131,7 @@ func parse(words []string) (command, error) {
 		}
 		switch {
 		case o.verb && c.verb != "":
-			return c, fmt.Errorf("two commands in one line, %s and %s", c.verb, o.long)
+			return c, fmt.Errorf("the line contains two commands, %s and %s; only one is allowed", c.verb, o.long)
 		case o.verb:
 			c.verb, c.args = o.long, values
 		default:
@@ -329,7 +329,7 @@ func (t *translator) daemon(at importer.Place, c command) error {
 	}
 	for name, standard := range map[string]string{"mcast-port": "8848", "mcast-ttl": "1"} {
 		if v, ok := c.opt[name]; ok && v != standard {
-			return fmt.Errorf("--%s cannot be set; the kernel's default is used, %s", name, standard)
+			return fmt.Errorf("--%s cannot be set; the kernel's default (%s) is used", name, standard)
 		}
 	}
 	return nil

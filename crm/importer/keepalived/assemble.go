@@ -165,7 +165,7 @@ func (p *plan) covers(m *member, u *unit) bool {
 func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
-		p.report.Changed(at, "this address appears in only some of the files, but it will now fail over to any node with the other addresses; to keep it on its own node, pass the files as NODE=FILE")
+		p.report.Changed(at, "this address appears in only some of the files, but it will now move to any node together with the other addresses; to keep it on its own node, pass the files as NODE=FILE")
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to the interface that is in the same subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to the interface that is in the same subnet", i.at)
+			p.report.Changed(i.device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to whichever interface is on that address's subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to whichever interface is on that address's subnet", i.at)
 			return nil
 		}
 	}

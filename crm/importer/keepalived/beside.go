@@ -87,7 +87,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 		err = errors.New("its first address belongs to another instance")
 	}
 	if err != nil {
-		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance, so stop keepalived everywhere before starting the cluster's resources: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance (%s), so stop keepalived everywhere before starting the cluster's resources", strings.ReplaceAll(err.Error(), "\n", "; "))
 		return
 	}
 
@@ -196,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	for _, line := range own.blocks("virtual_ipaddress") {
 		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
-			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived advertises an address that it lacks: first remove the address on all routers")
+			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived still advertises it; first remove the address from keepalived on all routers")
 		}
 	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"

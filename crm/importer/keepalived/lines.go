@@ -373,7 +373,7 @@ func sequence(args []string, hex bool) ([][]string, error) {
 		n = []int{n[0], sign(n[1] >= n[0]), n[1]}
 	case 3:
 	default:
-		return nil, fmt.Errorf("got %d numbers, expected start, step and end", len(n))
+		return nil, fmt.Errorf("expected at most 3 numbers (start, step and end), but found %d", len(n))
 	}
 	if n[1] == 0 || (n[2]-n[0])/n[1] < 0 || (n[2]-n[0])/n[1] > maxLines/10 {
 		return nil, fmt.Errorf("counting from %d in steps of %d never reaches %d", n[0], n[1], n[2])

@@ -120,7 +120,7 @@ func (p *plan) routes(c *importer.Config, u *unit, m *member) (ids []string) {
 			first, twice := all[k][i.node]
 			if same := first; twice {
 				if same.at = r.at; same != r {
-					p.report.Changed(r.at, "the route at %s is used instead; pass the files as NODE=FILE to keep both", first.at)
+					p.report.Changed(r.at, "this route differs from the route at %s, which is used instead; pass the files as NODE=FILE to keep both", first.at)
 				}
 			} else {
 				all[k][i.node] = r

@@ -35,7 +35,7 @@ func (p *plan) serve() {
 		}
 		for _, v := range p.services {
 			if !own[v.Name()] {
-				p.report.Changed(v.At, "%s has no such service, but every director will now serve it", s.file)
+				p.report.Changed(v.At, "this service is missing from %s, but every director will now serve it", s.file)
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (p *plan) compare(first, other importer.Service) {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
 		case firsts[key] == nil:
-			p.report.Unsupported(head[0].At, "this line is left out, because the import uses the definition at %s for the service %s, and that definition has no such line", first.At, first.Name())
+			p.report.Unsupported(head[0].At, "this line is left out, because it is missing from the definition at %s, which the import uses for the service %s", first.At, first.Name())
 		default:
 			p.comparePart(firsts[key], others[key])
 		}

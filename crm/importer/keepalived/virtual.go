@@ -94,7 +94,7 @@ func (t *translator) guessProtocol(v *virtual) {
 			}
 		}
 	}
-	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s: %s is used, judging by the service's health checks", said, v.protocol.text)
+	t.report.Changed(cmp.Or(v.protocol.at, v.at), "%s; the import chose %s, based on the service's health checks", said, v.protocol.text)
 }
 
 // key is how a virtual service is named in the director's text.
@@ -397,7 +397,7 @@ func (t *translator) schedulerFlags(v *virtual) (out importer.Statement) {
 				continue
 			}
 			if name != f.text {
-				t.report.Changed(f.at, "this flag is imported as %s, which is its name for the scheduler %s", name, v.scheduler.text)
+				t.report.Changed(f.at, "this flag is imported as %s, the equivalent flag of the %s scheduler", name, v.scheduler.text)
 			}
 		}
 		if !slices.Contains(flags, name) {

@@ -59,7 +59,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:
 		if kind.value != "negotiate" {
-			t.report.Changed(kind.at, "this number made ldirectord run several connect checks between negotiate checks; Systole runs the negotiate check every time")
+			t.report.Changed(kind.at, "with a number as the checktype, ldirectord ran several connect checks between negotiate checks; Systole runs the negotiate check every time")
 		}
 		timeout = "negotiatetimeout"
 		check = t.negotiate(v, q)

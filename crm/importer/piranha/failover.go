@@ -42,7 +42,7 @@ func (t *translator) service(b *block) error {
 	name := systemService(start.text, "start")
 	system := name != "" && name == systemService(stop.text, "stop")
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
-		return errors.New("the service needs a start_cmd and a stop_cmd that can be run")
+		return errors.New("the service needs a start_cmd and a stop_cmd, each beginning with the absolute path of a program")
 	}
 	t.report.Changed(b.at, "as with Piranha, if this service fails, all services move to the other machine, and the failed machine is not fenced; to enable fencing, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])

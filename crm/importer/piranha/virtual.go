@@ -64,7 +64,7 @@ func (t *translator) forward() (w importer.Word, known bool) {
 func (t *translator) router(forward importer.Word) {
 	v := t.top.values["nat_router"]
 	if !v.set() || forward.Text != "forward=masq" {
-		t.report.Needless(v.at, "nat_router is used only if it has an address and the file has network = nat")
+		t.report.Needless(v.at, "nat_router is used only if it is set to an address and the file contains \"network = nat\"")
 		return
 	}
 	if ip, err := t.address(v); err != nil {
@@ -228,7 +228,7 @@ func (t *translator) bundle(d *importer.Director, v *virtual) bool {
 			if w.Silent || slices.ContainsFunc(kept, func(k importer.Word) bool { return k.Text == w.Text }) {
 				t.report.Taken(w.At)
 			} else {
-				t.report.Changed(w.At, "%s is left out: the setting of the virtual server at %s is used", w.Text, kept[0].At)
+				t.report.Changed(w.At, "%s is left out; the setting from the virtual server at %s is used instead", w.Text, kept[0].At)
 			}
 		}
 	}

@@ -149,7 +149,7 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 			}
 			seen[c.Hardware] = true
 			if n := d.station(c.Hardware); n != nil {
-				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (from %s), but only the director, %s, should", vip, c.Hardware, director.Node),
+				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
 					"run ocf:systole:realserver there, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
 			} else {
 				d.find(AnswersARP, "", fmt.Sprintf("a machine with the MAC address %s, which is not a node of this cluster, answers for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the address from it")
@@ -290,7 +290,7 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 		gateway = outside.Gateway.String()
 	}
 	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but its gateway is %s", s.Service, director.Node, gateway),
-		"run ocf:systole:realserver there with mode=nat and the ports parameter, and set the gateway parameter to an address that moves with the director")
+		"run ocf:systole:realserver there with mode=nat; set its ports parameter, and set its gateway parameter to an address that moves with the director")
 }
 
 // path looks at connections that were tried where nothing explains a failure.

@@ -99,10 +99,10 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, or for another program that keeps undoing the repair"
 	d.forwards(director, s, s.family() == table.IPv4)
 	for _, server := range s.FullNAT.Missing {
-		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no rule that translates the source of %s for %v", s.Service, server), repairs)
+		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no rule that translates the source address of connections from the service %s to the real server %v", s.Service, server), repairs)
 	}
 	if director.Settings[conntrack] == "0" {
-		d.find(FullNATRules, director.Node, conntrack+" is 0: the firewall does not translate what IPVS forwards", repairs)
+		d.find(FullNATRules, director.Node, conntrack+" is 0, so the firewall does not translate the source address of packets that IPVS forwards", repairs)
 	}
 	count, _ := strconv.Atoi(director.Settings[conntrackCount])
 	if most, _ := strconv.Atoi(director.Settings[conntrackMax]); most > 0 && count >= most/10*9 {
@@ -112,14 +112,14 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	for _, local := range s.FullNAT.Local {
 		if len(director.devices(local)) == 0 {
 			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach it", s.Service, local),
-				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 for it to the group of the virtual address")
+				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 resource for this source address to the group that contains the virtual IP")
 			continue
 		}
 		for _, server := range s.FullNAT.Servers {
 			if n := d.owner(server.Addr()); n != nil {
 				if way, asked := n.route(local); asked && way.Device == "" {
 					d.find(FullNATLocal, n.Node, fmt.Sprintf("connections for %s arrive with the source address %v, but this node has no route back to that address", s.Service, local),
-						"add a route there, or choose addresses for local= from a network that the real servers reach")
+						"add a route to that address, or choose addresses for local= from a network that the real servers can reach")
 				}
 			}
 		}
