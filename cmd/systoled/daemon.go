@@ -142,7 +142,7 @@ func (d *daemon) openNetwork() error {
 	known, first := d.dir.Addresses(), d.advertised()
 	more := slices.DeleteFunc(known[d.id.Node][1:], func(addr string) bool { return addr == first })
 	if err := d.wire.ListenAlso(more); err != nil {
-		d.log.Warn("cannot listen on an additional cluster link yet", "err", err)
+		d.log.Warn("cannot yet listen on the address of an additional cluster link", "err", err)
 	}
 	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: append([]string{first}, more...), Peers: known})
 	return nil
@@ -188,7 +188,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if !d.conf.Witness {
 		d.guard, err = guard.Open(guard.Config{Lease: late, Dir: d.conf.RunDir, Log: d.log.With("part", "guard")})
 		if err != nil {
-			d.log.Warn("no kernel guard: if the daemon hangs, a virtual IP may stay active after this node's lease has expired", "err", err)
+			d.log.Warn("the kernel guard could not be set up: if the daemon hangs, a virtual IP may stay active after this node's lease has expired", "err", err)
 		}
 	}
 	vault, spoilt, err := secret.Open(secret.Dir(d.conf.ClusterDir), d.dir.VaultKeys())

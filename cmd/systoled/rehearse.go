@@ -125,7 +125,7 @@ func stays(key, before, now string) error {
 	if before == "" || before == now || os.SameFile(a, b) {
 		return nil
 	}
-	return fmt.Errorf("%s cannot change from %s to %s while the daemon runs: stop systoled, move the directory, and start it again", key, before, now)
+	return fmt.Errorf("%s cannot change from %s to %s while the daemon runs: stop systoled, move the directory, and then start systoled again", key, before, now)
 }
 
 func (p predecessor) tryNetwork(d *daemon) error {

@@ -37,7 +37,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 	before, known := saved.Load()
 	socket, err := os.Stat(d.socket())
 	if err != nil && !known {
-		return say(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; a new run-dir needs "systemctl restart systoled"`)
+		return say(exit.Config, refused, "no daemon uses the run-dir "+cfg.RunDir+`; if you have changed run-dir, run "systemctl restart systoled" instead of reloading`)
 	}
 	if err := (predecessor{}).succeedBy(cfg); err != nil { // an earlier release does not ask for a rehearsal
 		return say(exit.Config, refused, err)
@@ -73,7 +73,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		switch now, err := os.Stat(d.socket()); {
 		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
 		case !leased && answers(d.socket()):
-			return say(exit.OK, `reloaded; as before the reload, this node has no contact with a DC: see "crm cluster status"`)
+			return say(exit.OK, `reloaded; this node had no contact with a DC before the reload and still has none; see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
 			return say(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
 		}

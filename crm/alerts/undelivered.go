@@ -94,7 +94,7 @@ func (t *Teller) Undelivered() (all []problem.Problem) {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Undelivered, Subject: id, SeenBy: t.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Summary: fmt.Sprintf("The alert %s cannot be delivered from %s", to.Alert, t.Node), Nodes: []string{t.Node},
+			Summary: fmt.Sprintf("The alert %s cannot be delivered from node %s", to.Alert, t.Node), Nodes: []string{t.Node},
 			Cause: "The last attempt failed: " + OneLine(err.Error()) + ".", Command: "crm alert test " + to.Alert}
 		p.Remedy = fmt.Sprintf("Fix the cause, then run %q on %s.", p.Command, t.Node)
 		all = append(all, p)

@@ -40,7 +40,7 @@ location lb fence-b -inf: b
 property stonith-enabled=true
 `
 	for more, want := range map[string]string{
-		"":                        "No service stops in any of these scenarios. A fence device stops in 4 of 5; to ignore that, use --except fence-a,fence-b.",
+		"":                        "No service stops in any of these scenarios. A fence device stops in 4 of 5 scenarios; to ignore fence devices, use --except fence-a,fence-b.",
 		"location lv vip -inf: a": "Something stops in 5 of 5 scenarios.",
 	} {
 		if _, r := study(t, cluster(t, []string{"a", "b"}, site+more), Options{Depth: 1}); !strings.Contains(r.String(), want) {

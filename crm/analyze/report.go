@@ -150,7 +150,7 @@ func (r Report) String() string {
 	case r.Stopping == 0:
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")
 	case r.Devices != nil && !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(without(o.Stops, r.Devices))+len(o.Demotes) > 0 }):
-		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops in %d of %d; to ignore that, use --except %s.\n",
+		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops in %d of %d scenarios; to ignore fence devices, use --except %s.\n",
 			r.Stopping, len(r.Outcomes), strings.Join(r.Devices, ","))
 	default:
 		fmt.Fprintf(&b, "\nSomething stops in %d of %d scenarios.\n", r.Stopping, len(r.Outcomes))

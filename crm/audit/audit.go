@@ -114,7 +114,7 @@ func beyond(most int, state string, held []string) string {
 	if held = slices.Compact(slices.Sorted(slices.Values(held))); len(held) < most {
 		return ""
 	}
-	return fmt.Sprintf("it may be %s elsewhere %v, and the limit is %d", state, held, most)
+	return fmt.Sprintf("the resource may already be %s on other nodes %v, and the limit is %d", state, held, most)
 }
 
 // Without is a graph without the actions that are objected to, and without all that waits for them.

@@ -58,7 +58,7 @@ func TestCheck(t *testing.T) {
 		{a, "stop a n1; start k:0 n1; start a n2", ""},
 		{a, "fence n1; start a n2", ""},
 		{a, "start a n1", ""},
-		{a, "start a n2", "start of a on n2: it may be active elsewhere [n1], and the limit is 1"},
+		{a, "start a n2", "start of a on n2: the resource may already be active on other nodes [n1], and the limit is 1"},
 		{a, "stop a n1, start a n2", "start of a on n2"},
 		{a, "fence n1, start a n2", "start of a on n2"},
 		{a, "fence n3; start a n2", "start of a on n2"},
@@ -80,7 +80,7 @@ func TestCheck(t *testing.T) {
 		{primary, "demote s:0 n1; promote s:1 n2", ""},
 		{primary, "fence n1; promote s:1 n2", ""},
 		{primary, "promote s:0 n1", ""},
-		{primary, "demote s:0 n1, promote s:1 n2", "it may be promoted elsewhere [s:0 on n1]"},
+		{primary, "demote s:0 n1, promote s:1 n2", "the resource may already be promoted on other nodes [s:0 on n1]"},
 		{"", "promote s:0 n1, promote s:1 n2", "promote of s:0 on n1"},
 		{a, "promote a n1", "not promotable"},
 

@@ -23,6 +23,6 @@ func (v *validator) cloneMax(at Path, text string) {
 // bound warns of a number that is cut to the limit.
 func (v *validator) bound(at Path, name, text string, limit int) {
 	if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > uint64(limit) {
-		v.add(Warning, at, "%s=%q is too large, so only %d will be created; lower the value", name, text, limit)
+		v.add(Warning, at, "%s=%q is too large, so only %d instances will be created; lower the value", name, text, limit)
 	}
 }

@@ -69,7 +69,7 @@ func parseStep(path string) (s pathStep, rest string, err error) {
 		number, after, ok := strings.Cut(predicate, "]")
 		n, err := strconv.Atoi(number)
 		if !ok || err != nil || n < 1 {
-			return s, "", fmt.Errorf("%q is not a position in a path", number)
+			return s, "", fmt.Errorf("%q is not a valid position in a path: expected [N], where N is 1 or more", number)
 		}
 		s.nth, rest = n, after
 	}

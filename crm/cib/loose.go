@@ -156,7 +156,7 @@ func (u *upgrader) tidied(e *Element) *Element {
 			e = e.With("provider", "heartbeat")
 		case class == "heartbeat": // scripts of /etc/ha.d/resource.d, or else of /etc/init.d
 			if e.Child("instance_attributes") != nil {
-				u.lose("%q runs the script %s from /etc/ha.d/resource.d with arguments: choose an agent instead (crm ra list ocf)", e.ID(), e.Get("type"))
+				u.lose("%q passes arguments to the script %s in /etc/ha.d/resource.d, which is not supported: choose an agent instead (crm ra list ocf)", e.ID(), e.Get("type"))
 				break
 			}
 			u.note("%q now runs as lsb:%s", e.ID(), e.Get("type"))

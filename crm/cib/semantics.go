@@ -140,7 +140,7 @@ func (v *validator) operation(at Path, e *Element) {
 		}
 	}
 	if e.Get("name") == "stop" && e.Get("on-fail") == "demote" || e.Get("name") == "promote" && e.Get("on-fail") == "restart-container" {
-		v.add(Warning, at, "on-fail=%q has no meaning for %s", e.Get("on-fail"), e.Get("name"))
+		v.add(Warning, at, "on-fail=%q has no meaning for a %s operation", e.Get("on-fail"), e.Get("name"))
 	}
 }
 

@@ -60,9 +60,9 @@ func TestProblems(t *testing.T) {
 		{"configuration", `<fencing-topology><fencing-level id="f" index="1" target="a" devices="p,gone"/></fencing-topology>`,
 			`warning: /cib/configuration/fencing-topology/fencing-level[@id='f'] line 5: the device "gone" is not a resource: this fencing level cannot succeed`},
 		{"resources", `<clone id="c"><meta_attributes id="cm"><nvpair id="cx" name="clone-max" value="20000000"/></meta_attributes><primitive id="x" class="lsb" type="x"/></clone>`,
-			`warning: /cib/configuration/resources/clone[@id='c']/meta_attributes[@id='cm']/nvpair[@id='cx'] line 4: clone-max="20000000" is too large, so only 1000 will be created; lower the value`},
+			`warning: /cib/configuration/resources/clone[@id='c']/meta_attributes[@id='cm']/nvpair[@id='cx'] line 4: clone-max="20000000" is too large, so only 1000 instances will be created; lower the value`},
 		{"resources", `<bundle id="b"><podman image="i" replicas="10000000"/></bundle>`,
-			`warning: /cib/configuration/resources/bundle[@id='b'] line 4: replicas="10000000" is too large, so only 250 will be created; lower the value`},
+			`warning: /cib/configuration/resources/bundle[@id='b'] line 4: replicas="10000000" is too large, so only 250 instances will be created; lower the value`},
 	} {
 		var got []string
 		for _, p := range Validate(inSection(t, c.section, c.xml)) {

@@ -29,7 +29,7 @@ func CompileXPath(expr string) (x *XPath, err error) {
 		}
 	}()
 	if len(expr) > MaxXPath {
-		return nil, exit.Errorf(exit.DataErr, "XPath of %d bytes is longer than %d", len(expr), MaxXPath)
+		return nil, exit.Errorf(exit.DataErr, "the XPath is %d bytes long, but the limit is %d", len(expr), MaxXPath)
 	}
 	compiled, err := xpath.Compile(expr)
 	if err != nil {

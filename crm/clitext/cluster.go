@@ -145,7 +145,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 	if first := optionSets["property"]; keyword == "property" && id != first && e.Child("rule") != nil {
 		for nv := range e.Each("nvpair") {
 			if o, ok := b.draft.find(first); ok && hasValue(o.elem, nv.Get("name")) {
-				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; remove it there, or this rule will have no effect", nv.Get("name"), first))
+				b.draft.Notes = append(b.draft.Notes, fmt.Sprintf("%s is also set in %s, which takes precedence; this rule has no effect until you remove %[1]s from %[2]s", nv.Get("name"), first))
 			}
 		}
 	}
@@ -254,7 +254,7 @@ func (b *builder) tag(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if !validID(w.text) {
-			return nil, errorAt(w, "not an id; a tag lists resources or constraints")
+			return nil, errorAt(w, "not a valid id; a tag lists the ids of resources or constraints")
 		}
 		e = e.Append(cib.New("obj_ref", "id", w.text))
 	}

@@ -66,7 +66,7 @@ func (d *Draft) moveOldOptions(s Statement, mode Mode) (left Statement, ok bool,
 		if err := d.define(moved, mode); err != nil {
 			return s, false, err
 		}
-		d.Notes = append(d.Notes, fmt.Sprintf("%s is now called %s and belongs to %s", name, now, section))
+		d.Notes = append(d.Notes, fmt.Sprintf("%s is now called %s and belongs in %s", name, now, section))
 	}
 	return left, options > 0 || len(left.words) == len(s.words), nil
 }

@@ -63,7 +63,7 @@ func (d *Draft) Delete(ids ...string) (notes []string, err error) {
 		if o.elem.Name() == "template" {
 			for _, user := range work.objects() {
 				if user.elem.Get("template") == id && !slices.Contains(ids, user.id()) {
-					return nil, fmt.Errorf("rsc_template %q is used by %s; delete or change that first", id, user.id())
+					return nil, fmt.Errorf("rsc_template %q is used by %s; delete or change that resource first", id, user.id())
 				}
 			}
 		}

@@ -124,7 +124,7 @@ func makeDir(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	switch _, err := os.Lstat(d.file(fileIdentity)); {
 	case err == nil:
-		return nil, refuse(api.CodeExists, "%s already contains a cluster: run \"crm cluster leave\" to take this node out of it; if the node never finished joining or is the last one, stop systoled and delete %s", path, path)
+		return nil, refuse(api.CodeExists, "%s already contains a cluster: run \"crm cluster leave\" to take this node out of that cluster. If this node never finished joining, or is the cluster's last node, stop systoled and delete %s", path, path)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
@@ -136,7 +136,7 @@ func makeDir(path string) (*Dir, error) {
 	}
 	if _, err := os.Lstat(d.file(fileLeft)); errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Lstat(d.StorePath()); err == nil {
-			return nil, refuse(api.CodeExists, "%s contains cluster data but no node identity; because it may be the only copy of a cluster's CIB, it was left untouched; move %s out of the way first", path, d.StorePath())
+			return nil, refuse(api.CodeExists, "%s contains cluster data but no node identity. The data was left untouched, because it may be the only copy of a cluster's CIB. To continue, move %s out of the way", path, d.StorePath())
 		}
 	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {

@@ -220,7 +220,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on it, or stop it and remove it from another node", r.Node)
 		case m.Online && !r.Force:
-			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or run \"crm cluster remove --force %[1]s\" here, which moves its resources away and stops its daemon", r.Node)
+			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or run \"crm cluster remove --force %[1]s\" here to move its resources away and stop its daemon", r.Node)
 		}
 		if m.Online { // it may have the only copy of a secret; if it does not answer, it is removed anyway
 			_ = s.o.SyncSecrets(ctx)

@@ -208,7 +208,7 @@ func towards(ctx context.Context, host string) (string, error) {
 
 // errNotKnown is the one answer to all tokens that are not good, so that who
 // invents some learns nothing of the cluster.
-var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or unknown here: copy it again, or create a new one with \"crm cluster token\""}
+var errNotKnown error = &api.Error{Code: api.CodePrivilege, Message: "the join token is wrong, or is not known to this cluster: copy it again, or create a new one with \"crm cluster token\""}
 
 // welcome answers a join request, or has the node answer it that made the token
 // and alone can spend it.

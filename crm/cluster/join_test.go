@@ -82,7 +82,7 @@ func TestJoinRefusals(t *testing.T) {
 		{"no token", "", "n3", nil, api.CodeUsage, "the join token is incomplete"},
 		{"wrong secret", wrongSecret.text(), "n3", nil, api.CodePrivilege, "token is wrong"},
 		{"token of another cluster", x.token(), "n3", nil, api.CodeConfig, "is not in the cluster that issued this token"},
-		{"token of a removed node", gone.text(), "n3", nil, api.CodePrivilege, "unknown here"},
+		{"token of a removed node", gone.text(), "n3", nil, api.CodePrivilege, "is not known to this cluster"},
 		{"name in use", good, "n2", nil, api.CodeExists, "crm cluster remove n2"},
 		{"bad name", good, "-n3", nil, api.CodeUsage, "is not a valid node name"},
 		{"address in use", good, "n3", func(o *JoinOptions) { o.Addr = a.fabric.Addr() }, api.CodeExists, "node n1 already has the address"},
@@ -122,7 +122,7 @@ func TestTokenExpires(t *testing.T) {
 	w.pass(25 * time.Hour)
 	a.token() // forgets what is older than a day
 	_, err = w.tryJoin("n2", a, token)
-	wantRefusal(t, err, api.CodePrivilege, "unknown here")
+	wantRefusal(t, err, api.CodePrivilege, "is not known to this cluster")
 	if _, err := a.server.token(t.Context(), TokenRequest{ValidSeconds: int(MaxTokenLife/time.Second) + 1}); err == nil {
 		t.Error("a token of more than a day was made")
 	}

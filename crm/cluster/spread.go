@@ -212,7 +212,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 		}
 		last := i == len(steps)-1 // whoever misses this one only believes too much for a while
 		if len(late) > 0 && !r.Force && !last {
-			return report, refuse(api.CodeTemporary, "%s: the rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. Run the command again when all nodes are responding, or force the rotation",
+			return report, refuse(api.CodeTemporary, "%s. The rotation stopped after step %d of %d (%s); both the old and the new keys are still valid. Run the command again when all nodes are responding, or repeat it with --force",
 				describeLate(late), i+1, len(steps), step.name)
 		}
 		for _, l := range late {

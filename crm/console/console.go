@@ -144,7 +144,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusTooManyRequests, fmt.Sprintf("too many attempts; try again in %.0f min", math.Ceil(wait.Minutes())))
 		return
 	case hash == nil:
-		s.Log.Warn("wrong name or password at the console", "from", r.RemoteAddr)
+		s.Log.Warn("console sign-in failed: wrong name or password", "from", r.RemoteAddr)
 		refuse(w, http.StatusUnauthorized, "incorrect name or password")
 		return
 	}

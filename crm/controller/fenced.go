@@ -92,7 +92,7 @@ func (c *Controller) fenceFailed(e FenceDone) {
 	switch {
 	case !a.due:
 		c.logEvent(Warn, "fencing has failed too many times; the cluster will try again after a configuration change or at the next recheck", "target", e.Target, "reason", e.Reason, "failures", a.failures)
-		c.tellNotFenced(e, fmt.Sprintf("giving up after %d attempts, until the configuration changes or the next recheck is due", a.failures))
+		c.tellNotFenced(e, fmt.Sprintf("giving up after %d attempts; the cluster will try again after a configuration change or at the next recheck", a.failures))
 	case e.Reason != a.reason:
 		c.logEvent(Warn, "fencing failed", "target", e.Target, "reason", e.Reason, "failures", a.failures, "again_in", wait)
 		c.tellNotFenced(e, "fencing will be retried")

@@ -56,10 +56,10 @@ func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error
 	return errors.Join(api.FromAll(others, func(node string) error {
 		var has bool
 		if err := api.AskNode(ctx, s.cfg.Peers, node, pathHas, maxMessage, space, &has); err != nil {
-			return fmt.Errorf("cannot determine whether %s has the file system mounted; that node must be online and running this release, or powered off (%w)", node, err)
+			return fmt.Errorf("cannot determine whether %s has the file system mounted (%w); that node must be either powered off, or online and running this release", node, err)
 		}
 		if has {
-			return fmt.Errorf("node %s has the file system mounted without this cluster's controld: unmount it there", node)
+			return fmt.Errorf("node %s has the file system mounted outside the control of this cluster's controld: unmount it on that node", node)
 		}
 		return nil
 	})...)

@@ -132,7 +132,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	for _, c := range t.result.Status.Config.Constraints {
 		if l, is := c.(*model.Location); is && l.ID == source {
 			if model.ByHand(l.Source) {
-				return obstacle{text: fmt.Sprintf("%s was moved or banned from here by hand (%s)", l.Resource, l.ID)}, own
+				return obstacle{text: fmt.Sprintf("%s was manually moved away from or banned from this node (%s)", l.Resource, l.ID)}, own
 			}
 			if l.Resource != "" {
 				name = l.Resource

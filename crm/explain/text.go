@@ -77,7 +77,7 @@ func (a Answer) remedies(b *strings.Builder) {
 	for _, n := range a.Unsolved {
 		switch {
 		case n == "" && a.Incomplete:
-			write(b, "", "None of the changes that were simulated would start it, but there may be others that would.")
+			write(b, "", "None of the changes tried would start it, but not all possible changes were tried.")
 		case n == "":
 			write(b, "", "No single change would start it.")
 		case a.Incomplete:

@@ -165,7 +165,7 @@ func (c *cluster) degraded() {
 		}
 		if p.Nodes != nil {
 			p.Summary, p.Cause = v.name+" is degraded on "+some(p.Nodes), sentences(append(reasons, "A failover may not work now")...)
-			p.Command, p.Remedy = "crm history events --resource "+v.name, "Fix what its agent reports; %s shows what led to it."
+			p.Command, p.Remedy = "crm history events --resource "+v.name, "Fix the error that its agent reports; %s shows what led to the failure."
 			c.add(p)
 		}
 	}

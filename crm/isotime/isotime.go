@@ -91,7 +91,7 @@ func parseDate(text string) (year int, month time.Month, day int, err error) {
 	case "9999-999", "9999999":
 		year, month, day = number(0, 4), time.January, number(4, 7)
 		if day < 1 || day > daysInYear(year) {
-			return 0, 0, 0, fmt.Errorf("%d has no day number %d", year, day)
+			return 0, 0, 0, fmt.Errorf("the year %d has no day number %d", year, day)
 		}
 		return dateOf(time.Date(year, month, day, 0, 0, 0, 0, time.UTC))
 	case "9999-W99-9", "9999W999":

@@ -54,7 +54,7 @@ func Check(t Timing, m Measured) []Violation {
 	atLeast("I5", "a node's lease must outlast four heartbeats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
 	atLeast("I6", "the heartbeat timeout must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
-		warn("I7", "replacing a lost DC would take too long (HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
+		warn("I7", "replacing a lost DC would take too long (required: HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
 	if !m.Fencing {
 		atLeast("I8", "the give-up bound must be longer than the time it takes to silence a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
@@ -70,7 +70,7 @@ func Check(t Timing, m Measured) []Violation {
 	atLeast("I13", "a new DC must wait until the services of the previous DC have lost their lease", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
 	atLeast("I14", "the DC lease must outlast the longest pause of this machine", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)
 	if took := t.Heartbeat + t.Slot + t.Beat + r + 2*f + w; took > t.NodeLease {
-		warn("I12", "when the DC is lost, healthy nodes may stop their services for a moment (N ≥ HB + slot + h + r + 2f + w): %v is less than %v", t.NodeLease, took)
+		warn("I12", "when the DC is lost, healthy nodes may stop their services for a moment (required: N ≥ HB + slot + h + r + 2f + w): %v is less than %v", t.NodeLease, took)
 	}
 	return out
 }

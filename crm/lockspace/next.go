@@ -192,9 +192,9 @@ func (v view) fault() string {
 		case l.Withdrawn:
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
-			return fmt.Sprintf("the kernel of %s has the lockspace %s, but the cluster does not count the node as a member", v.Name, l.Name)
+			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not count the node as a member of it", v.Name, l.Name)
 		case v.blind(l.Name) && !l.Unmounting:
-			return fmt.Sprintf("a node failed while the members of %s were changing, and the kernel of %s can no longer replay its journal", l.Name, v.Name)
+			return fmt.Sprintf("a node failed while the members of %s were changing, and it is no longer possible to replay its journal on %s", l.Name, v.Name)
 		}
 	}
 	return ""
@@ -355,5 +355,5 @@ func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	case len(s.Nodes(Asked)) > 0:
 		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see its log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
 	}
-	return fmt.Sprintf("The GFS2 file system %s is waiting for the kernels of %s: they must reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
+	return fmt.Sprintf("The GFS2 file system %s is waiting for the kernel lock managers on %s; check that these nodes can reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
 }

@@ -38,7 +38,7 @@ func (h *heart) examine() {
 	}
 	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
-		h.log.Warn("this node is stepping down as DC, and will let the other nodes go first in the next elections", "reason", string(why), "term", h.dc.Term)
+		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
 	}
 }
 

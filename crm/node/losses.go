@@ -33,7 +33,7 @@ func waitSentence(node, resources string, proofBy time.Time) string {
 	if proofBy.IsZero() {
 		return fmt.Sprintf("Node %s is lost and may still be running %s, which therefore cannot start elsewhere. Bring the node back, or power it off and confirm that with \"stonith_admin --confirm %s\".", node, resources, node)
 	}
-	return fmt.Sprintf("Node %s is lost and was not fenced. It may still be stopping %s, which can start elsewhere after %s.",
+	return fmt.Sprintf("Node %s is lost and was not fenced. It may still be stopping %s, which therefore cannot start elsewhere until %s.",
 		node, resources, proofBy.Format("15:04:05 UTC"))
 }
 

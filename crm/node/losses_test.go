@@ -19,7 +19,7 @@ func TestLossWarnings(t *testing.T) {
 	}
 	want := []string{
 		"Node a was fenced at 2026-01-02 03:04:05 UTC: stop of db failed there.",
-		"Node b is lost and was not fenced. It may still be stopping db, which can start elsewhere after 03:04:25 UTC.",
+		"Node b is lost and was not fenced. It may still be stopping db, which therefore cannot start elsewhere until 03:04:25 UTC.",
 		`Node c is lost and may still be running fs, which therefore cannot start elsewhere. Bring the node back, or power it off and confirm that with "stonith_admin --confirm c".`,
 	}
 	if got := lossWarnings(c, time.Unix(1767323100, 0)); !slices.Equal(got, want) {

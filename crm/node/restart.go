@@ -55,7 +55,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 		}
 		if !wake.Sleep(ctx, d.timing.Beat/2) {
 			d.Stay()
-			return fmt.Errorf("the DC has not granted a restart (%w): %s", context.Cause(ctx), d.RestartObstacle())
+			return fmt.Errorf("the DC has not given this node permission to restart (%w): %s", context.Cause(ctx), d.RestartObstacle())
 		}
 	}
 	d.log.Info("restart granted", "pause", pause, "lease", d.right.Remaining())

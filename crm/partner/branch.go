@@ -56,7 +56,7 @@ func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 	if p.cfg.Store.Stats().LastIndex != index || p.cfg.Store.Snapshot().Index > 0 {
 		var err error
 		if c, index, err = p.cfg.Store.Tail(); err != nil {
-			p.cfg.Log.Debug("this node cannot begin to act without its peer yet", "err", err)
+			p.cfg.Log.Debug("this node cannot yet continue without its peer", "err", err)
 			return nil
 		}
 	}

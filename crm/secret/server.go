@@ -238,7 +238,7 @@ func (s *Server) sync(ctx context.Context, _ struct{}) (Spread, error) {
 func (s *Server) Sync(ctx context.Context) error {
 	spread, err := s.sync(ctx, struct{}{})
 	if len(s.o.Vault.snapshot()) > 0 && len(spread.Late) == len(s.others()) {
-		return errors.New("no other node has received the secrets; try again when one is online")
+		return errors.New("no other node has received the secrets; try again when another node is online")
 	}
 	return err
 }
@@ -303,5 +303,5 @@ func (s Spread) String() string {
 	if len(s.Late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("no response from %s; a node fetches the secret as soon as it is back", strings.Join(s.Late, ", "))
+	return fmt.Sprintf("no response from %s; each of these nodes will fetch the secret when it is back", strings.Join(s.Late, ", "))
 }

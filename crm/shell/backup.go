@@ -133,7 +133,7 @@ func clusterRecover(ctx context.Context, c *call) error {
 	}
 	lost, _ := c.flags.GetStringArray("lost")
 	if len(lost) == 0 {
-		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; all other voters must come back online")
+		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is not permanently lost, bring it back online instead")
 	}
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {

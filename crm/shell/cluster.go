@@ -234,7 +234,7 @@ func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) 
 	c.io.Println(t.Token)
 	if !quiet {
 		name, _ := os.Hostname()
-		c.info("the token can be used once, until %s; on the other machine: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
+		c.info("the token can be used once, until %s; on the machine to be added, run: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
 	}
 	return nil
 }

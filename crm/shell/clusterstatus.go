@@ -158,7 +158,7 @@ func tellTiming(c *call, t api.Timing) error {
 	}
 	c.io.Printf("\n%s\n", t.Realtime)
 	if t.Smallest > 0 {
-		c.io.Printf("Smallest detect-within these measurements allow: %s\n", ms(t.Smallest))
+		c.io.Printf("Smallest detect-within that these measurements allow: %s\n", ms(t.Smallest))
 	}
 	if len(broken) > 0 {
 		return exit.Errorf(exit.Config, "these measurements violate the timing rules:\n  %s", strings.Join(broken, "\n  "))

@@ -409,7 +409,7 @@ func configureGetProperty(ctx context.Context, c *call) ([]property, error) {
 		case known || truth:
 			value = p.Default
 		default:
-			return nil, exit.Errorf(exit.NoSuch, "%q is neither set nor a known property; crm configure get-property lists the known ones", name)
+			return nil, exit.Errorf(exit.NoSuch, "%q is not set and is not a known property; crm configure get-property lists the known ones", name)
 		}
 		if truth {
 			on, _ := cib.ParseBool(value)

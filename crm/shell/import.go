@@ -90,9 +90,9 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		}
 		if lost := r.Report.Lost(); err == nil && len(lost) > 0 && !c.set.force {
 			if len(lost) == 1 {
-				return exit.Errorf(exit.Unsatisfied, "1 line is not supported, %s; the report above says why; everything else was imported", lost[0].Place)
+				return exit.Errorf(exit.Unsatisfied, "1 line is not supported (%s); the report above says why. Everything else was imported", lost[0].Place)
 			}
-			return exit.Errorf(exit.Unsatisfied, "%d lines are not supported (the first is %s); the report above says why; everything else was imported", len(lost), lost[0].Place)
+			return exit.Errorf(exit.Unsatisfied, "%d lines are not supported (the first is %s); the report above says why. Everything else was imported", len(lost), lost[0].Place)
 		}
 		return err
 	}

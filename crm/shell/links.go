@@ -107,7 +107,7 @@ func clusterAddress(_ context.Context, c *call) error {
 		return exit.Errorf(exit.Unsafe, "systoled is running: stop it first, or use \"crm cluster link add\" and \"crm cluster link remove\"")
 	}
 	if own := addrs[self]; own != nil && cfg.Advertise.IsValid() && cfg.Advertise.String() != own[0] {
-		return exit.Errorf(exit.Config, "systole.conf has advertise = %s, which would replace %s: remove or change that line first", cfg.Advertise, own[0])
+		return exit.Errorf(exit.Config, "systole.conf has advertise = %s, which would override the address %s: remove or change that line first", cfg.Advertise, own[0])
 	}
 	return c.said(cluster.Readdress(dir, addrs, who(), c.now()))
 }

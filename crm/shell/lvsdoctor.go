@@ -77,7 +77,7 @@ func lvsLocal(ctx context.Context, c *call) (f doctor.Facts, err error) {
 			return f, err
 		}
 		if err := json.Unmarshal(text, &q); err != nil {
-			return f, exit.With(exit.DataErr, fmt.Errorf("cannot parse the questions in %s: %w", file, err))
+			return f, exit.With(exit.DataErr, fmt.Errorf("cannot parse the JSON request in %s: %w", file, err))
 		}
 	}
 	name, err := os.Hostname()

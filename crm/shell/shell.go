@@ -167,7 +167,7 @@ func (sh *Shell) single(ctx context.Context, args []string) error {
 		return sh.session(ctx)
 	}
 	if sh.set.file != "" {
-		return exit.Errorf(exit.Usage, "the commands are read from %s, so the only argument allowed is a level; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
+		return exit.Errorf(exit.Usage, "the commands are read from %s, so no command can be given on the command line; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
 	}
 	return sh.run(ctx, clitext.FromArgs(args))
 }

@@ -126,7 +126,7 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		s.tell(site, plan)
 		return nil
 	case !slices.Contains(site.Nodes, here) && plan.Steps[here] == nil && len(plan.Steps) > 0:
-		return exit.Errorf(exit.Usage, "%s is not part of the site; run this on %s", here, strings.Join(site.Nodes, " and "))
+		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
 		s.tell(site, plan)
 		if err := s.agreed(ctx, "Do this on "+here+" now (y/n)? "); err != nil {
@@ -160,14 +160,14 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 func (s *setup) prepare(ctx context.Context, site template.Site, steps []template.Step) (template.Plan, error) {
 	plan, err := s.plan(ctx, site)
 	if err == nil && !slices.Equal(plan.Steps[s.status.Node], steps) {
-		err = exit.Errorf(exit.Old, "the machines have changed in the meantime; run the command again")
+		err = exit.Errorf(exit.Old, "the state of the machines has changed in the meantime; run the command again")
 	}
 	if err != nil {
 		return plan, fmt.Errorf("%w\nnothing was changed", err)
 	}
 	for _, step := range steps {
 		if err := carryOut(ctx, step); err != nil {
-			return plan, exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; correct this, and run the command again with the same answers", step.What, err)
+			return plan, exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
 		}
 		s.io.Printf("Done: %s.\n", step.What)
 	}

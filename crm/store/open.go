@@ -153,7 +153,7 @@ func explain(path string, err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("%s: %w: free some space there", path, ErrFull)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		return fmt.Errorf("cannot open the store: %w: the daemon must be able to write there", err)
+		return fmt.Errorf("cannot open the store: %w; the daemon needs write access to the store's directory", err)
 	default:
 		return corrupt(path, err)
 	}

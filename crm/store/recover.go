@@ -35,7 +35,7 @@ func Recover(cfg Config) (Recovery, error) {
 	}
 	if last, err := f.log.LastIndex(); err != nil || last == 0 {
 		if snaps, err := f.snaps.List(); err != nil || len(snaps) == 0 {
-			return Recovery{}, fmt.Errorf("cannot recover: the store in %s is empty: run this on a node that was in the cluster", cfg.Dir)
+			return Recovery{}, fmt.Errorf("cannot recover: the store in %s is empty; run the recovery on a node that was in the cluster", cfg.Dir)
 		}
 	}
 	addr := raft.ServerAddress(cfg.Fabric.Addr())

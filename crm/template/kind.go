@@ -176,7 +176,7 @@ func parseAddress(s string, family func(netip.Addr) bool) (value, error) {
 	case err != nil || a.Zone() != "" || a.Is4In6():
 		return value{}, fmt.Errorf("%q is not a valid address", s)
 	case !family(a):
-		return value{}, fmt.Errorf("%s is in the wrong address family: use IPv4 instead of IPv6, or the reverse", a)
+		return value{}, fmt.Errorf("%s is in the wrong address family (IPv4 or IPv6) for this variable", a)
 	case !a.IsGlobalUnicast():
 		return value{}, fmt.Errorf("%s cannot be used as a host address", a)
 	}

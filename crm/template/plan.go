@@ -136,7 +136,7 @@ func (p *planner) fencing() {
 	case way == "configured" && !p.cluster.Devices:
 		p.refuse("fencing=configured, but the cluster has no fence device; configure one first, or specify bmc=ADDRESS,ADDRESS")
 	case way != "configured" && p.cluster.Devices:
-		p.refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete them", way)
+		p.refuse("fencing=%s, but the cluster has fence devices; specify fencing=configured, or delete the devices", way)
 	case way == "watchdog" && p.cluster.Voters < 3:
 		p.refuse("fencing=watchdog needs a third voter, because watchdog fencing works only while a majority of the voters is up; add one with crm cluster join --witness")
 	}
@@ -169,7 +169,7 @@ func (p *planner) prepare(m inspect.Machine) {
 	}
 	if device := p.values["watchdog"]; device != "" && !m.Watchdog {
 		if _, has := m.Files[device]; !has && !m.Modules["softdog"] {
-			p.refuse("%s has no %s, and its kernel has no softdog; load its watchdog driver, or specify fencing=none", m.Node, device)
+			p.refuse("%s has no %s, and its kernel has no softdog module; load the driver for that machine's hardware watchdog, or specify fencing=none", m.Node, device)
 		}
 		p.add(m, Step{What: "let systoled feed the watchdog " + device, Script: p.values.render("watchdog.sh")})
 	}
@@ -194,7 +194,7 @@ func (p *planner) software(m inspect.Machine) {
 		}
 	}
 	if missing != nil {
-		p.refuse("%s is missing packages; on Debian: apt install %s", m.Node, strings.Join(missing, " "))
+		p.refuse("%s is missing packages; on Debian, run: apt install %s", m.Node, strings.Join(missing, " "))
 	}
 	for _, name := range p.needs.users {
 		if m.Users[name] == "" && missing == nil { // else a package will create it
@@ -209,7 +209,7 @@ func (p *planner) software(m inspect.Machine) {
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
 		p.refuse("%s has no systemd unit %s, or the unit is masked; install it there, or specify another one with service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("the unit on %s is systoled, the cluster's own daemon, which cannot be a resource; specify another unit with service=UNIT", m.Node)
+		p.refuse("on %s, the specified unit is systoled, the cluster's own daemon, which cannot be a resource; specify another unit with service=UNIT", m.Node)
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
 		p.refuse("%s already has the file %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
@@ -233,13 +233,13 @@ func (p *planner) network(m inspect.Machine, side int) {
 		network, nic := netOf(m, a).Address, p.values["interface"]
 		switch address := netip.MustParseAddr(a); {
 		case has(a):
-			p.refuse("%s already has the address %s; choose a free one, or remove it there", m.Node, a)
+			p.refuse("%s already has the address %s; choose a free address, or remove this one from %[1]s", m.Node, a)
 		case slices.Contains(m.Taken, address):
 			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
 			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("%s is in the network of the NIC %s on %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("%s is in the network that NIC %s of %s is connected to; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
 			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
@@ -249,7 +249,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 	for _, port := range slices.Sorted(maps.Keys(p.needs.ports)) {
 		for _, program := range m.Ports[port] {
 			if !slices.Contains(p.needs.ports[port], program) || !m.Units[program].Active { // else a step stops it
-				p.refuse("%s is listening on port %d of %s, which the site needs; stop and disable that program", program, port, m.Node)
+				p.refuse("%s is listening on port %d of %s, but the site needs that port; stop and disable that program", program, port, m.Node)
 			}
 		}
 	}

@@ -324,7 +324,7 @@ func TestRefusals(t *testing.T) {
 		{lamp, func(_ *Cluster, b *inspect.Machine) {
 			delete(b.Files, "/usr/sbin/drbdadm")
 			delete(b.Files, "/usr/bin/php")
-		}, "b is missing packages; on Debian: apt install php-cli drbd-utils"},
+		}, "b is missing packages; on Debian, run: apt install php-cli drbd-utils"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel of b has no module drbd"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a but 107 on b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is listening on port 80 of b"},

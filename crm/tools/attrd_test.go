@@ -45,7 +45,7 @@ func TestAttrdUpdater(t *testing.T) {
 		step{"-Q -n lsn", 105, "no attribute lsn on a"},
 		step{"-Q -n lsn -A", 0, `name="lsn" host="b" value="4"` + "\n"},
 		step{"-Q -P gw-.*", 0, `name="gw-1" host="a" value="1"` + "\n"},
-		step{"-D -n load -A", 64, "it applies to --query"},
+		step{"-D -n load -A", 64, "--all applies only to --query"},
 		step{"-D -n load -P gw-.*", 64, "are mutually exclusive"},
 		step{"-U 1 -D -n load", 64, "separate commands"},
 		step{"-Y -n load", 64, "-d 5s"},

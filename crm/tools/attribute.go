@@ -156,9 +156,9 @@ func (a *attribute) place(p *program) error {
 	case a.id != "" && a.name == "" && a.typ == "status":
 		return exit.Errorf(exit.Usage, "transient attributes are identified by name, not by id: use --name")
 	case a.pattern != "" && changes && a.typ != "status":
-		return exit.Errorf(exit.Usage, "--pattern can only change attributes with --lifetime reboot; change others one at a time with --name")
+		return exit.Errorf(exit.Usage, "--pattern can change only transient attributes (--lifetime reboot); change other attributes one at a time with --name")
 	case a.pattern != "" && changes && a.set != "":
-		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets: omit --set-name, or change them one at a time with --name")
+		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets: omit --set-name, or change the attributes one at a time with --name")
 	case a.name == "" && a.id == "" && a.pattern == "" && changes:
 		return exit.Errorf(exit.Usage, "specify the attribute with -n")
 	}

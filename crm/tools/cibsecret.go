@@ -79,7 +79,7 @@ func runSecret(p *program, args []string, apart bool) error {
 		return exit.Errorf(exit.Usage, "usage: %s RESOURCE PARAMETER", verb)
 	}
 	if apart && (verb == "stash" || verb == "unstash") {
-		return exit.Errorf(exit.Usage, "%s moves a value between the CIB and the secrets: it cannot be used with -C", verb)
+		return exit.Errorf(exit.Usage, "%s moves a value between the CIB and the secret store, so it cannot be used with -C", verb)
 	}
 	c.key = secret.Key{Resource: args[0], Parameter: args[1]}
 	if err := c.key.Check(); err != nil {
@@ -255,7 +255,7 @@ func (c *secretCall) stash([]string) error {
 	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err
 	}
-	c.IO.Errorf("the old value is still in the configuration history, and in any template, group or shared set that it was inherited from; change the secret if other users can read those")
+	c.IO.Errorf("the old value is still in the configuration history, and in any template, group or shared set that it was inherited from; if other users can read any of these, change the secret")
 	return nil
 }
 

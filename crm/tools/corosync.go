@@ -24,7 +24,7 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 		case slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-e") || strings.HasPrefix(a, "-v") }):
 			return refuseVotes(st)
 		case !only(args, "slpiH"):
-			return exit.Errorf(exit.Usage, "%q is not supported: -s prints the state and -l the members", strings.Join(args, " "))
+			return exit.Errorf(exit.Usage, "%q is not supported: use -s to print the quorum state, or -l to list the members", strings.Join(args, " "))
 		case strings.Contains(strings.Join(args, " "), "l"):
 			quorumMembers(stdio, st)
 		default:
@@ -56,7 +56,7 @@ func refuseVotes(st api.Status) error {
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
 		if !only(args, "sb") {
-			return exit.Errorf(exit.Usage, `%q is not supported: -s prints the links; "crm cluster link" changes them, and "systemctl reload systoled" reloads systole.conf`, strings.Join(args, " "))
+			return exit.Errorf(exit.Usage, `%q is not supported: use -s to print the links, "crm cluster link" to change them, or "systemctl reload systoled" to reload systole.conf`, strings.Join(args, " "))
 		}
 		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {

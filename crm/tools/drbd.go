@@ -105,7 +105,7 @@ func (m mirror) fence(p *program) error {
 		return err
 	}
 	if !disk.Current() {
-		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so the peer will not be prevented from being promoted", m.resource, disk.Disks())
+		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so this node will not block the promotion of its peer", m.resource, disk.Disks())
 	}
 	for {
 		c, err := p.src.Read(p.Ctx)
@@ -156,7 +156,7 @@ func (m mirror) hold(c *cib.CIB, now time.Time) (change source.Change, answer ex
 	case "":
 		change.Ops = []cib.Op{{Kind: cib.OpCreate, Section: "constraints", Data: m.constraint(top.BaseID)}}
 	default:
-		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s): this node must not be promoted", m.resource, holder, m.id("", top.BaseID))
+		return change, 0, exit.Errorf(exit.Unsafe, "%s: the newest data is on %s (constraint %s), so this node must not be promoted", m.resource, holder, m.id("", top.BaseID))
 	}
 	return change, answer, nil
 }

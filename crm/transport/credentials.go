@@ -36,7 +36,7 @@ var (
 	// ErrDisowned is the [ErrRevoked] of a peer, about this node.
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
-	ErrWrongNode = errors.New("another node answers at this address")
+	ErrWrongNode = errors.New("a different node than expected answers at this address")
 
 	errApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
 )

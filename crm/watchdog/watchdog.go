@@ -101,7 +101,7 @@ func (w Watchdog) end() error {
 		return errors.New("the watchdog stays armed: some resources may still be running")
 	}
 	within := w.Remaining() + w.Device.Timeout()
-	w.Log.Warn("the watchdog stays armed because resources are running here: start systoled again before it resets the machine", "within", within)
+	w.Log.Warn("the watchdog stays armed because resources are running here: start systoled again before the watchdog resets the machine", "within", within)
 	return w.Device.Extend(within)
 }
 

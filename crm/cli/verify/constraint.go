@@ -67,7 +67,7 @@ func (c *checker) names(e *cib.Element, id string) {
 	case c.parent[id] != nil && c.parent[id].Name() == "group" && e.Name() != "rsc_order":
 		c.add(cib.Warning, e.ID(), "%s is in the group %s; put the constraint on the group instead", id, c.parent[id].ID())
 	case c.parent[id] != nil && c.parent[id].Name() != "group" && c.parent[id].Name() != "bundle":
-		c.add(cib.Warning, e.ID(), "%s is in the %s %s, so the constraint applies to %[3]s as a whole; name %[3]s instead", id, c.parent[id].Name(), c.parent[id].ID())
+		c.add(cib.Warning, e.ID(), "%s is in the %s %s, so the constraint applies to %[3]s as a whole; refer to %[3]s in the constraint instead", id, c.parent[id].Name(), c.parent[id].ID())
 	}
 }
 
@@ -131,6 +131,6 @@ func (c *checker) fencing() {
 	case byWatchdog:
 		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: stonith-watchdog-timeout enables watchdog fencing, but no node has a watchdog, and there is no fence device; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if nothing here can be damaged by running twice")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if no resource can cause damage by running on two nodes at once")
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
-	noLocks  = "in a way that needs Corosync and is therefore not supported; use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
+	noLocks  = "in a way that needs Corosync, so it is not supported. Use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
 	noSBD    = "sbd needs Corosync and Pacemaker, and does not run here: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
 )
 
@@ -82,11 +82,11 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	switch name {
 	case "fence_scsi", "fence_mpath":
 		if c.view.Meta(r)["provides"] != "unfencing" {
-			c.notHere(r.ID, "%s does not unfence nodes automatically, so no node would register its reservation key with the disk: add meta provides=unfencing", name)
+			c.notHere(r.ID, "%s needs meta provides=unfencing: without it, nodes are not unfenced, so no node registers its reservation key with the disk", name)
 		}
 	case "ClusterMon":
 		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
-			c.notHere(r.ID, "extra_options has %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
+			c.notHere(r.ID, "extra_options contains %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
 		}
 	}
 }

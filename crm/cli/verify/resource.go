@@ -30,7 +30,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 			}
 		case "clone", "master", "group":
 			if !slices.ContainsFunc(e.Children(), func(m *cib.Element) bool { return cib.IsResource(m.Name()) }) {
-				c.add(cib.Error, e.ID(), "the %s has no resource; add one, or delete it", e.Name())
+				c.add(cib.Error, e.ID(), "the %s has no resource; add one, or delete the %[1]s", e.Name())
 			}
 		}
 	}

@@ -84,7 +84,7 @@ func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {
 		for _, option := range own {
 			if fs.Changed(option) && !chosen.takes(option) && !slices.Contains(strings.Fields(t.Always), option) {
 				users := slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !c.takes(option) })
-				return chosen, exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; it applies to %s", option, chosen.Name, listed(users))
+				return chosen, exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s", option, chosen.Name, listed(users))
 			}
 		}
 	}

@@ -201,7 +201,7 @@ var calls = []struct {
 	{`crm_shadow`, 64, "="},
 	{`crm_shadow -w`, 105, "="},
 	{`crm_shadow -F`, 105, "="},
-	{`crm_shadow -b -e t1`, 0, "An empty configuration of schema pacemaker-3.9\nShadow created. To work on it:\n  CIB_shadow=t1 ; export CIB_shadow\n"},
+	{`crm_shadow -b -e t1`, 0, "Creating an empty configuration with schema pacemaker-3.9\nShadow created. To work on it:\n  CIB_shadow=t1 ; export CIB_shadow\n"},
 	{`crm_shadow -b -c t3`, 0, "Shadow created. To work on it:\n  CIB_shadow=t3 ; export CIB_shadow\n"},
 	{`crm_shadow -b -s zz`, 105, "="},
 	{`crm_shadow -b -D zz`, 64, "="},
@@ -362,7 +362,7 @@ func TestShadow(t *testing.T) {
 		{"", "crm_shadow -b --delete t --force", 0, "unset CIB_shadow"},
 		{"", "crm_shadow -b --switch t", 105, ""},
 		{"", "crm_shadow -b --create a/b", 64, ""},
-		{"", "crm_shadow -b -e old -v pacemaker-2.0", 0, "An empty configuration of schema pacemaker-2.0"},
+		{"", "crm_shadow -b -e old -v pacemaker-2.0", 0, "Creating an empty configuration with schema pacemaker-2.0"},
 		{"", "crm_shadow -b -e odd -v nonsense", 64, ""},
 	} {
 		got := call(step.shadow, words(step.argv)...)

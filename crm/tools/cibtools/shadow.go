@@ -247,7 +247,7 @@ func (s *shadow) createEmpty(r *call.Call) error {
 	if errs := cib.Errors(cib.Validate(root)); len(errs) > 0 {
 		return exit.Errorf(exit.Usage, "%s", errs[0].Msg)
 	}
-	r.Printf("An empty configuration of schema %s\n", root.Get("validate-with"))
+	r.Printf("Creating an empty configuration with schema %s\n", root.Get("validate-with"))
 	return s.put(r, root)
 }
 

@@ -166,7 +166,7 @@ func (r *request) complete(s *sections) error {
 		return exit.Errorf(exit.Usage, "--daemonize needs --output-to or --external-agent; otherwise its output would go nowhere")
 	}
 	if r.simple && r.format != "console" && r.format != "text" {
-		return exit.Errorf(exit.Usage, "--simple-status prints one line of text and is not available as %s", r.format)
+		return exit.Errorf(exit.Usage, "--simple-status prints one line of text and cannot be used with the %s output format", r.format)
 	}
 	r.options.Show = s.apply(defaults)
 	r.options.BansPrefix, r.options.FencingFull = s.bans, s.full

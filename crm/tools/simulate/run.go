@@ -167,7 +167,7 @@ func stuck(plan *scheduler.Result, done *simulate.Execution) error {
 	if n := len(names) - waitingShown; n > 0 {
 		names, more = names[:waitingShown], fmt.Sprintf(" and %d more", n)
 	}
-	return exit.Errorf(exit.Error, "the plan is stuck: each of these actions waits for another: %s%s; look for conflicting order constraints", strings.Join(names, ", "), more)
+	return exit.Errorf(exit.Error, "the plan is stuck, because these actions are waiting for each other: %s%s; look for conflicting order constraints", strings.Join(names, ", "), more)
 }
 
 // read is the CIB to plan for.
