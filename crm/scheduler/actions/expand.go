@@ -37,11 +37,8 @@ func (p *planner) counted(a side, m id, e effects) {
 func (p *planner) link(a, b side, e effects, mirror bool) {
 	one, other := &p.s.Resources[a.res], &p.s.Resources[b.res]
 	ends, first, order := p.last(a, true), p.all(b.res, b.verb), e&mild|waits
-	switch {
-	case mirror && (other.Kind == model.Primitive || e&breaks == 0):
+	if mirror && (other.Kind == model.Primitive || e&breaks == 0) {
 		order |= unlessLive
-	case mirror && p.moves[a.res].live:
-		order |= courtesy // the migration waits for what the collective starts, and that for what it stops
 	}
 	for _, x := range ends {
 		for _, y := range first {
@@ -77,17 +74,10 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		}
 		switch {
 		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
-		case primary.Kind == model.Primitive || b.verb == demote || p.relocates(primary):
+		case primary.Kind == model.Primitive || b.verb == demote:
 			p.relateAll(ends, first, e&breaks)
-		default: // a part that stops for good does so when the migration is over; one that restarts at either end cannot wait for that
-			for _, y := range p.members(b) {
-				at := p.node[p.steps[y].res]
-				for _, x := range ends {
-					if at != status.NoNode && (p.steps[y].node == p.steps[x].node || p.steps[y].node == p.node[a.res]) {
-						p.relations = append(p.relations, relation{x, y, e & breaks, first[0], y})
-					}
-				}
-			}
+		case e&breaks != 0: // a part that stops for good does so when the migration is over
+			p.relateAll(ends, first, hinders)
 		}
 		return
 	}
@@ -98,13 +88,6 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 	p.carry(ends, b, e&^waits&^pulls)
 	// An instance that starts or restarts elsewhere does not disturb what depends on the clone.
 	p.beside(p.members(a), p.heads(b), e&pulls, ends)
-}
-
-// relocates tells whether a part of a collective goes from one node to another.
-func (p *planner) relocates(r *status.Resource) bool {
-	return slices.ContainsFunc(p.primitives(r), func(c status.ResID) bool {
-		return p.s.Resources[c].IsActive() && p.node[c] != status.NoNode && p.node[c] != p.s.CurrentNode(c)
-	})
 }
 
 // beside relates steps on the same node. Reasons name the collective's step, the first of those told.

@@ -1,18 +1,52 @@
 package actions
 
-import "slices"
+import (
+	"slices"
 
-// untangle drops waits that are a mere courtesy where they close a circle, the last ones first, so that every step can be reached.
-// comes tells of a relation whether its second step really waits for the first.
-func (p *planner) untangle(comes func(*relation) bool) {
-	after := make([][]*relation, len(p.steps)) // the relations by which others wait for each step
+	"systole/crm/status"
+)
+
+// binds tells whether the second step of a relation really waits for the first.
+func (p *planner) binds(r *relation) bool {
+	first, second := &p.steps[r.first], &p.steps[r.second]
+	return r.effects&waits != 0 && p.happens(r.first) && p.happens(r.second) &&
+		!(r.effects&unlessLive != 0 && p.live(first) && !p.live(second) || r.effects&unlessMoved != 0 && p.live(second) ||
+			r.effects&mild != 0 && first.verb == stop && first.node == status.NoNode)
+}
+
+// waiting lists, by step, the relations by which others wait for it, apart from those with some effects.
+func (p *planner) waiting(except effects) [][]*relation {
+	after := make([][]*relation, len(p.steps))
 	for i := range p.relations {
-		if r := &p.relations[i]; comes(r) {
+		if r := &p.relations[i]; r.effects&except == 0 && p.binds(r) {
 			after[r.first] = append(after[r.first], r)
 		}
 	}
+	return after
+}
+
+// breakCircles turns a live migration into stop and start if it waits for a stop that has to follow it, as when a group or clone that it
+// depends on restarts. The order is mandatory, so it is the migration that gives way.
+func (v *solver) breakCircles() {
+	var after [][]*relation
+	for _, r := range v.relations {
+		if r.effects&hinders == 0 || !v.live(&v.steps[r.first]) || !v.happens(r.second) {
+			continue
+		}
+		if after == nil {
+			after = v.waiting(courtesy)
+		}
+		if leads(after, r.second, r.first, map[id]bool{}) {
+			v.interrupt(r.first, r.second)
+		}
+	}
+}
+
+// untangle drops waits that are a mere courtesy where they close a circle, the last ones first, so that every step can be reached.
+func (p *planner) untangle() {
+	after := p.waiting(0)
 	for i := range slices.Backward(p.relations) {
-		if r := &p.relations[i]; r.effects&courtesy != 0 && comes(r) && leads(after, r.second, r.first, map[id]bool{}) {
+		if r := &p.relations[i]; r.effects&courtesy != 0 && p.binds(r) && leads(after, r.second, r.first, map[id]bool{}) {
 			r.effects &^= waits
 		}
 	}

@@ -1,7 +1,7 @@
 package actions
 
 // effects say what a relation between two steps, a first and a second, carries from one to the other.
-type effects uint16
+type effects uint32
 
 const (
 	waits       effects = 1 << iota // the second comes after the first, if both happen
@@ -14,6 +14,7 @@ const (
 	sticks                          // if the first cannot stop, a needed second is impossible; see [solver.stuck]
 	keeps                           // gates, with the reason that the two have to be together
 	breaks                          // if the second is needed and not live, the first is no part of a live migration
+	hinders                         // breaks, but only if the migration also waits for the second; see [solver.breakCircles]
 	counts                          // the second is a milestone that needs the first to be possible
 	unlessMoved                     // waits, but not for a second that a live migration replaces
 	unlessLive                      // waits, but not for a first that a live migration replaces

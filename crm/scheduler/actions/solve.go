@@ -64,6 +64,9 @@ func (p *planner) solve() {
 		for x := len(p.steps) - 1; x >= 0; x-- {
 			v.ask(id(x))
 		}
+		if v.late && !v.news {
+			v.breakCircles()
+		}
 	}
 }
 

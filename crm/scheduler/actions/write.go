@@ -32,13 +32,7 @@ func (p *planner) write() *Result {
 			p.steps[r.second].needed = true
 		}
 	}
-	both := func(r *relation) bool {
-		first, second := &p.steps[r.first], &p.steps[r.second]
-		return r.effects&waits != 0 && plan.Actions[r.first].InGraph && plan.Actions[r.second].InGraph &&
-			!(r.effects&unlessLive != 0 && p.live(first) && !p.live(second) || r.effects&unlessMoved != 0 && p.live(second) ||
-				r.effects&mild != 0 && first.verb == stop && first.node == status.NoNode)
-	}
-	p.untangle(both)
+	p.untangle()
 	edges := make([][]edge, len(p.steps))
 	for _, r := range p.relations {
 		first, second := &p.steps[r.first], &p.steps[r.second]
@@ -46,7 +40,7 @@ func (p *planner) write() *Result {
 			second.impossible && second.verb == recurring && first.told.when != "" && first.told.operation != "demote" {
 			continue
 		}
-		solid := both(&r)
+		solid := p.binds(&r)
 		if solid {
 			plan.Actions[r.second].Before = append(plan.Actions[r.second].Before, transition.ActionID(r.first+1))
 		}
