@@ -68,12 +68,12 @@ func (p *planner) compare(r *status.Resource, n status.NodeID, op *cib.Element) 
 		case removed && p.s.Options.Truth("cancel-removed-actions"):
 			x := p.cancel(r, n, task, uint32(ms), "orphan")
 			p.steps[x].impossible = place != n // it ends with the stop
-		case !removed && place == n && p.differs(r, n, op) != status.Unchanged:
+		case !removed && place == n && !r.Blocked && p.differs(r, n, op) != status.Unchanged:
 			p.steps[p.operation(r.Index, n, task, uint32(ms))].needed = true
 		default:
 			return
 		}
-		if count, _ := p.ev.FailCount(r.Index, n, false, false, nil); count > 0 && place == n {
+		if count, _ := p.ev.FailCount(r.Index, n, false, false, nil); count > 0 && place == n && r.Managed {
 			p.need(p.get(r.Index, clearFailures, n), "the operation is defined anew")
 		}
 		return
