@@ -67,6 +67,8 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 		c.notHere(r.ID, "%s needs Corosync: for GFS2, replace it with ocf:systole:controld", agent)
 	case slices.Contains(lockServices, name):
 		c.notHere(r.ID, "%s uses cluster-wide locking (DLM) %s", agent, noLocks)
+	case r.Provider == "booth" || name == "booth" || strings.HasPrefix(name, "booth-") || strings.HasPrefix(name, "booth@"):
+		c.notHere(r.ID, "%s is part of booth, which is not supported: delete the resource, and grant tickets yourself with crm site ticket", agent)
 	case r.Class == "upstart" || r.Class == "nagios":
 		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
 	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
