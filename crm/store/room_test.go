@@ -62,7 +62,7 @@ func TestFullFileSystem(t *testing.T) {
 				t.Fatalf("change %d: %v", i, err)
 			}
 		}
-		if w := strings.Join(s.DiskWarnings(), " "); !strings.Contains(w, "0 MiB are free") {
+		if w := strings.Join(s.DiskWarnings(), " "); !strings.Contains(w, "(0 MiB free") {
 			t.Errorf("the warning is %q", w)
 		}
 		stop()
