@@ -253,7 +253,7 @@ func (t *teller) restraints(id status.ResID) []string {
 	case s.Options.StopAll:
 		say("Property stop-all-resources is true.")
 	case s.Options.Fencing && !s.HaveFencing:
-		say("The property stonith-enabled is true, but there is no fence device, so no resources will be started.")
+		say("The property stonith-enabled is true, but there is no fence device, so no resources are started or stopped.")
 	}
 	if !s.Quorum && r.NeedsQuorum && s.Options.NoQuorum != status.NoQuorumIgnore {
 		say("This part of the cluster has no quorum.")

@@ -20,20 +20,23 @@ import (
 //
 //	cluster nodes=(a,b)   a new cluster with this configuration, at rest
 //	configure             more configuration, not acted on yet
+//	replace               another configuration, not acted on yet
 //	settle                act on it
 //	inject                events as crm_simulate takes them, one a line: fail a, op web_monitor_10000@a=7
 //	explain web [node=b] [tries=3] [json]
 func TestAnswers(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var root *cib.Element
+		var nodes []string
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "cluster":
-				var nodes []string
 				d.ScanArgs(t, "nodes", &nodes)
 				root = settled(t, cluster(t, nodes, d.Input))
 			case "configure":
 				root = configured(t, root, d.Input)
+			case "replace":
+				root = root.WithChildren(cluster(t, nodes, d.Input).Child("configuration"), root.Child("status"))
 			case "settle":
 				root = settled(t, root)
 			case "inject":

@@ -86,6 +86,8 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	c, planned := t.change(id)
 	causes = t.restraints(id)
 	switch {
+	case r.Orphan && r.IsActive() && (!planned || c.Blocked):
+		return "cannot stop", append(causes, "it is no longer configured")
 	case r.Orphan:
 		return "is to stop", append(causes, "it is no longer configured")
 	case planned && c.Blocked:

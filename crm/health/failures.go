@@ -36,6 +36,25 @@ func (c *cluster) blocked() {
 	}
 }
 
+// leftOver are the deleted resources that the cluster does not stop, because it could not fence a node on which a stop fails.
+func (c *cluster) leftOver() {
+	if !c.s.Options.Fencing || c.s.HaveFencing {
+		return
+	}
+	var names []string
+	for _, v := range c.services {
+		if !slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return !r.Orphan || !r.Managed }) {
+			names = append(names, v.name)
+		}
+	}
+	if names != nil {
+		c.add(problem.Problem{Kind: problem.Blocked, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: names,
+			Summary: subject(names, "has been deleted but is", "have been deleted but are") + " still running",
+			Cause:   "The cluster stops nothing while stonith-enabled is true and there is no fence device",
+			Command: "crm configure property stonith-enabled=false", Remedy: "Configure a fence device, or run %s."})
+	}
+}
+
 // A resource that has failed loopCount times, the last time within loopWithin, is taken to fail again after each recovery.
 const (
 	loopCount  = 5

@@ -49,6 +49,7 @@ func Find(f Facts) []problem.Problem {
 	default:
 		c.nodes()
 		c.blocked()
+		c.leftOver()
 		c.loops()
 		c.outages()
 		c.degraded()

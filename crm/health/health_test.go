@@ -26,6 +26,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //
 //	cluster                  nodes a, b and c with this configuration, at rest
 //	configure                more configuration, not acted on yet
+//	replace                  another configuration, not acted on yet
 //	settle                   act on it
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON
 //	find [node=a] [silent=(b,c)] [pair=STATE] [attempts=N] [given-up] [later]
@@ -38,6 +39,8 @@ func TestFind(t *testing.T) {
 				root = settled(configured(t, threeNodes(t), d.Input))
 			case "configure":
 				root = configured(t, root, d.Input)
+			case "replace":
+				root = configured(t, root.WithChildren(threeNodes(t).Child("configuration"), root.Child("status")), d.Input)
 			case "settle":
 				root = settled(root)
 			case "inject":

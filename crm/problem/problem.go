@@ -20,7 +20,7 @@ const (
 	NoQuorum    Kind = "no-quorum"   // this node is not part of a majority
 	PairWaits   Kind = "pair-waits"  // this machine of a pair has lost the other, and has no proof that it is off
 	Unfenced    Kind = "unfenced"    // nobody knows what a node runs, so that cannot start elsewhere
-	Blocked     Kind = "blocked"     // after a failure the cluster does not touch a resource
+	Blocked     Kind = "blocked"     // the cluster does not touch a resource, after a failure or for lack of fencing
 	Down        Kind = "down"        // a resource should run, and runs nowhere
 	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
 	Degraded    Kind = "degraded"    // a resource runs, and its agent says that it is not well: a replica or a mirror is behind

@@ -136,8 +136,8 @@ func setbacks(was, is *status.Status) (missed []string) {
 		switch {
 		case p.down() && !old.down() && p.failures() > old.failures():
 			missed = append(missed, explained(p.id, "has failed"))
-		case p.unwanted() && known && !old.unwanted():
-			missed = append(missed, p.id+" is still running on "+strings.Join(parts{p}.nodes(), ", ")+"; crm status says why")
+		case p.unwanted() && known && (!old.unwanted() || p.deleted() && !old.deleted()):
+			missed = append(missed, explained(p.id, "is still running on "+strings.Join(parts{p}.nodes(), ", ")))
 		}
 	}
 	return missed

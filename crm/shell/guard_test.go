@@ -143,3 +143,20 @@ func TestWaitingTellsTheOutcome(t *testing.T) {
 		}
 	}
 }
+
+// Whoever deletes a resource wants it gone, even if its stop had failed before. Other changes are not blamed for that failure.
+func TestWaitAfterAFailedStop(t *testing.T) {
+	const up = `<primitive id="up" class="ocf" provider="systole" type="Dummy"/>`
+	stuck := strings.Replace(stage("up:n1:stop:1"), up, up[:len(up)-2]+`><meta_attributes id="m"><nvpair id="t" name="target-role" value="Stopped"/></meta_attributes></primitive>`, 1)
+	for command, c := range map[string]struct {
+		then string
+		want int
+	}{
+		"configure delete --force up":      {strings.Replace(stage("up:n1:stop:1"), up, "", 1), 113},
+		"configure property batch-limit=3": {stuck, 0},
+	} {
+		if code, errs := crmAgainst(t, serving(&running{doc: stuck, then: c.then}), "-w "+command); code != c.want {
+			t.Errorf("crm -w %s: status %d, want %d\n%s", command, code, c.want, errs)
+		}
+	}
+}

@@ -81,6 +81,11 @@ func (p part) disabled() bool {
 	})
 }
 
+// deleted says whether it is no longer configured.
+func (p part) deleted() bool {
+	return !slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return !r.Orphan })
+}
+
 // unwanted says whether it runs although the cluster was to stop it.
 func (p part) unwanted() bool {
 	return p.disabled() && slices.ContainsFunc(p.instances, func(r *status.Resource) bool { return r.IsActive() && (r.Managed || r.Failed) })
