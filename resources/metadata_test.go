@@ -41,7 +41,7 @@ func TestResolve(t *testing.T) {
 	}
 	_, err = sample.Resolve(map[string]string{"arp_count": "five", "wait": "soon", "on": "maybe", "mode": "c"})
 	for _, name := range []string{"ip", "arp_count", "wait", "on", "mode"} {
-		if err == nil || !strings.Contains(err.Error(), "parameter "+name+" of IPaddr2") {
+		if err == nil || !strings.Contains(err.Error(), `parameter "`+name+`" of IPaddr2`) {
 			t.Errorf("problem with %s not named: %v", name, err)
 		}
 	}

@@ -26,7 +26,7 @@ func (m *Metadata) Resolve(params map[string]string) (Values, error) {
 		if !given || value == "" {
 			value = p.Default
 			if p.Required && value == "" {
-				errs = append(errs, ParamError{p.Name, fmt.Errorf("parameter %s of %s is required: set it", p.Name, m.Name)})
+				errs = append(errs, ParamError{p.Name, fmt.Errorf("parameter %q of %s is required: set it", p.Name, m.Name)})
 				continue
 			}
 		}
@@ -49,7 +49,7 @@ func (e ParamError) Unwrap() error { return e.error }
 
 // Wrong makes a [ParamError] for one of the agent's parameters.
 func (m *Metadata) Wrong(name, format string, args ...any) error {
-	return ParamError{name, fmt.Errorf("parameter "+name+" of "+m.Name+": "+format, args...)}
+	return ParamError{name, fmt.Errorf(`parameter "`+name+`" of `+m.Name+": "+format, args...)}
 }
 
 // WrongParams returns the names of the parameters in the [ParamError] values of an error, each once.

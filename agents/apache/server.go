@@ -155,7 +155,7 @@ func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 		return fmt.Errorf("cannot read the apache configuration: %w", err)
 	}
 	if s.env, err = source(ctx, envfiles, filepath.Dir(s.configfile)); err != nil {
-		return fmt.Errorf("parameter envfiles of apache: %w", err)
+		return fmt.Errorf("parameter \"envfiles\" of apache: %w", err)
 	}
 	l := layoutOf(s.program)
 	found, err := parseConfig(string(text), l.root, s.options, s.env, include)

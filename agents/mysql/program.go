@@ -68,7 +68,7 @@ func (s server) version(ctx context.Context) (dialect, version, error) {
 	}
 	d, v, err := parseVersion(text)
 	if err != nil {
-		return d, v, ocferr.Errorf(resources.ErrInstalled, "parameter binary of mysql: %s: %w", s.program, err)
+		return d, v, ocferr.Errorf(resources.ErrInstalled, "parameter \"binary\" of mysql: %s: %w", s.program, err)
 	}
 	return d, v, nil
 }
@@ -115,7 +115,7 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 			r.program, productName[d], v, oldest)
 	}
 	if most := traits[d].maxPassword; len(r.peer.password) > most {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter replication_passwd of mysql: %s allows at most %d bytes; set a shorter password with \"crm resource secret set\"", productName[d], most)
+		return nil, ocferr.Errorf(resources.ErrInstalled, "parameter \"replication_passwd\" of mysql: %s allows at most %d bytes; set a shorter password with \"crm resource secret set\"", productName[d], most)
 	}
 	r.dialect, r.clone = d, []string{"--report-host=" + r.op.Node}
 	for _, o := range cloneOptions[d] {

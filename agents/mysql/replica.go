@@ -93,7 +93,7 @@ func (r *replica) keep(ctx context.Context, n Note) error {
 // begin starts the instance read-only.
 func (r *replica) begin(ctx context.Context) error {
 	if r.peer.password == "" {
-		return ocferr.Errorf(resources.ErrConfigured, "parameter replication_passwd of mysql is required in a promotable clone: set it with \"crm resource secret set\"")
+		return ocferr.Errorf(resources.ErrConfigured, "parameter \"replication_passwd\" of mysql is required in a promotable clone: set it with \"crm resource secret set\"")
 	}
 	set, err := r.vet(ctx)
 	if err != nil {

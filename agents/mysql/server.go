@@ -106,7 +106,7 @@ type ids struct{ uid, gid int }
 func (s server) owner() (ids, error) {
 	u, err := user.Lookup(s.user)
 	if err != nil {
-		return ids{}, ocferr.Errorf(resources.ErrInstalled, "parameter user of mysql: %w", err)
+		return ids{}, ocferr.Errorf(resources.ErrInstalled, "parameter \"user\" of mysql: %w", err)
 	}
 	uid, _ := strconv.Atoi(u.Uid)
 	gid, _ := strconv.Atoi(u.Gid)

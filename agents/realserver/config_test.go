@@ -12,7 +12,7 @@ func TestReadNamesEveryProblem(t *testing.T) {
 		"vip": "10.0.0.1/32", "mode": "fullnat", "nic": "a/b", "gateway": "10.0.0.1", "ports": "http", "drain_timeout": "long",
 	} {
 		params := map[string]string{"vip": "192.0.2.1", name: value}
-		if _, err := read(params); err == nil || !strings.Contains(err.Error(), "parameter "+name) {
+		if _, err := read(params); err == nil || !strings.Contains(err.Error(), `parameter "`+name) {
 			t.Errorf("%s=%s: error %v", name, value, err)
 		}
 	}

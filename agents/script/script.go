@@ -75,8 +75,10 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err := commands(&Metadata, v, "start", "stop", "check"); err != nil {
 		return ocferr.Configured(err)
 	}
-	if v.Int("rise") < 1 || v.Int("fall") < 1 {
-		return ocferr.Configured(Metadata.Wrong("rise", "rise and fall must be at least 1"))
+	for _, count := range []string{"rise", "fall"} {
+		if v.Int(count) < 1 {
+			return ocferr.Configured(Metadata.Wrong(count, "the value must be at least 1"))
+		}
 	}
 	switch op.Action {
 	case resources.ActionStart:

@@ -12,7 +12,7 @@ func TestReadNamesEveryProblem(t *testing.T) {
 		"preferred_lft": "long", "arp_count": "x", "lvs_support": "perhaps", "mac": "02:00:00:00:00:01", "network_namespace": "blue",
 	} {
 		params := map[string]string{"ip": "10.0.0.1", name: value}
-		if _, err := read(params); err == nil || !strings.Contains(err.Error(), "parameter "+name) {
+		if _, err := read(params); err == nil || !strings.Contains(err.Error(), `parameter "`+name) {
 			t.Errorf("%s=%s: error %v", name, value, err)
 		}
 	}

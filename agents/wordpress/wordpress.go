@@ -292,11 +292,11 @@ func (s site) version() (string, error) {
 func (s site) ids() (uid, gid int, err error) {
 	u, err := user.Lookup(s.user)
 	if err != nil {
-		return 0, 0, ocferr.Errorf(resources.ErrInstalled, "parameter user of wordpress: %w", err)
+		return 0, 0, ocferr.Errorf(resources.ErrInstalled, "parameter \"user\" of wordpress: %w", err)
 	}
 	g, err := user.LookupGroup(s.group)
 	if err != nil {
-		return 0, 0, ocferr.Errorf(resources.ErrInstalled, "parameter group of wordpress: %w", err)
+		return 0, 0, ocferr.Errorf(resources.ErrInstalled, "parameter \"group\" of wordpress: %w", err)
 	}
 	uid, err1 := strconv.Atoi(u.Uid)
 	gid, err2 := strconv.Atoi(g.Gid)

@@ -127,7 +127,7 @@ func (env environment) size() (sum int) {
 func (env environment) outgrows(was environment, id string) (errs []error) {
 	for v, length := range env {
 		if most := MaxString - v.overhead(); length > most && length > was[v] {
-			errs = append(errs, fmt.Errorf("parameter %s of %s is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file and pass the file name instead",
+			errs = append(errs, fmt.Errorf("parameter %q of %s is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file and pass the file name instead",
 				v.name, id, length, most))
 		}
 	}

@@ -48,10 +48,10 @@ func TestCheck(t *testing.T) {
 		want          string
 	}{
 		{"fits", with("a"), with("a", text(most)), ""},
-		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter n0 of r is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file", most+1, most)},
-		{"longer than before", with("a", text(most+1)), with("a", text(most+2)), "parameter n0 of r"},
+		{"one byte too long", with("a"), with("a", text(most+1)), fmt.Sprintf("parameter \"n0\" of r is %d bytes long, but the kernel can pass at most %d bytes to an agent: store the value in a file", most+1, most)},
+		{"longer than before", with("a", text(most+1)), with("a", text(most+2)), "parameter \"n0\" of r"},
 		{"as long as before", with("a", text(most+1)), with("a", text(most+1), "new"), ""},
-		{"of a template's agent", with("a"), templated(text(most + 1)), "parameter n0 of r"},
+		{"of a template's agent", with("a"), templated(text(most + 1)), "parameter \"n0\" of r"},
 		{"of a native agent", with("systole"), with("systole", text(most+1)), ""},
 		{"many long ones", with("a"), with("a", large...), "the parameters of r total"},
 		{"a configuration nobody can read", with("systole"), with("systole", text(MaxConfiguration)), "the largest object is r with"},

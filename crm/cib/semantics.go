@@ -284,13 +284,13 @@ func (v *validator) expression(at Path, x *Element) {
 	case x.name == "expression" && !hasValue && op != "defined" && op != "not_defined":
 		v.add(Warning, at, "the expression %q has no value to compare with", x.ID())
 	case x.name == "date_expression" && op == "date_spec" && x.Child("date_spec") == nil:
-		v.add(Error, at, "the date_expression %q has no date_spec", x.ID())
+		v.add(Error, at, "the date_expression %q needs a <date_spec> element", x.ID())
 	case x.name == "date_expression" && (op == "in_range" || op == "") && x.Get("start") == "" && x.Get("end") == "":
-		v.add(Error, at, "the date_expression %q has neither start nor end", x.ID())
+		v.add(Error, at, "the date_expression %q needs a date in its \"start\" or \"end\" attribute", x.ID())
 	case x.name == "date_expression" && op == "gt" && x.Get("start") == "":
-		v.add(Error, at, "the date_expression %q has no start", x.ID())
+		v.add(Error, at, "the date_expression %q needs a date in its \"start\" attribute", x.ID())
 	case x.name == "date_expression" && op == "lt" && x.Get("end") == "":
-		v.add(Error, at, "the date_expression %q has no end", x.ID())
+		v.add(Error, at, "the date_expression %q needs a date in its \"end\" attribute", x.ID())
 	}
 }
 

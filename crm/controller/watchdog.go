@@ -56,7 +56,7 @@ func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, erro
 	case r.Watchdog == 0:
 		return 0, fmt.Errorf("%s has no watchdog (see the watchdog setting in its systole.conf)", target)
 	case r.Promise.Policy == lease.PolicyIgnore:
-		return 0, fmt.Errorf("the watchdog of %s would not reset that node, because the node is set to keep running when cut off from the cluster (no-quorum-policy=ignore, or maintenance)", target)
+		return 0, fmt.Errorf("%s cannot be fenced by its watchdog, because no-quorum-policy=ignore or maintenance mode lets an isolated node keep running", target)
 	}
 	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart), nil
 }

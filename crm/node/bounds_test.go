@@ -24,7 +24,7 @@ func TestTooLarge(t *testing.T) {
 		}
 		before := n.CIB().Version().Epoch
 		_, err := n.Node.backend().Propose(t.Context(), web(200<<10))
-		if api.ExitCode(err) != api.CodeConfig || !strings.Contains(err.Error(), "parameter cert of web is 204800 bytes long") {
+		if api.ExitCode(err) != api.CodeConfig || !strings.Contains(err.Error(), `parameter "cert" of web is 204800 bytes long`) {
 			t.Errorf("what does not: %v", err)
 		}
 		if after := n.CIB().Version().Epoch; after != before {

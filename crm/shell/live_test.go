@@ -83,7 +83,7 @@ func TestCommitToARunningCluster(t *testing.T) {
 		says    string
 	}{
 		{"configure primitive p ocf:systole:Delay params startdelay=1", "", false, 1, ""},
-		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter ip of IPaddr2: "192.0.2.300" is not an IP address`},
+		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter "ip" of IPaddr2: "192.0.2.300" is not an IP address`},
 		{"-F configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 1, "commit forced"},
 		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: the parameters were not validated by any agent: the running daemon is from an older release"},
 		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: this resource writes shared data, and fencing is not in use"},

@@ -156,7 +156,7 @@ func (c *secretCall) replace(from, to string) error {
 			root = change.Put(root, changed, c.attr(), to, nil, c.now)
 		}
 		if left, _ := c.values(root); from != to && slices.Contains(left, from) {
-			return nil, exit.Errorf(exit.Unsafe, "parameter %s of %s is also inherited from a template, a group or an id-ref: remove it there first", c.key.Parameter, c.key.Resource)
+			return nil, exit.Errorf(exit.Unsafe, "parameter %q of %s is also inherited from a template, a group or an id-ref: remove it there first", c.key.Parameter, c.key.Resource)
 		}
 		return root, nil
 	})
@@ -235,7 +235,7 @@ func (c *secretCall) check([]string) error {
 	}
 	values, err := c.inCIB()
 	if err == nil && !slices.Contains(values, secret.Reference) {
-		err = exit.Errorf(exit.Config, "the CIB does not refer to the secret: set parameter %s of %s to %s", c.key.Parameter, c.key.Resource, secret.Reference)
+		err = exit.Errorf(exit.Config, "the CIB does not refer to the secret: set parameter %q of %s to %s", c.key.Parameter, c.key.Resource, secret.Reference)
 	}
 	return err
 }
@@ -246,9 +246,9 @@ func (c *secretCall) stash([]string) error {
 	case err != nil:
 		return err
 	case len(values) == 0:
-		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %s of %s", c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %q of %s", c.key.Parameter, c.key.Resource)
 	case slices.Contains(values, secret.Reference):
-		return exit.Errorf(exit.Exists, "parameter %s of %s is already a secret", c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.Exists, "parameter %q of %s is already a secret", c.key.Parameter, c.key.Resource)
 	case len(values) > 1:
 		return exit.Errorf(exit.Config, "rules define %d different values for %s of %s, but a secret can have only one value: remove the others first", len(values), c.key.Parameter, c.key.Resource)
 	}

@@ -29,12 +29,12 @@ func (o Offline) Listener(Proto) net.Listener { return offlineListener{o} }
 
 // Dial implements Fabric and fails.
 func (o Offline) Dial(_ context.Context, node string, _ Proto) (net.Conn, error) {
-	return nil, fmt.Errorf("cannot connect to %s: this node is not running: %w", node, net.ErrClosed)
+	return nil, fmt.Errorf("cannot connect to %s, because the local daemon is stopped: %w", node, net.ErrClosed)
 }
 
 // Send implements Fabric and fails.
 func (o Offline) Send(node string, _ Channel, _ []byte) error {
-	return fmt.Errorf("cannot send to %s: this node is not running: %w", node, net.ErrClosed)
+	return fmt.Errorf("cannot send to %s, because the local daemon is stopped: %w", node, net.ErrClosed)
 }
 
 // Datagrams implements Fabric; the channel is closed.

@@ -68,7 +68,7 @@ func (f TestFile) Ask(ctx context.Context) error {
 func (f TestFile) read() (pageTest, error) {
 	text, err := os.ReadFile(f.Path)
 	if err != nil {
-		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %s of %s: %w; the file must be present on every node", f.PathParam, f.Agent, err)
+		return pageTest{}, ocferr.Errorf(resources.ErrInstalled, "parameter %q of %s: %w; the file must be present on every node", f.PathParam, f.Agent, err)
 	}
 	tests, err := parseTests(string(text))
 	if err != nil {

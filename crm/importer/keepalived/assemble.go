@@ -284,7 +284,7 @@ func times(factor int) string {
 	if factor == 1 {
 		return ""
 	}
-	return fmt.Sprintf(", multiplied by %d because the priorities are close together", factor)
+	return fmt.Sprintf("; it is multiplied by %d, so that small differences between the nodes still decide the placement", factor)
 }
 
 // confine keeps a resource on the directors that have it, where the files of more than one are known.
