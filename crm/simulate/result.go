@@ -89,6 +89,9 @@ func putOp(r, op *cib.Element) *cib.Element {
 	ops := slices.Clone(r.Children())
 	for i, old := range ops {
 		if old.ID() == op.ID() {
+			if digest, known := old.Lookup("op-digest"); known && op.Get("op-digest") == "" { // an injected result changes no parameter
+				op = op.With("op-digest", digest)
+			}
 			ops[i] = op
 			return r.WithChildren(ops...)
 		}

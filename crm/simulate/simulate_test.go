@@ -165,3 +165,16 @@ func FuzzOpSpec(f *testing.F) {
 		}
 	})
 }
+
+// Without the digest, the scheduler would take an injected result for a change of parameters, and restart the resource.
+func TestInjectionKeepsTheDigest(t *testing.T) {
+	text := strings.Replace(parse(t, "two.xml").String(), `id="db_last_0"`, `id="db_last_0" op-digest="abc"`, 1)
+	root, err := cib.Parse([]byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	inject(t, &root, "op db_start_0@n1=0")
+	if got := root.String(); !strings.Contains(got, `op-digest="abc"`) || !strings.Contains(got, "Simulated action result") {
+		t.Errorf("the entry is not replaced, or has lost its digest:\n%s", got)
+	}
+}
