@@ -114,6 +114,14 @@ func (p *planner) inTurn(r *status.Resource) {
 		p.relate(p.at(r.Index, demoted), p.at(r.Index, v), waits)
 	}
 	p.relateAll([]id{p.at(r.Index, stopped), p.at(r.Index, running)}, []id{p.at(r.Index, promote)}, waits)
+	// An instance whose demotion an order prevents stays promoted. The placement has counted only those that nobody can demote.
+	promotions := p.members(side{r.Index, promote, none})
+	for _, x := range p.members(side{r.Index, demote, none}) {
+		if s := &p.steps[x]; !s.impossible && !p.willBeFenced(s.node) {
+			p.relateAll([]id{x}, promotions, holds)
+			p.relate(x, p.find(s.res, stop, s.node), holds)
+		}
+	}
 }
 
 // ordered lets the instances of a clone that act follow one another by their numbers.

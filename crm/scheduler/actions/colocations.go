@@ -51,7 +51,7 @@ var (
 // apart lets a resource come only when one that must not be with it has left, or is known not to be there.
 func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs status.Role) {
 	if p.s.Resources[a].Kind != model.Primitive || p.s.Resources[b].Kind != model.Primitive {
-		p.relateAll(p.last(side{b, goes[bs], none}, false), p.all(a, comes[as]), waits|unlessLive)
+		p.relateAll(p.last(side{b, goes[bs], none}, false), p.all(a, comes[as]), waits|hinders)
 		if bs == status.RoleUnpromoted { // a stop ends that role, too
 			p.relateAll(p.last(side{b, stop, none}, false), p.all(a, comes[as]), waits|courtesy)
 		}
@@ -65,7 +65,7 @@ func (p *planner) apart(a status.ResID, as status.Role, b status.ResID, bs statu
 	for _, x := range p.all(a, start) {
 		for _, y := range p.of[b] {
 			if s := &p.steps[y]; (s.verb == stop || s.verb == probe) && s.node == p.steps[x].node {
-				p.relate(y, x, waits|unlessLive)
+				p.relate(y, x, waits|hinders)
 			}
 		}
 	}

@@ -6,6 +6,15 @@ import (
 	"systole/crm/status"
 )
 
+// reachMilestones puts the milestone of a set or a minimum into the plan if something that it counts happens.
+func (p *planner) reachMilestones() {
+	for _, r := range p.relations {
+		if m := &p.steps[r.second]; r.effects&counts != 0 && m.res == status.NoRes && p.happens(r.first) && !m.impossible {
+			m.needed = true
+		}
+	}
+}
+
 // binds tells whether the second step of a relation really waits for the first.
 func (p *planner) binds(r *relation) bool {
 	first, second := &p.steps[r.first], &p.steps[r.second]
@@ -25,8 +34,8 @@ func (p *planner) waiting(except effects) [][]*relation {
 	return after
 }
 
-// breakCircles turns a live migration into stop and start if it waits for a stop that has to follow it, as when a group or clone that it
-// depends on restarts. The order is mandatory, so it is the migration that gives way.
+// breakCircles turns a live migration into stop and start if something has to happen after its stop and before its start, as when a group
+// or clone that it depends on restarts. The constraint is mandatory, so it is the migration that gives way.
 func (v *solver) breakCircles() {
 	var after [][]*relation
 	for _, r := range v.relations {
@@ -34,9 +43,10 @@ func (v *solver) breakCircles() {
 			continue
 		}
 		if after == nil {
+			v.reachMilestones()
 			after = v.waiting(courtesy)
 		}
-		if leads(after, r.second, r.first, map[id]bool{}) {
+		if up := v.at(v.steps[r.first].res, start); leads(after, r.second, up, map[id]bool{}) {
 			v.interrupt(r.first, r.second)
 		}
 	}

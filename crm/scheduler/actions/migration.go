@@ -16,7 +16,7 @@ func (p *planner) planMigration(r *status.Resource, place status.NodeID) {
 	m.from = p.s.CurrentNode(r.Index)
 	half := r.PartialTarget != status.NoNode && r.PartialTarget == place && r.PartialSource == m.from
 	if m.from == place || len(r.Active) > 2 || len(r.Active) == 2 && !half || r.PartialTarget != status.NoNode && !half ||
-		!answers(&p.s.Nodes[m.from]) || !answers(&p.s.Nodes[place]) {
+		!answers(&p.s.Nodes[m.from]) || !answers(&p.s.Nodes[place]) || p.willBeFenced(m.from) || p.willBeFenced(place) {
 		return
 	}
 	// Where another copy is, stopping that would stop what has just arrived.

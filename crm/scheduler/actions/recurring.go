@@ -74,7 +74,7 @@ func (p *planner) recur(r *status.Resource, task string, interval uint32, n stat
 		p.relate(p.find(r.Index, promote, n), x, waits|gates)
 	}
 	if p.in.Role[r.Index] != status.RolePromoted {
-		p.relateAll(p.all(r.Index, demote), []id{x}, waits)
+		p.relateAll(p.all(r.Index, demote), []id{x}, waits|holds)
 	}
 }
 

@@ -9,12 +9,13 @@ const (
 	completes                       // pulls, even if a live migration replaces the first
 	gates                           // if the first is impossible, so is the second
 	spares                          // gates, but only a second that is not done yet; see [planner.weakGate]
+	holds                           // gates, but only if the first is needed
 	calls                           // if the second is needed, so is the first
 	forces                          // if the second is impossible, the first is needed
 	sticks                          // if the first cannot stop, a needed second is impossible; see [solver.stuck]
 	keeps                           // gates, with the reason that the two have to be together
 	breaks                          // if the second is needed and not live, the first is no part of a live migration
-	hinders                         // breaks, but only if the migration also waits for the second; see [solver.breakCircles]
+	hinders                         // breaks, but only if the start that the migration replaces also waits for the second; see [solver.breakCircles]
 	counts                          // the second is a milestone that needs the first to be possible
 	unlessMoved                     // waits, but not for a second that a live migration replaces
 	unlessLive                      // waits, but not for a first that a live migration replaces
@@ -24,7 +25,7 @@ const (
 
 // ahead are the effects by which a second step learns from the first, back those by which the first learns from the second.
 const (
-	ahead = pulls | completes | gates | spares | sticks | keeps | counts
+	ahead = pulls | completes | gates | spares | holds | sticks | keeps | counts
 	back  = calls | forces | breaks
 )
 

@@ -3,6 +3,7 @@ package actions
 import (
 	"slices"
 
+	"systole/crm/model"
 	"systole/crm/status"
 )
 
@@ -207,6 +208,9 @@ func (v *solver) forward(r *relation) {
 	if r.effects&sticks != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
 		v.mark(r.second, impossible, r.source())
 	}
+	if r.effects&holds != 0 && first.needed {
+		v.mark(r.second, impossible, r.source())
+	}
 	if r.effects&spares != 0 {
 		v.weakGate(r)
 	}
@@ -268,10 +272,10 @@ func (p *planner) live(s *step) bool {
 func (v *solver) weakGate(r *relation) {
 	s := &v.steps[r.second]
 	there := v.s.Resources[s.res].Active
-	if s.pseudo {
+	if v.s.Resources[s.res].Kind != model.Primitive {
 		there = nil // a collective as a whole is never as wanted
 	}
-	if done := s.verb == stop && len(there) == 0 || s.verb == start && len(there) == 1 || s.verb == promote; !done {
+	if done := s.verb == stop && len(there) == 0 || s.verb == start && len(there) == 1 || s.verb == promote || s.verb == demote; !done {
 		v.mark(r.second, needed, r.source())
 	}
 	if s.needed {

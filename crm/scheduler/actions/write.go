@@ -19,18 +19,13 @@ func (p *planner) write() *Result {
 			s.underway, s.impossible = true, false
 		}
 	}
+	p.reachMilestones()
 	for i := range p.steps {
 		s := &p.steps[i]
 		s.pseudo = s.pseudo || s.verb == start && p.live(s)
 		plan.Actions[i] = Action{ID: transition.ActionID(i + 1), Key: s.key, Task: s.task, IntervalMillis: s.interval, Resource: s.res, Node: s.node,
 			Optional: !s.needed, Runnable: !s.impossible, Pseudo: s.pseudo, InGraph: (s.needed || s.underway) && !s.impossible,
 			Reason: s.cause.text, Cause: transition.ActionID(s.cause.from + 1)}
-	}
-	for _, r := range p.relations {
-		if r.effects&counts != 0 && p.steps[r.second].res == status.NoRes && plan.Actions[r.first].InGraph && !p.steps[r.second].impossible {
-			plan.Actions[r.second].InGraph = true
-			p.steps[r.second].needed = true
-		}
 	}
 	p.untangle()
 	edges := make([][]edge, len(p.steps))

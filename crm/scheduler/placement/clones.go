@@ -50,6 +50,11 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 	status.MergeSort(instances, func(a, b status.ResID) int { return p.ranks[k].compare(a, b, p.eagerness) })
 	p.Instances[k] = instances
 	for _, i := range instances {
+		for _, r := range p.parts(i) {
+			if p.s.Resources[r].Blocked && perNode == 1 {
+				m.occupied = append(m.occupied, p.s.Resources[r].Active...)
+			}
+		}
 		if p.mayStillRun(i) {
 			for _, r := range p.parts(i) {
 				p.banEverywhere(r, "it may still run on a lost node, and others take its place")
@@ -98,7 +103,8 @@ type matcher struct {
 	clone          status.ResID
 	total, perNode int
 	placed         int
-	taken          []int // instances by node
+	taken          []int           // instances by node
+	occupied       []status.NodeID // where a blocked instance may still be active, even if it gets no place
 }
 
 func (m *matcher) count(i status.ResID) {
@@ -144,7 +150,8 @@ func (m *matcher) stay(i status.ResID, home status.NodeID) {
 func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 	for n := range m.s.Nodes {
 		n := status.NodeID(n)
-		if m.s.Resources[i].Orphan || !m.open(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(passed, n) {
+		if m.s.Resources[i].Orphan || !m.open(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(passed, n) ||
+			slices.Contains(m.occupied, n) && !m.blocked(i) {
 			for _, r := range m.parts(i) {
 				m.add(r, n, banned, "the node cannot take another instance")
 			}

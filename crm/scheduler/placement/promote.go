@@ -109,7 +109,7 @@ func (p *run) promote(k status.ResID) {
 		}
 	}
 	for _, i := range instances {
-		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.Managed(i) {
+		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.Managed(i) && !p.stuckPromoted(i) {
 			p.claims[i] = totals[at]
 		}
 	}
