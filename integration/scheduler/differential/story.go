@@ -103,6 +103,12 @@ func (s story) stumbles(r *rand.Rand) story {
 	rc := pick(r, resources.ErrGeneric, resources.ErrGeneric, resources.ErrGeneric, resources.ErrInstalled, resources.ErrConfigured)
 	fail := []simulate.OpSpec{{Resource: last.Resource.ID, Task: last.Task, Node: last.Node, RC: rc}}
 	root := simulate.Execute(s.root, g, simulate.ExecuteOptions{At: s.now, Fail: fail}).CIB
+	root = rewrite(root, func(e *cib.Element) *cib.Element { // the simulator counts 1, but after a failed stop a cluster records INFINITY
+		if name := e.Get("name"); strings.HasPrefix(name, "fail-count-") && strings.HasSuffix(name, "#stop_0") {
+			return e.With("value", "INFINITY")
+		}
+		return e
+	})
 	return s.then(root, "%s on %s fails with %d", last.Key, last.Node, rc).reacting(r, last.Resource.ID, last.Task, 0)
 }
 
