@@ -18,12 +18,13 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 			p.relate(begin, end, waits)
 		}
 		one := r.Kind != model.Group
-		members := int32(0)
+		members, spared := int32(0), false
 		for _, c := range parts {
 			p.relateAll([]id{begin}, p.all(c, v), waits|calls)
 			ends := p.last(side{c, v, none}, false)
-			if part := &p.s.Resources[c]; !one && v.down() && !part.Managed && !part.Blocked {
-				continue // the group has stopped when the others have
+			if part := &p.s.Resources[c]; !one && v.down() && !part.Managed && (!part.Blocked || v == demote) {
+				spared = spared || len(ends) > 0
+				continue // the group has stopped when the others have, if there are any
 			}
 			if len(ends) > 0 || v.up() {
 				members++
@@ -36,7 +37,9 @@ func (p *planner) milestones(r *status.Resource, parts []status.ResID, verbs ...
 				p.relateAll(p.looks(c), []id{end}, waits|courtesy)
 			}
 		}
-		p.steps[end].atLeast = members
+		if p.steps[end].atLeast = members; spared {
+			p.steps[end].atLeast = max(members, 1)
+		}
 		if one {
 			p.steps[begin].atLeast, p.steps[end].atLeast = 1, 1
 		}
@@ -114,10 +117,10 @@ func (p *planner) inTurn(r *status.Resource) {
 		p.relate(p.at(r.Index, demoted), p.at(r.Index, v), waits)
 	}
 	p.relateAll([]id{p.at(r.Index, stopped), p.at(r.Index, running)}, []id{p.at(r.Index, promote)}, waits)
-	// An instance whose demotion an order prevents stays promoted. The placement has counted only those that nobody can demote.
-	promotions := p.members(side{r.Index, promote, none})
+	// An instance stays promoted if an order prevents its demotion or its node does not answer. The placement counts only unmanaged ones.
+	promotions := slices.DeleteFunc(p.members(side{r.Index, promote, none}), func(x id) bool { return p.s.Resources[p.steps[x].res].Role == status.RolePromoted })
 	for _, x := range p.members(side{r.Index, demote, none}) {
-		if s := &p.steps[x]; !s.impossible && !p.willBeFenced(s.node) {
+		if s := &p.steps[x]; p.s.Resources[s.res].Managed && !p.willBeFenced(s.node) {
 			p.relateAll([]id{x}, promotions, holds)
 			p.relate(x, p.find(s.res, stop, s.node), holds)
 		}

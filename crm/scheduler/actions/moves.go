@@ -133,9 +133,9 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 	for _, x := range p.all(r.Index, stop) {
 		n := p.steps[x].node
 		switch {
-		case n == place && (s.pseudo || p.moves[r.Index].live):
 		case !r.ActiveOn(n):
 			p.relate(x, up, waits|calls)
+		case n == place && (s.pseudo || p.moves[r.Index].live):
 		case !r.Managed:
 			p.relate(x, up, waits|pulls|sticks)
 		case r.StartPending || asleep(r):
@@ -176,7 +176,7 @@ func (p *planner) down(r *status.Resource, v verb, n status.NodeID, wanted bool)
 	x := p.get(r.Index, v, n)
 	s := &p.steps[x]
 	s.needed = (s.needed || wanted) && (r.Managed || p.node[r.Index] == status.NoNode)
-	s.impossible = s.impossible || !r.Managed || p.outOfReach(n)
+	s.impossible = s.impossible || !r.Managed || p.outOfReach(n) || p.s.Nodes[n].Maintenance && !p.willBeFenced(n)
 	if p.unproven(n) && p.node[r.Index] != status.NoNode && s.needed {
 		s.cause.text = "lost node " + p.s.Nodes[n].Name
 	}

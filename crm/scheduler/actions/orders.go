@@ -86,10 +86,10 @@ func (p *planner) pairs(firsts, seconds team, k kind, mirrored bool, o *model.Or
 			x, y := side{a, firsts.do, none}, side{b, seconds.do, none}
 			switch n := p.minimum(a, o); {
 			case a == b:
+			case n > 0 && x.verb == start && k != serialize:
+				p.any("clone-one-or-more:"+o.ID, n, team{[]status.ResID{a}, start}, team{[]status.ResID{b}, y.verb}, k, mirrored)
 			case !mirrored || k == serialize:
 				p.orders = append(p.orders, order{x, y, e.oneway, false})
-			case n > 0 && x.verb == start:
-				p.any("clone-one-or-more:"+o.ID, n, team{[]status.ResID{a}, start}, team{[]status.ResID{b}, y.verb}, k, mirrored)
 			default:
 				p.orders = append(p.orders, order{x, y, e.forward, false}, order{y.undone(), x.undone(), e.backward, true})
 			}

@@ -41,7 +41,7 @@ type worldNode struct {
 //
 //	@no-quorum [lost]
 //	@removed NAME
-//	@node NAME [lost|unproven|crashed|gone|left|remote]
+//	@node NAME [lost|unproven|crashed|joining|gone|left|remote]
 //	@attr NODE NAME VALUE
 //	@op NODE RESOURCE TASK[=INTERVAL_MS] RC [pending|remembered|changed|reloadable|unlisted|from=NODE|to=NODE]
 //	@lock NODE RESOURCE SECONDS_AGO
@@ -160,6 +160,8 @@ func (w *world) node(name, kind string) *worldNode {
 		n.state = []string{"in_ccm", "false", "crmd", "offline", "join", "down", "expected", "down"}
 	case "crashed": // its controller
 		n.state = []string{"in_ccm", "true", "crmd", "offline", "join", "member", "expected", "member"}
+	case "joining":
+		n.state = []string{"in_ccm", "true", "crmd", "online", "join", "pending", "expected", "member"}
 	case "gone":
 	case "remote":
 		n.state = []string{"remote_node", "true", "in_ccm", "true"}
