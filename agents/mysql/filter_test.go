@@ -45,7 +45,7 @@ func TestFilterLeavesAMark(t *testing.T) {
 		}
 		to := phrase{"CHANGE MASTER TO ", "CHANGE REPLICATION SOURCE TO "}[b.dialect]
 		change(to + sourceDelay[b.dialect] + "=60")
-		b.says(resources.ActionMonitor, resources.Degraded, "60 seconds late")
+		b.says(resources.ActionMonitor, resources.Degraded, "replication delay of 60 seconds")
 		change(to + sourceDelay[b.dialect] + "=0")
 
 		mark := filepath.Join(b.params["datadir"], "systole-filtered")
