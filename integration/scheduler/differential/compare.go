@@ -50,14 +50,25 @@ func referenceAt(path string) program {
 // patience is how long one plan may take; the largest recorded cluster needs a few seconds.
 const patience = time.Minute
 
-// ask has a program plan for a file. Without a plan there is no answer, and the text says what it has printed instead.
-func (p program) ask(file string, at time.Time) (*answer, string, error) {
+func (p program) run(file string, at time.Time, options ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	dot := file + ".dot"
-	cmd := exec.CommandContext(ctx, p.words[0], slices.Concat(p.words[1:], []string{"-x", file, "-R", "-D", dot, "-t", at.Format("2006-01-02 15:04:05Z")})...)
+	cmd := exec.CommandContext(ctx, p.words[0], slices.Concat(p.words[1:], []string{"-x", file, "-t", at.Format("2006-01-02 15:04:05Z")}, options)...)
 	cmd.Env = slices.Concat(os.Environ(), p.env, []string{"LC_ALL=C", "TZ=UTC", "CIB_shadow_dir=" + filepath.Dir(file)})
-	out, err := cmd.Output()
+	return cmd.Output()
+}
+
+// stalls tells whether a program cannot carry out its own plan for a file.
+func (p program) stalls(file string, at time.Time) bool {
+	_, err := p.run(file, at, "-S")
+	failed, ok := errors.AsType[*exec.ExitError](err)
+	return ok && strings.Contains(string(failed.Stderr), "invalid transition")
+}
+
+// ask has a program plan for a file. Without a plan there is no answer, and the text says what it has printed instead.
+func (p program) ask(file string, at time.Time) (*answer, string, error) {
+	dot := file + ".dot"
+	out, err := p.run(file, at, "-R", "-D", dot)
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		first, _, _ := strings.Cut(string(failed.Stderr), "\n")
 		return nil, failed.Error() + ": " + first, nil
@@ -166,9 +177,12 @@ func asInTheReference(s story) story {
 	return s
 }
 
+// file holds the cluster that was compared last.
+func (j *judge) file() string { return filepath.Join(j.scratch, "cib.xml") }
+
 func (j *judge) compare(s story) (difference, error) {
 	s = asInTheReference(s)
-	file := filepath.Join(j.scratch, "cib.xml")
+	file := j.file()
 	if err := os.WriteFile(file, s.document(), 0o600); err != nil {
 		return difference{}, err
 	}

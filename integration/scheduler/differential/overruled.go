@@ -25,8 +25,11 @@ var disputes = []dispute{
 	{"the target of a failed migration", withoutFailedDepartures},
 }
 
-// overruled names the dispute that explains a difference, "" if none does.
+// overruled names the dispute that explains the difference that was just found, "" if none does.
 func (j *judge) overruled(s story) (string, error) {
+	if j.reference.stalls(j.file(), s.now) && !j.ours.stalls(j.file(), s.now) {
+		return "a transition that the reference cannot finish", nil
+	}
 	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
 	for _, d := range disputes {
 		less := s
