@@ -72,6 +72,9 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		if one.Kind == model.Primitive && other.Kind == model.Primitive {
 			p.relateAll(ends, first, e&sticks)
 		}
+		if e&breaks != 0 && (one.Managed || one.Kind != model.Primitive) {
+			p.carry(ends, b, holds) // it goes on using what it depends on
+		}
 		switch {
 		case dependent.Kind != model.Primitive: // the members of a collective migrate whatever it depends on
 		case primary.Kind == model.Primitive || b.verb == demote:

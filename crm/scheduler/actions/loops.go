@@ -39,7 +39,7 @@ func (p *planner) waiting(except effects) [][]*relation {
 func (v *solver) breakCircles() {
 	var after [][]*relation
 	for _, r := range v.relations {
-		if r.effects&hinders == 0 || !v.live(&v.steps[r.first]) || !v.happens(r.second) {
+		if r.effects&hinders == 0 || !v.live(&v.steps[r.first]) || !v.happens(r.second) || v.live(&v.steps[r.second]) {
 			continue
 		}
 		if after == nil {

@@ -9,7 +9,7 @@ const (
 	completes                       // pulls, even if a live migration replaces the first
 	gates                           // if the first is impossible, so is the second
 	spares                          // gates, but only a second that is not done yet; see [planner.weakGate]
-	holds                           // gates, but only if the first is needed
+	holds                           // gates, but only if both are needed, and not what fencing brings about
 	calls                           // if the second is needed, so is the first
 	forces                          // if the second is impossible, the first is needed
 	sticks                          // if the first cannot stop, a needed second is impossible; see [solver.stuck]

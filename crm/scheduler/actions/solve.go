@@ -208,10 +208,10 @@ func (v *solver) forward(r *relation) {
 	if r.effects&sticks != 0 && v.steps[r.second].needed && v.stuck(first, &v.steps[r.second]) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&holds != 0 && first.needed {
+	if second := &v.steps[r.second]; r.effects&holds != 0 && first.needed && second.needed && !v.willBeFenced(second.node) {
 		v.mark(r.second, impossible, r.source())
 	}
-	if r.effects&spares != 0 {
+	if r.effects&spares != 0 && (first.needed || first.verb != demoted) { // a clone that is left alone has nothing to demote
 		v.weakGate(r)
 	}
 }
