@@ -243,10 +243,10 @@ func TestOnlyCopyIsWaitedFor(t *testing.T) {
 		b.params["max_slave_lag"], b.params["evict_outdated_slaves"] = "-1", "true"
 		b.do(resources.ActionMonitor, resources.Degraded) // the cluster has not noticed yet
 		c.running("b")
-		if res := b.says(resources.ActionPromote, resources.ErrGeneric, "not applied yet"); res.Status != resources.StatusCancelled || c.transient["b"]["master-db"] != "-1" {
+		if res := b.says(resources.ActionPromote, resources.ErrGeneric, "has not yet applied"); res.Status != resources.StatusCancelled || c.transient["b"]["master-db"] != "-1" {
 			t.Fatalf("%+v, attributes %v", res, c.transient["b"])
 		}
-		b.says(resources.ActionMonitor, resources.Degraded, "not applied yet")
+		b.says(resources.ActionMonitor, resources.Degraded, "has not yet applied")
 		b.but("test_user", "nobody").says(resources.ActionMonitor, resources.Degraded, "only copy")
 		c.settle("b is a candidate", func() bool { return c.transient["b"]["master-db"] == "100" }, "b")
 		b.takesOver()
