@@ -30,20 +30,23 @@ type carrier struct {
 
 var _ memberlist.NodeAwareTransport = (*carrier)(nil)
 
-// newCarrier starts two goroutines, pumpPackets and pumpStreams; Shutdown ends them.
+// newCarrier returns a carrier that delivers nothing until listen is called.
 func newCarrier(f transport.Fabric) (*carrier, error) {
 	if _, err := netip.ParseAddrPort(f.Addr()); err != nil {
 		return nil, fmt.Errorf("invalid cluster address %q: expected IP:PORT", f.Addr())
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	c := &carrier{
+	return &carrier{
 		fabric: f, listener: f.Listener(transport.ProtoGossip),
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		ctx: ctx, stop: stop,
-	}
+	}, nil
+}
+
+// listen starts two goroutines, pumpPackets and pumpStreams; Shutdown ends them.
+func (c *carrier) listen() {
 	c.running.Go(c.pumpPackets)
 	c.running.Go(c.pumpStreams)
-	return c, nil
 }
 
 func (c *carrier) pumpPackets() {

@@ -133,6 +133,7 @@ func Open(o Options) (*Membership, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("membership: %w", err), carrier.Shutdown())
 	}
+	carrier.listen() // no sooner: gossip about this node's last run could outdate the entry that Create makes for it
 	ctx, stop := context.WithCancel(context.Background())
 	m := &Membership{list: list, ring: ring, view: v, seeds: o.Seeds, log: o.Log, stop: stop}
 	if o.Seeds != nil {

@@ -7,9 +7,12 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"systole/crm/transport"
 )
 
 var (
@@ -255,4 +258,36 @@ func TestEventQueueDropsOldest(t *testing.T) {
 	}
 	v.close()
 	v.note(EventUpdated, node("late"), StateAlive) // must not panic
+}
+
+// watched is a Fabric that tells whether anyone reads its gossip.
+type watched struct {
+	transport.Fabric
+	read atomic.Bool
+}
+
+func (w *watched) Datagrams(ch transport.Channel) <-chan transport.Datagram {
+	w.read.Store(true)
+	return w.Fabric.Datagrams(ch)
+}
+
+// After a quick restart, the others still gossip about this node. If memberlist hears that while it enters the node into
+// its own list, it can keep the node as dead, forget it, and crash in the next Update or Leave.
+func TestDeafUntilOwnEntryExists(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		fabric, entered, early := &watched{}, false, false
+		c.start(1, func(o *Options) {
+			fabric.Fabric, o.Fabric = o.Fabric, fabric
+			o.Compatible = func(int) error { // the first node that memberlist asks about is this one
+				if !entered {
+					synctest.Wait()
+					entered, early = true, fabric.read.Load()
+				}
+				return nil
+			}
+		})
+		if synctest.Wait(); !entered || early || !fabric.read.Load() {
+			t.Errorf("entered: %v, gossip read before that: %v, afterwards: %v", entered, early, fabric.read.Load())
+		}
+	})
 }
