@@ -118,7 +118,7 @@ func TestStash(t *testing.T) {
 	s.play(Cibsecret,
 		step{"set web state x", 108, "cibsecret stash"},
 		step{"-C stash web state", 64, "cannot be used with -C"},
-		step{"stash web nothing", 105, "no parameter nothing"},
+		step{"stash web nothing", 105, "no parameter \"nothing\""},
 		step{"stash web state", 0, ""},
 		step{"stash web state", 108, "already a secret"},
 		step{"get web state", 0, "/run/web\n"},
