@@ -252,7 +252,7 @@ func (t *teller) restraints(id status.ResID) []string {
 		say("The whole cluster is in maintenance, so no resources are started or stopped.")
 	case s.Options.StopAll:
 		say("Property stop-all-resources is true.")
-	case s.Options.Fencing && !s.HaveFencing:
+	case s.LacksFencing():
 		say("The property stonith-enabled is true, but there is no fence device, so no resources are started or stopped.")
 	}
 	if !s.Quorum && r.NeedsQuorum && s.Options.NoQuorum != status.NoQuorumIgnore {

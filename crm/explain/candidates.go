@@ -128,7 +128,7 @@ func (m *maker) cluster() {
 	if m.s.Options.StopAll {
 		m.add(undo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
 	}
-	if m.s.Options.Fencing && !m.s.HaveFencing {
+	if m.s.LacksFencing() {
 		m.add(dangerous, withProperty("stonith-enabled", "false"), "disable fencing (configuring a fence device is better: without one, data may be corrupted)", "crm configure property stonith-enabled=false")
 	}
 }

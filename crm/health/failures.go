@@ -38,7 +38,7 @@ func (c *cluster) blocked() {
 
 // leftOver are the deleted resources that the cluster does not stop, because it could not fence a node on which a stop fails.
 func (c *cluster) leftOver() {
-	if !c.s.Options.Fencing || c.s.HaveFencing {
+	if !c.s.LacksFencing() {
 		return
 	}
 	var names []string

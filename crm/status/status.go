@@ -199,3 +199,6 @@ func (s *Status) guestOf(n *Node) ResID {
 	}
 	return s.Resources[n.Connection].Container
 }
+
+// LacksFencing tells whether fencing is enabled but has no device. Nothing is started or stopped then.
+func (s *Status) LacksFencing() bool { return s.Options.Fencing && !s.HaveFencing }

@@ -119,7 +119,7 @@ func (p *Placement) Considered(r status.ResID, n status.NodeID) bool { return p.
 
 // Managed tells whether the cluster may start and stop a resource. Without a fence device it may touch nothing.
 func (p *Placement) Managed(r status.ResID) bool {
-	return p.s.Resources[r].Managed && !p.Frozen[r] && !(p.s.Options.Fencing && !p.s.HaveFencing)
+	return p.s.Resources[r].Managed && !p.Frozen[r] && !p.s.LacksFencing()
 }
 
 // Place decides about all resources.
