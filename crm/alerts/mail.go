@@ -12,12 +12,13 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
 // validMail checks what people write: addresses and the server.
 func validMail(t Target) error {
-	if name := t.Params["helo"]; name != "" && !domain.MatchString(name) {
+	if name := t.Params["helo"]; name != "" && !domain().MatchString(name) {
 		return fmt.Errorf("helo=%q is not a host name; use one such as node1.example.org", name)
 	}
 	_, _, err := addresses(t, "localhost")
@@ -31,7 +32,9 @@ func validMail(t Target) error {
 }
 
 // domain is a host name as RFC 5321 has it.
-var domain = regexp.MustCompile(`^[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?(\.[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?)*$`)
+var domain = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?(\.[[:alnum:]]([-[:alnum:]]*[[:alnum:]])?)*$`)
+})
 
 // canonicalName asks /etc/hosts and the DNS, as hostname -f does. Tests replace it.
 var canonicalName = net.DefaultResolver.LookupCNAME
@@ -52,7 +55,7 @@ func names(ctx context.Context, given, host string, own netip.Addr) (sender, ehl
 		name, _ = canonicalName(ctx, host)
 		name = strings.TrimSuffix(name, ".")
 	}
-	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && domain.MatchString(name) {
+	if strings.Contains(name, ".") && !strings.HasPrefix(name, "localhost.") && domain().MatchString(name) {
 		return name, name
 	}
 	if own = own.Unmap().WithZone(""); own.Is6() {

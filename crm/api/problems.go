@@ -4,6 +4,7 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"sync"
 
 	"systole/crm/acl"
 	"systole/crm/cib"
@@ -45,12 +46,14 @@ func hiddenResources(s *acl.Sight) map[string]bool {
 }
 
 // identifier matches what may be an id in a sentence.
-var identifier = regexp.MustCompile(`[\pL\pN_]+([.-]+[\pL\pN_]+)*`)
+var identifier = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[\pL\pN_]+([.-]+[\pL\pN_]+)*`)
+})
 
 // blotted returns a problem without the resources and values that the user may not read.
 func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Problem {
 	blot := func(text string) string {
-		return identifier.ReplaceAllStringFunc(s.Blot(text), func(word string) string {
+		return identifier().ReplaceAllStringFunc(s.Blot(text), func(word string) string {
 			if hidden[word] {
 				return redact.Blotted
 			}

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"systole/crm/cib"
@@ -24,7 +25,9 @@ const (
 var lockServices = []string{"o2cb", "clvm", "clvmd", "lvmlockd", "cmirrord"}
 
 // notifying finds the options with which Pacemaker's crm_mon sends mail or traps, or tells an external agent of fencing.
-var notifying = regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
+var notifying = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|\s)(-[STW]|--snmp-traps|--mail-to|--watch-fencing)`)
+})
 
 func (c *checker) notHere(object, format string, args ...any) {
 	c.note(Finding{Severity: cib.Warning, Object: object, Foreign: true}, format, args...)
@@ -87,7 +90,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 			c.notHere(r.ID, "%s needs meta provides=unfencing: without it, nodes are not unfenced, so no node registers its reservation key with the disk", name)
 		}
 	case "ClusterMon":
-		if option := notifying.FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
+		if option := notifying().FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
 			c.notHere(r.ID, "extra_options contains %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
 		}
 	}
