@@ -30,7 +30,7 @@ func (d *Draft) Set(path, value string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("there is no object for %q; expected ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME", path)
+	return fmt.Errorf("%q does not refer to a setting of an existing object; expected ID.NAME, ID.OPERATION.NAME or ID.OPERATION.INTERVAL.NAME", path)
 }
 
 func setValue(o object, steps []string, value string) (*cib.Element, error) {

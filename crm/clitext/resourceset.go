@@ -141,7 +141,7 @@ func (r *setReader) add(w word) error {
 		}
 	}
 	if !validID(id) {
-		return errorAt(w, "not a resource id; put spaces around brackets")
+		return errorAt(w, "not a valid resource id; if it includes a bracket, put spaces around the bracket")
 	}
 	if r.attr == "role" {
 		role = roleName(role)

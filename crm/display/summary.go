@@ -135,7 +135,7 @@ func (v *View) lastChange() string {
 
 func (v *View) clusterOptions() []string {
 	o := v.Status.Options
-	texts := []string{"Nodes that fail are not fenced", "Resources run only where a constraint lets them", "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
+	texts := []string{"Nodes that fail are not fenced", "Resources run only where a constraint allows it", "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
 	if o.Fencing {
 		texts[0] = "Nodes that fail are fenced"
 	}
@@ -143,7 +143,7 @@ func (v *View) clusterOptions() []string {
 		texts[1] = "Resources may run on every node"
 	}
 	if o.Maintenance {
-		texts = append(texts, "Maintenance: nothing is started, stopped or repaired")
+		texts = append(texts, "Maintenance: nothing is started, stopped or recovered")
 	}
 	if o.StopAll {
 		texts = append(texts, "All resources are kept stopped")
@@ -168,7 +168,7 @@ func (v *View) banner() (lines []Line, ok bool) {
 	case v.Status.Options.Maintenance:
 		return []Line{
 			{Text: "              " + disabled},
-			{Text: "  Maintenance mode: nothing is started, stopped or repaired"},
+			{Text: "  Maintenance mode: nothing is started, stopped or recovered"},
 		}, true
 	case v.Status.Options.StopAll:
 		return []Line{

@@ -148,7 +148,7 @@ func (m *maker) ofNodes(only string) {
 		}
 		if name, more := m.capacity(id); name != "" {
 			to := fmt.Sprint(n.Utilization[name] + more)
-			m.add(dangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" to "+n.Name+" (or stop something else there), then record the new capacity", "crm node utilization "+n.Name+" set "+name+" "+to)
+			m.add(dangerous, withNodePair(n.Name, "utilization", name, to), "add "+name+" capacity to "+n.Name+" (or stop another resource there), then update the node's utilization", "crm node utilization "+n.Name+" set "+name+" "+to)
 		}
 		if n.Maintenance {
 			m.add(undo, withNodeAttribute(n.Name, "maintenance", "off"), "end maintenance for "+n.Name, "crm node ready "+n.Name)

@@ -109,7 +109,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	case slices.Contains([]string{"target-role", "the node cannot take another instance", "all instances are in use"}, source):
 		return obstacle{}, nothing // no cause of its own, or said of the resource as a whole
 	case source == "nothing allows the resource there":
-		return obstacle{text: "no location allows " + name + " here (symmetric-cluster is false)"}, own
+		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
 	case strings.HasPrefix(source, "ticket "):
 		return obstacle{text: source, kind: missingTicket}, own
 	case strings.HasPrefix(source, "failed too often"):
@@ -122,7 +122,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 		return obstacle{text: t.room(id, n)}, own
 	}
 	if source == "resource-discovery=exclusive elsewhere" {
-		return obstacle{text: "a location with resource-discovery=exclusive restricts " + name + " to other nodes"}, own
+		return obstacle{text: "a location constraint with resource-discovery=exclusive restricts " + name + " to other nodes"}, own
 	}
 	for _, lost := range []string{"no ticket ", "loss of ticket "} {
 		if ticket, is := strings.CutPrefix(source, lost); is {
@@ -219,15 +219,15 @@ func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (
 			at = append(at, s.Nodes[here].Name)
 		}
 	}
-	text = t.name(id) + " is to be "
+	placed := "placed"
 	if role == status.RolePromoted {
-		text += "promoted "
+		placed = "promoted"
 	}
 	if at == nil {
-		return text + "nowhere", false
+		return t.name(id) + " will not be " + placed + " on any node", false
 	}
 	slices.SortFunc(at, status.CompareNames)
-	return text + "on " + some(at), true
+	return t.name(id) + " is to be " + placed + " on " + some(at), true
 }
 
 // parts are the primitives to ask about a resource; about a member of a group, all of them.

@@ -63,13 +63,13 @@ func (a Answer) accounts(b *strings.Builder) {
 
 func (a Answer) remedies(b *strings.Builder) {
 	for _, f := range a.Fencings {
-		write(b, "", "If the wait for "+f.Node+" does not end, make sure that it is powered off, and only then confirm its fencing:")
+		write(b, "", "If the cluster keeps waiting for "+f.Node+", make sure that the node is powered off, and only then confirm the fencing:")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(f.Command))
 	}
 	for _, s := range a.Suggestions {
-		aim := "To have it"
+		aim := "To run it"
 		if s.Promoted {
-			aim += " promoted"
+			aim = "To promote it"
 		}
 		write(b, "", aim+" on "+s.Node+", "+s.Text+":")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(s.Command))
@@ -77,11 +77,11 @@ func (a Answer) remedies(b *strings.Builder) {
 	for _, n := range a.Unsolved {
 		switch {
 		case n == "" && a.Incomplete:
-			write(b, "", "None of the changes tried would start it, but not all possible changes were tried.")
+			write(b, "", "None of the simulated changes would start it, but not every possible change was simulated.")
 		case n == "":
 			write(b, "", "No single change would start it.")
 		case a.Incomplete:
-			write(b, "", "None of the changes tried would move it to "+n+", but not all possible changes were tried.")
+			write(b, "", "None of the simulated changes would move it to "+n+", but not every possible change was simulated.")
 		default:
 			write(b, "", "No single change would move it to "+n+".")
 		}

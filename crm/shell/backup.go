@@ -37,13 +37,13 @@ func clusterBackup(ctx context.Context, c *call) error {
 		return source.Coded(err)
 	}
 	if left > 0 {
-		c.warn("%d resource secrets and console accounts are not in %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
+		c.warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
 	if key != nil {
-		c.info("%s holds the configuration, the events, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.args[0])
+		c.info("%s holds the configuration, the event history, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.args[0])
 		return nil
 	}
-	c.info("%s holds the configuration and the events; keep it where only root can read it", c.args[0])
+	c.info("%s holds the configuration and the event history; keep it where only root can read it", c.args[0])
 	return nil
 }
 

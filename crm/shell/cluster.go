@@ -175,7 +175,7 @@ const startWithin = time.Minute
 func (c *call) start(ctx context.Context, made cluster.Report) error {
 	c.io.Println(made.Done[0])
 	if said, err := exec.CommandContext(ctx, "systemctl", "--quiet", "enable", "--now", "systoled").CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is set up: start systoled yourself", err, bytes.TrimSpace(said))
+		return fmt.Errorf("systemctl enable --now systoled failed: %w: %s\nthe node is configured, but you need to start systoled yourself", err, bytes.TrimSpace(said))
 	}
 	node, err := c.online(ctx, startWithin)
 	if err == nil {

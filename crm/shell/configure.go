@@ -194,7 +194,7 @@ func configureDelete(ctx context.Context, c *call) error {
 		case !clitext.IsPattern(word) || len(fit) == 0:
 			ids = append(ids, word)
 		case len(fit) > 1:
-			return exit.Errorf(exit.Multiple, "%s matches %s; specify the objects to delete by name", word, strings.Join(fit, ", "))
+			return exit.Errorf(exit.Multiple, "%s matches several objects (%s); name each object that you want to delete", word, strings.Join(fit, ", "))
 		default:
 			ids = append(ids, fit[0])
 		}

@@ -29,7 +29,7 @@ func consoleCommands() []*command {
 			long: "Each account is listed with the time its password was set and the roles of its acl_target."},
 		{name: "passwd", args: "NAME [--delete]", short: "Create a web console account, or change its password", min: 1, max: 1, run: consolePasswd,
 			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
-			long: "The password is prompted for or read from standard input, and is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +
+			long: "The command prompts for the password or reads it from standard input. The password is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +
 				"The console itself is enabled in systole.conf: console = [::]:7738",
 			example: "crm console passwd alice\ncrm console passwd alice --delete"},
 	}

@@ -74,7 +74,7 @@ func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
 // holdsOn says who is held by what, and how that ends, for a primitive and the resources around it.
 func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
-		return []string{"any resources: it is in maintenance mode; to end that, run crm maintenance off"}
+		return []string{"any resources because it is in maintenance mode; to leave maintenance mode, run crm maintenance off"}
 	}
 	for _, h := range []hold{unmanaged, inMaintenance} {
 		if r.Managed || !h.is(r.Meta[h.name]) {
@@ -84,7 +84,7 @@ func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 		for origin.Parent != status.NoRes && h.is(s.Resources[origin.Parent].Meta[h.name]) {
 			origin = &s.Resources[origin.Parent]
 		}
-		why = append(why, fmt.Sprintf("%s: it has %s=%t; to undo that, run %s", origin.BaseID, h.name, h.holding, fmt.Sprintf(h.ends, origin.BaseID)))
+		why = append(why, fmt.Sprintf("%s because the resource has %s=%t; to undo that setting, run %s", origin.BaseID, h.name, h.holding, fmt.Sprintf(h.ends, origin.BaseID)))
 	}
 	return why
 }

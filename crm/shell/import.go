@@ -30,7 +30,7 @@ func importCommands() []*command {
 	return []*command{
 		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Import keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
 			long: report + "\nGive each director's file together with its node name. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
-				"With --beside, the cluster speaks VRRP with the machines that still run keepalived, or with a router. In that mode, a node runs the imported resources only after you run crm node attribute NODE set keepalived off.",
+				"With --beside, the cluster exchanges VRRP advertisements with the machines that still run keepalived, or with a router. In that mode, a node runs the imported resources only after you run crm node attribute NODE set keepalived off.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
 		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Import ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
 		{name: "ipvsadm", args: "FILE [-o FILE|--load]", short: "Import a table saved by ipvsadm -S", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importIpvsadm), long: report, example: "ipvsadm -S -n | crm import ipvsadm -"},
@@ -48,7 +48,7 @@ func importFlags(fs *pflag.FlagSet) {
 
 func keepalivedFlags(fs *pflag.FlagSet) {
 	importFlags(fs)
-	fs.Bool("beside", false, "speak VRRP, to migrate one machine at a time")
+	fs.Bool("beside", false, "use VRRP alongside keepalived, so that you can migrate one machine at a time")
 }
 
 func piranhaFlags(fs *pflag.FlagSet) {

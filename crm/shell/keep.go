@@ -68,7 +68,7 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 					if len(has) > 0 {
 						stays = has[0].Value
 					}
-					notes = append(notes, fmt.Sprintf("%s stays %s; to change it: crm configure %s %s=%s", name, stays, place.statement, name, value))
+					notes = append(notes, fmt.Sprintf("%s was not changed and is still %s; to change it, run: crm configure %s %s=%s", name, stays, place.statement, name, value))
 				default:
 					taken = append(taken, nv)
 				}

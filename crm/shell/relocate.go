@@ -62,10 +62,10 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		until = "until " + done.Until.UTC().Format(change.UntilFormat)
 	}
 	if done.Banned != "" {
-		c.info("%s must not run on %s, %s", r.Resource, done.Banned, until)
+		c.info("%s is banned from %s %s", r.Resource, done.Banned, until)
 	}
 	if r.Node != "" && done.Banned != r.Node {
-		c.info("%s will run on %s, %s", r.Resource, r.Node, until)
+		c.info("%s will run on %s %s", r.Resource, r.Node, until)
 	}
 	for _, o := range done.Obstacles {
 		c.warn("%s", o)

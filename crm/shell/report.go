@@ -136,7 +136,7 @@ func makeReport(ctx context.Context, c *call) error {
 			c.warn("%s: missing %s", p.Node, m)
 		}
 	}
-	c.io.Printf("%s contains data from %d of %d nodes; see contents.txt in the archive for a list\n", file, answering(parts), len(parts))
+	c.io.Printf("%s contains data from %d of %d nodes; contents.txt in the archive lists what was collected\n", file, answering(parts), len(parts))
 	return nil
 }
 

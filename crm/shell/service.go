@@ -46,7 +46,7 @@ func controlService(verb, done string) func(context.Context, *call) error {
 	return func(ctx context.Context, c *call) error {
 		script := "systemctl " + verb + " systoled"
 		if !c.src.Live() {
-			return exit.Errorf(exit.Usage, "crm is working on the file %s, which has no daemon; to act on this machine, run %s", c.src.Place().Path, script)
+			return exit.Errorf(exit.Usage, "crm is working on the file %s, not on a running cluster; to control systoled on this machine, run %s", c.src.Place().Path, script)
 		}
 		all, _ := c.flags.GetBool("all")
 		if all && len(c.args) > 0 {
@@ -61,7 +61,7 @@ func controlService(verb, done string) func(context.Context, *call) error {
 		}
 		if verb == "stop" || verb == "restart" { // if only some stop, the others may be left without quorum
 			if err := failures(m.run(ctx, "true")); err != nil {
-				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each", err, done, script)
+				return fmt.Errorf("%w\nnothing was %s; specify only the nodes that are responding, or run %s on each node", err, done, script)
 			}
 		}
 		results := m.run(ctx, script)

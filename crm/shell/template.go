@@ -133,7 +133,7 @@ func tellTemplate(c *call, t siteTemplate) error {
 	for _, v := range t.Variables {
 		c.io.Printf("\n%s=%s\n    %s (%s)\n", v.Name, v.Default, v.Meaning, v.Kind)
 		if v.Example {
-			c.io.Println("    example only: the actual value is detected in the cluster or prompted for")
+			c.io.Println("    this value is only an example: the command detects the real value or prompts you for it")
 		}
 		if v.When != "" {
 			c.io.Printf("    only with %s\n", v.When)

@@ -68,7 +68,7 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 		return source.Coded(err)
 	}
 	if len(s.Machines) < 2 {
-		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; run crm cluster token here, and crm cluster join on the other")
+		return exit.Errorf(exit.Unsatisfied, "the site needs two machines, but the cluster has only one; run crm cluster token here, and crm cluster join on the second machine")
 	}
 	if i := slices.IndexFunc(s.Machines, func(m inspect.Machine) bool { return m.Error != "" }); i >= 0 && len(s.Machines) == 2 {
 		return exit.Errorf(exit.Unavailable, "%s cannot be checked: %s; crm cluster status shows whether it is online", s.Machines[i].Node, s.Machines[i].Error)
@@ -129,7 +129,7 @@ func (s *setup) apply(ctx context.Context, name string, site template.Site, plan
 		return exit.Errorf(exit.Usage, "%s is not part of the site; run this command on %s", here, strings.Join(site.Nodes, " and "))
 	case plan.Steps[here] != nil || !plan.Loaded && len(plan.Steps) == 0:
 		s.tell(site, plan)
-		if err := s.agreed(ctx, "Do this on "+here+" now (y/n)? "); err != nil {
+		if err := s.agreed(ctx, "Run these steps on "+here+" now (y/n)? "); err != nil {
 			return err
 		}
 		if err := s.setSecrets(ctx, site, secrets, here == plan.Creator); err != nil {

@@ -15,7 +15,7 @@ func tree() *command {
 			{name: "status", aliases: []string{"st"}, args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", short: "Show the state of the cluster", max: -1, raw: true, shows: showsBeside(showStatus, statusBoard),
 				complete: words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
 			{name: "monitor", short: "Watch and control the cluster on a live screen", run: runMonitor,
-				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. Any key that changes the cluster first shows what will happen and asks for confirmation."},
+				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. Before it changes anything in the cluster, the monitor shows what will happen and asks for confirmation."},
 			{name: "health", short: "Report problems, their causes and how to fix them", shows: shows(clusterHealth, tellHealth),
 				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
@@ -23,7 +23,7 @@ func tree() *command {
 				long:    "Each suggested command has been checked by simulating it with the scheduler. Nothing is changed.",
 				example: "crm explain vip\ncrm explain vip b\ncrm explain vip --input /tmp/input.xml.gz"},
 			{name: "analyze", short: "Analyze the effect of possible failures", sub: []*command{
-				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show what each node or resource failure would stop, move or leave unprotected", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
+				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show which resources would stop, move or be left unprotected if a node or resource failed", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
 					long: "Simulates the loss of each node (each pair of nodes with --depth 2) and the permanent failure of each resource on its node. A resource is unprotected if losing one more node would stop it. " +
 						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check.",
 					example: "crm analyze failures --file cib.xml --except backup"},
@@ -99,7 +99,7 @@ func configureCommands() []*command {
 		{name: "edit", args: "[xml] [ID|type:T|…]", short: "Edit objects in a text editor", max: -1, raw: true, changes: true, run: configureEdit, complete: theObjects},
 		{name: "filter", args: "PROGRAM [xml] [ID|type:T|…]", short: "Modify objects by piping them through a program", min: 1, max: -1, raw: true, changes: true, run: configureFilter, example: `configure filter "sed s/10s/20s/"`},
 		{name: "load", args: "[xml] {update|replace|push} FILE", short: "Load configuration from a file", min: 1, max: 3, changes: true, run: configureLoad, complete: inTurn(words("update", "replace", "push", "xml")),
-			long:    "The update method adds and changes objects. The replace method makes the file the whole configuration, except that nodes are kept. The push method is like replace, but the parts that do not change keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
+			long:    "The update method adds and changes objects. The replace method replaces the whole configuration with the file, but keeps the nodes. The push method is like replace, but the parts that do not change keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
 			example: "configure load update site.crm"},
 		{name: "save", args: "[xml] [ID|type:T|…] FILE", short: "Write the configuration to a file", min: 1, max: -1, raw: true, harmless: true, run: configureSave, example: "configure save site.crm"},
 		{name: "delete", aliases: []string{"remove", "rm"}, args: "[--force] ID…", short: "Delete objects and the constraints that refer to them", min: 1, max: -1, changes: true, flags: forceFlag, run: configureDelete, complete: theObjects},
@@ -119,7 +119,7 @@ func configureCommands() []*command {
 			flags: func(fs *pflag.FlagSet) {
 				fs.BoolP("true", "t", false, "interpret the value as a boolean, and print true or false")
 			}, complete: words()},
-		{name: "default-timeouts", args: "RESOURCE…", short: "Set operation timeouts to the values the agents recommend", long: "Missing start and stop operations are added; in a promotable clone, so are promote and demote.", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
+		{name: "default-timeouts", args: "RESOURCE…", short: "Set operation timeouts to the values the agents recommend", long: "Missing start and stop operations are added. In a promotable clone, missing promote and demote operations are added too.", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
 		{name: "simulate", aliases: []string{"ptest"}, args: "[nograph] [scores] [utilization] [actions]", short: "Show what a commit would make the cluster do", max: -1, shows: showsBeside(configureSimulate, editedPlan), complete: words("scores", "utilization", "actions", "nograph")},
 		{name: "cib", short: "Work on shadow copies of the CIB", sub: cibCommands()},
 		{name: "ra", short: "Inspect resource agents", sub: raCommands()},
@@ -206,7 +206,7 @@ func clusterCommands() []*command {
 		{name: "init", args: "[--name NAME] [--bind ADDR]… [--start]", short: "Create a new cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
 		{name: "token", short: "Create a single-use token that lets one machine join", flags: tokenFlags, run: clusterToken},
 		{name: "join", args: "HOST [--token-file FILE] [--start]", short: "Join the cluster that HOST belongs to", max: 1, flags: joinFlags, run: clusterJoin,
-			long: "You need a token, which crm cluster token creates on a node of that cluster. The token is prompted for, or read from standard input or a file; it never appears on the command line.", example: "crm cluster join a"},
+			long: "First create a token by running crm cluster token on a node of that cluster. This command prompts for the token, or reads it from standard input or a file, so the token never appears on the command line.", example: "crm cluster join a"},
 		{name: "leave", short: "Remove this node from the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Remove another node from the cluster", max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},
@@ -217,7 +217,7 @@ func clusterCommands() []*command {
 		{name: "timing", short: "Show the timeouts derived from detect-within (the failure detection time in systole.conf), and the timings measured on this node", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write a backup archive", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,
-			long: "The archive contains the configuration and the events. With --key-file, it also contains resource secrets and console accounts, encrypted with the passphrase or key in that file; you need the same passphrase or key to restore them."},
+			long: "The archive contains the configuration and the event history. With --key-file, it also contains resource secrets and console accounts, encrypted with the passphrase or key in that file; you need the same passphrase or key to restore them."},
 		{name: "restore", args: "FILE", short: "Create a cluster from a backup", min: 1, max: 1, flags: restoreFlags, run: clusterRestore},
 		{name: "recover", args: "--lost NODE…", short: "Recover the cluster after a majority of its nodes is permanently lost", flags: recoverFlags, run: clusterRecover,
 			example: "crm cluster recover --lost b --lost c"},

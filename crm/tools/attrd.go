@@ -20,8 +20,8 @@ var AttrdUpdater = call.Tool{
 	About: "query and update transient node attributes",
 	Notes: "\nExample: record the connectivity score, writing it at most once every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
 	Commands: []call.Command{
-		{Name: "update", Short: "U", Help: "set the attribute to `value`; it is written after the delay", Takes: "pattern node"},
-		{Name: "update-both", Short: "B", Help: "set the `value` and, with -d, the delay", Takes: "pattern node"},
+		{Name: "update", Short: "U", Help: "set the attribute to `value`; the CIB is updated after the attribute's delay (see -d)", Takes: "pattern node"},
+		{Name: "update-both", Short: "B", Help: "set the attribute to `value`, and also set its delay if -d is given", Takes: "pattern node"},
 		{Name: "update-delay", Short: "Y", Help: "set only the delay, to this `time` or to the value of -d", Bare: " ", Takes: "pattern node"},
 		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all"},
 		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node"},

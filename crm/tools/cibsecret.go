@@ -250,7 +250,7 @@ func (c *secretCall) stash([]string) error {
 	case slices.Contains(values, secret.Reference):
 		return exit.Errorf(exit.Exists, "parameter %q of %s is already a secret", c.key.Parameter, c.key.Resource)
 	case len(values) > 1:
-		return exit.Errorf(exit.Config, "rules define %d different values for %s of %s, but a secret can have only one value: remove the others first", len(values), c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.Config, "rules define %d different values for %s of %s, but a secret can have only one value: remove all but one of the values first", len(values), c.key.Parameter, c.key.Resource)
 	}
 	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err

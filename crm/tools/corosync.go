@@ -45,7 +45,7 @@ func refuseVotes(st api.Status) error {
 	switch p := st.Pair; {
 	case p == nil:
 	case p.State == pair.ShownAlone:
-		remedy = "there is no need, because this node is already running on its own"
+		remedy = "no change is needed, because this node is already running without its peer"
 	default:
 		remedy = fmt.Sprintf(`to continue without %s, make sure that it is powered off and run "stonith_admin --confirm %[1]s"`, p.Peer)
 	}

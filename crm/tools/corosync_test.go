@@ -28,7 +28,7 @@ func TestQuorumtoolOnTheLastMachine(t *testing.T) {
 		code              int
 	}{
 		{"waiting", "-e 1", `"stonith_admin --confirm b"`, 1},
-		{"alone", "-e1", "already running on its own", 1},
+		{"alone", "-e1", "already running without its peer", 1},
 		{"", "-e 1", `"crm cluster status"`, 1},
 		{"alone", "-s", "Expected votes:   2\nHighest expected: 2\nTotal votes:      1\nQuorum:           1\nFlags:            2Node Quorate WaitForAll\n", 0},
 	} {

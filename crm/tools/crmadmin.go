@@ -29,7 +29,7 @@ var Crmadmin = call.Tool{
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
 		quiet := fs.BoolP("quiet", "q", false, "print only the essential information")
 		timeout := fs.StringP("timeout", "t", "", "maximum time to wait")
-		fs.StringP("ipc-name", "i", "", "ignored; the daemon identifies callers by their user")
+		fs.StringP("ipc-name", "i", "", "ignored; the daemon identifies callers by their user ID")
 		call.Hide(fs, "ipc-name")
 		return onCluster(func(p *program, _ []string) error {
 			limit, err := span(*timeout)

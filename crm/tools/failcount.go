@@ -27,8 +27,8 @@ var CrmFailcount = call.Tool{
 		var a resourceCall
 		fs.StringVarP(&a.resource, "resource", "r", "", "resource to act on")
 		fs.StringVarP(&a.node, "node", "N", "", "node to act on (default: the local node)")
-		fs.StringVarP(&a.operation, "operation", "n", "", "only failures of this operation")
-		fs.StringVarP(&a.interval, "interval", "I", "", "only failures of the operation with this interval")
+		fs.StringVarP(&a.operation, "operation", "n", "", "act only on failures of this operation")
+		fs.StringVarP(&a.interval, "interval", "I", "", "act only on failures of the operation with this interval")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the number")
 		call.Alias(fs, "node-old", "U", "node")
 		fs.SetNormalizeFunc(renamed(map[string]string{"attr-value": "update", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node", "resource-id": "resource"}))

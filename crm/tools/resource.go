@@ -47,8 +47,8 @@ var resourceCommands = []call.Command{
 	{Name: "query-xml", Short: "q", Help: "print the resource's XML with its template expanded", Takes: "resource"},
 	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as configured", Takes: "resource"},
 	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute},
-	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's element", Takes: "resource"},
-	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's element, with -t and -v", Takes: "resource parameter-value"},
+	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's XML element", Takes: "resource"},
+	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's XML element (requires -t and -v)", Takes: "resource parameter-value"},
 	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node"},
 	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
 	{Name: "stack", Short: "A", Help: "print the constraints on the resource and on the resources colocated with it", Takes: "resource recursive"},
@@ -95,11 +95,11 @@ var CrmResource = call.Tool{
 		fs.StringVarP(&a.set, "set-name", "s", "", "id of the attribute set")
 		fs.StringVarP(&a.nvpair, "nvpair", "i", "", "id of the nvpair")
 		fs.BoolVar(&a.recursive, "recursive", false, "also apply to colocated resources")
-		fs.StringVarP(&a.operation, "operation", "n", "", "only this operation's failures")
-		fs.StringVarP(&a.interval, "interval", "I", "", "only failures of the operation with this interval")
+		fs.StringVarP(&a.operation, "operation", "n", "", "with --cleanup: clear only the failures of this operation")
+		fs.StringVarP(&a.interval, "interval", "I", "", "with --cleanup: clear only the failures of the operation with this interval")
 		fs.StringVarP(&a.lifetime, "lifetime", "u", "", "how long the constraint lasts (ISO 8601 duration)")
-		fs.BoolVar(&a.promoted, "promoted", false, "only for the promoted role")
-		fs.BoolVarP(&a.expired, "expired", "e", false, "only expired constraints")
+		fs.BoolVar(&a.promoted, "promoted", false, "with --move, --ban or --clear: apply only to the promoted role")
+		fs.BoolVarP(&a.expired, "expired", "e", false, "with --clear: remove only expired constraints")
 		fs.StringVarP(&a.typ, "resource-type", "t", "", "XML tag of the resource to delete, such as primitive")
 		timeout := fs.StringP("timeout", "T", "", "maximum time to wait")
 		fs.StringVar(&a.class, "class", "", "class of the agent to validate")
@@ -107,7 +107,7 @@ var CrmResource = call.Tool{
 		fs.StringVar(&a.agent, "agent", "", "type of the agent to validate")
 		options := fs.StringArray("option", nil, "a parameter `NAME=VALUE` to validate")
 		fs.BoolVarP(&a.quiet, "quiet", "Q", false, "print less output")
-		fs.BoolVarP(&a.force, "force", "f", false, "override safety checks, and act only on the named resource")
+		fs.BoolVarP(&a.force, "force", "f", false, "override safety checks, and act on the named resource itself instead of its whole group or clone")
 		file := fs.StringP("xml-file", "x", "", "work on the CIB in `file`")
 		call.Alias(fs, "master", "", "promoted")
 		call.Alias(fs, "host-uname", "H", "node")

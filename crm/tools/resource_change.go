@@ -67,7 +67,7 @@ func (a *resourceCall) relocate(p *program, command string) error {
 			what = "will not be promoted"
 		}
 		// crmsh knows this line by its first word, and keeps it to itself.
-		p.Printf("WARNING: %s %s on %s, even if no other node is left, until %s is deleted: crm_resource --clear --resource %[1]s\n",
+		p.Printf("WARNING: %s %s on %s, even if no other node is available, until the constraint %s is deleted; to delete it, run: crm_resource --clear --resource %[1]s\n",
 			done.Resource, what, done.Banned, done.BanID)
 	}
 	return nil

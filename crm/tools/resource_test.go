@@ -48,7 +48,7 @@ func TestResourceXML(t *testing.T) {
 func TestBanMoveClear(t *testing.T) {
 	s := newStory(t)
 	code, out, errs := s.call(CrmResource, "-B -r web")
-	if code != 0 || !strings.Contains(out, "web will not run on a, even if no other node is left, until cli-ban-web-on-a is deleted") {
+	if code != 0 || !strings.Contains(out, "web will not run on a, even if no other node is available, until the constraint cli-ban-web-on-a is deleted") {
 		t.Fatalf("ban: exit %d: %s%s", code, out, errs)
 	}
 	s.play(CrmResource,

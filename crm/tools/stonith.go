@@ -40,16 +40,16 @@ var StonithAdmin = call.Tool{
 		{Name: "list-registered", Short: "L", Help: "list the devices"},
 		{Name: "list-installed", Short: "I", Help: "list the fence agents"},
 		{Name: "list-targets", Short: "s", Help: "list the nodes a `device` can fence"},
-		{Name: "metadata", Short: "M", Help: "print an agent's metadata, with -a", Takes: "agent"},
-		{Name: "validate", Short: "K", Help: "have an agent validate options, with -a and -o", Takes: "agent option env-option"},
+		{Name: "metadata", Short: "M", Help: "print an agent's metadata (requires -a)", Takes: "agent"},
+		{Name: "validate", Short: "K", Help: "ask the agent (-a) to validate the options (-o)", Takes: "agent option env-option"},
 		{Name: "query", Short: "Q", Help: "check whether a `device` is available"},
 	},
 	Always: "timeout tag quiet",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &stonithCall{}
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
-		options := fs.StringArrayP("option", "o", nil, "an option `NAME=VALUE`")
-		fromEnv := fs.StringArrayP("env-option", "e", nil, "an option whose value is in the variable OCF_RESKEY_`NAME`")
+		options := fs.StringArrayP("option", "o", nil, "pass the option `NAME=VALUE` to the agent")
+		fromEnv := fs.StringArrayP("env-option", "e", nil, "pass an option to the agent, taking its value from the environment variable OCF_RESKEY_`NAME`")
 		timeout := fs.StringP("timeout", "t", "", "timeout of the operation")
 		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was already fenced within this time")
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")

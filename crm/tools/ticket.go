@@ -92,7 +92,7 @@ func (a *ticketCall) run(p *program, command, param string) error {
 		return exit.Errorf(exit.Usage, "specify the ticket with -t")
 	}
 	if slices.Contains(a.names, "id") || command == "delete-attr" && param == "id" {
-		return exit.Errorf(exit.Usage, "id is the name of the ticket, and cannot be changed")
+		return exit.Errorf(exit.Usage, "the id attribute is the name of the ticket and cannot be changed")
 	}
 	switch command {
 	case "get-attr":
@@ -111,9 +111,9 @@ func (a *ticketCall) run(p *program, command, param string) error {
 // refuse says what would come of it if a ticket were granted or revoked just so.
 func (a *ticketCall) refuse(command string) error {
 	if command == "grant" {
-		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds it, both sites would run the same resources; check the other sites, then repeat this with --force", a.ticket)
+		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat this with --force", a.ticket)
 	}
-	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked: its loss-policy would be applied to the resources that depend on it; stop them cleanly (crm_ticket --standby --ticket %[1]s), "+
+	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked, because that would apply its loss-policy to the resources that depend on it; stop those resources cleanly (crm_ticket --standby --ticket %[1]s), "+
 		"then repeat this with --force", a.ticket)
 }
 

@@ -60,7 +60,7 @@ func (s *Source) permitted(whole *cib.CIB, ops []cib.Op) ([]cib.Op, error) {
 		return ops, err
 	}
 	if slices.ContainsFunc(ops, func(op cib.Op) bool { return op.Kind == cib.OpBump }) {
-		return nil, exit.Errorf(exit.InsufficientPriv, "user %s may not change the version: that requires write access to the whole CIB", s.user)
+		return nil, exit.Errorf(exit.InsufficientPriv, "user %s may not change the CIB version, because that requires write access to the whole CIB", s.user)
 	}
 	shown, err := cib.FromRoot(sight.Shown())
 	if err != nil {

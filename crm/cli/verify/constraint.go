@@ -107,7 +107,7 @@ func (c *checker) property(nv *cib.Element) {
 		case n != "":
 			c.add(cib.Error, "property", "%q is not a cluster property; did you mean %s?", name, n)
 		default:
-			c.add(cib.Warning, "property", "%q is not a known cluster property and has no effect (put custom values in a separate set: property NAME: %s=…)", name, name)
+			c.add(cib.Warning, "property", "%q is not a known cluster property and has no effect (to store a custom value, put it in a separate property set: property SET-ID: %s=…)", name, name)
 		}
 		return
 	}

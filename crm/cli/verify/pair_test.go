@@ -21,9 +21,9 @@ func TestPair(t *testing.T) {
 		off + " no-quorum-policy=ignore":     {"warning: property: in a two-node cluster, no-quorum-policy=ignore does not make one node take over"},
 		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: if the two nodes cannot reach each other"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything": {
-			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: this resource writes shared data, and with two-node-takeover=everything"},
+			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: this resource writes shared data, and two-node-takeover=everything"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
-			"warning: property: two-node-takeover=everything: if all links", "warning: property: with two-node-takeover=everything"},
+			"warning: property: two-node-takeover=everything: if all links", "warning: property: two-node-takeover=everything lets"},
 		"primitive s stonith:fence_scsi meta provides=unfencing":                                     {noProof},
 		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology a: d b: s": {noProof},
 		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology d s":       nil,
@@ -31,7 +31,7 @@ func TestPair(t *testing.T) {
 		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:                              nil,
 		power + `property two-node-tiebreaker="gateway 192.0.2.1/24 0.0.0.0 127.0.0.1 192.0.2.10"`: {
 			`error: property: two-node-tiebreaker: "gateway"`, `error: property: two-node-tiebreaker: "192.0.2.1/24"`, `error: property: two-node-tiebreaker: "0.0.0.0"`,
-			"warning: property: two-node-tiebreaker: 127.0.0.1 is a local address", "warning: property: two-node-tiebreaker: 192.0.2.10 is a local address"},
+			"warning: property: two-node-tiebreaker: 127.0.0.1 is a loopback address or one of the cluster's virtual IPs", "warning: property: two-node-tiebreaker: 192.0.2.10 is a loopback address or one of the cluster's virtual IPs"},
 	} {
 		d := clitext.NewDraft(nil)
 		if err := d.Load(base+text+"\n", clitext.LoadUpdate); err != nil {

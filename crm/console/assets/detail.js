@@ -71,7 +71,7 @@ function why(answer) {
     heading("Why"),
     answer.pair && box("warn", answer.pair),
     answer.findings?.map((f) => box("warn", el("b", {}, found(f)), f.causes.map((x) => el("p", {}, x)))) ?? answer.blocking?.map((x) => box("warn", x)),
-    answer.suggestions?.map((s) => box("", el("p", {}, `To have it ${s.promoted ? "promoted " : ""}on ${s.node}: ${s.text}`), el("code", {}, s.command))),
+    answer.suggestions?.map((s) => box("", el("p", {}, `To ${s.promoted ? "promote" : "run"} it on ${s.node}: ${s.text}`), el("code", {}, s.command))),
     answer.findings || accounts.length > 1 ? el("details", {}, el("summary", {}, "The scores on each node"), accounts) : accounts];
 }
 

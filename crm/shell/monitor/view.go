@@ -297,12 +297,12 @@ func (m Model) bottom(width, height int) []Line {
 			out = append(out, line(Plain, t))
 		}
 		if q.refused {
-			return append(out, line(Quiet, "This cannot be done. Any key: back"))
+			return append(out, line(Quiet, "This cannot be done. Press any key to go back."))
 		}
-		return append(out, line(Alert, "y: do it    any other key: no"))
+		return append(out, line(Alert, "y: confirm    any other key: cancel"))
 	}
 	if m.filter.typing {
-		return []Line{line(Plain, cut("Search: "+m.filter.text+"_", width)), line(Quiet, "enter: keep it    esc: show all")}
+		return []Line{line(Plain, cut("Search: "+m.filter.text+"_", width)), line(Quiet, "enter: keep filter    esc: show all")}
 	}
 	said := line(Quiet, cut(clean(m.choice()), width))
 	if m.said != "" {
@@ -348,7 +348,7 @@ func (p *page) view(width, height int) []Line {
 	}
 	keys := "q back"
 	if len(texts) > room || p.top > 0 {
-		keys = fmt.Sprintf("q back  up and down: more (line %d of %d)", p.top+1, len(p.lines))
+		keys = fmt.Sprintf("q back  up/down scroll (line %d of %d)", p.top+1, len(p.lines))
 	}
 	return append(out, line(Quiet, keys))
 }

@@ -70,8 +70,8 @@ var Cibadmin = call.Tool{
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
 		fs.IntVarP(&a.timeout, "timeout", "t", 30, "seconds to wait for an answer")
-		fs.StringVarP(&a.user, "user", "U", "", "run the request as this `user` (root and hacluster only)")
-		fs.BoolP("sync-call", "s", false, "wait for the answer (always done)")
+		fs.StringVarP(&a.user, "user", "U", "", "run the request as this `user` (only root and hacluster may use this option)")
+		fs.BoolP("sync-call", "s", false, "ignored; the command always waits for the answer")
 		fs.BoolVarP(&a.local, "local", "l", false, "query the local node, whose copy may be out of date")
 		fs.BoolVarP(&a.allowCreate, "allow-create", "c", false, "with --modify: create the element if it does not exist")
 		fs.BoolVarP(&a.noChildren, "no-children", "n", false, "print elements without their children")
@@ -119,7 +119,7 @@ func (a *admin) run(r *call.Call, args []string) error {
 	case a.paths && a.xpath == "":
 		return exit.Errorf(exit.Usage, "--node-path prints the paths of XPath matches: specify an XPath with --xpath")
 	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
-		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; select the elements with only one of them")
+		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; specify either the XPath or the XML, not both")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:
 		return call.Plain(exit.Unsafe, "this command can have far-reaching effects: repeat it with --force to confirm")
 	}

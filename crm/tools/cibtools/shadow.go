@@ -119,7 +119,7 @@ func (s *shadow) query(r *call.Call) error {
 func (s *shadow) edit(r *call.Call) error {
 	editor := s.environment("EDITOR")
 	if editor == "" {
-		return exit.Errorf(exit.NotConfigured, "no value for EDITOR defined: set it to the editor to use")
+		return exit.Errorf(exit.NotConfigured, "the environment variable EDITOR is not set: set it to the editor you want to use")
 	}
 	if _, err := s.read(); err != nil {
 		return err

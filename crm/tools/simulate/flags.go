@@ -48,8 +48,8 @@ var kinds = []struct {
 	long, short string
 	help        string
 }{
-	{simulate.Quorum, "quorum", "q", "simulate that the partition has quorum (1) or not (0)"},
-	{simulate.Watchdog, "watchdog", "w", "simulate that a watchdog is active (1) or not (0)"},
+	{simulate.Quorum, "quorum", "q", "simulate a partition with quorum (1) or without quorum (0)"},
+	{simulate.Watchdog, "watchdog", "w", "simulate a cluster with an active watchdog (1) or without one (0)"},
 	{simulate.NodeUp, "node-up", "u", "simulate `node` coming online"},
 	{simulate.NodeDown, "node-down", "d", "simulate `node` shutting down cleanly"},
 	{simulate.NodeFail, "node-fail", "f", "simulate `node` failing"},
@@ -80,7 +80,7 @@ func parse(args []string) (request, error) {
 	f.BoolVarP(&r.run, "run", "R", false, "show what the cluster would do")
 	f.BoolVarP(&r.execute, "simulate", "S", false, "also simulate the execution and show the resulting state")
 	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and write the resulting CIB back to the input file or shadow")
-	f.StringVarP(&r.at, "set-datetime", "t", "", "plan for this `time` (ISO 8601)")
+	f.StringVarP(&r.at, "set-datetime", "t", "", "run the simulation as of this `time` (ISO 8601)")
 	values := make([]*[]string, len(kinds))
 	for i, k := range kinds {
 		values[i] = f.StringArrayP(k.long, k.short, nil, k.help)
@@ -96,7 +96,7 @@ func parse(args []string) (request, error) {
 	f.StringVarP(&r.graph, "save-graph", "G", "", "save the transition graph as XML to `file`")
 	f.StringVarP(&r.dot, "save-dotfile", "D", "", "save the transition graph in Graphviz format to `file`")
 	f.BoolVarP(&r.all, "all-actions", "a", false, "with -D: also draw actions that are not needed")
-	f.StringVarP(&r.profile, "profile", "P", "", "plan for every XML file in `directory` and show how long each took")
+	f.StringVarP(&r.profile, "profile", "P", "", "run the scheduler on every XML file in `directory` and show how long each run took")
 	f.IntVarP(&r.repeat, "repeat", "N", 1, "with -P: number of repetitions")
 	f.StringVar(&r.format, "output-as", "text", "print text or xml")
 	f.StringVar(&r.output, "output-to", "-", "write output to `file`")

@@ -223,7 +223,7 @@ func allow(size int64) { debug.SetMemoryLimit(max(memoryLeast, size*memoryPercen
 // is wrong with it. The status is not looked at.
 func check(root *cib.Element, messages io.Writer) error {
 	if root.Get("validate-with") == "none" {
-		fmt.Fprintln(messages, `the configuration is not checked: its validate-with is "none"`)
+		fmt.Fprintln(messages, `the configuration was not validated, because validate-with is set to "none"`)
 		return nil
 	}
 	conf := root.Child("configuration")
