@@ -156,6 +156,6 @@ func (r *Registry) clear(ctx context.Context, one absence) bool {
 		r.cfg.Log.Debug("could not clear the failures", "rsc", one.Resource, "err", err)
 		return errors.Is(err, errNoSuch) // the resource was deleted
 	}
-	r.cfg.Log.Info("the device works again: the resource may return to this node", "rsc", one.Resource)
+	r.cfg.Log.Info("the network device is working again, so the resource may return to this node", "rsc", one.Resource)
 	return true
 }

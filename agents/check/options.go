@@ -27,9 +27,9 @@ var kinds = []struct {
 	{MySQL, 3306, "the server's greeting is not an error; if `user` is set, a query must return a row"},
 	{PgSQL, 5432, "the server reports that it accepts connections; if `user` is set, a query must return a row"},
 	{Ping, 0, "an ICMP echo request is answered"},
-	{UDP, 0, "the check sends a datagram and passes if no ICMP error comes back within the timeout; if `expect` is set, the server must send a matching response"},
+	{UDP, 0, "no ICMP error comes back within the timeout after a datagram is sent; if `expect` is set, the server must send a matching response"},
 	{Script, 0, "a program exits with status 0. The program receives the environment variables `CHECK_ADDRESS`, `CHECK_PORT` and `CHECK_TIMEOUT` (in seconds). In its arguments, `{address}` and `{port}` are replaced with the address and port being checked"},
-	{File, 0, "a local file contains the number 0 or is missing. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the option's value, and the result is added to the server's weight"},
+	{File, 0, "a local file either contains the number 0 or does not exist. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the option's value, and the result is added to the server's weight"},
 }
 
 // Kinds are all kinds.

@@ -34,7 +34,7 @@ type Agent struct{ Service Service }
 var Metadata = resources.Metadata{
 	Name: "controld", Version: "1.0", API: "1.0",
 	Short: "Lets a node mount GFS2",
-	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced, and serves POSIX locks. " +
+	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced. It also handles POSIX locks. " +
 		"Run it as a clone, and order each Filesystem resource with fstype=gfs2 after it. The agent needs fencing that powers a node off or resets it. " +
 		"It needs neither Corosync nor dlm_controld. Systole also uses this agent for every resource that is configured as ocf:pacemaker:controld.",
 	Parameters: []resources.Parameter{
@@ -100,7 +100,7 @@ func validate(params map[string]string) error {
 
 func (a Agent) start(ctx context.Context) error {
 	if a.Service == nil {
-		return ocferr.Errorf(resources.ErrInstalled, "controld works only as a resource of a Systole cluster")
+		return ocferr.Errorf(resources.ErrInstalled, "the controld agent works only when it runs as a resource in a Systole cluster")
 	}
 	if err := a.Service.Obstacle(); err != nil {
 		return ocferr.With(resources.ErrConfigured, err)

@@ -120,7 +120,7 @@ func read(params map[string]string) (config, error) {
 	}
 	if strings.HasPrefix(c.device, "-") {
 		if _, tagged := c.tag(); !tagged {
-			problem("device", "%q looks like a mount option", c.device)
+			problem("device", "%q looks like an option of the mount command, not a device", c.device)
 		}
 	}
 	return c, errors.Join(errs...)

@@ -128,7 +128,7 @@ func (a *Agent) alone(ctx context.Context, c config, d device) (hint string, err
 	}
 	for _, m := range t {
 		if d.dev != "" && (m.Dev == d.dev || number(m.Source) == d.dev) {
-			return "", fmt.Errorf("%s is mounted on %s already; unmount it from there first", c.device, m.Point)
+			return "", fmt.Errorf("%s is already mounted on %s; unmount it first", c.device, m.Point)
 		}
 	}
 	ext, err := a.try(ctx, "claim", d.path)
@@ -211,7 +211,7 @@ func complaint(text string) string {
 // to it on a device that is write-protected, the kernel after errors.
 func (c config) sound(m mounts.Mount) error {
 	if c.kind() != onTree && c.writable() && m.ReadOnly() {
-		return fmt.Errorf("%s on %s is read-only although its options do not say so: the device is write-protected, or the kernel found errors in it", c.device, c.dir)
+		return fmt.Errorf("%s on %s is read-only but is configured as read-write: either the device is write-protected, or the kernel found errors in the file system", c.device, c.dir)
 	}
 	if m.Type == "gfs2" && withdrawn(m) {
 		return fmt.Errorf("GFS2 has withdrawn from %s after an error: see the kernel log", c.device)

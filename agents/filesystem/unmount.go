@@ -179,7 +179,7 @@ func (l ladder) unmount(ctx context.Context, m mounts.Mount, flags int) error {
 		case len(left) == 0: // also if an unmount that was given up has come to its end meanwhile
 			return nil
 		case covered:
-			return fmt.Errorf("%s is hidden by a later mount of %s on %s; unmount that first", l.dir, cover.Source, cover.Point)
+			return fmt.Errorf("%s is hidden by a later mount of %s on %s; unmount the later mount first", l.dir, cover.Source, cover.Point)
 		case failed != nil && left[0].ID == tried.ID:
 			return failed
 		}

@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables is not available, so when this node's lease expires, its virtual IPs will be removed by a guard process instead of being blocked; if this node is lost, they will take longer to fail over", "err", nftErr)
+	g.log.Warn("nftables is not available, so virtual IPs will take longer to fail over if this node is lost. When the node's lease expires, a guard process will remove the addresses, because the kernel cannot block them", "err", nftErr)
 	return g, nil
 }
 
@@ -314,7 +314,7 @@ func (g *Guard) adopt(ctx context.Context) bool {
 			}
 			return true
 		}
-		g.log.Warn("cannot read the address guard's state yet; until then, no virtual IP can start on this node", "err", err)
+		g.log.Warn("cannot read the address guard's state yet; no virtual IP can start on this node until that state has been read", "err", err)
 		select {
 		case <-ctx.Done():
 			return false

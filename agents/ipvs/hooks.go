@@ -35,7 +35,7 @@ func (h *hooks) add(hook director.Hook) {
 	select {
 	case h.queue <- hook:
 	default:
-		h.say(fmt.Sprintf("%s was not run: %d programs are already queued", hook.Argv[0], hooksWaiting))
+		h.say(fmt.Sprintf("%s was not run, because the queue is full (%d notification programs are waiting to run)", hook.Argv[0], hooksWaiting))
 	}
 }
 

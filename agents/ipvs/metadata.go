@@ -24,7 +24,7 @@ var Metadata = resources.Metadata{
 		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A standby director with ID 0 accepts synchronisation messages from any active director."},
 		{Name: "sync_group", Type: resources.ParamString, Reloadable: true, Short: "Multicast group for synchronisation", Long: "IPv4 or IPv6 multicast address; by default, the kernel's 224.0.0.81."},
 		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "Payload size in bytes; by default, as much as fits the interface's MTU."},
-		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby whose connection table is still incomplete is promoted only if no other instance can be. The table counts as complete when it stops growing, or after this time at the latest."},
+		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby whose connection table is still incomplete is promoted only if no other instance can be promoted. The table counts as complete when it stops growing, or after this time at the latest."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

@@ -160,7 +160,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 		files = []string{file}
 	}
 	if exists(s.config) && !slices.ContainsFunc(files, func(f string) bool { return same(f, s.config) }) {
-		return 0, fmt.Errorf("%w: process %d was started with %s instead of %s", errOther, p.PID, strings.Join(files, " or "), s.config)
+		return 0, fmt.Errorf("%w: process %d was started with the configuration file %s instead of %s", errOther, p.PID, strings.Join(files, " or "), s.config)
 	}
 	if rows[0]["dialect"] == "0" {
 		return mariaDB, nil

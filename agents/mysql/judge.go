@@ -132,7 +132,7 @@ func judge(f Facts) (v Verdict, err error) {
 		}
 		why, v.Loss = "accept_data_loss allows the promotion although "+err.Error(), true
 	}
-	v.Proof = fmt.Sprintf("%s is at position %q, the most advanced of %s; %s", best.Node, v.Target, describe(line), why)
+	v.Proof = fmt.Sprintf("%s is at position %q and is the most up to date of the instances %s; %s", best.Node, v.Target, describe(line), why)
 	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
 		v.State = StateIn
 	}
@@ -228,7 +228,7 @@ func describe(line []Instance) string {
 type DivergedError struct{ Node, Primary, What string }
 
 func (e DivergedError) Error() string {
-	return fmt.Sprintf("fenced out: the data of %s has %s that the primary %s does not have", e.Node, e.What, e.Primary)
+	return fmt.Sprintf("fenced out: the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
 }
 
 // Joins tells whether an instance may follow a primary: its history must be a
@@ -240,13 +240,13 @@ func Joins(self, primary Instance) error {
 	}
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
-		return diverged("a record of a promotion (number %d)", self.Term)
+		return diverged("it records a promotion (number %d) that is not in the primary's history", self.Term)
 	}
 	if shared+1 == len(primary.History) {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("transactions (it is at position %q, past the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
+		return diverged("it contains transactions that the primary does not have (its position is %q, beyond the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
 	}
 	return nil
 }

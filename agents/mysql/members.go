@@ -92,7 +92,7 @@ func (p Plan) Exposure(s Sight) error {
 			behind = append(behind, m.Node)
 		}
 	}
-	const risk = "no replica can take over without loss: "
+	const risk = "no replica can take over without losing data: "
 	switch {
 	case s.Unsound != nil:
 		return fmt.Errorf(risk+"%w", s.Unsound)

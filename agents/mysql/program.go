@@ -241,5 +241,5 @@ func (s server) installer(ctx context.Context) (path string, args []string, err 
 			return path, []string{"--basedir=" + prefix, "--skip-test-db"}, nil
 		}
 	}
-	return "", nil, ocferr.Errorf(resources.ErrInstalled, "%s has no mariadb-install-db in %s/bin or %[2]s/scripts: install it, or create the database by hand", s.program, prefix)
+	return "", nil, ocferr.Errorf(resources.ErrInstalled, "cannot find the mariadb-install-db program for %s in %s/bin or %[2]s/scripts; install that program, or create the database by hand", s.program, prefix)
 }

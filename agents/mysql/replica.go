@@ -427,7 +427,7 @@ func (r *replica) notified(ctx context.Context) error {
 		return nil
 	}
 	if res := r.watchOver(ctx); !slices.Contains([]resources.Code{resources.OK, resources.RunningPromoted, resources.Degraded, resources.DegradedPromoted}, res.Code) {
-		r.log.Info("the check of this instance failed after the "+r.op.Meta["notify_operation"]+" of another instance", "reason", res.Reason)
+		r.log.Info("this instance failed its health check after a "+r.op.Meta["notify_operation"]+" operation on another instance", "reason", res.Reason)
 	}
 	return nil // the cluster ignores it, and a monitor follows
 }

@@ -90,7 +90,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case !now.connected:
 		trouble = fmt.Errorf("this replica cannot replicate from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
-		trouble = fmt.Errorf("this replica cannot take over, because it has not received the marker row that promotion %d wrote to %s; either it is lagging, or a replication filter excludes that table", last.Term, termTable)
+		trouble = fmt.Errorf("this replica cannot take over, because it has not received the row that records promotion %d in the table %s; either the replica is lagging, or a replication filter excludes that table", last.Term, termTable)
 	case now.delay > 0: // it loses nothing by that, and stays a member
 		trouble = fmt.Errorf("this replica is configured with a replication delay of %d seconds, which would also delay a failover; set %s=0", now.delay, sourceDelay[c.dialect])
 	}
@@ -101,7 +101,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	}
 	switch {
 	case r.evict && late && led:
-		return fmt.Errorf("%s is %d seconds behind, more than max_slave_lag", r, lag)
+		return fmt.Errorf("%s is %d seconds behind the primary, which is more than max_slave_lag allows", r, lag)
 	case !led:
 	case unfit != nil:
 		err = r.withdraw(ctx, c, notes, self.Filter != "")

@@ -197,7 +197,7 @@ var tableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 // absent is the error of a server that does not run. It names a crash, because the demotion that begins the recovery fails
 // with this error too, and replaces the monitor's failure in the status.
 func (s server) absent() error {
-	why := fmt.Errorf("the server is not running: no server process was found through the pid file %s", s.pidfile)
+	why := fmt.Errorf("the server is not running: no server process was found using the pid file %s", s.pidfile)
 	if exists(s.pidfile) { // a clean shutdown and a stop both remove it
 		why = fmt.Errorf("the database server had died (it crashed or was killed); see %s and the kernel log", s.log)
 	}

@@ -38,8 +38,8 @@ func (a *Server) serves(name string) error {
 	}
 	for _, p := range found {
 		if place := a.astray(p); place != "" {
-			return fmt.Errorf("%s uses a different state directory from this server (%s), so clients could not reclaim their locks after a failover: "+
-				"disable the unit that started it", proc.Describe(p), place)
+			return fmt.Errorf("%s keeps its state in %s, separately from this NFS server, so clients would not be able to reclaim their locks after a failover; "+
+				"disable the unit that started that process", proc.Describe(p), place)
 		}
 	}
 	return nil

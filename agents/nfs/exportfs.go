@@ -96,7 +96,7 @@ func readExports(params map[string]string) (exports, error) {
 		}
 		for _, client := range clients {
 			if strings.ContainsAny(client, "()") || strings.HasPrefix(client, "-") {
-				problem("clientspec", "%q is not a client; specify a host, a network or *, and put export options in the options parameter", client)
+				problem("clientspec", "%q is not a valid NFS client; specify a host, a network or *, and put export options in the options parameter", client)
 			}
 			x.want = append(x.want, export{filepath.Clean(dir), bare(client), []string{"fsid=" + id}})
 		}

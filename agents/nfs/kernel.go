@@ -86,7 +86,7 @@ func (p paths) awaitLease(ctx context.Context) error {
 	case <-wait.C:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the clients' leases (%d s) have not expired yet: increase the stop timeout", seconds)
+		return fmt.Errorf("the clients' leases have not expired yet; set the stop timeout higher than the NFS lease time (%d s)", seconds)
 	}
 }
 

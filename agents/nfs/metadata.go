@@ -17,7 +17,7 @@ var ServerMetadata = resources.Metadata{
 		{Name: "nfs_ip", Type: resources.ParamString, Short: "Addresses that clients connect to",
 			Long: "Comma-separated addresses that move with the server. When the server notifies NFS 3 clients of a restart, it identifies itself by each of these addresses."},
 		{Name: "nfs_server_scope", Type: resources.ParamString, Short: "NFS 4 server scope",
-			Long: "A name that tells clients that the server is the same one on every node. If the name changes in a failover, clients do not reclaim their state (RFC 8881, 8.4.2.1). The default is the first address in nfs_ip, or the node's name if nfs_ip is not set."},
+			Long: "The name by which clients recognise the server as the same server, whichever node it runs on. If the name changes in a failover, clients do not reclaim their state (RFC 8881, 8.4.2.1). The default is the first address in nfs_ip, or the node's name if nfs_ip is not set."},
 		{Name: "nfsv4_gracetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 grace period",
 			Long: "How long known clients have to reclaim their state after a start. No new files can be opened during this period, which ends early once all clients have reclaimed. The grace period must be at least as long as the lease time."},
 		{Name: "nfsv4_leasetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 lease time",
@@ -66,7 +66,7 @@ var ExportMetadata = resources.Metadata{
 		{Name: "wait_for_leasetime_on_stop", Type: resources.ParamBoolean, Default: "0", Short: "Wait for leases to expire when stopping",
 			Long: "Needed only if the server keeps running on this node while the file system moves: files opened by NFS 4 clients keep the file system busy until their leases expire. Set the stop timeout higher than the lease time."},
 		{Name: "rmtab_backup", Type: resources.ParamString, Default: ".rmtab", Short: "Where to keep the list of NFS 3 mounts",
-			Long: "The name of a file under the exported directory, where the list fails over together with the data. Monitor operations keep the file up to date. Set rmtab_backup=none to disable it."},
+			Long: "The name of a file under the exported directory. Because the list is stored with the data, it moves with the data in a failover. Monitor operations keep the file up to date. Set rmtab_backup=none to disable it."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "40s"},

@@ -120,7 +120,7 @@ func (a *Server) letGo(ctx context.Context, s server) error {
 			return nil
 		}
 		if cover, covered := t.Cover(m); covered {
-			return fmt.Errorf("the recovery directory on %s is hidden by a later mount of %s on %s; unmount that first", a.paths.lib, cover.Source, cover.Point)
+			return fmt.Errorf("the recovery directory on %s is hidden by a later mount of %s on %s; unmount the later mount first", a.paths.lib, cover.Source, cover.Point)
 		}
 		next := t.Unmounts(m)[0].Point
 		switch err := unix.Unmount(next, unix.UMOUNT_NOFOLLOW); {

@@ -133,7 +133,7 @@ func Interpret(exit process.Exit, err error) resources.Result {
 		res.Status, res.Code = resources.StatusErrorHard, resources.ErrPerm
 	case errors.Is(err, syscall.E2BIG):
 		res.Status, res.Code = resources.StatusErrorFatal, resources.ErrConfigured
-		err = fmt.Errorf("the parameters are too long: the kernel allows %d KiB each and about 2 MiB in total; pass the agent a file name instead", maxParam>>10)
+		err = fmt.Errorf("the parameters are too long: the kernel allows %d KiB per parameter and about 2 MiB in total; put long values in a file and pass the file name to the agent", maxParam>>10)
 	case err != nil || exit.Signal != 0:
 		res.Status, res.Code = resources.StatusError, resources.ErrGeneric
 	}

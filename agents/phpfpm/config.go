@@ -51,7 +51,7 @@ func parseConfig(text string, open func(pattern string) ([]string, error)) (sett
 			}
 			for _, f := range files {
 				if included++; included > maxIncluded {
-					return fmt.Errorf("more than %d files are included", maxIncluded)
+					return fmt.Errorf("the configuration includes more than %d files", maxIncluded)
 				}
 				if err := read(f, section); err != nil {
 					return err

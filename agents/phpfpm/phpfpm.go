@@ -322,7 +322,7 @@ func (s server) queues(ctx context.Context) error {
 			return fmt.Errorf("cannot parse the status of pool %q (response %d, %q): %w", p.name, r.Status, clip(r.Body), err)
 		}
 		if status.Queue > s.maxQueue {
-			return fmt.Errorf("%d requests are queued in pool %q, more than max_listen_queue", status.Queue, p.name)
+			return fmt.Errorf("%d requests are queued in pool %q, which is more than max_listen_queue allows", status.Queue, p.name)
 		}
 	}
 	return nil

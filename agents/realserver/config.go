@@ -48,7 +48,7 @@ func read(params map[string]string) (config, error) {
 		ip, err := netip.ParseAddr(s)
 		switch ip = ip.Unmap(); {
 		case err != nil || ip.Zone() != "":
-			problem("vip", "%q is not an IP address without prefix length", s)
+			problem("vip", "%q is not a plain IP address; specify the address without a prefix length", s)
 		case ip.IsUnspecified() || ip.IsLoopback() || ip.IsMulticast():
 			problem("vip", "%v cannot be a virtual address", ip)
 		case !slices.Contains(c.vips, ip):

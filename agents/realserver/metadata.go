@@ -19,7 +19,7 @@ var Metadata = resources.Metadata{
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address, which should move with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If no ports are given, it waits for all connections to the virtual addresses or, with mode=nat, does not wait at all. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If no ports are given, all traffic that leaves the node's own networks is routed through it."},
+			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If no ports are given, it waits for all connections to the virtual addresses or, with mode=nat, does not wait at all. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If the gateway parameter is set and no ports are given, all traffic that leaves the node's own networks is routed through the gateway."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than this value."},
 	},

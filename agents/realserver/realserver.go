@@ -68,7 +68,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	c, err := read(op.Params)
 	if err != nil {
 		if l, unread := peek(a.cfg.Dir); (op.Action == resources.ActionStop || op.IsProbe()) && (unread != nil || l.runs(user)) {
-			return failed("the resource was started with other parameters, and the current ones are not valid: " + err.Error())
+			return failed("the resource's parameters have changed since it was started, and the new values are not valid: " + err.Error())
 		}
 		return ocferr.Configured(err)
 	}
@@ -310,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("connections still open after draining for %v: %d", took, left)
+	return fmt.Sprintf("drained for %v; connections still open: %d", took, left)
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {

@@ -44,7 +44,7 @@ var RouteMetadata = resources.Metadata{
 var SourceMetadata = resources.Metadata{
 	Name: "IPsrcaddr", Version: "1.0", API: "1.0",
 	Short: "Manages the preferred source address",
-	Long: "Makes a virtual IP the source address for traffic that this node sends over one route (the default route, unless you set the destination parameter) and to the virtual IP's own subnet, so that other hosts see the virtual IP instead of the node's address. " +
+	Long: "Makes a virtual IP the source address of outgoing traffic, so that other hosts see the virtual IP instead of the node's address. This applies to traffic to the virtual IP's own subnet, and to traffic over one other route: the default route, unless you set the destination parameter. " +
 		"The address must be on this node: colocate this resource with the IPaddr2 resource for the address, and order it after that resource. After a stop, the kernel chooses the source address again.",
 	Parameters: []resources.Parameter{
 		{Name: "ipaddress", Type: resources.ParamString, Required: true, Short: "Address to prefer",
@@ -54,7 +54,7 @@ var SourceMetadata = resources.Metadata{
 		{Name: "destination", Type: resources.ParamString, Default: "0.0.0.0/0", Short: "Destination of the route",
 			Long: "The route whose source address is set; 0.0.0.0/0 means the default route, for IPv6 as well."},
 		{Name: "proto", Type: resources.ParamString, Short: "Protocol of the route to change",
-			Long: "Selects the route by what created it. Give a protocol number, or one of \"kernel\", \"boot\", \"static\", \"dhcp\" and \"ra\"."},
+			Long: "Selects the route by its routing protocol, which shows how the route was created. Give a protocol number, or one of \"kernel\", \"boot\", \"static\", \"dhcp\" and \"ra\"."},
 		{Name: "metric", Type: resources.ParamString, Short: "Metric of the route to change",
 			Long: "Needed only if several routes go to the destination."},
 		{Name: "table", Type: resources.ParamString, Short: "Routing table",

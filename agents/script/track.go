@@ -36,8 +36,8 @@ var TrackMetadata = resources.Metadata{
 		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, an existing file is overwritten."},
 		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "Used if neither the nic parameter nor the file parameter is set. You can set this parameter with rules, so that the number depends on other node attributes."},
 		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "Useful for a rule that uses the attribute as its score. The result is limited to the range -500000 to 500000."},
-		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute keeps its value until the number has been higher for this long."},
-		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute keeps its value until the number has been lower for this long."},
+		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute is raised only after the tracked number has stayed above the attribute's value for this long."},
+		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute is lowered only after the tracked number has stayed below the attribute's value for this long."},
 		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute when the resource starts", Long: "The rise and fall delays apply to changes from this value. If not set, the first number read takes effect immediately."},
 	},
 	Actions: []resources.ActionSpec{

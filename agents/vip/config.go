@@ -67,7 +67,7 @@ func read(params map[string]string) (config, error) {
 		problem("broadcast", "%q is not an IPv4 address, \"+\" or \"-\"", c.broadcast)
 	}
 	if c.label != "" && (len(c.nic)+1+len(c.label) >= unix.IFNAMSIZ || strings.ContainsAny(c.label, " \t\n")) {
-		problem("iflabel", "%q is too long for a label: device and label together may have at most %d characters", c.label, unix.IFNAMSIZ-2)
+		problem("iflabel", "%q is not a valid label: it must not contain whitespace, and the device name and label together may have at most %d characters", c.label, unix.IFNAMSIZ-2)
 	}
 	switch c.duplicate {
 	case "refuse", "warn", "off":

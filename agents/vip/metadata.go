@@ -25,7 +25,7 @@ var Metadata = resources.Metadata{
 		{Name: "arp_interval", Type: resources.ParamInteger, Default: "200", Short: "Time between announcements, in milliseconds",
 			Long: "Applies to the announcements that follow a start (see arp_count)."},
 		{Name: "arp_count", Type: resources.ParamInteger, Default: "5", Short: "Number of announcements after a start",
-			Long: "The first is sent before the start completes, the rest in the background. A value of 0 disables these announcements and the periodic ones (see announce_refresh), so neighbours keep sending to the old node until their caches expire."},
+			Long: "The first announcement is sent before the start completes, and the rest are sent in the background. A value of 0 disables these announcements and the periodic ones (see announce_refresh), so neighbours keep sending to the old node until their caches expire."},
 		{Name: "arp_count_refresh", Type: resources.ParamInteger, Default: "0", Short: "Announcements in each monitor",
 			Long: "How many announcements each recurring monitor sends."},
 		{Name: "announce_refresh", Type: resources.ParamTime, Default: "60s", Short: "Time between periodic announcements",
@@ -33,9 +33,9 @@ var Metadata = resources.Metadata{
 		{Name: "arp_bg", Type: resources.ParamBoolean, Default: "true", Short: "Announce in the background",
 			Long: "If false, the start completes only after the last announcement."},
 		{Name: "duplicate_check", Type: resources.ParamString, Default: "refuse", Short: "What to do when the address is in use",
-			Long: "Before adding the address, the agent spends up to 20 ms checking whether another host has it. If so, the value \"refuse\" fails the start, and \"warn\" only logs a warning. The value \"off\" skips the check."},
+			Long: "Before adding the address, the agent spends up to 20 ms checking whether another host has it. With \"refuse\", the start fails if the address is in use. With \"warn\", the agent only logs a warning. With \"off\", the check is skipped."},
 		{Name: "link_check", Type: resources.ParamBoolean, Default: "true", Short: "Fail over when the link is down",
-			Long: "If true, the resource fails immediately when its device is down or has no carrier. It cannot start on that node either, so the address moves to another node. " +
+			Long: "If true, the resource fails immediately when its device is down or has no carrier. The resource cannot restart on that node, so the address moves to another node. " +
 				"When the link is back, the node clears these failures by itself. A carrier is not required on a tun or tap device, or on a bridge that is empty or contains only such devices. If false, the device only has to exist."},
 		{Name: "nodad", Type: resources.ParamBoolean, Default: "true", Short: "Skip the kernel's IPv6 duplicate address detection",
 			Long: "The kernel's check takes a second or more, during which the address is unusable. The agent's own check (see duplicate_check) does the same job faster."},

@@ -15,7 +15,7 @@ var Metadata = resources.Metadata{
 		{Name: "uploads", Type: resources.ParamString, Short: "Uploads directory", Long: "The PHP user must be able to write to this directory. The default is \"uploads\" under the content directory."},
 		{Name: "config", Type: resources.ParamString, Short: "Configuration file to write",
 			Long: "The default is wp-config.php in the document root. On Debian, specify /etc/wordpress/config-default.php, because the package ships its own wp-config.php, which reads that file. " +
-				"A file that this agent has not written is never overwritten."},
+				"The agent never overwrites a file that it did not write itself."},
 		{Name: "url", Type: resources.ParamString, Required: true, Short: "Address of the site", Long: "The URL as browsers see it, for example http://blog.example.org."},
 		{Name: "db_host", Type: resources.ParamString, Default: "localhost", Short: "Database host", Long: "Use one of the forms that WordPress accepts: HOST, HOST:PORT or HOST:/PATH/TO/SOCKET."},
 		{Name: "db_name", Type: resources.ParamString, Default: "wordpress", Short: "Name of the site's database", Long: "Name of the site's database"},
@@ -28,7 +28,7 @@ var Metadata = resources.Metadata{
 		{Name: "group", Type: resources.ParamString, Default: "www-data", Short: "PHP group", Long: "The system group that PHP runs as. This group can read the file that contains the database password."},
 		{Name: "fpm", Type: resources.ParamString, Short: "php-fpm pool to check", Long: "The address of the pool from which the agent requests pages over FastCGI, for example /run/php/php8.2-fpm.sock or 127.0.0.1:9000."},
 		{Name: "address", Type: resources.ParamString, Short: "Web server to check", Long: "The HOST:PORT of a web server from which the agent requests pages, for example 127.0.0.1:80. The requests carry the host name from the url parameter. Set either this parameter or fpm, not both."},
-		{Name: "post", Type: resources.ParamInteger, Short: "WordPress post to check", Long: "The ID of a post. When the agent requests pages (see the fpm and address parameters), this post must render as well as the login page."},
+		{Name: "post", Type: resources.ParamInteger, Short: "WordPress post to check", Long: "The ID of a post. When the agent requests pages (see the fpm and address parameters), both this post and the login page must render."},
 		{Name: "post_regex", Type: resources.ParamString, Short: "What the post must contain", Long: "A regular expression the rendered post must match."},
 		{Name: "install", Type: resources.ParamBoolean, Default: "false", Short: "Install the site",
 			Long: "Whether to install the site if the database does not have it yet. One node installs the site while the others wait."},

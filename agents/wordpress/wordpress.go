@@ -124,7 +124,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case op.Action == resources.ActionStop: // needs the name alone
 		return ocferr.Result(ctx, s.stop())
 	case op.IsProbe() && s.active():
-		return resources.Result{Code: resources.ErrGeneric, Reason: "the site was started with other parameters, and the current ones cannot be used: " + err.Error()}
+		return resources.Result{Code: resources.ErrGeneric, Reason: "the site's parameters have changed since it was started, and the new values cannot be used: " + err.Error()}
 	default:
 		return ocferr.Absent(op, err)
 	}

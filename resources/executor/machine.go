@@ -345,7 +345,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		return
 	}
 	if j.run.Action == resources.ActionStop && refused(res) && !m.blind && r.neverRan() {
-		res = resources.Result{Reason: "no stop is needed, because nothing has been started here since boot: " + res.Reason, Output: res.Output}
+		res = resources.Result{Reason: "no stop is needed, because the resource has not been started on this node since boot or since its last successful stop: " + res.Reason, Output: res.Output}
 	}
 	was := r.role
 	switch {
@@ -407,7 +407,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	}
 	if j.run.Action != j.order.Op.Action {
 		rep.Op = j.order.Op
-		rep.Result.Reason = "the resource is running here with other parameters and could not be stopped: " + res.Reason
+		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason
 	}
 	renews := j.res.unvouched && !unleased
 	mon := j.monitor

@@ -12,15 +12,15 @@ import (
 // Reasons for refusing an order. A refused order has no effect and no report.
 var (
 	// ErrLease: the node lease has ended, so nothing may be started or promoted here.
-	ErrLease = errors.New("the node lease has expired: nothing may be started here until the DC grants a new one")
+	ErrLease = errors.New("the node lease has expired: no resource may start on this node until the DC grants a new lease")
 	// ErrFrozen: Freeze is in force (no-quorum-policy freeze).
-	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze): nothing may be started here")
+	ErrFrozen = errors.New("this node is frozen (no-quorum-policy=freeze), so no resource may start on it")
 	// ErrStopping: a StopAll or DemoteAll is under way.
 	ErrStopping = errors.New("this node is stopping its resources without instructions from the DC")
 	// ErrBusy: MaxUndelivered results wait for the log; try again when some are committed.
-	ErrBusy = errors.New("too many results are waiting to be recorded: try again")
+	ErrBusy = errors.New("too many operation results are waiting to be recorded; try again")
 	// ErrOccupied: the announced resource may already run here, with other parameters.
-	ErrOccupied = errors.New("the resource may still be running here with other parameters: stop it first")
+	ErrOccupied = errors.New("the resource may still be running on this node with different parameters; stop it first")
 	// ErrClosed: Run has not begun or has ended.
 	ErrClosed = errors.New("the executor is not running")
 	// ErrInvalid: the order names no resource, no action or a negative time.

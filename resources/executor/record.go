@@ -142,7 +142,7 @@ func (m *machine) adopt(data []byte, now time.Time) error {
 		return fmt.Errorf("cannot read the saved list of active resources: %w", err)
 	}
 	if rec.Version > recordVersion {
-		return fmt.Errorf("the list of active resources was saved by a newer systoled (format %d; this one reads format %d): start the newer systoled", rec.Version, recordVersion)
+		return fmt.Errorf("the list of active resources was saved by a newer systoled (in format %d, but this version reads format %d); start the newer systoled", rec.Version, recordVersion)
 	}
 	m.call, m.seq, m.owner, m.blind, m.dirty = rec.Call, rec.Seq, rec.Owner, rec.Blind, true
 	for _, rep := range rec.Undelivered {
@@ -206,7 +206,7 @@ func (r *Report) interrupted(found string) {
 	r.Interrupted = true
 	r.Result = resources.Result{
 		Status: resources.StatusError, Code: resources.ErrGeneric,
-		Reason: "interrupted by a restart of the daemon; it is not known whether it took effect" + found,
+		Reason: "interrupted by a restart of the daemon; the operation may or may not have taken effect" + found,
 	}
 }
 
@@ -224,7 +224,7 @@ func (m *machine) conclude(j *job, probed resources.Result, now time.Time) bool 
 	rep := j.cut.report(now)
 	found := j.cut.tookEffect(j.res.role)
 	if found {
-		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "the daemon was restarted during the operation; a probe found that it took effect"}
+		rep.Result = resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "the daemon was restarted during the operation; a probe found that the operation had taken effect"}
 	} else {
 		rep.interrupted(strings.TrimSuffix(fmt.Sprintf("; a later probe returned %d: %s", probed.Code, probed.Reason), ": "))
 	}

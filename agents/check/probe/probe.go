@@ -91,7 +91,7 @@ func (q *question) address(target netip.AddrPort) error {
 		return errors.New("no port: set port=…")
 	}
 	if q.Source.IsValid() && q.Source.Is4() != q.server.Addr().Is4() {
-		return fmt.Errorf("option source: %s is not in the server's address family", q.Source)
+		return fmt.Errorf("option source: %s is not in the same address family (IPv4 or IPv6) as the server", q.Source)
 	}
 	return nil
 }

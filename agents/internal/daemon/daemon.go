@@ -102,7 +102,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if err := d.taken(); err != nil {
 		return proc.Process{}, ocferr.With(resources.NotRunning, err)
 	}
-	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process found through the pid file %s", d.PIDFile)
+	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process was found using the pid file %s", d.PIDFile)
 }
 
 // Present tells whether anything of the server lives, perhaps although its program or configuration is gone.

@@ -124,7 +124,7 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	}
 	msg := p[ip6Len:]
 	if length > len(msg) {
-		return Neighbour{}, fmt.Errorf("ICMPv6 message of %d bytes is truncated after %d", length, len(msg))
+		return Neighbour{}, fmt.Errorf("ICMPv6 message of %d bytes is truncated after %d bytes", length, len(msg))
 	}
 	msg = msg[:length]
 	if len(msg) < 24 || (msg[0] != typeSolicitation && msg[0] != typeAdvertisement) || msg[1] != 0 {
@@ -145,7 +145,7 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	for opts := msg[24:]; len(opts) >= 8; {
 		size := int(opts[1]) * 8
 		if size == 0 || size > len(opts) {
-			return Neighbour{}, fmt.Errorf("neighbour option of %d bytes does not fit into %d", size, len(opts))
+			return Neighbour{}, fmt.Errorf("neighbour option of %d bytes does not fit into the remaining %d bytes", size, len(opts))
 		}
 		if opts[0] == want && n.Link == nil {
 			n.Link = opts[2:8:8]

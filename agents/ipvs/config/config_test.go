@@ -135,7 +135,7 @@ func TestProblems(t *testing.T) {
 		"virtual tcp 1.2.3.4:80 quorum-up=echo":                    "absolute path",
 		"virtual tcp 1.2.3.4:80; virtual tcp 1.2.3.4:80":           "is already defined on line 1",
 		"virtual tcp 1.2.3.4:80; real 10.0.0.1; real 10.0.0.1":     "is already defined on line 1",
-		"virtual tcp 1.2.3.4:80; real 10.0.0.1; sorry 10.0.0.1":    "is also a real server",
+		"virtual tcp 1.2.3.4:80; real 10.0.0.1; sorry 10.0.0.1":    "is also defined as a real server",
 		"virtual tcp 1.2.3.4:80; sorry 10.0.0.1; sorry 10.0.0.2":   "more than one sorry server",
 		"virtual udp 1.2.3.4:53; real 10.0.0.1":                    `or "check none"`,
 		"virtual tcp 1.2.3.4:80; check http path=x; real 10.0.0.1": "check http",

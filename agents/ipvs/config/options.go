@@ -90,15 +90,15 @@ var virtualOptions = []option{
 		v.Hysteresis, err = number(s, 1<<31-1)
 		return err
 	})},
-	{"quorum-up", false, "program run when the quorum is regained", on(func(v *virtual, s string) (err error) {
+	{"quorum-up", false, "program to run when the service regains quorum", on(func(v *virtual, s string) (err error) {
 		v.QuorumUp, err = argv(s)
 		return err
 	})},
-	{"quorum-down", false, "program run when the quorum is lost", on(func(v *virtual, s string) (err error) {
+	{"quorum-down", false, "program to run when the service loses quorum", on(func(v *virtual, s string) (err error) {
 		v.QuorumDown, err = argv(s)
 		return err
 	})},
-	{"omega", true, "also run the quorum-down program and each server's notify-down program when the director is stopped or demoted in a planned way", on(func(v *virtual, s string) (err error) {
+	{"omega", true, "also run the quorum-down program and each server's notify-down program during a planned stop or demotion of the director", on(func(v *virtual, s string) (err error) {
 		v.Omega, err = resources.ParseBool(s)
 		return err
 	})},
@@ -149,11 +149,11 @@ var realOptions = []option{
 		return err
 	})},
 	{"on-failure", false, "what to do when this server fails; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setOnFailure(&r.Inhibit, s) })},
-	{"notify-up", false, "program run when the server comes up", on(func(r *Real, s string) (err error) {
+	{"notify-up", false, "program to run when the server comes up", on(func(r *Real, s string) (err error) {
 		r.NotifyUp, err = argv(s)
 		return err
 	})},
-	{"notify-down", false, "program run when the server goes down", on(func(r *Real, s string) (err error) {
+	{"notify-down", false, "program to run when the server goes down", on(func(r *Real, s string) (err error) {
 		r.NotifyDown, err = argv(s)
 		return err
 	})},

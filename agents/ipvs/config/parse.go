@@ -310,7 +310,7 @@ func (p *parser) validate(v *virtual) {
 			p.problem(r.Line, "%w", err)
 		}
 		if first, twice := seen[r.Addr]; twice {
-			p.problem(r.Line, "real server %s of %s is already defined on line %d: remove one", r.Addr, v.Key, first)
+			p.problem(r.Line, "real server %s of %s is already defined on line %d; remove one of the two definitions", r.Addr, v.Key, first)
 		}
 		seen[r.Addr] = r.Line
 	}
@@ -319,7 +319,7 @@ func (p *parser) validate(v *virtual) {
 			p.problem(v.Line, "sorry: %w", err)
 		}
 		if first, twice := seen[v.Sorry.Addr]; twice {
-			p.problem(v.Line, "the sorry server %s of %s is also a real server, on line %d; remove one", v.Sorry.Addr, v.Key, first)
+			p.problem(v.Line, "the sorry server %s of %s is also defined as a real server on line %d; remove one of the two definitions", v.Sorry.Addr, v.Key, first)
 		}
 	}
 	if len(v.Local) > 0 && len(v.Servers()) > 0 && !v.Translates() {
@@ -334,7 +334,7 @@ func (p *parser) duplicates() {
 	first := map[table.Key]int{}
 	for _, v := range p.cfg.Virtuals {
 		if line, twice := first[v.Key]; twice {
-			p.problem(v.Line, "virtual %s is already defined on line %d: remove one", v.Key, line)
+			p.problem(v.Line, "virtual %s is already defined on line %d; remove one of the two definitions", v.Key, line)
 		} else {
 			first[v.Key] = v.Line
 		}

@@ -225,11 +225,11 @@ func TestValidate(t *testing.T) {
 	}{
 		{"right", func(*Virtual) {}, ""},
 		{"mapped port", func(v *Virtual) { v.Servers[0].Forward, v.Servers[0].Addr = Masquerade, ap("10.0.0.1:8080") }, ""},
-		{"another port", func(v *Virtual) { v.Servers[0].Addr = ap("10.0.0.1:8080") }, "specify :80, or use forward=masq"},
+		{"another port", func(v *Virtual) { v.Servers[0].Addr = ap("10.0.0.1:8080") }, "the service's port (80), or use forward=masq"},
 		{"every port", func(v *Virtual) { v.Key = AddrKey(TCP, ap("192.0.2.10:0")) }, "add persistent=300"},
 		{"family", func(v *Virtual) { v.Key = six }, "use forward=tun"},
 		{"family in a tunnel", func(v *Virtual) { v.Key, v.Servers[0].Forward = six, Tunneling }, ""},
-		{"mark with a port", func(v *Virtual) { v.Key = MarkKey(1, IPv4) }, "leave the port out"},
+		{"mark with a port", func(v *Virtual) { v.Key = MarkKey(1, IPv4) }, "omit the server's port"},
 		{"engine", func(v *Virtual) { v.Engine = "sip" }, "add persistent=300"},
 		{"one packet", func(v *Virtual) { v.Flags = OnePacket }, "UDP only"},
 		{"thresholds", func(v *Virtual) { v.Servers[0].Lower, v.Servers[0].Upper = 5, 3 }, "must not exceed the upper"},

@@ -83,12 +83,12 @@ func (s Service) ValidateServer(r Server) error {
 	switch port := s.Addr.Port(); {
 	case s.IsMark() || port == 0:
 		if r.Addr.Port() != 0 && r.Forward != Masquerade {
-			problem("with forward=%s the port cannot be changed: leave the port out", r.Forward)
+			problem("forward=%s cannot redirect traffic to a different port; omit the server's port", r.Forward)
 		}
 	case r.Addr.Port() == 0:
 		problem("missing port; add :%d", port)
 	case r.Addr.Port() != port && r.Forward != Masquerade:
-		problem("with forward=%s the port cannot be changed; specify :%d, or use forward=masq", r.Forward, port)
+		problem("forward=%s cannot redirect traffic to a different port; give the server the service's port (%d), or use forward=masq", r.Forward, port)
 	}
 	if r.Weight < 0 || r.Weight > MaxWeight {
 		problem("weight %d: expected 0 to %d", r.Weight, MaxWeight)
