@@ -62,7 +62,7 @@ var options = []Option{
 		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"The format of log messages. \"text\" is for people. \"json\" is for programs, and adds machine-readable records of facts that \"text\" reports only in words. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
+		"The format of log messages. \"text\" is for people. \"json\" is for programs; it includes extra machine-readable records for facts that \"text\" reports only as sentences. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
 				return errors.New("use auto, text or json")
@@ -71,7 +71,7 @@ var options = []Option{
 			return nil
 		}},
 	{"detect-within", "DURATION", lease.DefaultDetectWithin.String(),
-		fmt.Sprintf("The maximum time from a node's last heartbeat until it is considered lost, from %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
+		fmt.Sprintf("The maximum time after a node's last heartbeat before the node is considered lost. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
 				return errors.New("use a number and a unit, such as 500ms or 1s")

@@ -96,7 +96,7 @@ const (
 	deputyLock = 1
 )
 
-const noDeputy = "no deputy process: if this daemon dies and is not restarted, the resources on this node will not be stopped"
+const noDeputy = "the deputy process is not running: if this daemon dies and is not restarted, the resources on this node will not be stopped"
 
 // killWithin bounds the end of an earlier deputy.
 const killWithin = 5 * time.Second

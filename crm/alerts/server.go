@@ -26,7 +26,7 @@ func ofServer(node, resource string, c director.Change) Event {
 	e := Event{Kind: Server, Time: c.Time, Node: node, Resource: resource, Service: c.Service, Server: c.Server}
 	switch {
 	case c.Server != "" && c.Up:
-		e.Desc = fmt.Sprintf("Real server %s of %s is back", c.Server, c.Service)
+		e.Desc = fmt.Sprintf("Real server %s of %s is back up", c.Server, c.Service)
 	case c.Server != "":
 		e.Desc = fmt.Sprintf("Real server %s of %s has failed", c.Server, c.Service)
 	case c.Up:

@@ -162,7 +162,7 @@ func TestServersAreToldHere(t *testing.T) {
 		dc.Store(true)
 		teller.See(state0(t, `<alerts><alert id="m" path="mail"><recipient id="m1" value="a@b.c"/></alert></alerts>`, state("a", `crmd="online"`, "")))
 		time.Sleep(time.Minute)
-		want := []string{"m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed", "m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 is back, " +
+		want := []string{"m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 has failed", "m1 Real server 10.0.0.11:80 of tcp 192.0.2.10:80 is back up, " +
 			"Service tcp 192.0.2.10:80 has lost its quorum, Service tcp 192.0.2.10:80 has regained quorum"}
 		if !slices.Equal(l.all(), want) {
 			t.Errorf("heard %q, want %q", l.all(), want)

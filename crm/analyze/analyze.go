@@ -103,7 +103,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	for _, id := range plan.Status.NodesByName {
 		n := &plan.Status.Nodes[id]
 		if n.Kind == status.Remote {
-			s.leftOut = append(s.leftOut, "the loss of remote node "+n.Name+" (a failure of its connection is analyzed)")
+			s.leftOut = append(s.leftOut, "the loss of remote node "+n.Name+" (only a failure of its connection is analyzed)")
 		}
 		if n.IsRemote() && n.State == nil {
 			s.unused = append(s.unused, n.Name)
@@ -118,7 +118,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	}
 	for _, id := range plan.Status.Listing {
 		if r := &plan.Status.Resources[id]; r.Bundle != nil && r.Bundle.Member != status.NoRes {
-			s.leftOut = append(s.leftOut, "failures of what runs in the containers of "+r.ID+" (failures of the containers themselves are analyzed)")
+			s.leftOut = append(s.leftOut, "failures of the resources inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
 		}
 	}
 	if s.members == 2 && !o.KeepQuorum {

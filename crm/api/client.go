@@ -280,7 +280,7 @@ func (c *Client) lost(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		err = e.Err
 	}
-	return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot reach systoled at %s (is it running? check systemctl status systoled; a new machine needs crm cluster init or join first): %v", c.name, err)}
+	return &Error{Code: CodeNotConnected, Message: fmt.Sprintf("cannot reach systoled at %s (is it running? Check with systemctl status systoled. On a new machine, first run crm cluster init or crm cluster join): %v", c.name, err)}
 }
 
 func get[T any](ctx context.Context, c *Client, path string, pairs ...string) (T, error) {

@@ -267,4 +267,4 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	return Report{Done: done}, nil
 }
 
-var errChanging error = &api.Error{Code: api.CodeTemporary, Message: "another change of keys or members is in progress: try again when it has finished"}
+var errChanging error = &api.Error{Code: api.CodeTemporary, Message: "another key rotation or membership change is in progress: try again when it has finished"}

@@ -129,7 +129,7 @@ func Join(ctx context.Context, o JoinOptions) (Report, error) {
 	}
 	return Report{Done: []string{
 		fmt.Sprintf("Node %s now belongs to cluster %s; its files are in %s.", o.Node, reply.Cluster, o.Dir),
-		fmt.Sprintf("Start it: systemctl enable --now systoled. The other nodes will then reach it at %s, TCP and UDP.", strings.Join(own, " and ")),
+		fmt.Sprintf("Start the daemon: systemctl enable --now systoled. The other nodes will then reach this node at %s (TCP and UDP).", strings.Join(own, " and ")),
 	}}, nil
 }
 

@@ -101,7 +101,7 @@ func (s *lockServer) open() error {
 		device, err = s.openDevice()
 	}
 	if err != nil {
-		return fmt.Errorf("POSIX locks cannot be served: %w", err)
+		return fmt.Errorf("cannot handle POSIX lock requests: %w", err)
 	}
 	s.device = device
 	close(s.opened)
@@ -158,7 +158,7 @@ func (s *lockServer) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.broken == nil {
-		s.broken = fmt.Errorf("POSIX locks cannot be served until the daemon is restarted: %w", err)
+		s.broken = fmt.Errorf("cannot handle POSIX lock requests until the daemon is restarted: %w", err)
 		s.cfg.Log.Error("POSIX locks are failing", "err", err)
 	}
 }

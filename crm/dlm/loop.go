@@ -260,7 +260,7 @@ func (l *loop) propose(ctx context.Context, c *cib.CIB, step lockspace.Step) {
 	ctx, cancel := context.WithTimeout(ctx, slow)
 	defer cancel()
 	if step.Verb == lockspace.Fence {
-		l.tell(ctx, step.Why+", so that node asks to be fenced")
+		l.tell(ctx, step.Why+"; that node is therefore asking to be fenced")
 		e := command.OwnEntry(command.KindAttrs, l.cfg.Name, time.Now())
 		e.Attrs = &command.Attrs{Node: l.cfg.Name, Changes: []command.AttrChange{{Name: attrTerminate, Value: "true"}, {Name: command.AttrTerminateFor, Value: step.Why}}}
 		l.commit(ctx, e)

@@ -149,7 +149,7 @@ func (s *story) happened(a alerts.Event) {
 // proofBy says what is waited for until what a lost node ran may start elsewhere.
 func (s *story) proofBy(node string) string {
 	if command.RecordOf(s.cib, node).Unproven {
-		return "Its resources will start elsewhere once its lease has expired and they have had time to stop"
+		return "Its resources will start elsewhere once its lease has expired and it has had time to stop them"
 	}
 	return ""
 }

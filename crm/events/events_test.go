@@ -66,7 +66,7 @@ func TestStory(t *testing.T) {
 			"resource! monitor of db failed on a: not running: no answer from port 3306"},
 		{command.Entry{Kind: command.KindCleanup, Cleanup: &command.Cleanup{Resource: "db", FailedOnly: true}}, "change: alice (crm on a) cleaned up the failures of db"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Set: map[string]string{"crmd": "offline", "in_ccm": "false", "unproven": "true"}}},
-			"node! Node a is lost: it is not responding or not working properly. Its resources will start elsewhere once its lease has expired and they have had time to stop"},
+			"node! Node a is lost: it is not responding or not working properly. Its resources will start elsewhere once its lease has expired and it has had time to stop them"},
 		{command.Entry{Kind: command.KindNode, Node: &command.Node{Name: "a", ID: "1", Clear: true, Set: map[string]string{"unproven": ""}}},
 			"node: Node a is now considered stopped: its lease has expired and it has had time to stop everything. Its resources can start elsewhere"},
 		{command.Entry{Kind: command.KindAttrs, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "pingd", Value: "0"}, {Name: "fail-count-db#start_0", Value: "1"}, {Name: "master-db", Value: "5"}}}, User: "root"},

@@ -39,7 +39,7 @@ type Request struct {
 }
 
 // ErrNoDevice: nothing is configured that can fence the target.
-var ErrNoDevice = errors.New("no fence device can reach it; configure one, or check that the node is off and then run stonith_admin --confirm NODE")
+var ErrNoDevice = errors.New("no fence device can fence the node; configure a device for it, or check that the node is off and then run stonith_admin --confirm NODE")
 
 // Fence runs one request to its end: nil is the devices' word that the target is
 // down (or, for "on", up). It blocks for as long as delays and retries take.

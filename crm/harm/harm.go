@@ -159,7 +159,7 @@ func (u Unfenced) Sentence() string {
 // Cause says why two nodes may run a resource at once.
 func (u Unfenced) Cause() string {
 	if u.Everything {
-		return "with two-node-takeover=everything the nodes of a pair do not wait for fencing"
+		return "two-node-takeover=everything lets a node take over without waiting for fencing"
 	}
 	return "fencing is not in use"
 }

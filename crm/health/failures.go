@@ -51,7 +51,7 @@ func (c *cluster) leftOver() {
 	if names != nil {
 		c.add(problem.Problem{Kind: problem.Blocked, Severity: problem.Warning, Handling: problem.NeedsPerson, Resources: names,
 			Summary: subject(names, "has been deleted but is", "have been deleted but are") + " still running",
-			Cause:   "The cluster stops nothing while stonith-enabled is true and there is no fence device",
+			Cause:   "The cluster does not stop any resources while stonith-enabled is true and there is no fence device",
 			Command: "crm configure property stonith-enabled=false", Remedy: "Configure a fence device, or run %s."})
 	}
 }
@@ -109,7 +109,7 @@ func (c *cluster) failures() {
 		}
 		for _, f := range failed {
 			if n := &c.s.Nodes[f.Node]; n.StandbyOnFail && !strings.Contains(p.Cause, n.Name+" is in standby") {
-				p.Cause = sentences(p.Cause, "Node "+n.Name+" is in standby until the cleanup (on-fail=standby)")
+				p.Cause = sentences(p.Cause, "Node "+n.Name+" is in standby until the failure is cleaned up (on-fail=standby)")
 			}
 		}
 		c.add(p)

@@ -18,7 +18,7 @@ import (
 func (c *cluster) noQuorum() {
 	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: c.Node, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
-		Remedy: "Bring back a majority of the nodes, or repair the network between them; %s shows what to do if they are gone for good."}
+		Remedy: "Bring back a majority of the nodes, or repair the network between them. If the nodes are permanently lost, %s shows what to do."}
 	if c.Starting {
 		p.Handling = problem.Recovering
 	}
@@ -26,7 +26,7 @@ func (c *cluster) noQuorum() {
 		c.add(p)
 		return
 	}
-	why := "Quorum is lost: no majority of the nodes is in contact with a DC"
+	why := "Quorum is lost: too few nodes are in contact with a DC to form a majority"
 	if c.Silent != nil {
 		why = "Quorum is lost: there is no majority, because " + subject(c.Silent, "does", "do") + " not answer"
 	}
@@ -107,7 +107,7 @@ func (c *cluster) unfenced(n *status.Node) {
 	case c.s.CanFence(n.Index):
 		p.Remedy, p.Command = "", ""
 	case !n.ProofBy.IsZero():
-		p.Summary, tried = "Node "+n.Name+" is lost", "It may be stopping its resources until "+n.ProofBy.UTC().Format("15:04:05 UTC")
+		p.Summary, tried = "Node "+n.Name+" is lost", "It may still be stopping its resources, so the cluster waits until "+n.ProofBy.UTC().Format("15:04:05 UTC")
 		p.Remedy = "To shorten the wait, make sure that " + n.Name + " is off and run %s."
 	default:
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
@@ -146,8 +146,8 @@ func (c *cluster) failedStop(n *status.Node) string {
 func (c *cluster) offline(n *status.Node) {
 	p := problem.Problem{Kind: problem.NodeOffline, Subject: n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: "Node " + n.Name + " is offline", Nodes: []string{n.Name}, Command: "crm history events --node " + n.Name,
-		Remedy: "Start it again; %s shows what happened to it."}
-	why, left := "", "The cluster can tolerate one fewer failure"
+		Remedy: "Start the node again; %s shows what happened to it."}
+	why, left := "", "The cluster has less redundancy until the node is online"
 	switch r := command.ReadRecord(n.State); {
 	case !r.Seen || n.Pending:
 		p.Handling, why = problem.Recovering, "It has not joined the cluster yet"

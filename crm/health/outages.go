@@ -76,15 +76,15 @@ func (o outage) down(v *service) {
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: r.BaseID + " runs nowhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
-		Command: "crm explain " + r.BaseID, Remedy: "%s shows which change would start it."}
+		Summary: r.BaseID + " is not running anywhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that it can start."}
 	switch {
 	case starts:
 		p.Handling, p.Cause, p.Remedy, p.Command = problem.Recovering, sentences(o.describeAll(failed), "It is being started"), "", ""
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
-		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and others depend on it"
+		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and other resources depend on it"
 		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
 	default:
 		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
@@ -101,7 +101,7 @@ func (o outage) down(v *service) {
 		at = len(o.found)
 		o.add(p)
 	} else if !starts && !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
-		o.found[at].Summary = o.found[at].Subject + " and other resources run nowhere"
+		o.found[at].Summary = o.found[at].Subject + " and other resources are not running anywhere"
 	}
 	o.join(at, r.BaseID)
 	o.join(at, v.name)

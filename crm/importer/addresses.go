@@ -44,7 +44,7 @@ func (r *Report) addr(at Place, s string) (netip.Addr, error) {
 	if a, err = r.Names(s); err != nil {
 		return a, fmt.Errorf("%q is not an address, and the name cannot be resolved here: use an IP address", s)
 	}
-	r.Changed(at, "%s currently resolves to %s, which is used instead: the cluster does not resolve names", s, a)
+	r.Changed(at, "%s currently resolves to %s; that address is used instead of the name, because the cluster does not resolve names", s, a)
 	return a.Unmap(), nil
 }
 

@@ -81,7 +81,7 @@ func (r *Report) Add(f File, marks string) File {
 		l := Line{Place: Place{f.Name, i + 1}, Text: masked(plaintext.Comment(code) + comment)}
 		text = plaintext.Typed(code)
 		if strings.Contains(text, "\u00a0") {
-			l.Notes = []string{"a no-break space appears inside quotes, as in text copied from a web page: it is kept"}
+			l.Notes = []string{"the quoted text contains a non-breaking space, perhaps copied from a web page; the import keeps it"}
 		}
 		text += comment
 		lines[i] = text

@@ -43,7 +43,7 @@ func Remedy(t Timing, m Measured, rule string) string {
 	if d := firstWithout(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
 		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
 	}
-	return "find out what keeps this machine busy; no value of detect-within is long enough"
+	return "find out what keeps this machine busy; even the largest allowed detect-within would be too short"
 }
 
 // Warnings returns sentences about a machine that is too slow, and about the number of voters.

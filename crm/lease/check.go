@@ -47,8 +47,8 @@ func Check(t Timing, m Measured) []Violation {
 	}
 	r, f, w := m.RTT, m.Fsync, m.WakeLag
 
-	atLeast("I1", "a voter must keep its promise until the DC lease has expired on every clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
-	atLeast("I2", "an election must not begin while voters are still bound by their promise", "HB ≥ P", t.Heartbeat, t.Promise)
+	atLeast("I1", "a voter must keep its promise not to elect another DC until the DC lease has expired on every clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
+	atLeast("I2", "an election must not begin while voters are still bound by their promise not to elect another DC", "HB ≥ P", t.Heartbeat, t.Promise)
 	atLeast("I3", "a node must not count as lost before its lease has expired on every clock", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
 	atLeast("I4", "the DC lease must outlast three heartbeats", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
 	atLeast("I5", "a node's lease must outlast four heartbeats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
@@ -57,7 +57,7 @@ func Check(t Timing, m Measured) []Violation {
 		warn("I7", "replacing a lost DC would take too long (required: HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
 	if !m.Fencing {
-		atLeast("I8", "the give-up bound must be longer than the time it takes to silence a node", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
+		atLeast("I8", "the give-up bound must be longer than the time that a lost node needs to stop its resources", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
 	}
 	atLeast("I9", "a disk write must take much less time than the limit after which the disk counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
 	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)

@@ -36,7 +36,7 @@ func TestNext(t *testing.T) {
 		{"none while a member is lost", func(_ *Record, f *Facts) { mount(f, "web"); f.Machines["a"] = Machine{} }, Rest, "", ""},
 		{"none without fencing", func(_ *Record, f *Facts) { mount(f, "web"); f.Objection = "no fencing" }, Refuse, "web", "no fencing"},
 		{"none without controld", func(_ *Record, f *Facts) { mount(f, "web"); f.Self = 0 }, Refuse, "web", "controld is not running"},
-		{"none for ever", func(_ *Record, f *Facts) { mount(f, "web").Overdue = true }, Refuse, "web", "too long"},
+		{"none for ever", func(_ *Record, f *Facts) { mount(f, "web").Overdue = true }, Refuse, "web", "timed out waiting"},
 		{"none with another's id", func(r *Record, f *Facts) { *r = r.withRound("plumless", []int{1}); mount(f, "buckeroo") }, Refuse, "buckeroo", "plumless"},
 		{"a mount from before", func(_ *Record, f *Facts) { f.Local = []Local{{Name: "web", Prepared: true, Listed: true}} }, Fence, "", "does not count the node"},
 		{"the last member unmounts without a majority", func(r *Record, f *Facts) {

@@ -194,7 +194,7 @@ func (v view) fault() string {
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
 			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not count the node as a member of it", v.Name, l.Name)
 		case v.blind(l.Name) && !l.Unmounting:
-			return fmt.Sprintf("a node failed while the members of %s were changing, and it is no longer possible to replay its journal on %s", l.Name, v.Name)
+			return fmt.Sprintf("a node failed while the members of %s were changing, and the failed node's journal can no longer be replayed on %s", l.Name, v.Name)
 		}
 	}
 	return ""
@@ -296,11 +296,11 @@ func (v view) objection(l Local) string {
 	case v.Objection != "":
 		return v.Objection
 	case twin.Name != "":
-		return "its name has the same checksum as " + twin.Name + ": rename it with tunegfs2"
+		return "its name has the same checksum as the name " + twin.Name + ": rename the file system with tunegfs2"
 	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
 		return "the nodes that have it mounted must be fenced first"
 	case l.Overdue:
-		return "the mount has waited too long for the other nodes"
+		return "the mount timed out waiting for the other nodes"
 	}
 	return ""
 }

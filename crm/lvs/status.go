@@ -45,7 +45,7 @@ func StatusText(st control.Status, now time.Time) string {
 			more = ", answered by the sorry server " + v.Sorry
 		}
 		if v.Panic {
-			more += ", too many servers are down: health checks are ignored"
+			more += ", health checks are ignored because too many servers are down"
 		}
 		say("  %s %s: %s (total weight %d, required %d)%s", v.Service, v.Scheduler, quorum, v.Alive, v.Needed, more)
 		if n := v.FullNAT; n != nil {

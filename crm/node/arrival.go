@@ -58,7 +58,7 @@ func (a announcer) announce(ctx context.Context, o executor.Order) error {
 // takeArrival answers announce, on the target of the migration.
 func (in *intake) takeArrival(r *http.Request, m arrivalMessage) (int, any) {
 	if target := m.Op.Meta["migrate_target"]; target != in.name {
-		return http.StatusBadRequest, fmt.Sprintf("this node is %s, but the migration goes to %s", in.name, target)
+		return http.StatusBadRequest, fmt.Sprintf("this node is %s, but the migration's target is %s", in.name, target)
 	}
 	m.Op.Node = in.name
 	refused := in.unprepared(m.Op)

@@ -191,7 +191,7 @@ func (c *courier) sendOrders(ctx context.Context, node string, messages []orderM
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	if err := c.rpc.call(ctx, node, pathOrders, messages, &a); err == nil && len(a.Refused) != len(messages) {
-		return a, errors.New(node + " did not acknowledge every order")
+		return a, errors.New(node + " did not acknowledge all the actions sent to it")
 	} else if !errors.Is(err, errUnknownRequest) {
 		return a, err
 	}

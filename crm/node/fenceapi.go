@@ -30,7 +30,7 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 		f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
 		done, delegate := f.fenceNode(ctx, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
 		if !done.OK {
-			f.note(ctx, r.Target, true, fmt.Sprintf("could not have node %s fenced (%s): %s", r.Target, r.Action, done.Reason))
+			f.note(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
 		}
 		f.post(done)

@@ -171,7 +171,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
 		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
-			d.log.Warn("this node will stay in the cluster, but could not notify the DC of that; run \"crm node ready\"", "err", err)
+			d.log.Warn("this node is no longer leaving the cluster, but the DC could not be notified; run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
 		d.partner.Stay()

@@ -180,7 +180,7 @@ func (in *intake) unprepared(op resources.Op) *refusal {
 		return &refusal{Reason: "the cluster has not yet recorded that this machine's watchdog has changed", Later: true}
 	}
 	if !in.bound.covers(op) {
-		return &refusal{Reason: "the DC has not yet recorded how long the stop of this resource may take", Later: true}
+		return &refusal{Reason: "the DC has not yet recorded how long this resource may take to stop", Later: true}
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 		Right: n.right, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
 		Call: func(ctx context.Context, node, path string, in, out any) error {
 			if _, found := n.heart.checker.check(ctx, node, n.timing.CheckWithin()); found != lease.NoTrouble {
-				return errors.New("full-sized packets do not pass over TCP in both directions")
+				return errors.New("full-sized TCP packets are not getting through in at least one direction")
 			}
 			return n.gateway.rpc.call(ctx, node, path, in, out)
 		},
@@ -102,7 +102,7 @@ func (o *overview) describePair(s *api.Status) {
 // discarded are sentences about configurations that this machine has given up.
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
-		all = append(all, "Both nodes of the pair had continued alone, and "+o.name+" discarded its configuration. A copy is saved in "+path+
+		all = append(all, "Each node of the pair had been running without the other, so "+o.name+" discarded its configuration. A copy is saved in "+path+
 			`: compare it with "crm_diff", reapply the changes that you need, and delete the file.`)
 	}
 	return all

@@ -247,7 +247,7 @@ func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
 			t.Errorf("its status is %+v, %v", s, err)
 		}
 		var told string
-		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not been together with b since it booted") {
+		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not synchronized with b since booting") {
 			t.Errorf("it has told nobody that it waits:\n%s", told)
 		}
 		a.powerOff()

@@ -74,7 +74,7 @@ func (r Report) Sentence() string {
 	case r.Failure != "":
 		confirm = "fencing has failed (%[3]s) and is being retried; " + confirm
 	case f.Fencing && f.Armed && r.State != Isolated:
-		confirm = `it will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
+		confirm = `%[1]s will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
 	}
 	var text string
 	switch s := r.State; {
@@ -85,27 +85,27 @@ func (r Report) Sentence() string {
 	case s == Provisional:
 		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes: " + confirm + "."
 	case s == Resigning || s == Resigned:
-		text = "%[1]s is leaving, and %[2]s continues alone."
+		text = "%[1]s is leaving, and %[2]s will keep running without it."
 	case s == Meeting:
 		text = "%[1]s is in contact with %[2]s again. Resources that run on both nodes are stopped first."
 	case s == Overruled:
-		text = "%[1]s and %[2]s have both continued alone. %[1]s stops its resources, saves its configuration and rejoins %[2]s."
+		text = "%[1]s and %[2]s have each been running without the other. %[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s."
 	case s == Isolated:
 		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence or take over any resources; check its network."
 		if f.Takeover > Nothing {
 			text += " It gives up " + takes[f.Takeover] + "."
 		}
 	case s == Yielded && f.Takeover > Nothing:
-		text = "%[1]s has lost %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them. If that does not help, " + confirm + "."
+		text = "%[1]s has lost contact with %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them. If that does not help, " + confirm + "."
 	case !f.Armed:
-		text = "%[1]s has not been together with %[2]s since it booted, so %[2]s may have newer data. It is waiting: " + confirm + "."
+		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. It is waiting: " + confirm + "."
 	case f.Contact == InTouch:
-		text = "%[1]s receives heartbeats from %[2]s, but they cannot replicate the CIB: check the TCP connection between them and the disks of both. %[1]s keeps its resources running, and refuses configuration changes."
+		text = "%[1]s receives heartbeats from %[2]s, but they cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
-		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, and takes over " + takes[f.Takeover] +
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
 			" unless %[2]s is heard from or answers on a virtual IP. It refuses configuration changes: " + confirm + "."
 	default:
-		text = "%[1]s has lost %[2]s, and has no proof that it is off. It keeps its resources running, takes nothing over and refuses configuration changes: " + confirm + "."
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, takes nothing over and refuses configuration changes: " + confirm + "."
 	}
 	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
 }

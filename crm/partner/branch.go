@@ -108,12 +108,12 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 		}
 		stops := controller.Entries(taken, p.entry(""))[0]
 		for i := range stops.Results {
-			stops.Results[i].Reason = "assumed without proof, as two-node-takeover allows"
+			stops.Results[i].Reason = "assumed to be stopped without proof, as two-node-takeover allows"
 		}
 		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, stops)
 		return err
 	})
-	p.cfg.Post(controller.Reconsider{Cause: "what this machine may run without " + scope.Peer + " has changed"})
+	p.cfg.Post(controller.Reconsider{Cause: "the set of resources that this machine may run without " + scope.Peer + " has changed"})
 }
 
 // endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.

@@ -86,7 +86,7 @@ func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
 		cancel()
 	}
 	if err != nil {
-		p.cfg.Log.Debug("could not reunite with the peer", "err", err)
+		p.cfg.Log.Debug("could not rejoin the peer", "err", err)
 		return pair.Unreached
 	}
 	p.hear(peer, theirs.Pulse, (*pair.Ear).Learn)

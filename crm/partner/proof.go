@@ -135,7 +135,7 @@ func (p *Partner) goAlone(ctx context.Context, peer string, by *proof) {
 // discard stops everything and gives up the log, because the peer has newer proof (rule P10).
 func (p *Partner) discard(ctx context.Context) {
 	p.insist(ctx, "yielding to the other machine", func() error {
-		if err := p.cfg.Executor.StopAll(ctx, "the other machine continued alone more recently than this one"); err != nil {
+		if err := p.cfg.Executor.StopAll(ctx, "both machines were running alone, and the other machine took over more recently"); err != nil {
 			return err
 		}
 		return p.cfg.Store.Discard()

@@ -85,7 +85,7 @@ type Problem struct {
 	// problem), "retrying" (the cluster has failed to fix it and keeps trying) or "needs-person" (an administrator must
 	// act).
 	Handling Handling `json:"handling"`
-	// Summary is a headline with no final period, such as "www runs nowhere".
+	// Summary is a headline with no final period, such as "www is not running anywhere".
 	Summary string `json:"summary"`
 	// Cause is the root cause, in complete sentences, including any message from the agent.
 	Cause string `json:"cause,omitempty"`

@@ -118,7 +118,7 @@ func (s *Store) Promote(ctx context.Context, id string) error {
 
 // Demote takes a server's vote away. It returns a [MajorityError] if too few of the other voters answer.
 func (s *Store) Demote(ctx context.Context, id string) error {
-	return s.change(ctx, "cannot take the vote from "+id, id, func() raft.IndexFuture {
+	return s.change(ctx, "cannot remove the vote of "+id, id, func() raft.IndexFuture {
 		return s.raft.DemoteVoter(raft.ServerID(id), 0, s.patience(ctx))
 	})
 }

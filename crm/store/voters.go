@@ -56,7 +56,7 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 	case next != nil && voters < want:
 		return MemberChange{ID: next.ID, Promote: true, Why: "the cluster has too few voters"}, true
 	case next != nil && dead != nil:
-		return MemberChange{ID: dead.ID, Why: "the node has been lost for " + DeadVoter.String() + "; " + next.Node + " takes its vote"}, true
+		return MemberChange{ID: dead.ID, Why: "the node has been lost for " + DeadVoter.String() + "; " + next.Node + " replaces it as a voter"}, true
 	case leaving != nil && voters > want:
 		return MemberChange{ID: leaving.ID, Why: "the node is shutting down"}, true
 	case leaving != nil && next != nil:

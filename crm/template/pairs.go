@@ -44,8 +44,8 @@ var pairs = []*Template{
 			return needs{unit: v["service"], disabled: []string{v["service"]}}
 		}},
 		Variables: pairVariables(
-			Variable{Name: "service", Meaning: "the systemd unit that answers at the address", Default: "nginx", kind: unit, asked: always, find: findService},
-			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" for both machines, so that only the address moves, or \"once\" for only the machine that has the address", Default: "both",
+			Variable{Name: "service", Meaning: "the systemd unit that serves clients on the virtual IP", Default: "nginx", kind: unit, asked: always, find: findService},
+			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" runs it on both machines, so that only the virtual IP moves; \"once\" runs it only on the machine that has the virtual IP", Default: "both",
 				kind: oneOf("both", "once"), asked: never}),
 	},
 	{
@@ -77,7 +77,7 @@ var pairs = []*Template{
 			Variable{Name: "drbd", Meaning: "the version of DRBD in the kernel", Default: "8", kind: oneOf("8", "9"), asked: never, find: findDRBD, when: "storage_kind=disk"},
 			Variable{Name: "nfs-options", Meaning: "the mount options; with NFS 4 a failover waits until the dead machine's locks have expired", Default: "vers=3,hard,nolock",
 				kind: mountOptions, asked: never, when: "storage_kind=nfs"},
-			Variable{Name: "host", Meaning: "the name in the site's URL", Default: "{address.host}", kind: webHost},
+			Variable{Name: "host", Meaning: "the host name or address in the site's URL", Default: "{address.host}", kind: webHost},
 			Variable{Name: "title", Meaning: "the title of the new site", Default: "WordPress", kind: title, asked: never},
 			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never},
 			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail},
@@ -100,7 +100,7 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "bmc", Meaning: "the BMCs of the two machines", Default: "10.77.9.11,10.77.9.12", kind: addresses(2), asked: always, when: "fencing=ipmi"},
 		{Name: "bmc-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
 		{Name: "bmc-options", Meaning: "additional parameters for fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
-		{Name: "watchdog", Meaning: "the watchdog device; where it is missing, the kernel's softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
+		{Name: "watchdog", Meaning: "the watchdog device; if a machine does not have it, the kernel module softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
 		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway: a machine that can reach neither this host nor its peer does not take over", Default: "none",
 			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
 		{Name: "notify", Meaning: "the mail address to notify of problems", Default: "none", kind: mailOrNone, asked: never},

@@ -239,7 +239,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
 			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("%s is in the network that NIC %s of %s is connected to; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("%s belongs to the network on NIC %s of %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
 			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):

@@ -279,7 +279,7 @@ func TestLoadedSite(t *testing.T) {
 	c.Machines[1].Files["/etc/systole/site/my.cnf"] = inspect.File{Checksum: "edited"}
 	c.Machines[0] = debianPair().Machines[0]
 	c.Machines[0].Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")}
-	if said := prepare(t, c, 0, "lamp-pair"); strings.Contains(said, "create") || !strings.Contains(said, "the mirror's other side") || !strings.Contains(said, "my.cnf") {
+	if said := prepare(t, c, 0, "lamp-pair"); strings.Contains(said, "create") || !strings.Contains(said, "the second half of the mirror") || !strings.Contains(said, "my.cnf") {
 		t.Errorf("the new machine's steps:\n%s", said)
 	}
 	if said := prepare(t, c, 1, "lamp-pair"); said != "" {

@@ -22,7 +22,7 @@ type side struct {
 	name   string
 	disk   inspect.Disk // zero if there is none of that name, and for NFS
 	made   bool         // the site's data was created here
-	marked bool         // or it was set up as the mirror's other side
+	marked bool         // or it was set up as the second half of the mirror
 }
 
 func (p *planner) side(i int) side {
@@ -85,6 +85,6 @@ func (p *planner) storage(i int) {
 	case creates:
 		step("format the blank disk "+s.name+" as a mirror, and create the database and WordPress's content on it", "create.sh")
 	default:
-		step("format the blank disk "+s.name+" as the mirror's other side", "mirror.sh")
+		step("format the blank disk "+s.name+" as the second half of the mirror", "mirror.sh")
 	}
 }

@@ -30,7 +30,7 @@ type Credentials struct {
 // Errors of the certificate check.
 var (
 	// ErrWrongCluster means that none of this cluster's CAs has signed the certificate.
-	ErrWrongCluster = errors.New("the certificate belongs to another cluster: check the address, or join this node to the right one")
+	ErrWrongCluster = errors.New("the certificate belongs to another cluster: check the address, or join this node to the right cluster")
 	// ErrRevoked means that the node of the certificate was removed from the cluster.
 	ErrRevoked = errors.New("the node was removed from the cluster; join it again with a new token")
 	// ErrDisowned is the [ErrRevoked] of a peer, about this node.

@@ -169,7 +169,7 @@ func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes 
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
-	p.report.Changed(at, "this address appears in only some of the files, so its resource %s runs only while the group is on %s; when the group starts, it prefers that node", id, strings.Join(nodes, " and "))
+	p.report.Changed(at, "this address appears in only some of the files, so its resource %s runs only while the group is on %s; the group prefers to start there", id, strings.Join(nodes, " and "))
 }
 
 // device are the parameters that say where an address is. Where nodes name the device

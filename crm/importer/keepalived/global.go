@@ -58,7 +58,7 @@ func init() { // the handlers refer to root through translator.each
 			t.report.Comment(s.at)
 			t.inside(s, func(at importer.Place) { t.report.Needless(at, "") })
 		},
-		"SSL":           drop("checks cannot use client certificates: serve the checked page without one, or use a check script (MISC_CHECK)"),
+		"SSL":           drop("health checks cannot use client certificates: make the checked page available without a client certificate, or use a check script (MISC_CHECK)"),
 		"net_namespace": drop("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
 		"config_id":     idle("the node name that you pass as NODE=FILE determines which @ lines apply"),
 	}

@@ -143,7 +143,7 @@ func (t *translator) each(block []*statement, k keywords) {
 		if near := clitext.Nearest(s.keyword(), known); near != "" {
 			hint = fmt.Sprintf("; did you mean %s?", near)
 		}
-		t.lost(s, "%q is not a keyword here%s", s.keyword(), hint)
+		t.lost(s, "%q is not a valid keyword here%s", s.keyword(), hint)
 	}
 }
 

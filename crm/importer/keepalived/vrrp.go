@@ -78,7 +78,7 @@ const (
 	reached   = "nodes reach each other at the addresses given when they joined"
 	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
 	neverText = "Systole has no such event, so this script is never run"
-	accepting = "under Systole a node always accepts packets for its virtual addresses: to block them, use the firewall"
+	accepting = "under Systole a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
 )
 
 // Switches that global_defs and instances have alike.
@@ -225,7 +225,7 @@ func (t *translator) address(s *statement) (a address, problem string) {
 				a.preferred = strings.TrimSuffix(value, "forever")
 			}
 		case "peer":
-			return a, "an address with a peer is not supported: the agent handles only subnet addresses"
+			return a, "point-to-point addresses (the peer option) are not supported: the agent handles only addresses in a subnet"
 		case "track_group":
 			t.report.Changed(s.at, "the address option %q is left out: the IPaddr2 agent does not let you set it", words[i])
 		case "no_track":

@@ -221,7 +221,7 @@ func (t *translator) key(current *section, key string, s setting) {
 		if near := clitext.Nearest(key, names); near != "" {
 			hint = "; did you mean " + near + "?"
 		}
-		t.report.Unsupported(s.at, "%q is not a keyword%s", key, hint)
+		t.report.Unsupported(s.at, "%q is not a valid keyword%s", key, hint)
 		return
 	case isGlobal && k.kind == virtually:
 		t.report.Unsupported(s.at, "%s belongs to a virtual service: indent it", key)

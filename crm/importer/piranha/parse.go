@@ -89,7 +89,7 @@ func (b *block) take(report *importer.Report, key string, v value) {
 		if near := clitext.Nearest(key, known); near != "" {
 			hint = "; did you mean " + near + "?"
 		}
-		report.Unsupported(v.at, "%q is not a key here%s", key, hint)
+		report.Unsupported(v.at, "%q is not a valid key here%s", key, hint)
 		return
 	}
 	report.Needless(v.at, "")

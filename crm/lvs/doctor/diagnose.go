@@ -150,7 +150,7 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 			seen[c.Hardware] = true
 			if n := d.station(c.Hardware); n != nil {
 				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
-					"run ocf:systole:realserver there, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
+					"run ocf:systole:realserver on this node, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
 			} else {
 				d.find(AnswersARP, "", fmt.Sprintf("a machine with the MAC address %s, which is not a node of this cluster, answers for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the address from it")
 			}
@@ -174,7 +174,7 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 	}
 	if len(n.devices(vip)) == 0 {
 		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server of %v but does not have the address, so it drops the packets that the director forwards", vip),
-			fmt.Sprintf("run ocf:systole:realserver there with vip=%v, or run ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
+			fmt.Sprintf("run ocf:systole:realserver on this node with vip=%v, or run ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
 	}
 	if vip.Is6() {
 		return // neighbour solicitations are answered only on the NIC that has the address
@@ -193,7 +193,7 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 	}
 	if len(wrong) > 0 {
 		d.find(ARPSettings, n.Node, "this node would answer ARP requests for a virtual address: "+strings.Join(wrong, ", "),
-			"run ocf:systole:realserver there, or run sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
+			"run ocf:systole:realserver on this node, or run sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2 (a higher value on an interface overrides conf.all)")
 	}
 }
 
@@ -290,7 +290,7 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 		gateway = outside.Gateway.String()
 	}
 	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but its gateway is %s", s.Service, director.Node, gateway),
-		"run ocf:systole:realserver there with mode=nat; set its ports parameter, and set its gateway parameter to an address that moves with the director")
+		"run ocf:systole:realserver on this node with mode=nat; set its ports parameter, and set its gateway parameter to an address that moves with the director")
 }
 
 // path looks at connections that were tried where nothing explains a failure.

@@ -165,7 +165,7 @@ func deathDuringRecovery(s site) {
 		s.employ(n)
 	}
 	s.intact(first)
-	if events := s.run(first, "crm history events --node "+last.Name); !strings.Contains(events, "replay its journal") {
+	if events := s.run(first, "crm history events --node "+last.Name); !strings.Contains(events, "journal can no longer be replayed") {
 		s.Errorf("no problem has said why %s was fenced:\n%s", last.Name, events)
 	}
 }

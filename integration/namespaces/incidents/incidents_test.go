@@ -58,7 +58,7 @@ func TestWrongNginxConf(t *testing.T) {
 	}
 	edit("listen", "lisen")
 	s.must(s.KillWeb(s.Node("a")))
-	p := told{summary: "www runs nowhere", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := told{summary: "www is not running anywhere", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 
 	// The next DC neither opens it again nor forgets to close it.
