@@ -10,7 +10,7 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 	if hidden {
 		due = OnFailIgnore
 	}
-	if m := b.ceiling; m.next != RoleUnknown && rsc.NextRole != RoleStopped {
+	if m := b.ceiling; m.next != RoleUnknown && rsc.NextRole != RoleStopped && b.role > RoleStopped { // once stopped, the instance may be another node's
 		rsc.NextRole, rsc.NextRoleReason = m.next, m.why
 	}
 	c := consequences[due]
