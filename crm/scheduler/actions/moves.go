@@ -148,7 +148,10 @@ func (p *planner) comeUp(r *status.Resource, place status.NodeID, here bool) {
 		again := p.get(r.Index, promote, place)
 		p.steps[again].needed = p.steps[again].needed || r.Managed && (r.Role != status.RolePromoted || !here)
 		p.possible(r, &p.steps[again])
-		p.relate(up, again, waits|pulls|gates)
+		p.relate(up, again, waits|pulls)
+		if r.Managed { // otherwise it stays promoted, whatever becomes of the things it depends on
+			p.relate(up, again, gates)
+		}
 		p.relateAll(p.all(r.Index, demote), []id{again}, waits|pulls)
 	}
 }
