@@ -46,22 +46,27 @@ func (p *planner) migrate(r *status.Resource, place status.NodeID) {
 
 // precede relates two steps of resources. What the start or stop waits for, the live migration that replaces it waits for, too.
 func (p *planner) precede(first, second id, e effects) {
-	p.relate(first, second, e)
 	if first == none || second == none {
 		return
 	}
 	a, b := &p.steps[first], &p.steps[second]
 	from, to := &p.moves[a.res], &p.moves[b.res]
 	if a.res == b.res || !to.live || a.down() != b.down() {
+		p.relate(first, second, e)
 		return
 	}
+	var yields effects
+	if e&mild != 0 { // an optional order never turns a migration into stop and start
+		yields = courtesy
+	}
+	p.relate(first, second, e|yields)
 	begins := to.leave
 	if begins == none {
 		begins = to.arrive
 	}
-	p.relate(first, begins, waits|unlessLive)
+	p.relate(first, begins, waits|unlessLive|yields)
 	if a.verb == start && from.live {
-		p.relate(from.arrive, begins, waits)
+		p.relate(from.arrive, begins, waits|yields)
 	}
 }
 
