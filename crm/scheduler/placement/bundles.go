@@ -62,7 +62,9 @@ func (p *run) fill(member status.ResID, rep status.Replica) {
 			*v = banned
 		}
 	}
-	p.tables[rep.Member][rep.Node] = infinity
-	p.note(rep.Member, rep.Node, infinity, "its container")
+	if !p.failedTooOften(rep.Member, rep.Node) {
+		p.tables[rep.Member][rep.Node] = infinity
+		p.note(rep.Member, rep.Node, infinity, "its container")
+	}
 	p.settle(rep.Member)
 }

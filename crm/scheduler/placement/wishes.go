@@ -170,16 +170,22 @@ func (p *run) failures() {
 			continue
 		}
 		for i := range p.s.Resources {
-			r := &p.s.Resources[i]
-			if r.Kind != model.Primitive || r.MigrationThreshold <= 0 || r.FailureIgnored {
-				continue
-			}
-			cleared := func(w status.Want) bool { return w.Kind == status.WantClear && w.Res == r.Index && w.Node == n }
-			if count, _ := p.ev.FailCount(r.Index, n, true, true, nil); count >= r.MigrationThreshold && !slices.ContainsFunc(p.s.Wants, cleared) {
-				p.banAll(p.s.Whole(r.Index), n, "failed too often here (migration-threshold)")
+			if r := status.ResID(i); p.failedTooOften(r, n) {
+				p.banAll(p.s.Whole(r), n, "failed too often here (migration-threshold)")
 			}
 		}
 	}
+}
+
+// failedTooOften reports whether a primitive has reached its migration-threshold on a node.
+func (p *run) failedTooOften(r status.ResID, n status.NodeID) bool {
+	rsc := &p.s.Resources[r]
+	if rsc.Kind != model.Primitive || rsc.MigrationThreshold <= 0 || rsc.FailureIgnored {
+		return false
+	}
+	cleared := func(w status.Want) bool { return w.Kind == status.WantClear && w.Res == r && w.Node == n }
+	count, _ := p.ev.FailCount(r, n, true, true, nil)
+	return count >= rsc.MigrationThreshold && !slices.ContainsFunc(p.s.Wants, cleared)
 }
 
 // banAll bans a resource from a node, and each of its parts: unlike a location, a failure counts for all members of a group.
