@@ -105,6 +105,7 @@ func TestEachKindMustReachTheFloor(t *testing.T) {
 		"nothing":                {tallies{}, false},
 		"one kind is too low":    {tallies{randomKind: good, recordedKind: {plans: 10, alike: 9}}, false},
 		"the rest are overruled": {tallies{recordedKind: {plans: 10, alike: 9, overruled: 1}}, true},
+		"the rest are stuck":     {tallies{recordedKind: {plans: 10, alike: 9, stuck: 1}}, false},
 		"restless ones differ":   {tallies{randomKind: good, restlessKind: {plans: 1, overruled: 1}}, true},
 		"a restless one crashed": {tallies{randomKind: good, restlessKind: {plans: 1, faults: 1}}, false},
 	} {

@@ -130,13 +130,16 @@ func (t *trial) score(name string, k kind, s story) error {
 			count.overruled++
 			return nil
 		}
-		why, err := t.overruled(s)
-		if err != nil {
+		stuck := t.reference.stalls(t.file(), s.now) && !t.ours.stalls(t.file(), s.now)
+		switch why, err := t.overruled(s); {
+		case err != nil:
 			return err
-		}
-		if why != "" {
+		case why != "":
 			count.overruled++
 			fmt.Fprintf(t.out, "%s: overruled: %s\n", name, why)
+		case stuck:
+			count.stuck++
+			fmt.Fprintf(t.out, "%s: stuck: the reference cannot finish its transition\n", name)
 		}
 	}
 	if t.reduce {

@@ -27,9 +27,6 @@ var disputes = []dispute{
 
 // overruled names the dispute that explains the difference that was just found, "" if none does.
 func (j *judge) overruled(s story) (string, error) {
-	if j.reference.stalls(j.file(), s.now) && !j.ours.stalls(j.file(), s.now) {
-		return "a transition that the reference cannot finish", nil
-	}
 	r := scheduler.Schedule(s.root, s.now, scheduler.Options{})
 	for _, d := range disputes {
 		less := s
