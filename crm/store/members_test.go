@@ -18,9 +18,12 @@ func TestAddressesAreSwapped(t *testing.T) {
 		dc, b := c.dc(), c.nodes["b"]
 		for _, move := range [][2]*node{{b, c.nodes["c"]}, {c.nodes["c"], b}} {
 			id, addr := move[0].ID(), move[1].addr()
+			c.net.Isolate(move[0].addr()) // a renumbered machine no longer answers at its old address
+			synctest.Wait()
 			if err := dc.AddNonvoter(t.Context(), id, addr); err != nil {
 				t.Fatal(err)
 			}
+			c.net.HealAll()
 			if err := dc.Promote(t.Context(), id); err != nil {
 				t.Fatal(err)
 			}
