@@ -236,12 +236,13 @@ func (p *run) bearing(r status.ResID, named [][]*Bond, dependent bool) []*Bond {
 	return own
 }
 
-// sorted puts bonds into the order in which they bear: mandatory ones first, then by the partner, the more important first.
+// sorted puts bonds into the order in which they bear: by the partner, the more important first. Only [run.choose] takes the
+// mandatory ones before the others.
 func (p *run) sorted(bonds []*Bond, partner func(*Bond) status.ResID) []*Bond {
 	slices.SortFunc(bonds, func(a, b *Bond) int {
 		x, y := &p.s.Resources[partner(a)], &p.s.Resources[partner(b)]
-		return cmp.Or(status.FalseFirst(b.mandatory(), a.mandatory()), cmp.Compare(y.Priority, x.Priority), cmp.Compare(y.Kind, x.Kind),
-			status.FalseFirst(y.Promotable, x.Promotable), strings.Compare(x.ID, y.ID), cmp.Compare(b.number, a.number))
+		return cmp.Or(cmp.Compare(y.Priority, x.Priority), cmp.Compare(y.Kind, x.Kind), status.FalseFirst(y.Promotable, x.Promotable),
+			strings.Compare(x.ID, y.ID), cmp.Compare(b.number, a.number))
 	})
 	return bonds
 }

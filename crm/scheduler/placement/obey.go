@@ -21,7 +21,7 @@ func (p *run) obey(d status.ResID, b *Bond) {
 	case kind == model.Primitive || kind == model.Group:
 		p.follow(d, b, p.Node[primary])
 	case p.inRole(b) && !(kind == model.Bundle && p.pairs(b)):
-		if !(b.mandatory() && b.DependentRole == status.RolePromoted && b.PrimaryRole == status.RolePromoted) {
+		if !(b.Score >= infinity && b.DependentRole == status.RolePromoted && b.PrimaryRole == status.RolePromoted) {
 			p.change(d, b, timid, func(n status.NodeID) int32 { return p.besideRole(b, n) })
 		}
 	case p.pairs(b) && b.Score >= 0: // who avoids only one instance moves beside another, and away from that the next time

@@ -108,12 +108,14 @@ func (p *run) promote(k status.ResID) {
 			pull{run: p, at: named, soft: true}.on(totals, b)
 		}
 	}
+	own := map[status.ResID]int32{}
 	for _, i := range instances {
+		own[i] = p.claims[i]
 		if at := p.ground(p.nodeOf(i)); at != status.NoNode && p.claims[i] >= 0 && p.Managed(i) && !p.stuckPromoted(i) {
 			p.claims[i] = totals[at]
 		}
 	}
-	p.byClaim(k, instances)
+	p.byClaim(k, instances, own)
 	promoted, there := 0, make([]int, len(p.s.Nodes))
 	for _, i := range instances {
 		n := p.nodeOf(i)
@@ -166,13 +168,14 @@ func (p *run) claimOf(k, i status.ResID, n status.NodeID, named status.ResID) in
 	return points
 }
 
-// byClaim sorts instances: the highest claim first; of equals the one with the higher role now, so that who is promoted stays so.
-func (p *run) byClaim(k status.ResID, instances []status.ResID) {
-	claim := func(i status.ResID) int32 { return p.claims[i] }
+// byClaim sorts instances: the highest claim first; of equals the one with the higher role now, so that the primary stays; then
+// the one whose own claim, without what others say for its node, is higher.
+func (p *run) byClaim(k status.ResID, instances []status.ResID, own map[status.ResID]int32) {
+	priority := func(i status.ResID) int32 { return own[i] }
 	role := p.roleOf
 	status.MergeSort(instances, func(a, b status.ResID) int {
-		return cmp.Or(cmp.Compare(claim(b), claim(a)), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
-			status.FalseFirst(role(b) > status.RoleStopped, role(a) > status.RoleStopped), p.ranks[k].compare(a, b, claim))
+		return cmp.Or(cmp.Compare(p.claims[b], p.claims[a]), status.FalseFirst(role(b) == status.RolePromoted, role(a) == status.RolePromoted),
+			status.FalseFirst(role(b) > status.RoleStopped, role(a) > status.RoleStopped), p.ranks[k].compare(a, b, priority))
 	})
 }
 
