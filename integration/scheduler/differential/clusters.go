@@ -83,11 +83,11 @@ func drawnClusters(seed uint64, count int) (out []cluster) {
 }
 
 // randomClusters have random configurations, and the histories that come of starting them.
-func randomClusters(seed uint64, count int) (out []cluster) {
+func randomClusters(k kind, seed uint64, count int) (out []cluster) {
 	for i := range count {
-		name := fmt.Sprint("random-", i)
-		out = append(out, cluster{name: name, kind: randomKind, load: func() (story, error) {
-			root, err := world.Parse(configure(dice(fmt.Sprint(name, ".", seed))))
+		name := fmt.Sprint(k, "-", i)
+		out = append(out, cluster{name: name, kind: k, load: func() (story, error) {
+			root, err := world.Parse(configure(k, dice(fmt.Sprint(name, ".", seed))))
 			if err != nil {
 				return story{}, err
 			}
@@ -117,7 +117,7 @@ func (a *author) sometimes(n int, text string) string {
 	return text
 }
 
-func configure(r *rand.Rand) string {
+func configure(k kind, r *rand.Rand) string {
 	a := &author{Rand: r, nodes: []string{"n1", "n2", "n3"}[:2+r.IntN(2)], promotable: map[string]bool{}}
 	fencing := r.IntN(3) > 0
 	a.line("property stonith-enabled=%t no-quorum-policy=%s", fencing, pick(r, "stop", "ignore", "freeze", "demote"))
@@ -131,7 +131,12 @@ func configure(r *rand.Rand) string {
 	names := []string{"a", "b", "c", "d"}[:2+r.IntN(3)]
 	for i, name := range names {
 		a.resource(name)
-		if i > 0 {
+		switch {
+		case k == tangledKind:
+			for _, first := range names[:i] {
+				a.constraints(first, name)
+			}
+		case i > 0:
 			a.constraints(pick(r, names[:i]...), name)
 		}
 	}
@@ -181,9 +186,9 @@ func (a *author) constraints(first, then string) {
 	firstDoes, primary := ends(first)
 	thenDoes, dependent := ends(then)
 	if a.IntN(4) > 0 {
-		a.line("order after-%s %s: %s %s%s", then, pick(a.Rand, "Mandatory", "Mandatory", "Mandatory", "Optional"), firstDoes, thenDoes, a.sometimes(8, " symmetrical=false"))
+		a.line("order %s-after-%s %s: %s %s%s", then, first, pick(a.Rand, "Mandatory", "Mandatory", "Mandatory", "Optional"), firstDoes, thenDoes, a.sometimes(8, " symmetrical=false"))
 	}
 	if a.IntN(3) > 0 {
-		a.line("colocation with-%s %s: %s %s", then, pick(a.Rand, "inf", "inf", "inf", "inf", "50", "-inf"), dependent, primary)
+		a.line("colocation %s-with-%s %s: %s %s", then, first, pick(a.Rand, "inf", "inf", "inf", "inf", "50", "-inf"), dependent, primary)
 	}
 }

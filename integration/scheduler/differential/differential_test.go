@@ -36,7 +36,7 @@ func TestDiffer(t *testing.T) {
 // The stories need no reference to be of use: the second opinion must accept the plan at the end of each.
 func TestStoriesEndSafely(t *testing.T) {
 	eventful := 0
-	for _, c := range randomClusters(1, 300) {
+	for _, c := range slices.Concat(randomClusters(randomKind, 1, 200), randomClusters(tangledKind, 1, 100)) {
 		start, err := c.load()
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)

@@ -42,6 +42,7 @@ func run(args []string, out io.Writer) error {
 	ours := f.String("ours", "bin/crm_simulate", "our `program`")
 	cases := f.String("cases", "", "`directory` with recorded clusters, as xml/NAME.xml")
 	grown := f.Int("random", 0, "`number` of random configurations that are started first")
+	tangled := f.Int("tangled", 0, "`number` of such configurations with constraints between all resources")
 	drawn := f.Int("drawn", 0, "`number` of the property tests' clusters, whose histories are random too")
 	only := f.String("only", "", "only the clusters whose names match this `pattern`")
 	depth := f.String("view", "plan", "compare up to this `view`: "+strings.Join(viewNames[:], ", "))
@@ -69,7 +70,7 @@ func run(args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range slices.Concat(clusters, randomClusters(t.seed, *grown), drawnClusters(t.seed, *drawn)) {
+	for _, c := range slices.Concat(clusters, randomClusters(randomKind, t.seed, *grown), randomClusters(tangledKind, t.seed, *tangled), drawnClusters(t.seed, *drawn)) {
 		if !wanted.MatchString(c.name) {
 			continue
 		}

@@ -55,8 +55,12 @@ func withoutHiddenFailures(root *cib.Element, r *scheduler.Result) *cib.Element 
 			continue
 		}
 		for _, op := range elements(n.State, "lrm_rsc_op") {
-			if op.Get("rc-code") != "0" && op.Get("interval") != "0" && op.Get("rc-code") != "8" {
+			switch rc := op.Get("rc-code"); {
+			case rc == "0" || rc == "8":
+			case op.Get("interval") != "0":
 				root = replaced(root, op, nil)
+			case op.Get("operation") == "start":
+				root = replaced(root, op, op.With("rc-code", "0").With("transition-magic", "0:0;"+op.Get("transition-key")))
 			}
 		}
 	}
@@ -88,10 +92,11 @@ func withoutFailedDepartures(root *cib.Element, _ *scheduler.Result) *cib.Elemen
 }
 
 func withSourceFirst(root *cib.Element, r *scheduler.Result) *cib.Element {
-	i := slices.IndexFunc(r.Status.Failures, func(f status.Failure) bool { return f.Op.Get("operation") == "migrate_from" })
+	failed := func(op *cib.Element) bool { return op.Get("operation") == "migrate_from" && op.Get("rc-code") != "0" }
+	i := slices.IndexFunc(r.Status.Nodes, func(n status.Node) bool { return slices.ContainsFunc(elements(n.State, "lrm_rsc_op"), failed) })
 	if i < 0 {
 		return root
 	}
-	all, target := root.Child("status"), r.Status.Nodes[r.Status.Failures[i].Node].State
+	all, target := root.Child("status"), r.Status.Nodes[i].State
 	return replaced(root, all, replaced(all, target, nil).Append(target))
 }

@@ -14,6 +14,7 @@ type kind string
 const (
 	recordedKind kind = "recorded"
 	randomKind   kind = "random"
+	tangledKind  kind = "tangled" // random, and each resource is tied to all before it
 	drawnKind    kind = "drawn"
 	restlessKind kind = "interleaved clones kept apart" // of any origin; see [restless]
 )
