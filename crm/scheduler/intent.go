@@ -30,6 +30,9 @@ func (r *Result) Intents() (out []transition.Intent) {
 			continue
 		}
 		i.Resource = r.Status.Resources[c.Resource].ID
+		if c.Verb == "Restart" && r.Status.Resources[c.Resource].StartPending && !r.stops(c.Resource) {
+			continue // the summary has this word for a start that is under way and is only ordered again
+		}
 		from, to, moves := strings.Cut(c.Detail, " -> ")
 		verb := c.Verb
 		if verb == "Recover" { // a failure is mended here, or elsewhere
@@ -58,6 +61,11 @@ func (r *Result) Intents() (out []transition.Intent) {
 		}
 	}
 	return out
+}
+
+// stops says whether the plan needs a stop of the resource.
+func (r *Result) stops(id status.ResID) bool {
+	return slices.ContainsFunc(r.Plan.Actions, func(a Action) bool { return a.Resource == id && a.Task == "stop" && !a.Optional })
 }
 
 // blocked are the same verbs for what cannot be done.
