@@ -297,7 +297,7 @@ func (c *Controller) makePlan() {
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
 		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
-		c.because(origin{rsc + " runs on " + node + ", which has left", node})
+		c.because(origin{text: rsc + " runs on " + node + ", which has left", node: node})
 		c.writeNodes()
 		return
 	}
@@ -316,7 +316,7 @@ func (c *Controller) makePlan() {
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
 		"actions", len(p.Graph.Synapses))
-	c.tellDecision(p.Intents, nodes)
+	c.run.untold, c.run.named = p.Intents, nodes
 }
 
 // finish ends a transition that is over and asks for a new plan unless it completed.

@@ -59,7 +59,7 @@ func (c *Controller) fenced(e FenceDone) {
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
 		if e.Transition != c.transition || e.Action == 0 {
-			c.because(origin{"node " + e.Target + " was fenced", e.Target})
+			c.because(origin{text: "node " + e.Target + " was fenced", node: e.Target})
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
 	}

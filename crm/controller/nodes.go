@@ -120,7 +120,7 @@ func (c *Controller) nodeLeft(node string) {
 	c.spare(node)
 	c.abandon(node)
 	if !m.life.takenDown() {
-		c.because(origin{"node " + node + " left", node})
+		c.because(origin{text: "node " + node + " left", node: node})
 	}
 }
 

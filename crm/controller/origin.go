@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"systole/crm/command"
+	"systole/crm/status"
 	"systole/crm/transition"
 	"systole/resources"
 )
@@ -18,10 +19,19 @@ import (
 type origin struct {
 	text string
 	node string // the node that has come or gone, if that is what has happened
+	// found is the resource that a probe has found running on the node foundOn, if that is what has happened.
+	found, foundOn string
 }
 
-func loss(node string) origin      { return origin{"node " + node + " lost", node} }
-func departure(node string) origin { return origin{"node " + node + " is leaving", node} }
+// harmless says that a probe has found a resource running, and that a plan leaves it alone.
+func (o origin) harmless(intents []transition.Intent) bool {
+	return o.found != "" && !slices.ContainsFunc(intents, func(i transition.Intent) bool {
+		return i.Resource == o.found || status.BaseName(i.Resource) == o.found && slices.Contains(i.Nodes, o.foundOn)
+	})
+}
+
+func loss(node string) origin      { return origin{text: "node " + node + " lost", node: node} }
+func departure(node string) origin { return origin{text: "node " + node + " is leaving", node: node} }
 
 // mostOrigins is how many a decision names: the first, and the newest ones.
 const mostOrigins = 3
@@ -59,6 +69,7 @@ func (c *Controller) because(o origin) {
 
 // why is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.
 func (c *Controller) why(trigger string, intents []transition.Intent) (text string, nodes []string) {
+	c.origins.list = slices.DeleteFunc(c.origins.list, func(o origin) bool { return o.harmless(intents) })
 	for _, i := range intents {
 		// The loss may be older than all else: the cluster had no fence device then.
 		if i.Resource == "" && len(i.Nodes) == 1 && c.wasLost(i.Nodes[0]) && !slices.Contains(c.origins.list, loss(i.Nodes[0])) {
@@ -83,7 +94,7 @@ func (c *Controller) wasLost(node string) bool {
 func stateNews(was, is command.NodeRecord) origin {
 	switch {
 	case is.Online && !was.Online:
-		return origin{"node " + is.Name + " joined", is.Name}
+		return origin{text: "node " + is.Name + " joined", node: is.Name}
 	case was.Unproven && !is.Unproven, was.Online && !is.Online && is.Expected:
 		return loss(is.Name)
 	}
@@ -98,9 +109,9 @@ func attributeNews(r command.NodeRecord, name string) (o origin, outside bool) {
 	case name == "shutdown" && set:
 		return departure(r.Name), true
 	case strings.Contains(name, "terminate") && r.Attribute(command.AttrTerminateFor) != "":
-		return origin{r.Attribute(command.AttrTerminateFor), r.Name}, true
+		return origin{text: r.Attribute(command.AttrTerminateFor), node: r.Name}, true
 	case name == "terminate" && set:
-		return origin{"an administrator requested fencing of node " + r.Name, r.Name}, true
+		return origin{text: "an administrator requested fencing of node " + r.Name, node: r.Name}, true
 	case strings.HasPrefix(name, "master-"):
 		return origin{text: fmt.Sprintf("the promotion score of %s on %s changed", strings.TrimPrefix(name, "master-"), r.Name)}, false
 	case counts(name):
@@ -126,11 +137,13 @@ func resultNews(r command.NodeRecord, resource string, op command.Operation) (o 
 	case unordered && !r.Online:
 		return loss(r.Name), true
 	case unordered && done && code == resources.OK:
-		return origin{"node " + r.Name + " gave up its resources", r.Name}, true
+		return origin{text: "node " + r.Name + " gave up its resources", node: r.Name}, true
 	case done && code == key.TargetRC:
 		return says("%s of %s completed on %s"), false
 	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):
-		return says("%[2]s was found running on %[3]s"), true
+		o = says("%[2]s was found running on %[3]s")
+		o.found, o.foundOn = resource, r.Name
+		return o, true
 	case action == "asyncmon":
 		return says("%[2]s was declared failed on %[3]s"), true
 	}

@@ -104,3 +104,57 @@ func TestLargeDecision(t *testing.T) {
 		}
 	}
 }
+
+// intend gives every plan these intents.
+func (s *script) intend(intents ...transition.Intent) {
+	s.ctl.plan = func(c *cib.CIB, now time.Time) (Plan, error) {
+		p, err := s.plan(c, now)
+		p.Intents = intents
+		return p, err
+	}
+}
+
+// probing begins a transition that probes r on a, and then starts it.
+func probing(t *testing.T) *script {
+	s := newScript(t, "a b", noFencing...)
+	s.elect("a", "b")
+	s.intend(transition.Intent{Text: "r starts on a", Resource: "r", Nodes: []string{"a"}})
+	s.next(func(g *transition.Graph) {
+		chain("monitor r a", "start r a")(g)
+		probe := g.Synapses[0].Action
+		probe.Attributes = slices.Insert(probe.Attributes, 0, cib.Attr{Name: "CRM_meta_op_target_rc", Value: "7"})
+	})
+	s.configure("r")
+	return s
+}
+
+func TestDecisionAwaitsProbes(t *testing.T) {
+	for code, want := range map[resources.Code]int{resources.NotRunning: 1, resources.OK: 0} {
+		s := probing(t)
+		s.result("monitor r a", code)
+		if len(s.told) != want {
+			t.Errorf("the probe says %v: want %d decisions, got %v", code, want, s.told)
+		}
+	}
+}
+
+// A resource that is found running and left alone is not the cause of what follows, however long the cluster stays busy.
+func TestFindingAsCause(t *testing.T) {
+	for _, test := range []struct{ resource, node, want string }{
+		{"q", "b", "otto changed it; then start of q failed on b"},
+		{"r:1", "b", "otto changed it; then start of q failed on b"},
+		{"r:0", "a", "otto changed it; then r was found running on a; then start of q failed on b"},
+		{"r", "b", "otto changed it; then r was found running on a; then start of q failed on b"},
+	} {
+		s := probing(t)
+		s.intend(transition.Intent{Resource: test.resource, Nodes: []string{test.node}})
+		s.next(chain("start q b"))
+		s.result("monitor r a", resources.OK)
+		s.intend(transition.Intent{Resource: "r", Nodes: []string{"a"}})
+		s.next(chain("stop r a"))
+		s.result("start q b", resources.ErrGeneric)
+		if got := s.ctl.Snapshot().Trigger; got != test.want {
+			t.Errorf("after a plan for %s on %s the cause is %q, want %q", test.resource, test.node, got, test.want)
+		}
+	}
+}

@@ -28,7 +28,7 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 		}
 		switch {
 		case a.Kind != transition.KindResource:
-		case a.Task == string(resources.ActionMonitor) && a.Interval() == 0:
+		case isProbe(a):
 			probes = append(probes, a)
 		case a.Task == string(resources.ActionStart):
 			starts[a.Resource.ID] = append(starts[a.Resource.ID], a.ID)
@@ -66,6 +66,10 @@ func awaitProbes(g *transition.Graph, s *status.Status) {
 			}
 		}
 	}
+}
+
+func isProbe(a *transition.Action) bool {
+	return a.Task == string(resources.ActionMonitor) && a.Interval() == 0
 }
 
 // disturbs says whether an action is a stop, a demotion, or a notification that announces a change.

@@ -31,6 +31,9 @@ type run struct {
 	surveyAt time.Time
 	// written are results that the CIB seen last may not have yet; see confirmWritten.
 	written []Written
+	// untold is the decision until it is reported, named are the nodes in its cause; see start.
+	untold []transition.Intent
+	named  []string
 }
 
 // walk marks overdue actions as failed and starts every action that may start now. Actions that end
@@ -96,6 +99,11 @@ func (c *Controller) sendRecorded(orders []Order) {
 
 // start carries out one action. If the order must first be recorded as pending, start returns it instead of sending it.
 func (c *Controller) start(a *transition.Action) (o Order, record bool) {
+	// A plan takes a resource without history for stopped. If a probe finds it running, the plan ends before it has done anything.
+	if a.Kind != transition.KindPseudo && !isProbe(a) {
+		c.tellDecision(c.run.untold, c.run.named)
+		c.run.untold = nil
+	}
 	switch {
 	case a.Kind == transition.KindPseudo:
 		c.confirm(a.ID, transition.Succeeded)
@@ -158,9 +166,7 @@ func (c *Controller) startCluster(a *transition.Action) {
 // dismiss tells a node to leave, and returns false while that must wait. A plan does not know what its own probes will find, and
 // a resource that they find on a node that has left could neither be stopped nor started elsewhere.
 func (c *Controller) dismiss(a *transition.Action) (done bool) {
-	probes := func(p transition.Pending) bool {
-		return p.Action.Node == a.Node && p.Action.Task == string(resources.ActionMonitor) && p.Action.Interval() == 0
-	}
+	probes := func(p transition.Pending) bool { return p.Action.Node == a.Node && isProbe(p.Action) }
 	switch _, aborting := c.run.Aborting(); {
 	case !c.run.Awaits(a.ID) || !c.takesOrders(a.Node, a):
 	case slices.ContainsFunc(c.run.InFlight(), probes):
