@@ -129,6 +129,9 @@ func (s *story) happened(a alerts.Event) {
 		s.tell(e, "%s", a.Text())
 	case alerts.Resource:
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
+		if foundRunning(a) {
+			e.Warning = s.runsTwice(a)
+		}
 		if text := operation(a); text != "" {
 			s.tell(e, "%s", text)
 		}
@@ -177,7 +180,7 @@ func operation(a alerts.Event) string {
 		text = fmt.Sprintf("%s %s %s", a.Resource, done[action], a.Node)
 	case !a.Failed():
 		return ""
-	case action == resources.ActionMonitor && a.Interval == 0 && a.Status == resources.StatusDone && (a.RC == int(resources.OK) || a.RC == int(resources.RunningPromoted)):
+	case foundRunning(a):
 		text = fmt.Sprintf("%s was found running on %s", a.Resource, a.Node)
 	default:
 		text = fmt.Sprintf("%s of %s failed on %s: %s", a.Task, a.Resource, a.Node, a.Desc)
@@ -186,6 +189,34 @@ func operation(a alerts.Event) string {
 		text += ": " + a.Reason
 	}
 	return text
+}
+
+// foundRunning says whether a result is that of a probe which has found its resource running.
+func foundRunning(a alerts.Event) bool {
+	return resources.Action(a.Task) == resources.ActionMonitor && a.Interval == 0 && a.Status == resources.StatusDone &&
+		(a.RC == int(resources.OK) || a.RC == int(resources.RunningPromoted))
+}
+
+// runsTwice says whether what a probe has found is also on another node: the resource or, for a clone, its promoted role.
+// Otherwise the finding is what a cleanup leads to, or a pair that was apart.
+func (s *story) runsTwice(a alerts.Event) bool {
+	for r := range command.Records(s.cib) {
+		last := r.History(a.Resource).Last()
+		if r.Name == a.Node || !last.Exists() || last.Stopped() || last.Pending() && last.Action() == resources.ActionMonitor {
+			continue
+		}
+		if last.Promoted() && a.RC == int(resources.RunningPromoted) || !s.cloned(a.Resource) {
+			return true
+		}
+	}
+	return false
+}
+
+// cloned says whether a resource is in a clone or a bundle.
+func (s *story) cloned(resource string) bool {
+	return slices.ContainsFunc(s.cib.Section("resources").Children(), func(top *cib.Element) bool {
+		return top.Name() != "primitive" && top.Name() != "group" && cib.FindID(top, resource) != nil
+	})
 }
 
 // person says that somebody asked for an entry, and not the cluster itself.
