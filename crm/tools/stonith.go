@@ -3,10 +3,12 @@ package tools
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/term"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -117,7 +119,11 @@ func (a *stonithCall) run(p *program, command, param string) error {
 			Timeout: api.FromDuration(a.timeout), Tolerance: api.FromDuration(a.tolerance), Delay: api.FromDuration(a.delay)})
 		return source.Coded(err)
 	case "confirm":
-		return source.Coded(client.ConfirmFence(p.Ctx, param))
+		err := client.ConfirmFence(p.Ctx, param)
+		if f, ok := p.Err.(*os.File); err == nil && !a.quiet && ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
+			fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", param)
+		}
+		return source.Coded(err)
 	case "history":
 		return a.history(p, client, param)
 	case "list-targets":
