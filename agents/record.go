@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -101,7 +102,11 @@ func (r record) tool(ctx context.Context, op resources.Op, name string, args ...
 	} else {
 		exit, err = process.Run(ctx, process.Command{Path: path, Args: args, Env: env})
 	}
-	if err == nil && exit.Code != 0 {
+	switch {
+	case err != nil, exit.Code == 0:
+	case exitStatus(exit.Code) == errNoQuorum: // the daemon has said in a sentence why it refuses
+		err = errors.New(strings.TrimSuffix(strings.TrimPrefix(exit.Text(), name+": "), "."))
+	default:
 		err = fmt.Errorf("%s: %w: %s", path, exitStatus(exit.Code), exit.Text())
 	}
 	return exit.Stdout, err
@@ -110,7 +115,10 @@ func (r record) tool(ctx context.Context, op resources.Op, name string, args ...
 // exitStatus is that of a tool which has failed.
 type exitStatus int
 
-const errNoSuch exitStatus = 105
+const (
+	errNoSuch   exitStatus = 105
+	errNoQuorum exitStatus = 106
+)
 
 func (e exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 

@@ -82,7 +82,7 @@ func TestToolsWithoutProcess(t *testing.T) {
 			t.Errorf("%s does not know for whom it is: %q", name, env)
 		}
 		if name == "crm_attribute" {
-			return process.Exit{Code: 1, Stderr: []byte("no quorum")}
+			return process.Exit{Code: 106, Stderr: []byte("crm_attribute: a has lost contact with b.\n")}
 		}
 		return process.Exit{Stdout: []byte(`<nodes><node uname="a"/></nodes>`)}
 	}}}
@@ -90,7 +90,7 @@ func TestToolsWithoutProcess(t *testing.T) {
 	if kept, err := r.Kept(t.Context(), op); err != nil || kept["a"] == nil {
 		t.Errorf("%v, %v", kept, err)
 	}
-	if err := r.Keep(t.Context(), op, "x", "1"); err == nil || !strings.Contains(err.Error(), "no quorum") {
+	if err := r.Keep(t.Context(), op, "x", "1"); err == nil || err.Error() != "a has lost contact with b" {
 		t.Errorf("a tool that fails: %v", err)
 	}
 	if want := []string{"cibadmin --query --scope nodes", "crm_attribute --lifetime forever --node a --name x --update 1"}; !slices.Equal(calls, want) {

@@ -87,7 +87,10 @@ func (r *replica) notes(ctx context.Context) (notes map[string]Note, kept map[st
 }
 
 func (r *replica) keep(ctx context.Context, n Note) error {
-	return r.cluster.Keep(ctx, r.op, r.lineageAttr(), n.String())
+	if err := r.cluster.Keep(ctx, r.op, r.lineageAttr(), n.String()); err != nil {
+		return fmt.Errorf("the replication state cannot be recorded in the cluster: %w", err)
+	}
+	return nil
 }
 
 // begin starts the instance read-only.
