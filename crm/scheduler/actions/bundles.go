@@ -31,6 +31,7 @@ func (p *planner) bundle(r *status.Resource) {
 			}
 			p.relate(p.last(side{m, v, none}, false)[0], p.at(r.Index, v.end()), e)
 		}
+		p.relate(p.at(r.Index, stop), p.at(m, stop), calls) // so that what is ordered after the bundle stops before the service does
 		if p.s.Resources[m].Promotable {
 			p.relate(p.at(r.Index, stopped), p.at(r.Index, start), waits)
 			p.milestones(r, []status.ResID{m}, promote, demote)

@@ -84,7 +84,7 @@ func (p *planner) link(a, b side, e effects, mirror bool) {
 		}
 		return
 	}
-	if !many(one) || many(other) {
+	if one.Kind != model.Clone || many(other) {
 		p.carry(ends, b, e&^waits)
 		return
 	}

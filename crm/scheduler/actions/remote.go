@@ -46,7 +46,7 @@ func (p *planner) throughConnections(r *status.Resource) {
 			p.relate(up, x, waits|gates)
 		case recurring:
 			p.relate(up, x, waits|pulls|gates)
-			s.impossible = s.impossible || r.Orphan
+			s.impossible = s.impossible || r.ActiveOn(s.node) && p.node[r.Index] == status.NoNode && !s.needed // it ends with the stop
 		case forget:
 			p.relate(up, x, waits)
 		case probe:
