@@ -35,29 +35,36 @@ func (p *planner) waiting(except effects) [][]*relation {
 }
 
 // breakCircles turns a live migration into stop and start if something has to happen after its stop and before its start, as when a group
-// or clone that it depends on restarts. The constraint is mandatory, so it is the migration that gives way.
+// or clone that it depends on restarts, or if the migration waits for something that waits for it. The constraints are mandatory, so it is
+// the migration that gives way.
 func (v *solver) breakCircles() {
-	var after [][]*relation
+	if !slices.ContainsFunc(v.moves, func(m move) bool { return m.live && !m.broken }) {
+		return
+	}
+	v.reachMilestones()
+	after := v.waiting(courtesy)
 	for _, r := range v.relations {
-		if r.effects&hinders == 0 || !v.live(&v.steps[r.first]) || !v.happens(r.second) || v.live(&v.steps[r.second]) {
-			continue
-		}
-		if after == nil {
-			v.reachMilestones()
-			after = v.waiting(courtesy)
-		}
-		if up := v.at(v.steps[r.first].res, start); leads(after, r.second, up, map[id]bool{}) {
+		if r.effects&hinders != 0 && v.live(&v.steps[r.first]) && v.happens(r.second) && !v.live(&v.steps[r.second]) &&
+			leads(after, r.second, v.at(v.steps[r.first].res, start), map[id]bool{}) {
 			v.interrupt(r.first, r.second)
+		}
+	}
+	for i, m := range v.moves {
+		if !v.news && m.live && !m.broken && leads(after, v.find(status.ResID(i), stop, m.from), m.arrive, map[id]bool{}) {
+			v.interrupt(v.find(status.ResID(i), stop, m.from), none) // one at a time, since that may free the others
 		}
 	}
 }
 
-// untangle drops waits that are a mere courtesy where they close a circle, the last ones first, so that every step can be reached.
+// untangle drops waits that are a mere courtesy where they close a circle, so that every step can be reached. The last ones go first, and
+// those of optional orders only if that is not enough.
 func (p *planner) untangle() {
 	after := p.waiting(0)
-	for i := range slices.Backward(p.relations) {
-		if r := &p.relations[i]; r.effects&courtesy != 0 && p.binds(r) && leads(after, r.second, r.first, map[id]bool{}) {
-			r.effects &^= waits
+	for _, kind := range [...]effects{courtesy, courtesy | mild} {
+		for i := range slices.Backward(p.relations) {
+			if r := &p.relations[i]; r.effects&(courtesy|mild) == kind && p.binds(r) && leads(after, r.second, r.first, map[id]bool{}) {
+				r.effects &^= waits
+			}
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (p *planner) precede(first, second id, e effects) {
 	}
 	var yields effects
 	if e&mild != 0 { // an optional order never turns a migration into stop and start
-		yields = courtesy
+		yields = courtesy | mild
 	}
 	p.relate(first, second, e|yields)
 	begins := to.leave
