@@ -38,6 +38,8 @@ type Options struct {
 	Depth int
 	// KeepQuorum pretends that quorum is never lost, as for clusters with other rules than a majority of nodes.
 	KeepQuorum bool
+	// Targets has, for each fence device that can fence only one node, that node.
+	Targets map[string]string
 }
 
 // Study is a cluster at rest, and what it runs.
@@ -54,7 +56,8 @@ type Study struct {
 	waits   []Wait
 	leftOut []string
 	pair    *pair.Settings // nil unless there are two members
-	devices []string       // the fence devices
+	means   pair.Means
+	devices []string // the fence devices
 }
 
 // Wait is a failover delay in a cluster without fencing. The listed resources start elsewhere only after the lost node
@@ -123,6 +126,9 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	}
 	if s.members == 2 && !o.KeepQuorum {
 		s.pair = new(pair.Read(options.Read(root.Child("configuration"), now)))
+		if plan.Status.LacksFencing() {
+			s.means = pair.NoDevice
+		}
 		if s.pair.Takeover != pair.Everything { // time proves nothing
 			s.waits = nil
 		}

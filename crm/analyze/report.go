@@ -21,7 +21,8 @@ type Report struct {
 	//
 	// They are in the order of [Study.Scenarios].
 	Outcomes []Outcome `json:"outcomes"`
-	// Stopping is the number of outcomes in which a resource is stopped or demoted.
+	// Stopping is the number of outcomes in which a resource is stopped or demoted. A fence device does not count if the
+	// only node left to run it is the node that it fences.
 	Stopping int `json:"stopping"`
 	// Waits are the failovers that are delayed because, without fencing, the cluster must wait until the lost node has
 	// stopped its resources.
@@ -40,7 +41,7 @@ type Report struct {
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
 	if s.pair != nil {
-		r.Pair = s.pair.Outlook()
+		r.Pair = s.pair.Outlook(s.means)
 	}
 	for _, o := range outcomes {
 		if len(o.Lost) == 1 && o.Failed == "" {
@@ -50,12 +51,26 @@ func (s *Study) Report(outcomes []Outcome, except []string) Report {
 			continue
 		}
 		o.Stops, o.Demotes = without(o.Stops, except), without(o.Demotes, except)
-		if o.stopping() {
+		if len(o.Demotes) > 0 || slices.ContainsFunc(o.Stops, func(name string) bool { return !s.onlyTargetLeft(name, o.Scenario) }) {
 			r.Stopping++
 		}
 		r.Outcomes = append(r.Outcomes, o)
 	}
 	return r
+}
+
+// onlyTargetLeft says whether a scenario leaves a fence device no node but the one that it fences. No node fences itself, so no
+// configuration could keep the device in use.
+func (s *Study) onlyTargetLeft(device string, sc Scenario) bool {
+	target, ok := s.options.Targets[device]
+	if !ok {
+		return false
+	}
+	left := without(s.nodes, sc.Lost)
+	if sc.Failed == device {
+		left = without(left, []string{sc.On})
+	}
+	return slices.Equal(left, []string{target})
 }
 
 // unprotected are the resources that survive the loss of one node, and not that of any further one. That quorum may end
@@ -147,6 +162,8 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)
 	}
 	switch {
+	case r.Stopping == 0 && slices.ContainsFunc(r.Outcomes, Outcome.stopping):
+		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops only when no node is left to run it except for the node that it fences, which is expected.\n")
 	case r.Stopping == 0:
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")
 	case r.Devices != nil && !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(without(o.Stops, r.Devices))+len(o.Demotes) > 0 }):

@@ -124,6 +124,12 @@ func (s Setup) ByPower() Setup {
 	return s
 }
 
+// CutsPower says whether [Setup.ByPower] leaves a way to fence the target.
+func (s Setup) CutsPower() bool {
+	by := s.ByPower()
+	return len(by.Devices) > 0 && (!by.Topology || len(by.Levels) > 0)
+}
+
 // ways are the entries of one device.
 func (s Setup) ways(id string) (out []Device) {
 	for _, d := range s.Devices {

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"systole/crm/alerts"
 	"systole/crm/api"
+	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/fencing"
 	"systole/crm/lease"
@@ -18,6 +21,7 @@ import (
 	"systole/crm/partner"
 	"systole/crm/transport"
 	"systole/crm/wake"
+	"systole/resources"
 )
 
 // This file connects crm/partner, the node's half of a pair, with the other parts.
@@ -60,7 +64,7 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 func (n *Node) tellOfPair(ctx context.Context) {
 	for reports := range n.pairNews.Batches(ctx) {
 		for _, r := range reports {
-			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: r.Sentence()}
+			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: pairSentence(r, n.cib())}
 			if r.Trouble() {
 				e.RC = 1
 			}
@@ -89,7 +93,7 @@ func (n *Node) Pair() (pair.Report, bool) { return n.partner.Report() }
 // describePair adds the pair to a status.
 func (o *overview) describePair(s *api.Status) {
 	if r, paired := o.partner.Report(); paired {
-		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: r.Sentence(), Trouble: r.Trouble()}
+		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
@@ -97,6 +101,26 @@ func (o *overview) describePair(s *api.Status) {
 		s.Warnings = append(s.Warnings, "Node "+r.Peer+" is running an older release, so two-node failover is not available yet. If either node fails, the cluster will stop. Upgrade "+r.Peer+".")
 	}
 	s.Faults = append(s.Faults, o.discarded()...)
+}
+
+// pairSentence says where a pair stands. What the next failure would do depends on more of the configuration than the pair's decisions do.
+func pairSentence(r pair.Report, c *cib.CIB) string {
+	if r.Shown() != pair.ShownTogether {
+		return r.Sentence()
+	}
+	o, v, nodes := optionsOf(c), effective.Read(c.Root(), time.Now()), []string{r.Node, r.Peer}
+	r.Maintenance = o.Maintenance()
+	unfenceable := func(node string) bool {
+		s := fencing.Read(v, node, nodes)
+		return !s.CutsPower() || !slices.ContainsFunc(s.ByPower().Devices, func(d fencing.Device) bool { return len(d.Nodes) > 0 })
+	}
+	switch {
+	case !o.Truth("have-watchdog") && !slices.ContainsFunc(v.Resources(), func(r effective.Resource) bool { return r.Agent().Class == resources.ClassStonith }):
+		r.Means = pair.NoDevice
+	case slices.ContainsFunc(nodes, unfenceable):
+		r.Means = pair.NoProof
+	}
+	return r.Sentence()
 }
 
 // discarded are sentences about configurations that this machine has given up.

@@ -12,7 +12,20 @@ type Report struct {
 	Facts      Facts
 	// Failure is why the last attempt to fence the peer failed; "" if none has.
 	Failure string
+	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
+	Means       Means
+	Maintenance bool
 }
+
+// Means is what a pair that has fencing enabled can fence with.
+type Means uint8
+
+// The means.
+const (
+	PowerDevices Means = iota // each machine has a device that cuts its power
+	NoProof                   // a machine has none: a watchdog or a device that blocks storage proves nothing in a pair
+	NoDevice                  // there is no device at all, so the scheduler starts nothing
+)
 
 // The states that people see.
 const (
@@ -78,8 +91,10 @@ func (r Report) Sentence() string {
 	}
 	var text string
 	switch s := r.State; {
+	case r.Shown() == ShownTogether && r.Maintenance:
+		text = "%[1]s and %[2]s are together. The cluster is in maintenance, so nothing fails over."
 	case r.Shown() == ShownTogether:
-		text = "%[1]s and %[2]s are together. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook()
+		text = "%[1]s and %[2]s are together. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
 	case s.Sole():
 		text = "%[1]s is alone: it runs everything and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
@@ -113,16 +128,24 @@ func (r Report) Sentence() string {
 var takes = [...]string{Nothing: "nothing", Addresses: "the virtual IPs and the resources that hold no shared data", Everything: "everything"}
 
 // Outlook says what the failure of a machine would do.
-func (s Settings) Outlook() string {
-	switch {
-	case s.Fencing && s.Takeover == Nothing:
-		return "If one fails, the other fences it and takes over."
-	case s.Takeover == Nothing:
-		return `If one fails, the other keeps its own resources running, but takes over only after "stonith_admin --confirm".`
-	case s.Fencing:
-		return "If one fails, the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
+func (s Settings) Outlook(m Means) string {
+	fails := "If one fails, "
+	if s.Fencing && m == NoProof {
+		s.Fencing, fails = false, "At least one node has no fence device that can cut its power. If such a node fails, "
 	}
-	return "If one fails, the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
+	switch {
+	case s.Fencing && m == NoDevice && s.Takeover == Nothing:
+		return "No fence device is configured, so nothing starts or fails over until you add one, or set both stonith-enabled=false and two-node-takeover."
+	case s.Fencing && m == NoDevice:
+		return "No fence device is configured, so nothing starts or fails over until you add one or set stonith-enabled=false."
+	case s.Fencing && s.Takeover == Nothing:
+		return fails + "the other fences it and takes over."
+	case s.Takeover == Nothing:
+		return fails + `the other keeps its own resources running, but takes over only after "stonith_admin --confirm".`
+	case s.Fencing:
+		return fails + "the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
+	}
+	return fails + "the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 }
 
 // Price says what it costs to take this much without proof.

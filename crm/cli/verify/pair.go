@@ -43,7 +43,7 @@ func (c *checker) pair() {
 	for _, node := range nodes {
 		all := fencing.Read(c.view, node, nodes)
 		meant := len(all.Devices) > 0 || o.Truth("have-watchdog") && asksForWatchdog(o) // of no way at all, fencing has warned
-		if by := all.ByPower(); s.Fencing && meant && (len(by.Devices) == 0 || by.Topology && len(by.Levels) == 0) {
+		if s.Fencing && meant && !all.CutsPower() {
 			c.notHere("property", "in a two-node cluster, watchdog fencing and storage-only fence devices cannot prove that a node is down, so every failover needs manual confirmation: add a witness, or a fence device that cuts the power")
 		}
 	}
