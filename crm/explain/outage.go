@@ -62,6 +62,18 @@ func (o Outages) Causes(id status.ResID) (all, failures []string) {
 	return all, o.t.everywhere(id, pastFailure)
 }
 
+// Awaits returns the offline nodes against which nothing else speaks, so that a primitive could run there if they were back.
+func (o Outages) Awaits(id status.ResID) (nodes []string) {
+	s := o.t.result.Status
+	for _, n := range s.NodesByName {
+		why := slices.DeleteFunc(slices.Clone(o.t.refusals(id, n)), func(source string) bool { return source == "the node cannot take another instance" })
+		if slices.Equal(why, []string{"the node is offline"}) {
+			nodes = append(nodes, s.Nodes[n].Name)
+		}
+	}
+	return nodes
+}
+
 // Unpromoted says of each instance of a clone why it is not promoted.
 func (o Outages) Unpromoted(clone status.ResID) []string { return o.t.unpromoted(clone) }
 

@@ -15,7 +15,7 @@ import (
 	"systole/resources"
 )
 
-// This file finds what agents have reported: failures that block a resource, failures that are still on record, and degraded resources.
+// This file finds what agents have reported: failures that block a resource, and failures that are still on record.
 
 const fixAndClean = "Fix the cause, then run %s."
 
@@ -168,27 +168,3 @@ func (c *cluster) describe(f status.Failure, nodes string) string {
 }
 
 func isDegraded(op command.Operation) bool { return op.Code() != op.Code().Plain() }
-
-// degraded are the resources whose monitor says so. That is how the agents of replicas and mirrors report that a failover would not work.
-func (c *cluster) degraded() {
-	for _, v := range c.services {
-		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name}}
-		var reasons []string
-		for _, r := range v.instances {
-			if !c.serving(r) {
-				continue
-			}
-			node := &c.s.Nodes[r.Active[0]]
-			for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
-				if op.Interval() > 0 && isDegraded(op) && !slices.Contains(p.Nodes, node.Name) {
-					p.Nodes, reasons = append(p.Nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gave no reason"))
-				}
-			}
-		}
-		if p.Nodes != nil {
-			p.Summary, p.Cause = v.name+" is degraded on "+some(p.Nodes), sentences(append(reasons, "A failover may not work now")...)
-			p.Command, p.Remedy = "crm history events --resource "+v.name, "Fix the error that its agent reports; %s shows what led to the failure."
-			c.add(p)
-		}
-	}
-}

@@ -52,8 +52,8 @@ func Find(f Facts) []problem.Problem {
 		c.leftOver()
 		c.loops()
 		c.outages()
-		c.degraded()
 		c.failures()
+		c.degraded()
 		c.holds()
 	}
 	slices.SortFunc(c.found, problem.Compare)
@@ -66,6 +66,7 @@ type cluster struct {
 	s        *status.Status
 	services []*service
 	found    []problem.Problem
+	run      *outage // nil until the scheduler is asked
 }
 
 // add notes a problem. Its command takes the place of %s in the remedy.

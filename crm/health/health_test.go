@@ -18,6 +18,7 @@ import (
 	"systole/crm/simulate"
 	"systole/crm/status"
 	"systole/crm/transition"
+	"systole/resources"
 )
 
 var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -28,8 +29,8 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	configure                more configuration, not acted on yet
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it
-//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON
-//	find [node=a] [silent=(b,c)] [pair=STATE] [attempts=N] [given-up] [later]
+//	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a
+//	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later]
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var root *cib.Element
@@ -61,6 +62,7 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	f, attempts, state := Facts{Now: now}, problem.Attempts{Reason: "the BMC does not answer", GivenUp: d.HasArg("given-up")}, ""
 	d.MaybeScanArgs(t, "node", &f.Node)
 	d.MaybeScanArgs(t, "silent", &f.Silent)
+	d.MaybeScanArgs(t, "departed", &f.Departed)
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
 	if d.MaybeScanArgs(t, "pair", &state) {
 		f.Pair = &pair.Report{Node: f.Node, Peer: "a", State: map[string]pair.State{"waiting": pair.Waiting, "alone": pair.Alone}[state], Facts: pair.Facts{Armed: true}}
@@ -111,8 +113,11 @@ func settled(root *cib.Element) *cib.Element {
 func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 	t.Helper()
 	kind, value, _ := strings.Cut(line, " ")
-	if kind == "op" {
-		return reported(t, root, value)
+	switch kind {
+	case "op":
+		return reported(t, root, value, resources.StatusDone)
+	case "pending":
+		return reported(t, root, value+"=193", resources.StatusPending)
 	}
 	kinds := map[string]simulate.ChangeKind{"fail": simulate.NodeFail, "down": simulate.NodeDown, "quorum": simulate.Quorum}
 	root, _, err := simulate.Inject(root, []simulate.Change{{Kind: kinds[kind], Value: value}}, now)
@@ -123,7 +128,7 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 }
 
 // reported records an unexpected result as a node does, with the agent's words.
-func reported(t *testing.T, root *cib.Element, text string) *cib.Element {
+func reported(t *testing.T, root *cib.Element, text string, how resources.Status) *cib.Element {
 	t.Helper()
 	text, reason, _ := strings.Cut(text, " ")
 	spec, err := simulate.ParseOpSpec(text)
@@ -134,10 +139,12 @@ func reported(t *testing.T, root *cib.Element, text string) *cib.Element {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := command.Result{Node: spec.Node, Call: 1000 + int(c.Version().NumUpdates), Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC),
+	r := command.Result{Node: spec.Node, Call: 1000 + int(c.Version().NumUpdates), Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC), Status: int(how),
 		IntervalMS: spec.Interval.Milliseconds(), Reason: strings.ReplaceAll(reason, `\r`, "\r"), Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: now}
 	switch {
+	case how == resources.StatusPending:
 	case spec.RC != spec.RC.Plain():
+		r.Key = transition.Key{UUID: controller.NoTransition, TargetRC: spec.RC.Plain()}.String()
 	case spec.Interval > 0:
 		r.Failure = command.Counted
 	default:

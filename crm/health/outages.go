@@ -12,7 +12,7 @@ import (
 	"systole/crm/status"
 )
 
-// This file finds what should run and runs nowhere, or has no promoted instance. Only then is the scheduler asked, which knows
+// This file finds what should run and runs nowhere, or has no promoted instance. It asks the scheduler, which knows
 // whether the cluster can help itself, and what keeps it from that.
 
 // mostExplained is for how many services the first cause is looked up. The others are listed with the first problem.
@@ -26,14 +26,22 @@ type outage struct {
 	goes []status.NodeID
 }
 
+// scheduled runs the scheduler, at most once. A cluster in which everything runs does not need that.
+func (c *cluster) scheduled() outage {
+	if c.run == nil {
+		plan := scheduler.ScheduleStatus(c.s, scheduler.Options{PlanOnly: true})
+		c.run = &outage{c, explain.NewOutages(plan), plan, plan.Goes()}
+	}
+	return *c.run
+}
+
 func (c *cluster) outages() {
 	missing := slices.DeleteFunc(c.missing(), func(v *service) bool { return c.critical(v.name) })
 	headless := c.headless()
 	if len(missing) == 0 && len(headless) == 0 {
 		return
 	}
-	plan := scheduler.ScheduleStatus(c.s, scheduler.Options{PlanOnly: true})
-	o, first := outage{c, explain.NewOutages(plan), plan, plan.Goes()}, len(c.found)
+	o, first := c.scheduled(), len(c.found)
 	for _, clone := range headless {
 		o.noPrimary(clone)
 	}
@@ -86,6 +94,9 @@ func (o outage) down(v *service) {
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
 		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and other resources depend on it"
 		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
+	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
+		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
+		p.Cause = sentences("The device starts again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "It is not allowed to run on any node that is online")
 	default:
 		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
 			p.Handling = problem.Retrying

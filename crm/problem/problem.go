@@ -23,7 +23,7 @@ const (
 	Blocked     Kind = "blocked"     // the cluster does not touch a resource, after a failure or for lack of fencing
 	Down        Kind = "down"        // a resource should run, and runs nowhere
 	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
-	Degraded    Kind = "degraded"    // a resource runs, and its agent says that it is not well: a replica or a mirror is behind
+	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
 	NodeOffline Kind = "offline"     // a node is known to run nothing
 	Machine     Kind = "machine"     // a node answers, and its disk or its network does not work
 	Link        Kind = "link"        // one of the links to another node is broken
@@ -34,7 +34,7 @@ const (
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, Blocked, Down, NoPrimary, NodeOffline, Degraded, Machine, Link, Undelivered, Failed, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Failed, Degraded, Undelivered, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

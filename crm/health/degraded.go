@@ -1,0 +1,96 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file finds the resources that run, but for which a failover may not work.
+
+// degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
+func (c *cluster) degraded() {
+	for _, v := range c.services {
+		nodes, reasons := c.complaints(v)
+		starting, awaited := c.absent(v)
+		if nodes == nil && starting == nil {
+			continue
+		}
+		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
+			Summary: v.name + " is degraded on " + some(nodes), Nodes: nodes,
+			Command: "crm history events --resource " + v.name, Remedy: "Fix the error that its agent reports; %s shows what led to the failure."}
+		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
+		alone := c.replicated(v) && len(c.places(v)) == 1
+		failed, hasFailed := c.find(problem.Failed, v.name)
+		failed.Nodes = slices.DeleteFunc(slices.Clone(failed.Nodes), func(n string) bool { return slices.Contains(nodes, n) })
+		offline, isOffline := c.find(problem.NodeOffline, awaited...)
+		why := ""
+		switch {
+		case starting != nil && (nodes == nil || alone):
+			p.Summary, p.Nodes = v.name+" has not started on "+some(starting)+" yet", append(nodes, starting...)
+			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
+		case alone && hasFailed && len(failed.Nodes) > 0:
+			why = "There is no replica, because " + v.name + " has failed on " + some(failed.Nodes)
+			p.Handling, p.Command, p.Remedy = failed.Handling, failed.Command, "Fix the cause on "+some(failed.Nodes)+", then run %s."
+		case alone && isOffline:
+			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
+			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
+		}
+		p.Cause = sentences(slices.Concat([]string{why}, reasons, []string{"A failover may not work now"})...)
+		c.add(p)
+	}
+}
+
+// complaints returns the nodes on which the monitor of a service answers "degraded", and its reasons.
+func (c *cluster) complaints(v *service) (nodes, reasons []string) {
+	for _, r := range v.instances {
+		if !c.serving(r) {
+			continue
+		}
+		node := &c.s.Nodes[r.Active[0]]
+		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
+			if op.Interval() > 0 && isDegraded(op) && !slices.Contains(nodes, node.Name) {
+				nodes, reasons = append(nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gave no reason"))
+			}
+		}
+	}
+	return nodes, reasons
+}
+
+// replicated says whether a service is in a promotable clone.
+func (c *cluster) replicated(v *service) bool {
+	return c.s.Resources[c.s.Top(v.instances[0].Index)].Promotable
+}
+
+// absent returns where the instances of a promotable clone that do not run are about to start, and the offline nodes that the
+// rest wait for. It leaves out a service that has a graver problem.
+func (c *cluster) absent(v *service) (starting, awaited []string) {
+	if !c.replicated(v) || c.critical(v.name) {
+		return nil, nil
+	}
+	for _, r := range v.instances {
+		if !c.wanted(r) || c.serving(r) || r.Failed {
+			continue
+		}
+		if o := c.scheduled(); o.goes[r.Index] != status.NoNode {
+			starting = append(starting, c.s.NameOf(o.goes[r.Index]))
+		} else if awaited == nil {
+			awaited = o.Awaits(r.Index)
+		}
+	}
+	slices.SortFunc(starting, status.CompareNames)
+	return slices.Compact(starting), awaited
+}
+
+// find returns the first problem of a kind that was found about one of the subjects.
+func (c *cluster) find(kind problem.Kind, subjects ...string) (problem.Problem, bool) {
+	for _, p := range c.found {
+		if p.Kind == kind && slices.Contains(subjects, p.Subject) {
+			return p, true
+		}
+	}
+	return problem.Problem{}, false
+}
