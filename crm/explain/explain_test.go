@@ -22,7 +22,8 @@ import (
 //	configure             more configuration, not acted on yet
 //	replace               another configuration, not acted on yet
 //	settle                act on it
-//	inject                events as crm_simulate takes them, one a line: fail a, op web_monitor_10000@a=7
+//	inject                events as crm_simulate takes them, one a line: fail a, op web_monitor_10000@a=7;
+//	                      fatal fail-count-web#start_0 raises that count to INFINITY, as a real node does
 //	explain web [node=b] [tries=3] [json]
 func TestAnswers(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -51,11 +52,26 @@ func TestAnswers(t *testing.T) {
 	})
 }
 
+// infinite sets the attributes of that name to INFINITY.
+func infinite(e *cib.Element, name string) *cib.Element {
+	if e.Get("name") == name {
+		return e.With("value", "INFINITY")
+	}
+	for i, child := range e.Children() {
+		e = e.ReplaceChild(i, infinite(child, name))
+	}
+	return e
+}
+
 func injected(t *testing.T, root *cib.Element, text string) *cib.Element {
 	t.Helper()
 	kinds := map[string]simulate.ChangeKind{"fail": simulate.NodeFail, "down": simulate.NodeDown, "quorum": simulate.Quorum, "op": simulate.Operation, "revoke": simulate.TicketRevoke}
 	for line := range strings.Lines(text) {
 		kind, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if kind == "fatal" {
+			root = infinite(root, value)
+			continue
+		}
 		k, ok := kinds[kind]
 		if !ok {
 			t.Fatalf("unknown event %q", kind)

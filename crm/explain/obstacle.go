@@ -21,6 +21,8 @@ type obstacle struct {
 	// of is the resource that has the first cause.
 	of   status.ResID
 	ties []string
+	// promoted says that the tie is to the promoted instance of that resource.
+	promoted bool
 }
 
 // obstacleKind tells apart the causes that a caller treats in a way of their own. The text cannot: it has names that people chose.
@@ -112,7 +114,9 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
 	case strings.HasPrefix(source, "ticket "):
 		return obstacle{text: source, kind: missingTicket}, own
-	case strings.HasPrefix(source, "failed too often"):
+	case strings.HasSuffix(source, " failed here") && t.lastFailure(id, n) == "": // another member of a cloned group
+		return obstacle{text: source, kind: pastFailure}, own
+	case strings.HasPrefix(source, "failed too often"), strings.HasSuffix(source, " failed here"):
 		why := "has failed permanently"
 		if count, _ := t.ev.FailCount(id, n, true, true, nil); count < int32(score.Infinity) {
 			why = fmt.Sprintf("has failed too often (migration-threshold %d)", t.result.Status.Resources[id].MigrationThreshold)
@@ -203,7 +207,7 @@ func (t *teller) follow(id status.ResID, n status.NodeID, b *placement.Bond, oth
 	if b.Implied && !known {
 		return obstacle{}, nothing
 	}
-	return obstacle{text: text, of: other, ties: []string{tie}}, tied
+	return obstacle{text: text, of: other, ties: []string{tie}, promoted: b.PrimaryRole == status.RolePromoted}, tied
 }
 
 // elsewhere says of a resource that could be on a node what it does instead; known is false if it is nowhere, and nobody knows why.
@@ -262,7 +266,11 @@ func (t *teller) told(id status.ResID, o obstacle) string {
 	}
 	name := t.name(t.unit(id))
 	ties := slices.DeleteFunc(slices.Clone(o.ties), func(tie string) bool { return tie == "group "+name })
-	return fmt.Sprintf("%s, and %s must be with it (%s)", o.text, name, strings.Join(ties, ", "))
+	partner := t.name(o.of)
+	if o.promoted {
+		partner = "the promoted instance of " + partner
+	}
+	return fmt.Sprintf("%s, and %s must run with %s (%s)", o.text, name, partner, strings.Join(ties, ", "))
 }
 
 // unit is the group that a resource is in, if all of it was asked about, else the resource.

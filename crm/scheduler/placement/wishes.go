@@ -171,10 +171,22 @@ func (p *run) failures() {
 		}
 		for i := range p.s.Resources {
 			if r := status.ResID(i); p.failedTooOften(r, n) {
-				p.banAll(p.s.Whole(r), n, "failed too often here (migration-threshold)")
+				p.banAll(p.s.Whole(r), n, p.failure(r, n))
 			}
 		}
 	}
+}
+
+// failure says why failures ban a primitive from a node. One failed start or stop can do that, whatever the migration-threshold is.
+func (p *run) failure(r status.ResID, n status.NodeID) string {
+	count, _ := p.ev.FailCount(r, n, true, true, nil)
+	for _, f := range p.s.Failures {
+		name, op := p.s.Resources[f.Res].BaseID, f.Op.Get("operation")
+		if count >= int32(score.Infinity) && f.Node == n && name == p.s.Resources[r].BaseID && (op == "start" || op == "stop") {
+			return "the " + op + " of " + name + " failed here"
+		}
+	}
+	return "failed too often here (migration-threshold)"
 }
 
 // failedTooOften reports whether a primitive has reached its migration-threshold on a node.
