@@ -2,6 +2,7 @@ package lease
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -24,6 +25,31 @@ type Measured struct {
 	Waiver   bool          // the administrator has accepted that in writing
 }
 
+// Rule is one rule about the times, in words.
+type Rule struct{ Name, Text string }
+
+// Rules are all that [Check] checks, in the order of their names.
+var Rules = []Rule{
+	{"I1", "a voter must keep its promise not to elect another DC until the DC lease has expired on every clock"},
+	{"I2", "an election must not begin while voters are still bound by their promise not to elect another DC"},
+	{"I3", "a node must not count as lost before its lease has expired on every clock"},
+	{"I4", "the DC lease must outlast three heartbeats"},
+	{"I5", "a node's lease must outlast four heartbeats"},
+	{"I6", "the heartbeat timeout must outlast four writes to the disk"},
+	{"I7", "replacing a lost DC should not take much longer than detect-within"},
+	{"I8", "the give-up bound must be longer than the time that a lost node needs to stop its resources"},
+	{"I9", "a disk write must take much less time than the limit after which the disk counts as hung"},
+	{"I10", "applying changes or restoring a snapshot must not hold up the heartbeats"},
+	{"I11", "a cluster of more than two voters should have an odd number of them"},
+	{"I12", "a node's lease should outlast the election of a new DC"},
+	{"I13", "a new DC must wait until the services of the previous DC have lost their lease"},
+	{"I14", "the DC lease must outlast the longest pause of this machine"},
+}
+
+func rule(name string) string {
+	return Rules[slices.IndexFunc(Rules, func(r Rule) bool { return r.Name == name })].Text
+}
+
 // Violation is one rule about the times that is broken. DESIGN.md explains the letters in the formulas.
 type Violation struct {
 	Name    string // "I1" … "I14"
@@ -37,9 +63,9 @@ func (v Violation) String() string { return v.Name + ": " + v.Text }
 // Check returns every broken rule, in order. Only those without Warning make the setting unsafe.
 func Check(t Timing, m Measured) []Violation {
 	var out []Violation
-	atLeast := func(name, rule, formula string, have, need time.Duration) {
+	atLeast := func(name, formula string, have, need time.Duration) {
 		if have < need {
-			out = append(out, Violation{Name: name, Text: fmt.Sprintf("%s (%s): %v is less than %v", rule, formula, have, need)})
+			out = append(out, Violation{Name: name, Text: fmt.Sprintf("%s (%s): %v is less than %v", rule(name), formula, have, need)})
 		}
 	}
 	warn := func(name, format string, args ...any) {
@@ -47,28 +73,28 @@ func Check(t Timing, m Measured) []Violation {
 	}
 	r, f, w := m.RTT, m.Fsync, m.WakeLag
 
-	atLeast("I1", "a voter must keep its promise not to elect another DC until the DC lease has expired on every clock", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
-	atLeast("I2", "an election must not begin while voters are still bound by their promise not to elect another DC", "HB ≥ P", t.Heartbeat, t.Promise)
-	atLeast("I3", "a node must not count as lost before its lease has expired on every clock", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
-	atLeast("I4", "the DC lease must outlast three heartbeats", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
-	atLeast("I5", "a node's lease must outlast four heartbeats", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
-	atLeast("I6", "the heartbeat timeout must outlast four writes to the disk", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
+	atLeast("I1", "P ≥ (L + ε)(1+ρ)/(1−ρ)", t.Promise, Stretch(t.DCLease+Grain))
+	atLeast("I2", "HB ≥ P", t.Heartbeat, t.Promise)
+	atLeast("I3", "D ≥ N(1+ρ)/(1−ρ)", t.DetectWithin, Stretch(t.NodeLease))
+	atLeast("I4", "L ≥ 3·h + r + w", t.DCLease, 3*t.Beat+r+w)
+	atLeast("I5", "N ≥ 4·h + r + w", t.NodeLease, 4*t.Beat+r+w)
+	atLeast("I6", "HB ≥ 4·f + h + w", t.Heartbeat, 4*f+t.Beat+w)
 	if took, most := t.Heartbeat+t.Slot*time.Duration(m.Voters+1), t.DetectWithin*12/10; took > most {
 		warn("I7", "replacing a lost DC would take too long (required: HB + slot·(voters + 1) ≤ 1.2·D): %v is more than %v", took, most)
 	}
 	if !m.Fencing {
-		atLeast("I8", "the give-up bound must be longer than the time that a lost node needs to stop its resources", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
+		atLeast("I8", "G ≥ max(guard + w, watchdog, stops)", t.GiveUp, max(guardGrain+w, m.Watchdog, m.Stops))
 	}
-	atLeast("I9", "a disk write must take much less time than the limit after which the disk counts as hung", "stall bound ≥ 10·f", t.Stall, 10*f)
-	atLeast("I10", "applying changes or restoring a snapshot must not hold up the heartbeats", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
+	atLeast("I9", "stall bound ≥ 10·f", t.Stall, 10*f)
+	atLeast("I10", "HB/4 ≥ longest apply or restore", t.Heartbeat/4, m.Apply)
 	if m.Voters > 2 && m.Voters%2 == 0 { // two are a pair
 		warn("I11", "a cluster of %d voters stops when it loses %d of them, whereas a cluster of %d stops only when it loses %d: add a voter or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
 	}
 	if m.Pausable && !m.Waiver {
 		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or set the dated waiver"})
 	}
-	atLeast("I13", "a new DC must wait until the services of the previous DC have lost their lease", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
-	atLeast("I14", "the DC lease must outlast the longest pause of this machine", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)
+	atLeast("I13", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
+	atLeast("I14", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)
 	if took := t.Heartbeat + t.Slot + t.Beat + r + 2*f + w; took > t.NodeLease {
 		warn("I12", "when the DC is lost, healthy nodes may stop their services for a moment (required: N ≥ HB + slot + h + r + 2f + w): %v is less than %v", t.NodeLease, took)
 	}

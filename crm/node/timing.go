@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -123,11 +124,11 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 	for _, v := range lease.Check(t, m) {
 		broken[v.Name] = v
 	}
-	for _, name := range []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14"} {
-		v, bad := broken[name]
-		i := api.TimingInequality{Name: name, Text: v.Text, Holds: !bad, Warning: v.Warning}
+	for _, rule := range lease.Rules {
+		v, bad := broken[rule.Name]
+		i := api.TimingInequality{Name: rule.Name, Text: cmp.Or(v.Text, rule.Text), Holds: !bad, Warning: v.Warning}
 		if bad {
-			i.Remedy = lease.Remedy(t, m, name)
+			i.Remedy = lease.Remedy(t, m, rule.Name)
 		}
 		out.Inequalities = append(out.Inequalities, i)
 	}

@@ -25,3 +25,17 @@ func TestPauseBetweenLooks(t *testing.T) {
 		}
 	})
 }
+
+func TestTimingDescribesEveryRule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		timing, err := grow(t, 1, 0).dc().Backend().Timing(t.Context())
+		if err != nil || len(timing.Inequalities) != 14 {
+			t.Fatal(timing, err)
+		}
+		for _, rule := range timing.Inequalities {
+			if rule.Text == "" {
+				t.Errorf("%s has no text", rule.Name)
+			}
+		}
+	})
+}
