@@ -39,7 +39,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not in the cluster: the cluster can tolerate one fewer failure"
+          summary: "Node {{ $labels.node }} is offline, so the cluster has less redundancy"
           remedy: "crm history events --node {{ $labels.node }} shows what happened."
 
       - alert: ClusterNodeUnclean

@@ -25,10 +25,10 @@ func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 	return Problem{}, false
 }
 
-// Label is a few words to put beside an affected resource: "runs nowhere".
+// Label is a few words to put beside an affected resource: "unavailable".
 func (k Kind) Label() string {
 	return map[Kind]string{
-		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "runs nowhere",
+		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "unavailable",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved",
 	}[k]
 }

@@ -44,7 +44,7 @@ tests:
         eval_time: 2m
         exp_alerts:
           - exp_labels: {cluster: shop, node: a, severity: warning}
-            exp_annotations: {summary: "Node a is not in the cluster: the cluster can tolerate one fewer failure", remedy: crm history events --node a shows what happened.}
+            exp_annotations: {summary: "Node a is offline, so the cluster has less redundancy", remedy: crm history events --node a shows what happened.}
       - alertname: ClusterWithoutFencing
         eval_time: 61m
         exp_alerts:
