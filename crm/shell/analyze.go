@@ -8,7 +8,9 @@ import (
 
 	"github.com/spf13/pflag"
 	"systole/crm/analyze"
+	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/fencing"
 )
 
 // analyzeFlags are the options of crm analyze failures.
@@ -33,7 +35,7 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
 		c.warn("%s", apart)
 	}
-	var o analyze.Options
+	o := analyze.Options{Targets: soleTargets(effective.Read(root, now))}
 	o.Depth, _ = c.flags.GetInt("depth")
 	o.KeepQuorum, _ = c.flags.GetBool("keep-quorum")
 	study, err := analyze.New(root, now, o)
@@ -51,6 +53,23 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 		return report, exit.With(exit.Unsatisfied, errJudged)
 	}
 	return report, nil
+}
+
+// soleTargets finds the fence devices that are configured for only one node, with that node.
+func soleTargets(v *effective.View) map[string]string {
+	targets := map[string]string{}
+	for _, d := range fencing.Read(v, "", nil).Devices {
+		var nodes []string
+		for _, n := range v.Nodes() {
+			if d.Knows(n["#uname"]) != fencing.No {
+				nodes = append(nodes, n["#uname"])
+			}
+		}
+		if len(nodes) == 1 {
+			targets[d.ID] = nodes[0]
+		}
+	}
+	return targets
 }
 
 // runAll runs the scenarios of a study on all processors.

@@ -25,7 +25,8 @@ func tree() *command {
 			{name: "analyze", short: "Analyze the effect of possible failures", sub: []*command{
 				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show which resources would stop, move or be left unprotected if a node or resource failed", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
 					long: "Simulates the loss of each node (each pair of nodes with --depth 2) and the permanent failure of each resource on its node. A resource is unprotected if losing one more node would stop it. " +
-						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check.",
+						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check. " +
+						"A fence device that is configured for only one node does not count if that node is the only one left to run it.",
 					example: "crm analyze failures --file cib.xml --except backup"},
 			}},
 			{name: "simulate", args: "[option…]", short: "Show what the cluster would do now (accepts crm_simulate options)", max: -1, raw: true, shows: showsBeside(simulateLive, simulateAnswer), example: "crm simulate -S -d a"},
