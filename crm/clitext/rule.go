@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"systole/crm/cib"
 )
@@ -122,16 +121,14 @@ func (b *builder) expression(s *scan, ruleID string) (*cib.Element, error) {
 		e = e.With("type", typ)
 	}
 	e = e.With("value", value.text)
-	if m := sourced().FindStringSubmatch(value.text); m != nil && !value.quoted {
+	if m := sourced.FindStringSubmatch(value.text); m != nil && !value.quoted {
 		e = e.With("value", m[2]).With("value-source", m[1])
 	}
 	return e.With("id", id), nil
 }
 
 // sourced matches a value with its source, such as param{size} for a parameter of the resource.
-var sourced = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(param|meta|literal)\{(.+)\}$`)
-})
+var sourced = regexp.MustCompile(`^(param|meta|literal)\{(.+)\}$`)
 
 // dateExpression reads what follows the word date.
 func (b *builder) dateExpression(s *scan, id string) (*cib.Element, error) {

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"systole/crm/command"
@@ -135,14 +134,12 @@ func (c *cluster) nodesOf(failed []status.Failure) (nodes []string) {
 }
 
 // timesAndPids are what makes the same message of a server differ from node to node: "03:14:15.92", "[pid 653]", "[653]", "653#653".
-var timesAndPids = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
-})
+var timesAndPids = regexp.MustCompile(`\d\d:\d\d:\d\d(\.\d+)?|\b(pid|tid|PID)\W\d+|\[\d+\]|\d+#\d+`)
 
 // describeAll describes failures; those that differ only in the node, together.
 func (c *cluster) describeAll(failed []status.Failure) string {
 	var texts []string
-	gist := func(f status.Failure) string { return timesAndPids().ReplaceAllString(c.describe(f, ""), "") }
+	gist := func(f status.Failure) string { return timesAndPids.ReplaceAllString(c.describe(f, ""), "") }
 	for _, f := range failed {
 		alike := slices.DeleteFunc(slices.Clone(failed), func(g status.Failure) bool { return gist(g) != gist(f) })
 		if text := c.describe(alike[0], some(c.nodesOf(alike))); !slices.Contains(texts, text) {
