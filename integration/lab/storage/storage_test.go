@@ -94,7 +94,7 @@ func oneNode(s bench) {
 	s.does(s.store, disk, "start", 0)
 	s.does(s.store, disk, "monitor", 0, "OCF_CHECK_LEVEL=20", "OCF_RESKEY_CRM_meta_interval=10000")
 	twice := resource{"Filesystem", []string{"device=/dev/ubdb", "directory=/twice", "fstype=ext4"}}
-	if out := s.does(s.store, twice, "start", 1); !strings.Contains(out, "is mounted on /data already") {
+	if out := s.does(s.store, twice, "start", 1); !strings.Contains(out, "is already mounted on /data") {
 		s.Errorf("a second mount here: %s", out)
 	}
 	if out := s.does(s.web, twice, "start", 1); !strings.Contains(out, "another node may have it mounted") {
