@@ -77,15 +77,15 @@ func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best
 	forbidding := slices.DeleteFunc(slices.Clone(a.Reasons), func(r Reason) bool { return r.Score != "-INFINITY" && r.Score != "" })
 	switch {
 	case a.Chosen && e.Role > status.RoleStopped:
-		a.Verdict = "it is placed here"
+		a.Verdict = e.Resource + " is placed here"
 	case a.Chosen:
-		a.Verdict = "it is here, but will be stopped"
+		a.Verdict = e.Resource + " is here, but will be stopped"
 	case len(forbidding) > 0:
-		a.Verdict = "it cannot be here: " + texts(forbidding)
+		a.Verdict = e.Resource + " cannot be here: " + texts(forbidding)
 	case n.Score < 0:
 		a.Verdict = "its score is negative, " + a.Score
 	case e.Node == "":
-		a.Verdict = "it could run here, but will not be started"
+		a.Verdict = e.Resource + " could run here, but will not be started"
 	case n.Score < best:
 		a.Verdict = fmt.Sprintf("its score is %s, compared with %s on %s", a.Score, score.Score(best), e.Node)
 	case n.Score > best:
@@ -140,7 +140,10 @@ func (t *teller) source(e scheduler.Explanation, source, points string) string {
 			return "ticket constraint " + id + " " + points
 		}
 	}
-	return source + " " + points
+	if source == "stickiness" || source == "promotion score" { // these name the number
+		return source + " " + points
+	}
+	return source + " (score " + points + ")"
 }
 
 func (t *teller) colocation(resource string, c *model.Colocation, points string) string {

@@ -28,7 +28,7 @@ func TestGivenCases(t *testing.T) {
 		{"colocate-unmanaged-group", "grpTest", "", "colocation colocation-grpTest-prmStateful-clone-INFINITY -INFINITY (with prmStateful-clone, which is not placed on any node)",
 			"crm configure delete colocation-grpTest-prmStateful-clone-INFINITY"},
 		{"asymmetric", "vpool_ip_poolA", "", "nothing allows the resource there", "crm configure location vpool_ip_poolA-on-puma1 vpool_ip_poolA 0: puma1"},
-		{"bug-5014-A-stop-B-started", "ClusterIP", "", "target-role -INFINITY", "crm resource start ClusterIP"},
+		{"bug-5014-A-stop-B-started", "ClusterIP", "", "target-role (score -INFINITY)", "crm resource start ClusterIP"},
 		{"bug-lf-1852", "fs_mysql_ip", "mysql-01", "colocation group_on_drbd0 -INFINITY (with ms-drbd0", "crm resource meta fs_mysql_ip set resource-stickiness 0"},
 		{"bug-lf-2160", "clone-dom0-iscsi1", "cardhu", "", "crm resource meta clone-dom0-iscsi1 set clone-max 3"},
 		{"anti-colocation-order", "group1", "", "the node is in standby", "crm node online node1"},

@@ -60,15 +60,19 @@ func (t *teller) way(c scheduler.Change, link string) (text string, first status
 	var steps []string
 	for i, id := range way[1:] {
 		if left := len(way) - 1 - shown; i == 0 || i > left {
-			steps = append(steps, link+" "+t.name(id)+t.order(id, way[i]))
+			steps = append(steps, t.name(id)+t.order(id, way[i]))
 		} else if i == left {
-			steps = append(steps, fmt.Sprintf("%s %d more", link, left))
+			steps = append(steps, fmt.Sprintf("%d more", left))
 		}
 	}
 	if steps == nil {
 		return "", c.Resource
 	}
-	return strings.Join(steps, ", and that "), way[len(way)-1]
+	next := ", which is affected by "
+	if link == waiting {
+		next = ", which is waiting for "
+	}
+	return link + " " + strings.Join(steps, next), way[len(way)-1]
 }
 
 // event says what happens to a resource, or a node, of its own accord.

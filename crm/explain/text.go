@@ -67,9 +67,9 @@ func (a Answer) remedies(b *strings.Builder) {
 		fmt.Fprintf(b, "    %s\n", display.OneLine(f.Command))
 	}
 	for _, s := range a.Suggestions {
-		aim := "To run it"
+		aim := "To run " + a.Resource
 		if s.Promoted {
-			aim = "To promote it"
+			aim = "To promote " + a.Resource
 		}
 		write(b, "", aim+" on "+s.Node+", "+s.Text+":")
 		fmt.Fprintf(b, "    %s\n", display.OneLine(s.Command))
@@ -77,13 +77,13 @@ func (a Answer) remedies(b *strings.Builder) {
 	for _, n := range a.Unsolved {
 		switch {
 		case n == "" && a.Incomplete:
-			write(b, "", "None of the simulated changes would start it, but not every possible change was simulated.")
+			write(b, "", "None of the simulated changes would start "+a.Resource+", but not every possible change was simulated.")
 		case n == "":
-			write(b, "", "No single change would start it.")
+			write(b, "", "No single change would start "+a.Resource+".")
 		case a.Incomplete:
-			write(b, "", "None of the simulated changes would move it to "+n+", but not every possible change was simulated.")
+			write(b, "", "None of the simulated changes would move "+a.Resource+" to "+n+", but not every possible change was simulated.")
 		default:
-			write(b, "", "No single change would move it to "+n+".")
+			write(b, "", "No single change would move "+a.Resource+" to "+n+".")
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (a Account) String() string {
 			mark = "* "
 		}
 		verdict := n.Verdict
-		if n.Score != "" && !strings.Contains(verdict, "its score is") && !strings.Contains(verdict, n.Score) {
+		if n.Score != "" && !strings.Contains(verdict, "its score is") && !strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) { // a name may have digits
 			verdict += " (score " + n.Score + ")"
 		}
 		write(&b, "  "+mark, n.Node+": "+verdict)

@@ -38,7 +38,7 @@ func (b *Bond) mandatory() bool { return score.Score(b.Score).IsInfinite() }
 // The bonds that groups and bundles imply.
 const (
 	groupBond     = "the group stays together"
-	containerBond = "goes with its container"
+	containerBond = "the resource must run with its container"
 )
 
 // connectionPull is how much a bundle's connection would like to be on its container's node.
@@ -157,7 +157,7 @@ func (p *run) implied(r *status.Resource) {
 		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
 			p.imply(containerBond, r.Index, c, infinity, true)
 		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
-			p.add(c, here, infinity, "it contains "+r.ID+", which the cluster may not move")
+			p.add(c, here, infinity, p.s.Resources[c].ID+" contains "+r.ID+", which the cluster is not allowed to move")
 		}
 	}
 	switch r.Kind {

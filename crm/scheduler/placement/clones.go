@@ -57,7 +57,7 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 		}
 		if p.mayStillRun(i) {
 			for _, r := range p.parts(i) {
-				p.banEverywhere(r, "it may still run on a lost node, and others take its place")
+				p.banEverywhere(r, "this instance may still be running on a lost node, so other instances are used instead")
 			}
 			m.attempt(i, nil)
 			m.placed++ // it counts: else there might be more than there may be

@@ -252,7 +252,7 @@ func (p *run) remotes() {
 			if p.livesOn(r) == node.Index {
 				for o := range p.s.Nodes {
 					if o != n {
-						p.add(r.Index, status.NodeID(o), banned, "lives in "+node.Name)
+						p.add(r.Index, status.NodeID(o), banned, "the resource runs inside "+node.Name)
 					}
 				}
 			}
