@@ -113,7 +113,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	}
 	if !there {
 		if !a.leased() {
-			return errors.New("the node lease has expired, so the address was not added")
+			return errors.New("the node lease (this node's permission to run resources) has expired, so the address was not added")
 		}
 		if err := c.add(p); err != nil {
 			return err

@@ -128,7 +128,7 @@ func (r *router) hold(now time.Time, f facts, answer action) action {
 		r.due = now.Add(r.c.interval)
 		return remove
 	case due:
-		r.status, r.due = status{silent, "the virtual IPs are blocked because this node has no lease from the cluster"}, now.Add(r.c.interval)
+		r.status, r.due = status{silent, "the virtual IPs are blocked because this node has no lease (permission to run resources) from the cluster"}, now.Add(r.c.interval)
 	}
 	return nothing
 }
@@ -172,7 +172,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	switch {
 	case own && f.source.Less(h.from):
 		r.rival, r.stubborn = h.from, true
-		return giveWay(backup, "with priority %d, the same as the cluster's, and wins because its IP address is higher; if it is not a cluster node, give it a different priority", h.priority)
+		return giveWay(backup, "with priority %d, the same as the cluster's, and wins because its IP address is higher; if that router is not a cluster node, change its priority", h.priority)
 	case now.Sub(r.first) >= r.down(h.interval):
 		r.rival, r.stubborn = h.from, true
 		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)

@@ -65,7 +65,7 @@ func (d *daemon) openDeputy() (*deputy, error) {
 	}
 	fd, err := unix.MemfdCreate(deputyName, unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("cannot allocate memory for the deputy process: %w", err)
+		return nil, fmt.Errorf("cannot allocate memory for the deputy process, which stops resources if the daemon dies: %w", err)
 	}
 	papers := os.NewFile(uintptr(fd), "the deputy's papers")
 	runDir, err := filepath.Abs(d.conf.RunDir)

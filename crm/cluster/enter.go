@@ -218,7 +218,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
 			return Report{}, refuse(api.CodeNoSuch, "there is no node %s (\"crm cluster status\" lists the nodes); to revoke a certificate that was issued for this name, repeat with --force", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
-			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on it, or stop it and remove it from another node", r.Node)
+			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on %[1]s, or stop %[1]s and then run \"crm cluster remove %[1]s\" on another node", r.Node)
 		case m.Online && !r.Force:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is online: run \"crm cluster leave\" on it, or run \"crm cluster remove --force %[1]s\" here to move its resources away and stop its daemon", r.Node)
 		}
@@ -262,7 +262,7 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	s.o.Log.Info("node removed", "node", node)
 	done := []string{"Node " + node + " was removed from the cluster and its certificate is revoked."}
 	for _, l := range late {
-		done = append(done, "Node "+l.node+" is not responding; if it is still a member, it will be notified when it is back.")
+		done = append(done, "Node "+l.node+" is not responding. If that node is still a member, it will learn of the removal when it returns.")
 	}
 	return Report{Done: done}, nil
 }

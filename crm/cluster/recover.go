@@ -81,7 +81,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 	}
 	done := []string{
 		fmt.Sprintf("Node %s is now the only voter; removed as voters: %s. This is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
-		"Start the daemon: systemctl start systoled. The resources of the lost nodes start here once those nodes are fenced, their leases have expired, or you confirm that they are off (stonith_admin --confirm NODE).",
+		"Start the daemon: systemctl start systoled. The resources of the lost nodes start here once those nodes have been fenced or have had time to stop their resources, or once you confirm that the nodes are off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {
 		done = append(done, fmt.Sprintf("Node %s must not be started with its old data: empty its cluster directory, then join it again with a new token.", n))

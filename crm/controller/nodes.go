@@ -248,7 +248,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		unseen := c.lifeOf(name) == unheard
 		switch s, known := c.desired(name); {
 		case unseen && name == c.node:
-			out = append(out, name+": waiting for its own lease")
+			out = append(out, name+": this node is the DC, but has no lease (permission to run resources) yet")
 		case unseen && fences && !c.record(name).Seen && now.Before(c.grace):
 			out = append(out, name+": has not joined yet, and may still be starting")
 		case known && !c.record(name).Shows(s.NodeUpdate):

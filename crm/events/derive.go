@@ -109,7 +109,7 @@ func (s *story) states(before, after *cib.CIB) {
 		}
 		name := is.Name
 		s.tell(api.HistoryEvent{Kind: api.EventNode, Nodes: []string{name}},
-			"Node %s is now considered stopped: its lease has expired and it has had time to stop everything. Its resources can start elsewhere", name)
+			"Node %s is now considered stopped, because it has had enough time to stop all its resources. Those resources can now start elsewhere", name)
 	}
 }
 
@@ -152,7 +152,7 @@ func (s *story) happened(a alerts.Event) {
 // proofBy says what is waited for until what a lost node ran may start elsewhere.
 func (s *story) proofBy(node string) string {
 	if command.RecordOf(s.cib, node).Unproven {
-		return "Its resources will start elsewhere once its lease has expired and it has had time to stop them"
+		return "The cluster will give " + node + " time to stop its resources, and will then start those resources elsewhere"
 	}
 	return ""
 }

@@ -30,8 +30,8 @@ func (c *cluster) blocked() {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
 		p.Summary = v.name + " is blocked on " + some(p.Nodes)
-		p.Cause = sentences(cmp.Or(p.Cause, "It was found active on more than one node"), "It may still be active there, so the cluster does not start it elsewhere")
-		p.Remedy = "Stop it there by hand or fix the cause, then run %s."
+		p.Cause = sentences(cmp.Or(p.Cause, v.name+" was found active on more than one node"), v.name+" may still be active on "+some(p.Nodes)+", so the cluster does not start it elsewhere")
+		p.Remedy = "Stop the resource by hand or fix the cause, then run %s."
 		c.add(p)
 	}
 }
@@ -67,7 +67,7 @@ func (c *cluster) loops() {
 		failed := c.failuresOf(v.name)
 		if count, last := c.failCount(failed); count >= loopCount && c.Now.Sub(last) < loopWithin && !c.critical(v.name) && slices.ContainsFunc(v.instances, c.wanted) {
 			c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
-				Summary: v.name + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("It has failed %d times", count)),
+				Summary: v.name + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
 				Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean})
 		}
 	}
@@ -102,9 +102,9 @@ func (c *cluster) failures() {
 		}
 		switch nodes := c.places(v); {
 		case nodes != nil:
-			p.Cause = sentences(p.Cause, "It is running on "+some(nodes)+" now")
+			p.Cause = sentences(p.Cause, v.name+" is running on "+some(nodes)+" now")
 		case !slices.ContainsFunc(v.instances, c.wanted): // it stays the problem that it was before somebody took it in hand
-			p.Kind, p.Handling, p.Cause = problem.Down, problem.Deliberate, sentences(p.Cause, "It is stopped or unmanaged, so the cluster does not recover it")
+			p.Kind, p.Handling, p.Cause = problem.Down, problem.Deliberate, sentences(p.Cause, v.name+" is stopped or unmanaged, so the cluster does not recover it")
 		}
 		for _, f := range failed {
 			if n := &c.s.Nodes[f.Node]; n.StandbyOnFail && !strings.Contains(p.Cause, n.Name+" is in standby") {

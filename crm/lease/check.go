@@ -37,7 +37,7 @@ var Rules = []Rule{
 	{"I5", "a node's lease must outlast four heartbeats"},
 	{"I6", "the heartbeat timeout must outlast four writes to the disk"},
 	{"I7", "replacing a lost DC should not take much longer than detect-within"},
-	{"I8", "the give-up bound must be longer than the time that a lost node needs to stop its resources"},
+	{"I8", "the wait before a failover (the give-up bound) must be longer than the time that a lost node needs to stop its resources"},
 	{"I9", "a disk write must take much less time than the limit after which the disk counts as hung"},
 	{"I10", "applying changes or restoring a snapshot must not hold up the heartbeats"},
 	{"I11", "a cluster of more than two voters should have an odd number of them"},

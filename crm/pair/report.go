@@ -82,12 +82,12 @@ func (r Report) ByItself() bool {
 // Sentence says where the pair stands, and what happens next or what a person can do.
 func (r Report) Sentence() string {
 	f := r.Facts
-	confirm := `bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s`
+	next := `To resolve this, bring %[2]s back, or make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	switch {
 	case r.Failure != "":
-		confirm = "fencing has failed (%[3]s) and is being retried; " + confirm
+		next = "Fencing has failed (%[3]s) and is being retried. " + next
 	case f.Fencing && f.Armed && r.State != Isolated:
-		confirm = `%[1]s will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s`
+		next = `%[1]s will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	}
 	var text string
 	switch s := r.State; {
@@ -98,7 +98,7 @@ func (r Report) Sentence() string {
 	case s.Sole():
 		text = "%[1]s is alone: it runs everything and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
-		text = "%[1]s is alone without proof that %[2]s is off. It takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes: " + confirm + "."
+		text = "%[1]s is alone without proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s will keep running without it."
 	case s == Meeting:
@@ -108,19 +108,19 @@ func (r Report) Sentence() string {
 	case s == Isolated:
 		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence or take over any resources; check its network."
 		if f.Takeover > Nothing {
-			text += " It gives up " + takes[f.Takeover] + "."
+			text += " %[1]s gives up " + takes[f.Takeover] + "."
 		}
 	case s == Yielded && f.Takeover > Nothing:
-		text = "%[1]s has lost contact with %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between them. If that does not help, " + confirm + "."
+		text = "%[1]s has lost contact with %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:
-		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. It is waiting: " + confirm + "."
+		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. %[1]s is waiting. " + next
 	case f.Contact == InTouch:
-		text = "%[1]s receives heartbeats from %[2]s, but they cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
+		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
-			" unless %[2]s is heard from or answers on a virtual IP. It refuses configuration changes: " + confirm + "."
+			" unless %[2]s is heard from or answers on a virtual IP. %[1]s refuses configuration changes. " + next
 	default:
-		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, takes nothing over and refuses configuration changes: " + confirm + "."
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, takes nothing over and refuses configuration changes. " + next
 	}
 	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
 }

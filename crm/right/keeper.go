@@ -178,7 +178,7 @@ func (k *Keeper) delivered(ctx context.Context) bool {
 }
 
 func (k *Keeper) resume(ctx context.Context) {
-	k.cfg.Log.Info("this node has a lease again")
+	k.cfg.Log.Info("this node has a lease again and may run resources")
 	if err := k.exec.Thaw(ctx); err != nil && ctx.Err() == nil {
 		k.cfg.Log.Warn("some resources could not be unfrozen", "err", err)
 	}

@@ -243,7 +243,7 @@ func (l *loop) execute(ctx context.Context, op resources.Op) resources.Result {
 	// This is the last check of the lease before the agent runs. If the machine stands still just after it, the kernel
 	// guard, fencing and the stop in machine.done make up for that.
 	if op.Action.MayActivate() && !l.leased() {
-		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not run: the node lease has expired"}
+		return resources.Result{Status: resources.StatusCancelled, Code: resources.CodeNone, Reason: "not run: the node lease (this node's permission to run resources) has expired"}
 	}
 	go func() { ended <- agent.Execute(ctx, op) }() // the code below waits for it, but not for ever
 	select {

@@ -392,7 +392,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 	}
 	if outlived && r.role != RoleStopped && m.policy == nil {
 		m.dropMonitors(r)
-		m.queue = slices.Insert(m.queue, 0, m.policyJob(r, resources.ActionStop, "the node lease expired during "+string(j.order.Op.Action), now))
+		m.queue = slices.Insert(m.queue, 0, m.policyJob(r, resources.ActionStop, "the node lease (this node's permission to run resources) expired during "+string(j.order.Op.Action), now))
 	}
 	m.policyStep(now)
 	m.forget(r)

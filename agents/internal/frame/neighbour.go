@@ -145,7 +145,7 @@ func ParseNeighbour(b []byte) (Neighbour, error) {
 	for opts := msg[24:]; len(opts) >= 8; {
 		size := int(opts[1]) * 8
 		if size == 0 || size > len(opts) {
-			return Neighbour{}, fmt.Errorf("neighbour option of %d bytes does not fit into the remaining %d bytes", size, len(opts))
+			return Neighbour{}, fmt.Errorf("IPv6 Neighbour Discovery packet is malformed: an option gives its length as %d bytes, and %d bytes of the packet remain", size, len(opts))
 		}
 		if opts[0] == want && n.Link == nil {
 			n.Link = opts[2:8:8]
