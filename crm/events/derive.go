@@ -151,10 +151,13 @@ func (s *story) happened(a alerts.Event) {
 
 // proofBy says what is waited for until what a lost node ran may start elsewhere.
 func (s *story) proofBy(node string) string {
-	if command.RecordOf(s.cib, node).Unproven {
-		return "The cluster will give " + node + " time to stop its resources, and will then start those resources elsewhere"
+	switch r := command.RecordOf(s.cib, node); {
+	case !r.Unproven:
+		return ""
+	case r.ProofBy.IsZero():
+		return "Its resources cannot start elsewhere until the node returns or an administrator confirms that the node is off"
 	}
-	return ""
+	return "The cluster will give the node time to stop its resources, and will then start those resources elsewhere"
 }
 
 // inner are attributes that the cluster and its agents keep for themselves, and change often.
