@@ -85,7 +85,7 @@ var options = []option{
 	{long: "sched-flags", short: 'b', takes: one, with: services, help: "comma-separated scheduler flags"},
 	{long: "real-server", short: 'r', takes: one, with: []verb{addServer, editServer, deleteServer}, help: "the real server ADDRESS[:PORT]"},
 	{long: "gatewaying", short: 'g', with: servers, help: "direct routing (the default)"},
-	{long: "ipip", short: 'i', with: servers, help: "tunnel"},
+	{long: "ipip", short: 'i', with: servers, help: "forward through a tunnel"},
 	{long: "masquerading", short: 'm', with: servers, help: "NAT"},
 	{long: "tun-type", takes: one, with: servers, help: "ipip, gue or gre"},
 	{long: "tun-port", takes: one, with: servers, help: "port of a gue tunnel"},
@@ -148,13 +148,14 @@ func usage() string {
 Usage:
   ipvsadm -A|-E SERVICE [-s SCHEDULER] [-p [SECONDS]] [-M MASK] [--pe ENGINE] [-o] [-b FLAGS]
   ipvsadm -D SERVICE
-  ipvsadm -a|-e SERVICE -r SERVER [-g|-i|-m] [-w WEIGHT] [-x UPPER] [-y LOWER] [tunnel]
+  ipvsadm -a|-e SERVICE -r SERVER [-g|-i|-m] [-w WEIGHT] [-x UPPER] [-y LOWER] [TUNNEL OPTIONS]
   ipvsadm -d SERVICE -r SERVER
   ipvsadm [-L|-l] [SERVICE] [-n] [-c|--stats|--rate|--timeout|--daemon|--thresholds|--persistent-conn|--tun-info]
   ipvsadm -S [-n] | -R | -C | -Z [SERVICE]
   ipvsadm --set TCP TCPFIN UDP
-  ipvsadm --start-daemon|--stop-daemon master|backup [daemon options]
+  ipvsadm --start-daemon|--stop-daemon master|backup [SYNC OPTIONS]
 SERVICE is -t|-u|--sctp-service ADDRESS:PORT or -f MARK [-6].
+The TUNNEL OPTIONS begin with --tun-. The SYNC OPTIONS are --syncid, --sync-maxlen and those that begin with --mcast-.
 
 Options:
 `)
