@@ -32,7 +32,7 @@ var traces = []traceRow{
 	{arrived: no, news: yes, source: RoleStarted, failed: true},
 	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // what may be on a target that is gone, its own history tells
 	{arrived: no, online: no},
-	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
+	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true, failed: true},
 	{sent: yes, arrived: never, left: no, news: yes, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: no, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted, unfinished: true},
