@@ -40,10 +40,14 @@ func (m *maker) histories() {
 		}
 	}
 	for i := range h.Nodes {
-		if n := &h.Nodes[i]; n.IsRemote() && n.State == nil {
+		switch n := &h.Nodes[i]; {
+		case !n.IsRemote():
+		case n.State == nil:
 			h.reached(n)
 			n.Unseen = n.Kind == Remote && n.Connection != NoRes
 			n.Unclean = n.Unclean || n.Unseen && h.Options.StartupFencing
+		case !n.Unpacked: // its transient attributes count as little as its history
+			h.describeNode(n, nil)
 		}
 	}
 	h.Wants = append(h.Wants, h.late...)

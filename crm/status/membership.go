@@ -179,13 +179,12 @@ func (m *maker) fence(n *Node, why string) {
 
 // attributes reads those of a node, and what they say about its state.
 func (m *maker) attributes(n *Node) {
-	kind := cmp.Or(map[NodeKind]string{Remote: "remote", Guest: "container"}[n.Kind], "cluster")
 	n.IsDC = n.ID != "" && n.ID == m.Source.Get("dc-uuid")
 	if n.IsDC {
 		m.DC = n.Index
 	}
-	own, amount := m.ev.Describe(effective.Node{ID: n.ID, Name: n.Name, Kind: kind, State: n.State}, m.Options.All["cluster-name"])
-	n.Attributes, n.Utilization = own, amounts(amount)
+	m.describeNode(n, n.State)
+	own := n.Attributes
 	n.Standby = cib.True(own["standby"])
 	n.Maintenance = effective.InMaintenance(own)
 	n.RemoteWasFenced = n.IsRemote() && n.State != nil && trueOrTime(n.State.Get("node_fenced"))
@@ -193,6 +192,13 @@ func (m *maker) attributes(n *Node) {
 	if off, set := cib.ParseBool(own["resource-discovery-enabled"]); set && !off {
 		n.DiscoveryOff = n.Kind == Guest || n.Kind == Remote && m.Options.Fencing || cib.True(own["witness"])
 	}
+}
+
+// describeNode reads a node's attributes and capacity from the configuration and from its entry in the status, which may be nil.
+func (m *maker) describeNode(n *Node, state *cib.Element) {
+	kind := cmp.Or(map[NodeKind]string{Remote: "remote", Guest: "container"}[n.Kind], "cluster")
+	own, amount := m.ev.Describe(effective.Node{ID: n.ID, Name: n.Name, Kind: kind, State: state}, m.Options.All["cluster-name"])
+	n.Attributes, n.Utilization = own, amounts(amount)
 }
 
 // trueOrTime reads a value that says yes either in a word, or by telling since when.
