@@ -34,7 +34,7 @@ const (
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Failed, Degraded, Undelivered, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string
