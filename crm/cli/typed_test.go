@@ -3,30 +3,15 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"testing"
 
 	"golang.org/x/sys/unix"
+	"systole/crm/cli/clitest"
 )
 
 func TestPassword(t *testing.T) {
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skip("this machine has no terminals: ", err)
-	}
-	defer keyboard.Close()
-	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err := errors.Join(err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer terminal.Close()
-
+	keyboard, terminal := clitest.Terminal(t)
 	keyboard.WriteString("sesame\r\x04")
 	if typed, err := Password(t.Context(), terminal); string(typed) != "sesame" || err != nil {
 		t.Errorf("got %q, %v", typed, err)

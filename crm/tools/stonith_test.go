@@ -3,14 +3,12 @@ package tools
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
 	"systole/crm/cli"
+	"systole/crm/cli/clitest"
 )
 
 func TestConfirmAnswersOnlyPeople(t *testing.T) {
@@ -20,20 +18,7 @@ func TestConfirmAnswersOnlyPeople(t *testing.T) {
 		t.Errorf("without a terminal: exit %d, %q, %q", code, out, errs)
 	}
 
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Skip("this machine has no terminals: ", err)
-	}
-	defer screen.Close()
-	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
-	if err := errors.Join(err, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer terminal.Close()
+	screen, terminal := clitest.Terminal(t)
 	var out bytes.Buffer
 	code := StonithAdmin(t.Context(), &cli.IO{Out: &out, Err: terminal, Env: func(name string) string { return s.env[name] }}, []string{"--confirm", "a"})
 	fmt.Fprintln(terminal) // so that there is a line to read in any case
