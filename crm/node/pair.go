@@ -19,9 +19,9 @@ import (
 	"systole/crm/lease"
 	"systole/crm/pair"
 	"systole/crm/partner"
+	"systole/crm/status"
 	"systole/crm/transport"
 	"systole/crm/wake"
-	"systole/resources"
 )
 
 // This file connects crm/partner, the node's half of a pair, with the other parts.
@@ -108,14 +108,15 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 	if r.Shown() != pair.ShownTogether {
 		return r.Sentence()
 	}
-	o, v, nodes := optionsOf(c), effective.Read(c.Root(), time.Now()), []string{r.Node, r.Peer}
-	r.Maintenance = o.Maintenance()
+	now := time.Now()
+	st, v, nodes := status.Unpack(c.Root(), now), effective.Read(c.Root(), now), []string{r.Node, r.Peer}
+	r.Maintenance = st.Options.Maintenance
 	unfenceable := func(node string) bool {
 		s := fencing.Read(v, node, nodes)
 		return !s.CutsPower() || !slices.ContainsFunc(s.ByPower().Devices, func(d fencing.Device) bool { return len(d.Nodes) > 0 })
 	}
 	switch {
-	case !o.Truth("have-watchdog") && !slices.ContainsFunc(v.Resources(), func(r effective.Resource) bool { return r.Agent().Class == resources.ClassStonith }):
+	case st.LacksFencing():
 		r.Means = pair.NoDevice
 	case slices.ContainsFunc(nodes, unfenceable):
 		r.Means = pair.NoProof
