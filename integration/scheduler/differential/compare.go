@@ -145,8 +145,6 @@ type difference struct {
 	outcome outcome
 	view    view
 	lines   []string
-
-	restless bool // the cluster is [restless]
 }
 
 // linesShown is enough to recognize a difference; the kept CIB shows the rest.
@@ -198,9 +196,7 @@ func (j *judge) compare(s story) (difference, error) {
 	if want == nil || err != nil {
 		return difference{outcome: unanswered}, err
 	}
-	d := differ(want, got, j.depth)
-	d.restless = restless(r)
-	return d, nil
+	return differ(want, got, j.depth), nil
 }
 
 func differ(want, got *answer, depth view) difference {

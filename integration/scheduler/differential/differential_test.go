@@ -66,6 +66,10 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 		"@node n1\n@op n1 a stop 5\n",
 		"@op n2 a migrate_from 1 from=n1\n@op n1 a migrate_to 0 to=n2\n",
 		"@op n1 a migrate_to 1 to=n2\n",
+		"clone as a\nclone bs b meta interleave=true\ncolocation c -inf: bs as\n",
+		// No dispute claims these.
+		"clone as a\nclone bs b meta interleave=true\ncolocation c inf: bs as\n",
+		"clone as a\nclone bs b\ncolocation c -inf: bs as\n",
 	}
 	for i, text := range clusters {
 		root, err := world.Parse(base + text)
@@ -80,22 +84,6 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 	}
 }
 
-func TestOnlyInterleavedClonesThatAvoidOthersAreRestless(t *testing.T) {
-	for text, want := range map[string]bool{
-		"clone bs b meta interleave=true\ncolocation c -inf: bs as\n": true,
-		"clone bs b meta interleave=true\ncolocation c inf: bs as\n":  false,
-		"clone bs b\ncolocation c -inf: bs as\n":                      false,
-	} {
-		root, err := world.Parse("primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\nclone as a\n" + text + "@node n1\n")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := restless(scheduler.Schedule(root, world.Now, scheduler.Options{})); got != want {
-			t.Errorf("restless is %t for\n%s", got, text)
-		}
-	}
-}
-
 func TestEachKindMustReachTheFloor(t *testing.T) {
 	good := &tally{plans: 10000, alike: 10000}
 	for name, c := range map[string]struct {
@@ -106,8 +94,7 @@ func TestEachKindMustReachTheFloor(t *testing.T) {
 		"one kind is too low":    {tallies{randomKind: good, recordedKind: {plans: 10, alike: 9}}, false},
 		"the rest are overruled": {tallies{recordedKind: {plans: 10, alike: 9, overruled: 1}}, true},
 		"the rest are stuck":     {tallies{recordedKind: {plans: 10, alike: 9, stuck: 1}}, false},
-		"restless ones differ":   {tallies{randomKind: good, restlessKind: {plans: 1, overruled: 1}}, true},
-		"a restless one crashed": {tallies{randomKind: good, restlessKind: {plans: 1, faults: 1}}, false},
+		"one plan is unsafe":     {tallies{randomKind: {plans: 10000, alike: 9999, faults: 1}}, false},
 	} {
 		if err := c.all.report(io.Discard, 99); (err == nil) != c.pass {
 			t.Errorf("%s: got %v", name, err)

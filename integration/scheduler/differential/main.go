@@ -111,9 +111,6 @@ func (t *trial) score(name string, k kind, s story) error {
 	if err != nil {
 		return err
 	}
-	if d.restless {
-		k = restlessKind
-	}
 	count := t.tallies.of(k)
 	if d.outcome == unanswered {
 		count.leftOut++
@@ -127,10 +124,6 @@ func (t *trial) score(name string, k kind, s story) error {
 	case faulty:
 		count.faults++
 	case different:
-		if d.restless {
-			count.overruled++
-			return nil
-		}
 		stuck := t.reference.stalls(t.file(), s.now) && !t.ours.stalls(t.file(), s.now)
 		switch why, err := t.overruled(s); {
 		case err != nil:

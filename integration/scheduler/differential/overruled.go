@@ -6,11 +6,10 @@ import (
 	"systole/crm/cib"
 	"systole/crm/model"
 	"systole/crm/scheduler"
-	"systole/crm/scheduler/placement"
 	"systole/crm/status"
 )
 
-// A dispute is a situation in which the reference contradicts the decisions of the later release that Systole follows.
+// A dispute is a situation in which the reference contradicts its manual, or the decisions of the later release that Systole follows.
 // README.md describes each. A difference is put down to one only if the plans are alike once the situation is taken away.
 type dispute struct {
 	name string
@@ -23,6 +22,7 @@ var disputes = []dispute{
 	{"a stop without its program", withoutMissingPrograms},
 	{"the origin of a failed migration", withSourceFirst},
 	{"the target of a failed migration", withoutFailedDepartures},
+	{"interleaved clones kept apart", withoutRestlessClones},
 }
 
 // overruled names the dispute that explains the difference that was just found, "" if none does.
@@ -38,15 +38,6 @@ func (j *judge) overruled(s story) (string, error) {
 		}
 	}
 	return "", nil
-}
-
-// restless says whether an interleaved clone has to avoid another clone. The reference is no oracle for such a cluster: it puts the
-// instances side by side, and then moves them from node to node for ever.
-func restless(r *scheduler.Result) bool {
-	return slices.ContainsFunc(r.Placement.Bonds, func(b placement.Bond) bool {
-		d := r.Status.Resources[b.Dependent].Clone
-		return b.Score < 0 && d != nil && d.Interleave && r.Status.Resources[b.Primary].Kind == model.Clone
-	})
 }
 
 func withoutHiddenFailures(root *cib.Element, r *scheduler.Result) *cib.Element {
@@ -99,4 +90,21 @@ func withSourceFirst(root *cib.Element, r *scheduler.Result) *cib.Element {
 	}
 	all, target := root.Child("status"), r.Status.Nodes[i].State
 	return replaced(root, all, replaced(all, target, nil).Append(target))
+}
+
+// withoutRestlessClones no longer interleaves a clone that has to avoid another one. Otherwise the reference puts their instances
+// side by side, and then moves them from node to node for ever.
+func withoutRestlessClones(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, b := range r.Placement.Bonds {
+		d := &r.Status.Resources[b.Dependent]
+		if b.Score >= 0 || d.Clone == nil || !d.Clone.Interleave || r.Status.Resources[b.Primary].Kind != model.Clone {
+			continue
+		}
+		for _, e := range elements(root, "clone", "master") {
+			if e.ID() == d.ID {
+				root = replaced(root, e, withValue(e, "meta_attributes", "interleave", "false"))
+			}
+		}
+	}
+	return root
 }

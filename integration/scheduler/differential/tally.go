@@ -16,7 +16,6 @@ const (
 	randomKind   kind = "random"
 	tangledKind  kind = "tangled" // random, and each resource is tied to all before it
 	drawnKind    kind = "drawn"
-	restlessKind kind = "interleaved clones kept apart" // of any origin; see [restless]
 )
 
 // tally counts the plans of one kind. Those that are left out are not among the plans. Stuck ones count as different, although
@@ -43,7 +42,7 @@ func (all tallies) report(out io.Writer, floor float64) (err error) {
 		percent := func(of int) float64 { return 100 * float64(t.alike) / float64(max(of, 1)) }
 		fmt.Fprintf(out, "%s: %d of %d plans alike (%.2f %%), %d overruled, %d stuck in the reference, %d crashed or unsafe, %d left out\n",
 			k, t.alike, t.plans, percent(t.plans), t.overruled, t.stuck, t.faults, t.leftOut)
-		if t.faults > 0 || k != restlessKind && percent(t.plans-t.overruled) < floor {
+		if t.faults > 0 || percent(t.plans-t.overruled) < floor {
 			err = errors.Join(err, fmt.Errorf("%s: wanted at least %.1f %% alike, and none that crashed or is unsafe", k, floor))
 		}
 	}
