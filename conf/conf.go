@@ -96,7 +96,7 @@ func Parse(name string, r io.Reader) (Config, error) {
 		return Config{}, fmt.Errorf("%s: %w", name, err)
 	}
 	if len(text) > maxFile {
-		return Config{}, fmt.Errorf("%s: more than %d bytes: this is not a systoled configuration file", name, maxFile)
+		return Config{}, fmt.Errorf("%s is larger than %d bytes, so it cannot be a systoled configuration file", name, maxFile)
 	}
 	c := Default()
 	var errs []error

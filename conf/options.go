@@ -38,7 +38,7 @@ var options = []Option{
 		"The address on which to listen for other nodes, over TCP and UDP. [::] means every address of this machine, including IPv4. Firewalls must allow both protocols between the nodes.",
 		func(c *Config, v string) (err error) { c.Bind, err = addrPort(v); return err }},
 	{"advertise", "IP[:PORT]", "",
-		"The address at which other nodes reach this one. Set it if the address given at init or join has changed; if empty, that address is used.",
+		"The address at which other nodes reach this one. If empty, the address given to \"crm cluster init\" or \"crm cluster join\" is used. Set this key if the node's address has changed since then.",
 		func(c *Config, v string) (err error) {
 			c.Advertise = netip.AddrPort{}
 			if v == "" {
@@ -62,7 +62,7 @@ var options = []Option{
 		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"The format of log messages. \"text\" is for people. \"json\" is for programs; it includes extra machine-readable records for facts that \"text\" reports only as sentences. \"auto\" uses text for the journal or a terminal, and json for a file. In the journal, both formats set priorities: \"journalctl -u systoled -p 4\" shows only what needs attention.",
+		"The format of log messages. \"text\" is for people. \"json\" is for programs: some facts that \"text\" reports only as sentences also get their own machine-readable records. \"auto\" uses text for the journal or a terminal, and json for a file. With either format, journal entries have a priority, so \"journalctl -u systoled -p 4\" shows only warnings and errors.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
 				return errors.New("use auto, text or json")
@@ -71,7 +71,7 @@ var options = []Option{
 			return nil
 		}},
 	{"detect-within", "DURATION", lease.DefaultDetectWithin.String(),
-		fmt.Sprintf("The maximum time after a node's last heartbeat before the node is considered lost. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
+		fmt.Sprintf("The maximum time that a node can go without sending a heartbeat before it is considered lost. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
 				return errors.New("use a number and a unit, such as 500ms or 1s")
@@ -80,7 +80,7 @@ var options = []Option{
 			return err
 		}},
 	{"voters", "N", "5",
-		"The number of nodes that vote for quorum; the first N nodes in the cluster are the voters. Additional nodes keep a copy of the replicated log but do not vote. One of them replaces a voter that leaves or stays down. Odd numbers work best; five voters survive the loss of two.",
+		"The number of nodes that vote for quorum; the first N nodes in the cluster are the voters. Additional nodes keep a copy of the replicated log but do not vote. If a voter leaves or stays down, one of the additional nodes replaces it. Odd numbers work best; five voters survive the loss of two.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 1 || n > maxVoters {
@@ -90,7 +90,7 @@ var options = []Option{
 			return nil
 		}},
 	{"witness", "yes|no", "no",
-		"Whether this node is a witness, which votes but runs no resources. A small third machine as a witness lets a two-node cluster keep quorum when either node fails.",
+		"Whether this node is a witness, which votes but runs no resources. If you add a small third machine as a witness, a two-node cluster keeps quorum when either node fails.",
 		func(c *Config, v string) error { return boolean(&c.Witness, v) }},
 	{"watchdog", "DEVICE", "",
 		"A watchdog device, such as /dev/watchdog, that resets this machine if the daemon stops feeding it. If empty, no watchdog is used. See the cluster option stonith-watchdog-timeout.",
@@ -115,7 +115,7 @@ var options = []Option{
 			return err
 		}},
 	{"console", "IP:PORT", "",
-		"The address on which to serve the web console over TLS, such as [::]:7738. If empty, the console is disabled. Create an account with \"crm console passwd\" to sign in.",
+		"The address on which to serve the web console over TLS, such as [::]:7738. If empty, the console is disabled. To sign in, you need an account; create one with \"crm console passwd\".",
 		func(c *Config, v string) (err error) {
 			c.Console = netip.AddrPort{}
 			if v == "" {
@@ -128,7 +128,7 @@ var options = []Option{
 		"The group whose members can use the cluster's tools. Only root can create, join or rekey the cluster, work with secrets, backups and reports, or run \"crm lvs doctor\". If empty, only root can use the tools.",
 		func(c *Config, v string) error { c.Group = v; return oneWord(v) }},
 	{"inputs", "N", "100",
-		"The number of scheduler inputs to keep, compressed, for \"crm simulate\".",
+		"The number of scheduler inputs to keep for use with \"crm simulate\". They are stored compressed.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 0 || n > maxInputs {

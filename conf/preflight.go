@@ -66,7 +66,7 @@ func device(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("watchdog %s does not exist: load its driver (modprobe softdog for the software watchdog), or leave watchdog empty", path)
+		return fmt.Errorf("watchdog %s does not exist: load its driver (modprobe softdog for the software watchdog), or leave the watchdog setting empty", path)
 	case err != nil:
 		return fmt.Errorf("cannot check the watchdog device: %w", err)
 	case info.Mode()&os.ModeCharDevice == 0:

@@ -56,7 +56,7 @@ func run(ctx context.Context, argv []string) int {
 	case slices.Contains(agents.Native(), name):
 		return agents.Main(ctx, name, args, os.Environ(), stdio.Out, stdio.Err)
 	default:
-		fmt.Fprintf(stdio.Err, "%s: unknown tool; call this binary as crm or as one of the names `crm tool` lists\n", name)
+		fmt.Fprintf(stdio.Err, "%s: unknown tool; invoke this binary as crm, or under one of the names listed by `crm tool`\n", name)
 	}
 	return exitUsage
 }

@@ -24,7 +24,7 @@ func (d *daemon) reachable() error {
 		return nil // a name, which the others resolve
 	}
 	if !onInterface(addr.Addr()) {
-		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, set advertise in systole.conf to the new one", addr.Addr())
+		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, set \"advertise\" in systole.conf to the new address", addr.Addr())
 	}
 	if !transport.Covers(d.conf.Bind, addr) {
 		return fmt.Errorf("this node's address is %s, but the daemon listens on %s; make the bind and advertise settings in systole.conf match", addr, d.conf.Bind)

@@ -176,7 +176,7 @@ func (d *inputDir) Load(name string) ([]byte, error) {
 	}
 	f, err := os.Open(filepath.Join(d.path, name+inputSuffix))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("input %s is not stored on this node; ask the node that was the DC at the time", name)}
+		return nil, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("input %s is not stored on this node; run the command on the node that was the DC at the time", name)}
 	}
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ func prioritize(realtime bool) string {
 		got = append(got, fmt.Sprintf("memory may be swapped (%v; CAP_IPC_LOCK is needed)", err))
 	}
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-900"), 0); err == nil {
-		got = append(got, "killed last when out of memory")
+		got = append(got, "last to be chosen by the OOM killer")
 	}
 	return strings.Join(got, ", ")
 }

@@ -135,7 +135,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 		return err
 	}
 	if err := d.reachable(); err != nil && p.known() && (p.Bind != d.conf.Bind || p.Advertised != d.advertised()) {
-		return fmt.Errorf("other nodes would not reach this one: %w (if this node is behind NAT, use \"systemctl restart systoled\")", err)
+		return fmt.Errorf("other nodes would not reach this one after the reload: %w (if this node is behind NAT, use \"systemctl restart systoled\")", err)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func reload(cfg conf.Config, pid int, stderr io.Writer) int {
 		switch now, err := os.Stat(d.socket()); {
 		case err != nil || socket != nil && now.ModTime().Equal(socket.ModTime()): // the new program does not listen yet
 		case !leased && answers(d.socket()):
-			return say(exit.OK, `reloaded; this node had no contact with a DC before the reload and still has none; see "crm cluster status"`)
+			return say(exit.OK, `reloaded, but this node still has no contact with a DC (as before the reload); see "crm cluster status"`)
 		case time.Since(now.ModTime()) > restartPause+2*cfg.DetectWithin:
 			return say(exit.TempFail, `reloaded, but this node has no contact with a DC; see "crm cluster status"`)
 		}

@@ -1,7 +1,7 @@
 # Alert rules for Prometheus. Load them with rule_files; see docs/operating/monitoring.md.
 # "critical" needs attention now, and "warning" needs attention today.
 #
-# Every node reports on the whole cluster, so the rules combine the reports of all its nodes. The name of the
+# Every node reports on the whole cluster, so the rules combine the reports of all nodes. The name of the
 # cluster comes from systole_info, which keeps several clusters in one Prometheus apart.
 groups:
   - name: systole

@@ -161,7 +161,7 @@ func (b *builder) options(s *scan, tag, keyword string) (*cib.Element, error) {
 }
 
 func errValueLost(at word, name string) error {
-	return errorAt(at, "%s has no value here, so its current value would be lost; use %[1]s=VALUE, or remove it with crm configure edit", name)
+	return errorAt(at, "%s has no value in this statement, so its current value would be lost; use %[1]s=VALUE, or remove the setting with crm configure edit", name)
 }
 
 // sameRules says whether two sets apply under the same conditions, whatever the ids of their rules are.

@@ -43,7 +43,7 @@ func (b *builder) location(s *scan) (*cib.Element, error) {
 		}
 		e = e.Append(r)
 	}
-	return e, s.done("only another rule may follow a rule")
+	return e, s.done("a rule can be followed only by another rule")
 }
 
 // locationOptions reads role= and resource-discovery=, which may stand before the score or after the node.
@@ -131,7 +131,7 @@ func (b *builder) colocation(s *scan) (*cib.Element, error) {
 	}
 	w, text, ok := s.label()
 	if !ok {
-		return nil, errorAt(w, "expected a score with a colon, such as inf: or -inf: or 100:")
+		return nil, errorAt(w, "expected a score followed by a colon, such as inf: or -inf: or 100:")
 	}
 	e := cib.New("rsc_colocation", "id", id).With(scoreAttr(text))
 	r, err := b.refs(s, id, "role", 2)
@@ -264,7 +264,7 @@ func (b *builder) ticket(s *scan) (*cib.Element, error) {
 	}
 	w, text, ok := s.label()
 	if !ok {
-		return nil, errorAt(w, "expected the ticket with a colon: rsc_ticket ID TICKET: RESOURCE…")
+		return nil, errorAt(w, "expected the ticket name followed by a colon, as in rsc_ticket ID TICKET: RESOURCE…")
 	}
 	e := cib.New("rsc_ticket", "id", id, "ticket", text)
 	r, err := b.refs(s, id, "role", 1)

@@ -93,7 +93,7 @@ func (d *Draft) define(s Statement, mode Mode) error {
 	case "monitor":
 		return d.monitor(s, mode)
 	case "user":
-		return errorAt(s.words[0], "the keyword user is obsolete ACL syntax; define a role, and assign it with acl_target")
+		return errorAt(s.words[0], "the keyword \"user\" is obsolete ACL syntax; define a role, and assign it with acl_target")
 	}
 	s, more, err := d.moveOldOptions(s, mode)
 	if !more {

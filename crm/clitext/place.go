@@ -218,7 +218,7 @@ func (d *Draft) placeXML(s Statement, section string, e *cib.Element, mode Mode)
 	k := kindIn(section, e.Name())
 	id := object{kind: k, elem: e}.id()
 	if id == "" {
-		return errorAt(s.words[0], "the <%s> has no id; give it one", e.Name())
+		return errorAt(s.words[0], "the <%s> element has no id; add one", e.Name())
 	}
 	o, exists := d.find(id)
 	if exists && (o.kind.section != section || o.elem.Name() != e.Name()) {

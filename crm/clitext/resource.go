@@ -136,7 +136,7 @@ func (o *operations) header(b *builder, s *scan) error {
 	case "id-ref":
 		o.attrs = []string{"id-ref", b.reference("operations", value)}
 	default:
-		return errorAt(w, "the keyword operations can only be followed by $id=NAME or $id-ref=NAME")
+		return errorAt(w, "the keyword \"operations\" can only be followed by $id=NAME or $id-ref=NAME")
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (b *builder) expression(s *scan, ruleID string) (*cib.Element, error) {
 	if t, o, ok := strings.Cut(op, ":"); ok {
 		typ, op = t, o
 		if !slices.Contains(valueTypes, typ) {
-			return nil, errorAt(opWord, "unknown comparison type; use one of %s before the colon", strings.Join(valueTypes, ", "))
+			return nil, errorAt(opWord, "unknown comparison type before the colon; use one of %s", strings.Join(valueTypes, ", "))
 		}
 	}
 	if !slices.Contains(comparisons, op) {

@@ -168,7 +168,7 @@ func (u Unfenced) Cause() string {
 func (u Unfenced) Remedy() string {
 	safe := "configure a fence device and set stonith-enabled=true"
 	if u.Everything {
-		safe = "use a fence device and set two-node-takeover to fenced or addresses"
+		safe = "use a fence device and set two-node-takeover to \"fenced\" or \"addresses\""
 	}
 	return safe + ", or accept the risk by setting the property " + Waiver + "=DAY (today's date, such as 2026-12-18)"
 }

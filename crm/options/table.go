@@ -40,7 +40,7 @@ func simulated(p resources.Parameter) resources.Parameter {
 
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
 	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
-		"A node also applies this policy by itself when its lease (its permission to run resources) expires. In that case, the node uses the most recent value of this option that it has acknowledged.")
+		"A node also applies this policy by itself when its lease (its permission to run resources) expires. In that case, the node applies the last policy that it acknowledged.")
 
 // watchdogTimeout has a value that is not a time.
 var watchdogTimeout = func() resources.Parameter {
@@ -50,7 +50,7 @@ var watchdogTimeout = func() resources.Parameter {
 	return p
 }()
 
-var shutdownLock = truth("shutdown-lock", "false", "Whether the resources of a node that was shut down cleanly wait for it to come back")
+var shutdownLock = truth("shutdown-lock", "false", "Whether, after a node is shut down cleanly, its resources stay stopped until the node comes back")
 
 const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how many scheduler inputs each DC keeps."
 
@@ -60,42 +60,42 @@ const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how m
 var (
 	controller = []resources.Parameter{
 		long(text("dc-version", "none", "The Pacemaker release that the cluster is compatible with"), "crm_attribute reports this value whenever the cluster has a DC. The cluster does not write the value to the CIB, and setting it yourself has no effect."),
-		text("cluster-infrastructure", "systole", "The cluster's messaging layer; written by the cluster"),
+		text("cluster-infrastructure", "systole", "The cluster's messaging layer; the cluster sets this property itself"),
 		text("cluster-name", "", "Name of the cluster, for display and for rules that use #cluster-name"),
-		span("dc-deadtime", "20s", "How long the cluster waits at startup for nodes that have not joined yet, before they may be fenced"),
+		span("dc-deadtime", "20s", "How long the cluster waits for missing nodes at startup before it may fence them"),
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
-		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. That limit rises by one for every second in which none of the node's actions finishes. When the DC's own load is above the threshold, the limit is lowered on every node."),
+		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. If none of these actions finishes, the limit rises by one each second. When the DC's own load is above the threshold, the limit is lowered on every node."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
 		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a fenced node has lost its lease (its permission to run resources), so no-quorum-policy determines what it does."),
 		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the DC is the Raft leader, and the election timeout is derived from detect-within in systole.conf."),
-		long(span("shutdown-escalation", "20min", "How long a node that is shutting down waits for the cluster to move its resources before stopping them itself"),
+		long(span("shutdown-escalation", "20min", "How long a node waits at shutdown for the cluster to move its resources away. After this time, the node stops the resources itself"),
 			"If you set this to more than 20min, also raise TimeoutStopSec in systoled.service."),
 		kept(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node joins with its first heartbeat."),
 		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
 		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "a new event aborts the transition in progress."),
 		watchdogTimeout,
-		number("stonith-max-attempts", "10", "How many times the cluster tries to fence a node before it gives up. It tries again after a configuration change or at the next recheck"),
+		number("stonith-max-attempts", "10", "How many times the cluster tries to fence a node before it stops trying. The cluster tries again after a configuration change or at the next recheck"),
 		long(choice("two-node-takeover", "fenced", "Which resources a node in a two-node cluster may take over without proof that its peer is powered off", "fenced", "addresses", "everything"),
-			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", it takes over addresses, directors and any resource without shared data. Both nodes may then hold the same address if they cannot reach each other on that address's network. With \"everything\", it also takes over resources with shared data, and losing all links between the nodes can destroy that data."),
-		long(text("two-node-tiebreaker", "", "IP addresses that a node in a two-node cluster pings when its peer stops responding, usually the gateway"),
-			"Separate the addresses with spaces. A node that can reach none of them does not fence its peer or take over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
+			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. If the nodes cannot reach each other on the network of an address, both may then have that address. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
+		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) that a node in a two-node cluster pings when its peer stops responding"),
+			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,
 		shutdownLock,
 	}
 	scheduler = []resources.Parameter{
 		noQuorum,
-		truth("symmetric-cluster", "true", "Whether resources may run on any node unless a constraint forbids it; false means only where a constraint allows it"),
+		truth("symmetric-cluster", "true", "Whether resources may run on any node by default; if false, a resource runs only on nodes that a constraint allows"),
 		truth("maintenance-mode", "false", "Whether the whole cluster is in maintenance mode, in which no resources are managed"),
 		long(truth("start-failure-is-fatal", "true", "Whether a single failed start bans a resource from the node where it failed"), "If false, the resource is moved off the node only when migration-threshold is reached."),
 		truth("enable-startup-probes", "true", "Whether the cluster probes a joining node for resources that are already running"),
 		shutdownLock,
-		span("shutdown-lock-limit", "0", "Maximum time that shutdown-lock keeps resources waiting; 0 means no limit"),
-		long(truth("stonith-enabled", "true", "Whether the cluster fences nodes that have failed or whose state is unknown"), "Without fencing, the resources of a lost node start elsewhere only if that node is known to stop them by itself, which is the case when its no-quorum-policy was \"stop\" or \"suicide\". The cluster first waits until the node's lease has expired and the node has had time to stop its resources."),
-		choice("stonith-action", "reboot", "What fencing does to a node", "reboot", "off", "poweroff"),
+		span("shutdown-lock-limit", "0", "Maximum time for which shutdown-lock keeps a node's resources stopped; 0 means no limit"),
+		long(truth("stonith-enabled", "true", "Whether the cluster fences nodes that have failed or whose state is unknown"), "Without fencing, the resources of a lost node start elsewhere only if the lost node is known to stop them by itself. That is the case if no-quorum-policy was \"stop\" or \"suicide\" on that node. Before it starts the resources, the cluster waits until the node's lease has expired and the node has had time to stop its resources."),
+		choice("stonith-action", "reboot", "The action used to fence a node", "reboot", "off", "poweroff"),
 		span("stonith-timeout", "60s", "Timeout of a fence device action"),
-		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; written by the cluster"),
+		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; the cluster sets this property itself"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
-		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, an unseen node that is still running resources can corrupt data."),
+		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, such a node may still be running resources, which can corrupt data."),
 		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when at most half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, the node with fewer resources waits this long (5s if this option is 0) before it fences its peer."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
@@ -120,7 +120,7 @@ var (
 	manager = []resources.Parameter{
 		long(truth("enable-acl", "false", "Whether access control lists limit what users may see and change"),
 			"Root and hacluster always have full access. If true, every other user needs a role in the acls section."),
-		kept(number("cluster-ipc-limit", "500", "How many unread messages a slow client may have"), "a slow client skips events, but always receives the latest one."),
+		kept(number("cluster-ipc-limit", "500", "Maximum number of messages queued for a slow client"), "a slow client skips events, but always receives the latest one."),
 	}
 	fencer = []resources.Parameter{
 		text("pcmk_host_argument", "port", "Name of the agent parameter that specifies the node to fence; \"none\" means that no such parameter is passed"),
@@ -129,8 +129,8 @@ var (
 		long(choice("pcmk_host_check", "dynamic-list", "How to find out which nodes the device can fence: ask the device for a list (dynamic-list), use pcmk_host_list (static-list), ask the device for each node's status (status), or do not check (none)", "dynamic-list", "static-list", "status", "none"),
 			"If pcmk_host_list or pcmk_host_map is set, the default is static-list."),
 		span("pcmk_delay_max", "0s", "Maximum random delay before fencing, so that two nodes do not fence each other"),
-		text("pcmk_delay_base", "0s", "A fixed delay before fencing, or one for each node as node:time;node:time"),
-		number("pcmk_action_limit", "1", "Maximum number of concurrent fencing actions on the device, across the cluster; -1 means no limit. Monitors do not count"),
+		text("pcmk_delay_base", "0s", "Fixed delay before fencing; to set a different delay for each node, use the form node:time;node:time"),
+		number("pcmk_action_limit", "1", "Maximum number of concurrent fencing actions on the device, across the cluster; -1 means no limit. Monitor operations do not count toward the limit"),
 	}
 	properties = [...][]resources.Parameter{scheduler, controller, manager}
 )
@@ -144,7 +144,7 @@ func deviceActions() []resources.Parameter {
 		case "reboot", "off", "on":
 			tries = ", each time with the full timeout"
 		case "monitor":
-			timeout = "Timeout of the device's start and probe; a recurring monitor uses the timeout of its operation"
+			timeout = "Timeout for starting and probing the device; a recurring monitor operation uses its own timeout"
 		}
 		out = append(out,
 			text("pcmk_"+action+"_action", action, "Agent action to run instead of the "+action+" action"),

@@ -17,7 +17,9 @@ var roleAims = map[status.Role]func(id string) aim{
 }
 
 // explained is a sentence about a resource, with the command that tells more.
-func explained(id, what string) string { return id + " " + what + "; crm explain " + id + " says why" }
+func explained(id, what string) string {
+	return id + " " + what + "; run crm explain " + id + " to see why"
+}
 
 // each is the aim that all of the resources or nodes have. ids is read when the aim is checked.
 func each(ids *[]string, one func(id string) aim) aim {
@@ -121,7 +123,7 @@ func vacated(node string) aim {
 func fenced(node string) aim {
 	return func(s *status.Status) []string {
 		if n, ok := s.Node(node); ok && n.Unclean {
-			return []string{node + " is not fenced; stonith_admin --history " + node + " says why"}
+			return []string{node + " is not fenced; run stonith_admin --history " + node + " to see why"}
 		}
 		return nil
 	}

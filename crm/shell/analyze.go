@@ -15,7 +15,7 @@ import (
 
 // analyzeFlags are the options of crm analyze failures.
 func analyzeFlags(fs *pflag.FlagSet) {
-	fs.Int("depth", 1, "maximum number of nodes that fail at the same time, 1 or 2")
+	fs.Int("depth", 1, "maximum number of simultaneous node failures to simulate (1 or 2)")
 	fs.Bool("keep-quorum", false, "assume that quorum is never lost")
 	fs.StringSlice("except", nil, "`resources` that are allowed to stop")
 	fs.String("file", "", "analyze the CIB in `FILE`")

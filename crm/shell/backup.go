@@ -40,10 +40,10 @@ func clusterBackup(ctx context.Context, c *call) error {
 		c.warn("%d resource secrets and console accounts were left out of %s; to include them in encrypted form, specify a file containing a passphrase (--key-file FILE, - for standard input)", left, c.args[0])
 	}
 	if key != nil {
-		c.info("%s holds the configuration, the event history, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.args[0])
+		c.info("%s contains the configuration, the event history, and all secrets and console accounts; only the secrets and accounts are encrypted with the passphrase. Store the backup and the passphrase separately, where only root can read them", c.args[0])
 		return nil
 	}
-	c.info("%s holds the configuration and the event history; keep it where only root can read it", c.args[0])
+	c.info("%s contains the configuration and the event history; keep the file where only root can read it", c.args[0])
 	return nil
 }
 
@@ -121,7 +121,7 @@ func clusterRestore(ctx context.Context, c *call) error {
 }
 
 func recoverFlags(fs *pflag.FlagSet) {
-	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat for each one")
+	fs.StringArray("lost", nil, "a voting node that is permanently lost; repeat the option for each lost node")
 	fs.Bool("yes", false, "confirm that the lost nodes are powered off")
 }
 
@@ -133,13 +133,13 @@ func clusterRecover(ctx context.Context, c *call) error {
 	}
 	lost, _ := c.flags.GetStringArray("lost")
 	if len(lost) == 0 {
-		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is not permanently lost, bring it back online instead")
+		return exit.Errorf(exit.Usage, "specify each permanently lost voter with --lost NODE; if a voter is only temporarily down, bring it back online instead")
 	}
 	sure, _ := c.flags.GetBool("yes")
 	if !sure && !c.set.force {
 		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
 		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
-			return exit.Errorf(exit.Unsafe, "nothing was recovered, because resources would run twice if a lost node is still running; once all lost nodes are permanently off, repeat with --yes")
+			return exit.Errorf(exit.Unsafe, "nothing was recovered: if a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
 		}
 	}
 	dir, err := cluster.OpenDir(cfg.ClusterDir)

@@ -55,7 +55,7 @@ func cibNew(ctx context.Context, c *call) error {
 	}
 	p := c.shadow(c.args[0])
 	if _, err := os.Stat(p.Path); err == nil && !force {
-		return exit.Errorf(exit.Exists, "the shadow CIB %q already exists; use it, or add \"force\" to replace it", c.args[0])
+		return exit.Errorf(exit.Exists, "the shadow CIB %q already exists; switch to it with \"cib use\", or add \"force\" to replace it", c.args[0])
 	}
 	doc := cib.Empty()
 	if !empty {
@@ -82,7 +82,7 @@ func cibNew(ctx context.Context, c *call) error {
 // nothingEdited refuses to leave a CIB with changes that are not committed.
 func (c *call) nothingEdited() error {
 	if c.edit != nil && c.edit.changed() {
-		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; commit them, or discard them with \"refresh\", before switching to another CIB")
+		return exit.Errorf(exit.Unsafe, "there are uncommitted changes; before you switch to another CIB, commit them or discard them with \"refresh\"")
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func define(ctx context.Context, c *call) error {
 	}
 	for _, a := range s.Args() {
 		if name, empty := strings.CutSuffix(a, "="); empty && slices.Contains([]string{"property", "rsc_defaults", "op_defaults"}, s.Keyword()) {
-			return exit.Errorf(exit.Usage, "%s has no value; use %s=VALUE, or remove it with crm configure edit", name, name)
+			return exit.Errorf(exit.Usage, "%s has no value; use %s=VALUE, or remove the setting with crm configure edit", name, name)
 		}
 	}
 	if err := e.draft.Define(s, clitext.Create); err != nil {

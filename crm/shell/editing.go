@@ -97,7 +97,7 @@ func (sh *Shell) commit(ctx context.Context, force bool) error {
 				return exit.With(exit.Of(err), errNotCommitted)
 			}
 		default:
-			return exit.With(exit.Of(err), fmt.Errorf("%w\n%w; correct this, or commit anyway with crm -F", err, errNotCommitted))
+			return exit.With(exit.Of(err), fmt.Errorf("%w\n%w; fix the errors, or commit anyway with crm -F", err, errNotCommitted))
 		}
 	}
 	after, err := sh.write(ctx, e, force)
@@ -172,7 +172,7 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 			return withConfiguration(root, e.draft.Configuration()), nil
 		}
 		if both := clashes(e, now); len(both) > 0 && !force {
-			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite those changes", strings.Join(both, ", "))
+			return nil, exit.Errorf(exit.Old, "%s changed in the cluster while you were editing; run \"refresh\" and edit again, or use \"commit force\" to overwrite the cluster's version", strings.Join(both, ", "))
 		}
 		patch := cib.Diff(e.from.Configuration(), e.draft.Configuration())
 		merged, err := patch.Apply(now.Configuration())

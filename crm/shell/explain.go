@@ -154,5 +154,5 @@ func (c *call) savedInput(ctx context.Context, number int) (*cib.Element, time.T
 			return decided(doc, f.Time)
 		}
 	}
-	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; ask the node that was the DC at the time", number)
+	return nil, time.Time{}, exit.Errorf(exit.NoSuch, "this node has no saved input for transition %d; run the command on the node that was the DC at the time", number)
 }

@@ -111,7 +111,7 @@ func TestWaitingTellsTheOutcome(t *testing.T) {
 		good, bad string // events after which it has come about, and has not
 		says      string
 	}{
-		{"resource start down", "down:n2:start:0", "", "down is not running; crm explain down"},
+		{"resource start down", "down:n2:start:0", "", "down is not running; run crm explain down"},
 		{"resource start down", "down:n2:start:0", "down:n2:start:1", "down is not running"},
 		{"resource start g", "one:n1:start:0 two:n1:start:0", "one:n1:start:0", "two is not running"},
 		{"resource start k", "db:n1:start:0", "", "db is not running"},

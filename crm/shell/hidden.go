@@ -70,7 +70,7 @@ func revealed(before, edited *cib.Element) (*cib.Element, error) {
 		return nv.With("value", value)
 	})
 	if lost != "" {
-		return edited, exit.Errorf(exit.DataErr, "%s: this is a masked value from crm configure show, not the real one; enter the real value, or use a file written by crm configure save", lost)
+		return edited, exit.Errorf(exit.DataErr, "%s: this value was masked by crm configure show; enter the real value, or use a file written by crm configure save", lost)
 	}
 	return edited, nil
 }

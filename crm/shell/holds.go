@@ -74,7 +74,7 @@ func (sh *Shell) warnOfHolds(root *cib.Element, ids []string) {
 // holdsOn says who is held by what, and how that ends, for a primitive and the resources around it.
 func holdsOn(s *status.Status, r *status.Resource) (why []string) {
 	if s.Options.Maintenance {
-		return []string{"any resources because it is in maintenance mode; to leave maintenance mode, run crm maintenance off"}
+		return []string{"any resources because maintenance mode is on; to turn it off, run crm maintenance off"}
 	}
 	for _, h := range []hold{unmanaged, inMaintenance} {
 		if r.Managed || !h.is(r.Meta[h.name]) {

@@ -24,12 +24,12 @@ import (
 
 // importCommands are those of the level import: one for each program whose configuration can be read.
 func importCommands() []*command {
-	const report = "The configuration goes to standard output or a file, as a script for crm -f; with --load it is committed to the cluster. " +
+	const report = "The command writes the configuration to standard output or to a file, as a script for crm -f. With --load, it commits the configuration to the cluster instead. " +
 		"The report on standard error gives the result for every input line: imported unchanged (\"taken over\"), changed (and how), not needed, or not supported (and why). " +
 		"The exit status is 0 if nothing is lost, 113 if a line has no equivalent (0 with crm -F), and 65 if the input has a syntax error."
 	return []*command{
 		{name: "keepalived", args: "[--beside] [NODE=]FILE… [-o FILE|--load]", short: "Import keepalived.conf", min: 1, max: -1, flags: keepalivedFlags, harmless: true, run: importWith(importKeepalived),
-			long: report + "\nGive each director's file together with its node name. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
+			long: report + "\nSpecify each director's file together with the director's node name, as NODE=FILE. VRRP priorities then become location scores, and the imported resources run only on the named nodes.\n" +
 				"With --beside, the cluster exchanges VRRP advertisements with the machines that still run keepalived, or with a router. In that mode, a node runs the imported resources only after you run crm node attribute NODE set keepalived off.",
 			example: "crm import keepalived director-a=/tmp/a/keepalived.conf director-b=/tmp/b/keepalived.conf -o site.crm"},
 		{name: "ldirectord", args: "FILE [-o FILE|--load]", short: "Import ldirectord.cf", min: 1, max: 1, flags: importFlags, harmless: true, run: importWith(importLdirectord), long: report, example: "crm import ldirectord /etc/ha.d/ldirectord.cf"},
@@ -53,8 +53,8 @@ func keepalivedFlags(fs *pflag.FlagSet) {
 
 func piranhaFlags(fs *pflag.FlagSet) {
 	importFlags(fs)
-	fs.String("primary", "", "the `NODE` that was the primary")
-	fs.String("backup", "", "the `NODE` that was the backup")
+	fs.String("primary", "", "the `NODE` that was the primary director")
+	fs.String("backup", "", "the `NODE` that was the backup director")
 }
 
 // importWith reads a source of some kind, reports, and passes on what became of it.
@@ -77,7 +77,7 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.args, ", ")))))
 		}
 		if r.Err != nil && !c.set.force {
-			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; correct this, or continue anyway with crm -F", r.Err))
+			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written; fix the errors, or continue anyway with crm -F", r.Err))
 		}
 		script := r.Config.Script("# Made by crm import from " + strings.Join(c.args, ", ") + ".\n" + importHeading)
 		switch {
@@ -186,7 +186,7 @@ func importPiranha(c *call) (r importer.Result, err error) {
 	src.Primary, _ = c.flags.GetString("primary")
 	src.Backup, _ = c.flags.GetString("backup")
 	if src.Backup != "" && (src.Primary == "" || src.Primary == src.Backup) {
-		return r, exit.Errorf(exit.Usage, "--backup needs --primary with the name of the other node")
+		return r, exit.Errorf(exit.Usage, "--backup requires --primary; specify the names of both nodes")
 	}
 	src.File, err = anyImportFile(c, c.args[0])
 	return piranha.Import(src), err

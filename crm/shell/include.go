@@ -75,7 +75,7 @@ func located(top, from, name string, copied bool) (pattern string, guessed bool,
 		}
 	}
 	if copied && len(matches(name)) > 0 {
-		return "", false, fmt.Errorf("%s on this machine may differ from the file that %s includes; copy that file from the original machine into the same directory as %[2]s", name, top)
+		return "", false, fmt.Errorf("%[2]s includes %[1]s, but the file of that name on this machine may differ from the original; copy the original into the same directory as %[2]s", name, top)
 	}
 	return name, false, nil
 }

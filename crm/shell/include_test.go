@@ -38,7 +38,7 @@ func TestIncludedOfAnotherMachine(t *testing.T) {
 	if files, err := open(from, "/etc/keepalived/conf.d/*.conf"); err != nil || len(files) != 1 || files[0].Text != "its own" {
 		t.Errorf("%v, %v", files, err)
 	}
-	if files, err := open(from, filepath.Join(dir, "here/shared.conf")); err == nil || !strings.Contains(err.Error(), "on this machine may differ from the file that") {
+	if files, err := open(from, filepath.Join(dir, "here/shared.conf")); err == nil || !strings.Contains(err.Error(), "on this machine may differ from the original") {
 		t.Errorf("%v, %v", files, err)
 	}
 	if files, err := open(from, "conf.d/none-*.conf"); err != nil || files != nil {

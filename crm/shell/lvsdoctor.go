@@ -15,7 +15,7 @@ import (
 // lvsDoctorFlags are the options of crm lvs doctor.
 func lvsDoctorFlags(fs *pflag.FlagSet) {
 	fs.Bool("local", false, "print this node's network setup as JSON, without diagnosing it")
-	fs.String("questions", "", "with --local, also run the checks requested in `FILE` (JSON), - for standard input")
+	fs.String("questions", "", "with --local, also run the checks requested in the JSON file `FILE` (- for standard input)")
 }
 
 // doctorShows are the faults of the site, or with --local what this node is, always as JSON.

@@ -36,7 +36,7 @@ func lvsStatus(ctx context.Context, c *call) ([]directorStatus, error) {
 	defer cancel()
 	st, err := control.Ask(ctx, control.Socket(c.io.Getenv("HA_RSCTMP"), c.args[0]), control.Request{Do: control.Show})
 	if err != nil {
-		return nil, exit.With(exit.NotRunning, fmt.Errorf("cannot query director %s on this node: %w; crm lvs status without an argument shows the directors on all nodes", c.args[0], err))
+		return nil, exit.With(exit.NotRunning, fmt.Errorf("cannot query director %s on this node: %w; to see the directors on all nodes, run crm lvs status without an argument", c.args[0], err))
 	}
 	return []directorStatus{{Status: st, here: true}}, nil
 }

@@ -33,7 +33,7 @@ func manual(root *command) string {
 	fmt.Fprintf(&b, ".TH CRM 8 \"\" \"Systole %s\" \"Cluster administration\"\n", release.Version())
 	b.WriteString(".SH NAME\ncrm \\- view and manage a high-availability cluster\n.SH SYNOPSIS\n.B crm\n[options] [level] [command ...]\n.SH DESCRIPTION\n")
 	b.WriteString(troff(root.long) + " Without a command, crm starts an interactive session; given only the name of a level, it starts the session at that level. Commands can be abbreviated as long as they are unambiguous.\n")
-	b.WriteString("To work on a CIB other than the running cluster's, set CIB_file or CIB_shadow, or use the corresponding option.\n.SH OPTIONS\n")
+	b.WriteString("To work on a CIB file or a shadow CIB instead of the running cluster, set the environment variable CIB_file or CIB_shadow, or use the corresponding option.\n.SH OPTIONS\n")
 	literal(&b, root.optionUsages())
 	b.WriteString(".SH COMMANDS\n")
 	section(&b, root)

@@ -22,7 +22,7 @@ func mustExist(root *cib.Element, id string) (*cib.Element, error) {
 // noInstance refuses the name of a clone's instance where a command would change all instances.
 func noInstance(root *cib.Element, word string) error {
 	if e, _ := change.Resource(root, word); e != nil && e.ID() != word {
-		return exit.Errorf(exit.Usage, "%s names one instance, but this command would change all instances; specify %s instead, or stop one instance with crm resource ban %[2]s NODE", word, e.ID())
+		return exit.Errorf(exit.Usage, "%s is one instance of a clone, but this command would change all instances; specify %s instead, or stop one instance with crm resource ban %[2]s NODE", word, e.ID())
 	}
 	return nil
 }

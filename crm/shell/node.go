@@ -179,7 +179,7 @@ func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string)
 		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
-		c.info("%s: also removed the temporary %s setting, which applied until the next restart", node, name)
+		c.info("%s: also removed the temporary %s setting, which would have lasted until the next restart", node, name)
 	}
 	for _, n := range status.Unpack(base.Root(), c.now()).Nodes {
 		if n.Name == node && n.StandbyOnFail && name == "standby" {
@@ -341,7 +341,7 @@ func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
 	if absent := voters.Absent(online); len(absent) > 0 {
 		remedy = "bring back " + strings.Join(absent, ", ") + " first"
 	}
-	return exit.Errorf(exit.Unsafe, "without node %s the cluster would lose its quorum and stop all resources; %s, or fence it anyway with crm -F", node, remedy)
+	return exit.Errorf(exit.Unsafe, "without node %s the cluster would lose its quorum and stop all resources; %s, or fence the node anyway with crm -F", node, remedy)
 }
 
 // nodeClearstate states that a node is down, on the word of a human.

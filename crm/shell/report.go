@@ -31,7 +31,7 @@ func reportFlags(fs *pflag.FlagSet) {
 	fs.String("from", "", fromUsage)
 	fs.StringP("to", "t", "", toUsage)
 	fs.String("file", "", "write to `FILE` instead of systole-report-DATE.tar.gz in the current directory")
-	fs.StringP("from-or-file", "f", "", "same as --from if `WORD` is a time, otherwise same as --file")
+	fs.StringP("from-or-file", "f", "", "if `WORD` is a time, same as --from; otherwise, same as --file")
 	fs.StringArrayP("nodes", "n", nil, "collect only from these `nodes`, separated by spaces")
 	fs.BoolP("single-node", "S", false, "collect only from this node")
 }

@@ -150,7 +150,7 @@ func (sh *Shell) fits(ctx context.Context, rsc, tag, name, value string) error {
 	fresh := slices.DeleteFunc(verify.Check(ctx, after, sh.agents), func(f verify.Finding) bool { return slices.Contains(before, f) })
 	sh.warnings(fresh)
 	if err = errors.Join(verify.Error(fresh), sh.taken(ctx, base.Root(), after)); err != nil {
-		return exit.With(exit.Of(err), fmt.Errorf("%w\nnothing was changed; correct this, or do it anyway with crm -F", err))
+		return exit.With(exit.Of(err), fmt.Errorf("%w\nnothing was changed; fix the errors, or make the change anyway with crm -F", err))
 	}
 	return nil
 }
@@ -237,9 +237,9 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	case len(found) == 0 && value == "0":
 		return nil
 	case len(found) == 0:
-		return exit.Errorf(exit.NoSuch, "fail counts are kept per operation, and resource %s has none on node %s yet; add the operation and its interval in seconds, as in: crm resource failcount %[1]s set %[2]s %s monitor 10", rsc, node, value)
+		return exit.Errorf(exit.NoSuch, "fail counts are kept per operation, and resource %s has no fail count on node %s yet; specify the operation and its interval in seconds, as in: crm resource failcount %[1]s set %[2]s %s monitor 10", rsc, node, value)
 	default:
-		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several on node %s (%s); add the operation and its interval in seconds after the value", rsc, node, strings.Join(found, ", "))
+		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); after the value, specify the operation and its interval in seconds", rsc, node, strings.Join(found, ", "))
 	}
 	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }

@@ -24,7 +24,7 @@ import (
 func serviceCommands() (list []*command) {
 	for _, verb := range []struct{ name, short, done string }{
 		{"start", "Start systoled", "started"},
-		{"stop", "Move all resources off nodes and stop systoled", "stopped"},
+		{"stop", "Stop systoled on nodes, after moving all resources off them", "stopped"},
 		{"restart", "Restart systoled", "restarted"},
 		{"enable", "Start systoled automatically at boot", "enabled"},
 		{"disable", "Do not start systoled at boot", "disabled"},

@@ -97,14 +97,14 @@ func globalFlags(s *settings) *pflag.FlagSet {
 	fs.SetInterspersed(false)
 	fs.Usage = func() {}
 	s.sorted = true
-	fs.BoolVarP(&s.force, "force", "F", false, "proceed where crm would otherwise refuse or ask for confirmation")
+	fs.BoolVarP(&s.force, "force", "F", false, "override safety checks and skip confirmation prompts")
 	fs.BoolVarP(&s.wait, "wait", "w", false, "wait until the cluster is idle; exit with status 113 if the requested state was not reached")
 	fs.StringVarP(&s.file, "file", "f", "", "read commands from `FILE`, - for standard input")
 	fs.StringVarP(&s.shadow, "cib", "c", "", "work on the shadow CIB `NAME`")
 	fs.StringVar(&s.cibFile, "cib-file", "", "work on the CIB in `FILE` (or set CIB_file)")
 	fs.StringVar(&s.socket, "socket", "", "path of the daemon's socket (or set SYSTOLE_SOCKET)")
 	fs.BoolVar(&s.dryRun, "dry-run", false, "show what the cluster would do, without committing anything")
-	fs.StringP("display", "D", "", "plain or color; ignored (for crmsh compatibility), as output is always plain")
+	fs.StringP("display", "D", "", "plain or color; accepted for crmsh compatibility, but the output is always plain")
 	fs.BoolVar(&s.version, "version", false, "print the version")
 	fs.BoolP("regression-tests", "R", false, "ignored (for crmsh compatibility)")
 	fs.BoolP("debug", "d", false, "ignored (for crmsh compatibility)")
@@ -167,7 +167,7 @@ func (sh *Shell) single(ctx context.Context, args []string) error {
 		return sh.session(ctx)
 	}
 	if sh.set.file != "" {
-		return exit.Errorf(exit.Usage, "the commands are read from %s, so no command can be given on the command line; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
+		return exit.Errorf(exit.Usage, "commands cannot come from both %s and the command line; leave out either -f or %q", sh.set.file, strings.Join(args, " "))
 	}
 	return sh.run(ctx, clitext.FromArgs(args))
 }

@@ -49,7 +49,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 	}
 	answers, err := validate.Cluster(ctx, client, ask)
 	if err != nil {
-		sh.warn("the parameters were not validated by any agent: %v", err)
+		sh.warn("the resource agents could not be asked to validate the parameters: %v", err)
 		return nil
 	}
 	var refused []error
@@ -66,7 +66,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 		}
 	}
 	if slices.Sort(unasked); len(unasked) > 0 {
-		sh.warn("no agent responded to the request to validate the parameters of %s", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
+		sh.warn("the parameters of %s were not validated, because no agent responded", strings.Join(unasked[:min(len(unasked), warningsShown)], ", "))
 	}
 	return errors.Join(refused...)
 }

@@ -181,7 +181,7 @@ func (s *setup) agreed(ctx context.Context, question string) error {
 	}
 	prompt := s.prompt(ctx)
 	if prompt == nil {
-		return exit.Errorf(exit.Unsafe, "nothing was changed: there is no terminal to ask for confirmation; add --yes")
+		return exit.Errorf(exit.Unsafe, "nothing was changed: cannot ask for confirmation without a terminal; add --yes")
 	}
 	if answer, _ := prompt(question); !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
 		return exit.Errorf(exit.Unsafe, "nothing was changed")
@@ -217,7 +217,7 @@ func (s *setup) setSecrets(ctx context.Context, site template.Site, secrets []st
 
 func (s *setup) askPassword(ctx context.Context, device string) (typed []byte, err error) {
 	if !isTerminal(s.io.In) {
-		return nil, exit.Errorf(exit.NoInput, "there is no terminal to ask for a password; set it first: crm resource secret set %s password -C", device)
+		return nil, exit.Errorf(exit.NoInput, "cannot prompt for a password without a terminal; set the password first: crm resource secret set %s password -C", device)
 	}
 	for len(typed) == 0 && err == nil {
 		fmt.Fprintf(s.io.Err, "BMC password for %s: ", strings.TrimPrefix(device, "fence-"))
@@ -278,7 +278,7 @@ func (s *setup) running(ctx context.Context, site template.Site) error {
 		}
 	}
 	if len(stopped) > 0 {
-		return exit.Errorf(exit.Unsatisfied, "the site is loaded, but these resources are not running: %s; crm status and crm explain %s say why", strings.Join(stopped, ", "), stopped[0])
+		return exit.Errorf(exit.Unsatisfied, "the configuration is loaded, but these resources are not running: %s; run crm status and crm explain %s to see why", strings.Join(stopped, ", "), stopped[0])
 	}
 	return nil
 }

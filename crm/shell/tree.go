@@ -17,16 +17,16 @@ func tree() *command {
 			{name: "monitor", short: "Watch and control the cluster on a live screen", run: runMonitor,
 				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. Before it changes anything in the cluster, the monitor shows what will happen and asks for confirmation."},
 			{name: "health", short: "Report problems, their causes and how to fix them", shows: shows(clusterHealth, tellHealth),
-				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, 3 if the state cannot be read."},
+				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
 			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Explain why a resource runs where it does, and which commands would change its placement", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
 				long:    "Each suggested command has been checked by simulating it with the scheduler. Nothing is changed.",
 				example: "crm explain vip\ncrm explain vip b\ncrm explain vip --input /tmp/input.xml.gz"},
 			{name: "analyze", short: "Analyze the effect of possible failures", sub: []*command{
 				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show which resources would stop, move or be left unprotected if a node or resource failed", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
-					long: "Simulates the loss of each node (each pair of nodes with --depth 2) and the permanent failure of each resource on its node. A resource is unprotected if losing one more node would stop it. " +
+					long: "The command simulates the loss of each node, and the permanent failure of each resource on its node. With --depth 2, it also simulates the loss of each pair of nodes. A resource is unprotected if losing one more node would stop it. " +
 						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check. " +
-						"A fence device that is configured for only one node does not count if that node is the only one left to run it.",
+						"No node fences itself, so a fence device for a single node is not counted as stopped if only that node is left to run it.",
 					example: "crm analyze failures --file cib.xml --except backup"},
 			}},
 			{name: "simulate", args: "[option…]", short: "Show what the cluster would do now (accepts crm_simulate options)", max: -1, raw: true, shows: showsBeside(simulateLive, simulateAnswer), example: "crm simulate -S -d a"},
@@ -37,7 +37,7 @@ func tree() *command {
 			{name: "report", args: "[-f TIME] [-t TIME] [DEST]", short: "Collect diagnostic data from all nodes into an archive", max: 1, flags: reportFlags, run: makeReport,
 				long:    "The archive contains the events, logs, configuration, scheduler inputs, versions and timings of each node that responds, and a table of contents. It covers the last 24 hours unless a time is given. Secret values are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
 				example: "crm report -f \"yesterday 2:30\" -t \"yesterday 4:00\" /tmp/night"},
-			{name: "report __slave", args: "[NAME=VALUE…]", short: "Send this node's diagnostic data to crmsh when crmsh collects a report", max: -1, raw: true, run: reportForCrmsh},
+			{name: "report __slave", args: "[NAME=VALUE…]", short: "Send this node's diagnostic data to crmsh (used by crmsh to collect a report)", max: -1, raw: true, run: reportForCrmsh},
 			{name: "configure", short: "Change the configuration", sub: configureCommands()},
 			{name: "resource", aliases: []string{"rsc"}, short: "Manage resources", sub: resourceCommands(),
 				long: "A tag, or a pattern such as 'web*', can be used in place of resource names, except with the commands move, ban, meta, param, utilization, secret and failcount."},
@@ -78,7 +78,7 @@ func configureCommands() []*command {
 		objectCommand("ms", "ID RESOURCE [meta…] [params…]", "Define a promotable clone (legacy syntax)", "configure ms cl-db db meta notify=true", "master"),
 		objectCommand("bundle", "ID docker|podman image=… [network…] [storage…] [primitive ID] [meta…]", "Define a resource that runs in containers", "configure bundle httpd docker image=httpd:2.4 replicas=2"),
 		objectCommand("rsc_template", "ID AGENT [params…] [meta…] [op…]", "Define a template for primitives", "configure rsc_template vm VirtualDomain op start timeout=90s"),
-		objectCommand("location", "ID RESOURCE [role=] [resource-discovery=] SCORE: NODE | rule…", "Prefer or forbid nodes for a resource", "configure location web-here web 100: a"),
+		objectCommand("location", "ID RESOURCE [role=] [resource-discovery=] SCORE: NODE | rule…", "Define which nodes a resource prefers or must avoid", "configure location web-here web 100: a"),
 		objectCommand("colocation", "ID SCORE: RESOURCE[:ROLE] WITH[:ROLE] | sets", "Keep resources together or apart", "configure colocation web-with-db inf: web cl-db:Promoted", "collocation"),
 		objectCommand("order", "ID [KIND:] FIRST[:ACTION] THEN[:ACTION] | sets [symmetrical=]", "Define the order in which resources start and stop", "configure order db-first Mandatory: cl-db:promote web:start"),
 		objectCommand("rsc_ticket", "ID TICKET: RESOURCE[:ROLE]… [loss-policy=]", "Make resources depend on a ticket", "configure rsc_ticket t1 ticketA: web loss-policy=stop"),
@@ -100,7 +100,7 @@ func configureCommands() []*command {
 		{name: "edit", args: "[xml] [ID|type:T|…]", short: "Edit objects in a text editor", max: -1, raw: true, changes: true, run: configureEdit, complete: theObjects},
 		{name: "filter", args: "PROGRAM [xml] [ID|type:T|…]", short: "Modify objects by piping them through a program", min: 1, max: -1, raw: true, changes: true, run: configureFilter, example: `configure filter "sed s/10s/20s/"`},
 		{name: "load", args: "[xml] {update|replace|push} FILE", short: "Load configuration from a file", min: 1, max: 3, changes: true, run: configureLoad, complete: inTurn(words("update", "replace", "push", "xml")),
-			long:    "The update method adds and changes objects. The replace method replaces the whole configuration with the file, but keeps the nodes. The push method is like replace, but the parts that do not change keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
+			long:    "The update method adds and changes objects. The replace method replaces the whole configuration with the contents of FILE, but keeps the nodes. The push method works like replace, except that unchanged parts keep their IDs. FILE contains crm syntax or XML; use - for standard input.",
 			example: "configure load update site.crm"},
 		{name: "save", args: "[xml] [ID|type:T|…] FILE", short: "Write the configuration to a file", min: 1, max: -1, raw: true, harmless: true, run: configureSave, example: "configure save site.crm"},
 		{name: "delete", aliases: []string{"remove", "rm"}, args: "[--force] ID…", short: "Delete objects and the constraints that refer to them", min: 1, max: -1, changes: true, flags: forceFlag, run: configureDelete, complete: theObjects},
@@ -121,7 +121,7 @@ func configureCommands() []*command {
 				fs.BoolP("true", "t", false, "interpret the value as a boolean, and print true or false")
 			}, complete: words()},
 		{name: "default-timeouts", args: "RESOURCE…", short: "Set operation timeouts to the values the agents recommend", long: "Missing start and stop operations are added. In a promotable clone, missing promote and demote operations are added too.", min: 1, max: -1, changes: true, run: configureTimeouts, complete: theResources},
-		{name: "simulate", aliases: []string{"ptest"}, args: "[nograph] [scores] [utilization] [actions]", short: "Show what a commit would make the cluster do", max: -1, shows: showsBeside(configureSimulate, editedPlan), complete: words("scores", "utilization", "actions", "nograph")},
+		{name: "simulate", aliases: []string{"ptest"}, args: "[nograph] [scores] [utilization] [actions]", short: "Show what the cluster would do if the changes were committed", max: -1, shows: showsBeside(configureSimulate, editedPlan), complete: words("scores", "utilization", "actions", "nograph")},
 		{name: "cib", short: "Work on shadow copies of the CIB", sub: cibCommands()},
 		{name: "ra", short: "Inspect resource agents", sub: raCommands()},
 	}
@@ -153,13 +153,13 @@ func resourceCommands() []*command {
 		{name: "utilization", args: attribute, short: "Manage utilization attributes", min: 3, max: 4, raw: true, shows: attributes(resourceAttribute("--utilization")), complete: setShow},
 		{name: "secret", args: "{set|get|check|stash|unstash|delete} RESOURCE NAME [VALUE] | sync", short: "Manage secret parameters, which are stored outside the CIB", min: 1, max: 4, raw: true, run: resourceSecret,
 			complete: inTurn(words(secretVerbs...), theResources, words()),
-			long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so it never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come first, and \"show\" is an alias for \"get\".", example: "crm resource secret set db test_passwd"},
+			long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so the value never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come first, and \"show\" is an alias for \"get\".", example: "crm resource secret set db test_passwd"},
 		{name: "failcount", args: "RESOURCE {show NODE|delete NODE|set NODE VALUE [OPERATION [INTERVAL]]}", short: "Manage fail counts", min: 3, max: 6, shows: attributes(resourceFailcount), complete: inTurn(theResources, words("show", "delete", "set"), theNodes, words())},
 		{name: "constraints", args: "RESOURCE", short: "Show the constraints on a resource", min: 1, max: 1, shows: showsBeside(resourceTool("--constraints"), resourceConstraints), complete: theResources},
 		{name: "operations", args: "[RESOURCE] [NODE]", short: "Show the operation history of resources", max: 2, shows: showsBeside(resourceTool("--list-operations"), resourceOperations), complete: inTurn(theResources, theNodes)},
 		{name: "scores", short: "Show the scores of all resources", shows: showsBeside(resourceScores, scoresAnswer)},
 		{name: "trace", args: "RESOURCE [OP [INTERVAL] [DIR]]", short: "Enable tracing of a resource's operations", min: 1, max: 4,
-			long:    "Only agents that are shell scripts write traces. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, all configured operations are traced, as well as start, stop, promote and demote.",
+			long:    "Only agents that are shell scripts write traces. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, start, stop, promote, demote and all configured operations are traced.",
 			changes: true, run: resourceTrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 		{name: "untrace", args: "RESOURCE [OP [INTERVAL]]", short: "Disable tracing", min: 1, max: 3, changes: true, run: resourceUntrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 	}
@@ -199,7 +199,7 @@ func raCommands() []*command {
 func clusterCommands() []*command {
 	restoreFlags := func(fs *pflag.FlagSet) {
 		keyFileFlag(fs)
-		fs.Bool("no-secrets", false, "do not restore the secrets in the backup")
+		fs.Bool("no-secrets", false, "do not restore the secrets from the backup")
 		bindFlag(fs)
 		fs.String("node", "", "name of this node")
 	}
@@ -212,10 +212,10 @@ func clusterCommands() []*command {
 		{name: "remove", args: "NODE", short: "Remove another node from the cluster", max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},
 		{name: "link", args: "list | add [NODE=]ADDRESS… | remove [NODE=]ADDRESS…", short: "Show, add or remove the links between the nodes", min: 1, max: 1 + 32*4, shows: shows(clusterLink, tellLinks),
-			long: "An address without a node name applies to this node. A link is not removed if that would isolate a node.", example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
+			long: "An address without a node name applies to this node. The command refuses to remove a link if a node would be isolated as a result.", example: "crm cluster link add a=10.1.0.1 b=10.1.0.2 c=10.1.0.3"},
 		{name: "address", args: "[NODE=]ADDRESS[,ADDRESS…]…", short: "Update the node addresses stored on this node, while systoled is stopped", min: 1, max: 32 * 4, run: clusterAddress,
 			long: "The given addresses replace all previous addresses of the named nodes. An address without a node name applies to this node.", example: "crm cluster address a=10.2.0.1 b=10.2.0.2 c=10.2.0.3"},
-		{name: "timing", short: "Show the timeouts derived from detect-within (the failure detection time in systole.conf), and the timings measured on this node", shows: shows(clusterTiming, tellTiming)},
+		{name: "timing", short: "Show the timings measured on this node, and the timeouts derived from detect-within (the failure detection time in systole.conf)", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write a backup archive", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,
 			long: "The archive contains the configuration and the event history. With --key-file, it also contains resource secrets and console accounts, encrypted with the passphrase or key in that file; you need the same passphrase or key to restore them."},

@@ -7,7 +7,7 @@ var All = slices.Concat(fromExamples, pairs)
 
 var fromExamples = []*Template{
 	{
-		Name: "ha-lamp", Short: "WordPress on six machines: two directors, web servers and a storage pair; includes configuration files and instructions",
+		Name: "ha-lamp", Short: "WordPress on six machines: two directors, two web servers and two storage machines; includes configuration files and instructions",
 		dir: "ha-lamp", files: []string{"fencing.crm", "site.crm", "README.md", "files"},
 		Variables: []Variable{
 			{Name: "network", Meaning: "the network that contains all machines and the site's addresses; the uploads directory is exported to this network over NFS", Default: "10.77.0.0/24", kind: network4,
@@ -22,12 +22,12 @@ var fromExamples = []*Template{
 				Default: "director-a/10.77.0.11/10.77.9.11,director-b/10.77.0.12/10.77.9.12", kind: nodes(2, "NODE/ADDRESS/BMC", ipv4), in: "network"},
 			{Name: "webs", Meaning: "the web servers, as many as you like",
 				Default: "web-1/10.77.0.13/10.77.9.13,web-2/10.77.0.14/10.77.9.14", kind: nodes(0, "NODE/ADDRESS/BMC", ipv4), in: "network"},
-			{Name: "stores", Meaning: "the storage pair, whose disks mirror each other",
+			{Name: "stores", Meaning: "the two storage machines, whose disks mirror each other",
 				Default: "store-a/10.77.0.15/10.77.9.15,store-b/10.77.0.16/10.77.9.16", kind: nodes(2, "NODE/ADDRESS/BMC", ipv4), in: "network"},
-			{Name: "storage", Meaning: "the address from which the web servers mount the uploads; it fails over between the two storage machines", Default: "10.77.0.101", kind: ipv4, in: "network"},
-			{Name: "database", Meaning: "the address of the database, by default the storage address plus one; it fails over between the two storage machines", Default: "{storage.next}", kind: ipv4, in: "network"},
+			{Name: "storage", Meaning: "the NFS address from which the web servers mount the uploads directory; this address fails over between the two storage machines", Default: "10.77.0.101", kind: ipv4, in: "network"},
+			{Name: "database", Meaning: "the address of the database, which fails over between the two storage machines; the default is the next address after the storage address", Default: "{storage.next}", kind: ipv4, in: "network"},
 			{Name: "ipmi-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, forms: []string{"username={}"}},
-			{Name: "disk", Meaning: "the unused disk in both storage machines; any data on it is lost", Default: "/dev/ubdb", kind: file},
+			{Name: "disk", Meaning: "an unused disk in each storage machine; any data on this disk will be erased", Default: "/dev/ubdb", kind: file},
 			{Name: "data", Meaning: "where the mirrored disk is mounted", Default: "/srv/site", kind: file},
 			{Name: "tables", Meaning: "the database directory on each storage machine, on a local disk", Default: "/srv/mysql", kind: file},
 			{Name: "wordpress", Meaning: "where WordPress is installed on the web servers", Default: "/srv/wordpress", kind: file},
@@ -46,17 +46,17 @@ var fromExamples = []*Template{
 		Variable{Name: "address", Meaning: meansAddress, Default: "fd77::100", kind: ipv6},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/fd77::13,web-2/fd77::14", kind: nodes(0, "NODE/ADDRESS", ipv6)}),
-	lvs("lvs-nat", "Load balancing by address translation: clients in one network, web servers in another behind the directors", "lvs-nat", "site.crm",
+	lvs("lvs-nat", "Load balancing by NAT: the clients are in one network, and the web servers are in another network behind the directors", "lvs-nat", "site.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' client-facing NIC", Default: "eth0", kind: device},
 		Variable{Name: "web-interface", Meaning: "the directors' NIC in the web servers' network", Default: "eth1", kind: device},
 		Variable{Name: "web-network", Meaning: "the network of the web servers", Default: "10.78.0.0/24", kind: network4, forms: []string{"cidr_netmask={bits}"}},
 		Variable{Name: "gateway", Meaning: "the web servers' default gateway; it moves with the virtual IP", Default: "10.78.0.254", kind: ipv4, in: "web-network"},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.78.0.13,web-2/10.78.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4), in: "web-network"}),
-	lvs("lvs-nat-one-network", "Load balancing by address translation with everything in one network", "lvs-nat", "one-network.crm",
+	lvs("lvs-nat-one-network", "Load balancing by NAT, with all machines in one network", "lvs-nat", "one-network.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
-		Variable{Name: "gateway", Meaning: "an address that routes the web servers' replies through the active director", Default: "10.77.0.254", kind: ipv4},
+		Variable{Name: "gateway", Meaning: "the gateway address through which the web servers send their replies to the active director", Default: "10.77.0.254", kind: ipv4},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.77.0.13,web-2/10.77.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4)}),
 	lvs("lvs-tun", "Load balancing by IP tunnels: web servers in any network", "lvs-tun", "site.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
@@ -77,8 +77,8 @@ func lvs(name, short, dir, script string, own ...Variable) *Template {
 	}
 	return &Template{Name: name, Short: short, dir: dir, files: []string{script}, Variables: slices.Concat(own, []Variable{
 		{Name: "directors", Meaning: "the directors", Default: "director-a,director-b", kind: nodes(2, "NODE", ipv4)},
-		{Name: "port", Meaning: "the port clients connect to, and nginx listens on", Default: "80", kind: port, forms: ports},
+		{Name: "port", Meaning: "the port to which clients connect, and on which nginx listens", Default: "80", kind: port, forms: ports},
 		{Name: "check", Meaning: "the health check page; a healthy web server answers it with status 200", Default: "/", kind: webPath, forms: []string{"http path={}"}},
-		{Name: "scheduler", Meaning: "how a web server is chosen", Default: "wrr", kind: scheduler, forms: []string{"scheduler={}"}},
+		{Name: "scheduler", Meaning: "the scheduling algorithm that selects a web server", Default: "wrr", kind: scheduler, forms: []string{"scheduler={}"}},
 	})}
 }

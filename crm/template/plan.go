@@ -99,7 +99,7 @@ func (p *planner) add(m inspect.Machine, s Step) {
 func (p *planner) unchanged() {
 	before, err := p.template.Render(p.cluster.saved(), p.values["today"])
 	if err != nil || before.Script() != p.Script() || before.answers != p.answers && len(p.plan.Steps) == 0 {
-		p.refuse("the cluster already has this site, with different values (see %s); use crm configure edit to change a running site", p.answers.Path)
+		p.refuse("this site is already configured in the cluster, but with different values (see %s); use crm configure edit to change a running site", p.answers.Path)
 	}
 }
 
@@ -147,7 +147,7 @@ func (p *planner) sameUsers() {
 	b, _ := p.cluster.machine(p.Nodes[1])
 	for _, name := range p.needs.users {
 		if x, y := a.Users[name], b.Users[name]; x != y && x != "" && y != "" {
-			p.refuse("the user %s has UID %s on %s but %s on %s; shared files need the same UID on both machines, so change one with usermod -u", name, x, a.Node, y, b.Node)
+			p.refuse("the user %s has UID %s on %s but %s on %s; shared files need the same UID on both machines, so change one of the UIDs with usermod -u", name, x, a.Node, y, b.Node)
 		}
 	}
 }
@@ -207,12 +207,12 @@ func (p *planner) software(m inspect.Machine) {
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
-		p.refuse("%s has no systemd unit %s, or the unit is masked; install it there, or specify another one with service=UNIT", m.Node, p.needs.unit)
+		p.refuse("%s has no systemd unit %s, or the unit is masked; install the unit on that machine, or specify another unit with service=UNIT", m.Node, p.needs.unit)
 	} else if m.Units[p.needs.unit].Name == "systoled" {
-		p.refuse("on %s, the specified unit is systoled, the cluster's own daemon, which cannot be a resource; specify another unit with service=UNIT", m.Node)
+		p.refuse("on %s, the specified unit is the cluster's own daemon (systoled), which cannot be a resource; specify another unit with service=UNIT", m.Node)
 	}
 	if _, has := m.Files[p.needs.foreign]; has && m.Answers == "" {
-		p.refuse("%s already has the file %s, which the cluster must write itself; move it out of the way", m.Node, p.needs.foreign)
+		p.refuse("%s already has the file %s, which the cluster must write itself; move or rename the existing file", m.Node, p.needs.foreign)
 	}
 }
 
@@ -239,7 +239,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
 			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("%s belongs to the network on NIC %s of %s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("on %[3]s, the network of %[1]s is on NIC %[2]s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
 			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
@@ -267,7 +267,7 @@ func (p *planner) units(m inspect.Machine) {
 	}
 	if stop != nil {
 		list := strings.Join(stop, " ")
-		p.add(m, Step{What: "stop and disable " + list + "; whatever they are serving will go offline, and the cluster will start the site's servers", Script: "systemctl --quiet disable --now " + list})
+		p.add(m, Step{What: "stop and disable " + list + " (anything served there now will go offline); the cluster will start the site's own servers instead", Script: "systemctl --quiet disable --now " + list})
 	}
 	for _, name := range p.needs.disabled {
 		if m.Units[name].Enabled {

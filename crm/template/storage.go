@@ -72,7 +72,7 @@ func (p *planner) storage(i int) {
 	case s.disk.Path == "":
 		p.refuse("%s has no disk %s; %s", s.Node, s.name, remedy)
 	case s.marked && creates:
-		p.refuse("%s on %s is the smaller disk and must therefore hold the initial data, but it was set up earlier as an empty mirror; erase it with wipefs --all", s.name, s.Node)
+		p.refuse("%s on %s was set up earlier as an empty mirror, but it must hold the initial data because it is the smaller disk; erase the disk with wipefs --all", s.name, s.Node)
 	case s.made || s.marked:
 	case s.disk.Use != "":
 		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)

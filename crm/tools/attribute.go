@@ -109,7 +109,7 @@ func (a *attribute) run(p *program) error {
 			rsc = p.Getenv("OCF_RESOURCE_INSTANCE")
 		}
 		if rsc == "" {
-			return exit.Errorf(exit.Usage, "specify the resource after -p; it can be omitted only when called from a resource agent")
+			return exit.Errorf(exit.Usage, "specify the resource after -p; only a resource agent may omit the resource name")
 		}
 		a.name = "master-" + rsc
 		a.typ = cmp.Or(a.typ, "status")
@@ -150,7 +150,7 @@ func (a *attribute) place(p *program) error {
 	ofNode, changes := a.typ == "nodes" || a.typ == "status", a.hasValue || a.del
 	switch {
 	case a.node != "" && !ofNode:
-		return exit.Errorf(exit.Usage, "%s applies to the whole cluster, not to node %s: omit --node or --type", a.typ, a.node)
+		return exit.Errorf(exit.Usage, "the section %s applies to the whole cluster, not to node %s: omit --node or --type", a.typ, a.node)
 	case a.utilization && a.typ != "nodes":
 		return exit.Errorf(exit.Usage, "utilization attributes are always permanent: omit --type and --lifetime")
 	case a.id != "" && a.name == "" && a.typ == "status":

@@ -19,7 +19,7 @@ func CrmMaster(ctx context.Context, stdio *cli.IO, args []string) int {
 	if i := slices.IndexFunc(args, func(a string) bool { return slices.Contains([]string{"--help", "--help-all", "-?"}, a) }); i >= 0 {
 		c := crmAttribute
 		c.Name, c.About = "crm_master", "query and change the promotion score of a resource"
-		c.Notes = "\nActs on the resource given with -r, or else on the resource of the calling agent. The other options are the same as for crm_attribute.\n\nExample:\n  crm_master -r db -N a -v 100\n"
+		c.Notes = "\nThe command acts on the resource given with -r. Without -r, it acts on the resource whose agent called it. The other options are the same as for crm_attribute.\n\nExample:\n  crm_master -r db -N a -v 100\n"
 		return c.Run(ctx, stdio, args[i:i+1])
 	}
 	var out []string

@@ -154,7 +154,7 @@ primitive ruled ocf:heartbeat:Dummy params 2: rule #uname eq a state=one params 
 			step{"-C set " + id + " state x", 0, ""},
 			step{"check " + id + " state", 0, ""},
 			step{"stash " + id + " state", 108, "already a secret"},
-			step{"delete " + id + " state", 107, "remove it there first"},
+			step{"delete " + id + " state", 107, "remove the inherited value first"},
 			step{"unstash " + id + " state", 0, ""},
 		)
 		s.play(CrmResource, step{"-r " + id + " -g state", 0, "x\n"})

@@ -41,7 +41,7 @@ func only(args []string, letters string) bool {
 
 // refuseVotes answers -e and -v, which people type to let the last machine go on.
 func refuseVotes(st api.Status) error {
-	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover; "crm cluster remove" removes a node's vote`
+	remedy := `if a majority of the nodes is permanently lost, "crm cluster status" shows how to recover. To remove a node's vote, run "crm cluster remove"`
 	switch p := st.Pair; {
 	case p == nil:
 	case p.State == pair.ShownAlone:

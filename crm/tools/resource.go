@@ -53,7 +53,7 @@ var resourceCommands = []call.Command{
 	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
 	{Name: "stack", Short: "A", Help: "print the constraints on the resource and on the resources colocated with it", Takes: "resource recursive"},
 	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node"},
-	{Name: "validate", Help: "have the agent validate the configuration, at check `level`", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
+	{Name: "validate", Help: "ask the agent to validate the configuration, optionally at this check `level`", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
 	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval"},
 	{Name: "refresh", Short: "R", Help: "clear all history and probe again", Takes: "resource node"},
 	{Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v", Takes: ofAttribute + " parameter-value recursive"},
@@ -70,7 +70,7 @@ var resourceCommands = []call.Command{
 	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
 	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
 	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-check", Help: "check the resource on this node, at check `level`", Bare: "0", Takes: ofAgent, Words: true},
+	{Name: "force-check", Help: "check the resource on this node, optionally at this check `level`", Bare: "0", Takes: ofAgent, Words: true},
 }
 
 // CrmResource is crm_resource: everything about resources.

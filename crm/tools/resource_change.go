@@ -107,7 +107,7 @@ func (a *resourceCall) clear(p *program) error {
 			p.Printf(textCleared, id)
 		}
 		for _, id := range left {
-			fmt.Fprintf(p.Err, "%s: %s was not removed, because it applies to all roles; omit --promoted to remove it\n", p.Tool, id)
+			fmt.Fprintf(p.Err, "%s: the constraint %s was not removed, because it applies to all roles; omit --promoted to remove it\n", p.Tool, id)
 		}
 	}
 	return err

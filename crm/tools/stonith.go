@@ -37,11 +37,11 @@ var StonithAdmin = call.Tool{
 		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay"},
 		{Name: "unfence", Short: "U", Help: "unfence a `node`", Takes: "tolerance delay"},
 		{Name: "confirm", Short: "C", Help: "confirm that a `node` is powered off, after checking it yourself"},
-		{Name: "history", Short: "H", Help: "show the fencing history (of one `node`)", Bare: "*", Takes: "cleanup broadcast"},
+		{Name: "history", Short: "H", Help: "show the fencing history, optionally for one `node` only", Bare: "*", Takes: "cleanup broadcast"},
 		{Name: "list", Short: "l", Help: "list the devices that can fence a `node`"},
 		{Name: "list-registered", Short: "L", Help: "list the devices"},
 		{Name: "list-installed", Short: "I", Help: "list the fence agents"},
-		{Name: "list-targets", Short: "s", Help: "list the nodes a `device` can fence"},
+		{Name: "list-targets", Short: "s", Help: "list the nodes that a `device` can fence"},
 		{Name: "metadata", Short: "M", Help: "print an agent's metadata (requires -a)", Takes: "agent"},
 		{Name: "validate", Short: "K", Help: "ask the agent (-a) to validate the options (-o)", Takes: "agent option env-option"},
 		{Name: "query", Short: "Q", Help: "check whether a `device` is available"},
@@ -56,7 +56,7 @@ var StonithAdmin = call.Tool{
 		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was already fenced within this time")
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
 		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, clear the fencing history")
-		fs.BoolP("broadcast", "b", false, "ignored with -H; all nodes have the same history")
+		fs.BoolP("broadcast", "b", false, "accepted with -H, but ignored, because all nodes have the same history")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without a count; with -H, print only the time of the last fencing")
 		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")
 		return onCluster(func(p *program, _ []string) error {

@@ -111,10 +111,10 @@ func (a *ticketCall) run(p *program, command, param string) error {
 // refuse says what would come of it if a ticket were granted or revoked just so.
 func (a *ticketCall) refuse(command string) error {
 	if command == "grant" {
-		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat this with --force", a.ticket)
+		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat the command with --force", a.ticket)
 	}
-	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked, because that would apply its loss-policy to the resources that depend on it; stop those resources cleanly (crm_ticket --standby --ticket %[1]s), "+
-		"then repeat this with --force", a.ticket)
+	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked, because the resources that depend on this ticket would be subject to their loss-policy; stop those resources cleanly (crm_ticket --standby --ticket %[1]s), "+
+		"then repeat the command with --force", a.ticket)
 }
 
 func (a *ticketCall) list(p *program, how string) error {

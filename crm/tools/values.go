@@ -33,7 +33,7 @@ func assignments(words []string) (map[string]string, error) {
 // failures reads --operation and --interval, which choose among the failures of a resource.
 func failures(operation, interval string) (time.Duration, error) {
 	if operation == "" && interval != "" {
-		return 0, exit.Errorf(exit.Usage, "--interval applies to one operation: specify it with --operation")
+		return 0, exit.Errorf(exit.Usage, "--interval applies to one operation: specify that operation with --operation")
 	}
 	return span(interval)
 }

@@ -216,7 +216,7 @@ func (s *Source) writeFile(c Change) (version, output string, err error) {
 		return "", "", err
 	}
 	if v := before.Version(); c.Expect != nil && (v.AdminEpoch != c.Expect.AdminEpoch || v.Epoch != c.Expect.Epoch) {
-		return "", "", exit.Errorf(exit.Old, "%s was changed in the meantime (it is now at version %s, but was at %s when read); read it again and repeat the change", s.place.Path, v, *c.Expect)
+		return "", "", exit.Errorf(exit.Old, "%s was changed in the meantime (it is now at version %s, but version %s was read); read it again and repeat the change", s.place.Path, v, *c.Expect)
 	}
 	return s.writeOver(before, c)
 }

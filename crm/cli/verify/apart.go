@@ -44,8 +44,8 @@ func (c *checker) apart() {
 	}
 	for _, e := range against {
 		if a, b := e.Get("rsc"), e.Get("with-rsc"); a != b && lead(a) == lead(b) {
-			c.add(cib.Warning, e.ID(), "%s must not run with %s, but other colocations or a group put them together: "+
-				"one of them will never run, or they will keep swapping nodes; delete one of these constraints", a, b)
+			c.add(cib.Warning, e.ID(), "%s must not run with %s, but other colocations or a group keep them together, so "+
+				"either one resource will never run or both will keep swapping nodes; delete one of the conflicting constraints", a, b)
 		}
 	}
 }

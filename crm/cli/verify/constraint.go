@@ -37,14 +37,14 @@ func (c *checker) constraints() {
 	}
 	for _, k := range c.view.Config.Constraints {
 		if k, ok := k.(*model.Colocation); ok && c.view.Config.JoinsTemplates(k) {
-			c.add(cib.Warning, k.ID, "a colocation between two templates has no effect; put their resources into two tags, and colocate those")
+			c.add(cib.Warning, k.ID, "a colocation between two templates has no effect; put each template's resources into a tag, and colocate the two tags")
 		}
 	}
 	for level := range c.conf.Child("fencing-topology").Each("fencing-level") {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
 			if d := c.rsc[dev]; d == nil {
 				c.told[level.ID()] = true
-				c.add(cib.Error, "fencing_topology", "there is no fence device %q; define it, or remove it from the level for %s", dev, level.Get("target"))
+				c.add(cib.Error, "fencing_topology", "there is no fence device %q; define it, or remove it from the fencing level for %s", dev, level.Get("target"))
 			}
 		}
 	}
@@ -129,8 +129,8 @@ func (c *checker) fencing() {
 	switch {
 	case !service || device || !o.Fencing() || byWatchdog && o.Truth("have-watchdog"):
 	case byWatchdog:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: stonith-watchdog-timeout enables watchdog fencing, but no node has a watchdog, and there is no fence device; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if no resource can cause damage by running on two nodes at once")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at once")
 	}
 }

@@ -18,7 +18,7 @@ import (
 const (
 	noRemote = "Pacemaker Remote is not supported: install Systole on that machine and make it a node (crm cluster join)"
 	noLocks  = "in a way that needs Corosync, so it is not supported. Use GFS2 on a plain device, or mount a local file system on one node at a time and export it with NFS"
-	noSBD    = "sbd needs Corosync and Pacemaker, and does not run here: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
+	noSBD    = "sbd is not supported, because it needs Corosync and Pacemaker: configure a fence agent (crm ra list stonith), or set watchdog in systole.conf on every node"
 )
 
 // lockServices are the agents and units that cannot do without Corosync's lock manager.
@@ -112,5 +112,5 @@ func Moving(root *cib.Element) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: cib.Warning, Object: "property", Foreign: true,
-		Msg: sign + " relies on a watchdog, but sbd does not run here: set watchdog in systole.conf on every node, if you have not already done so"}}
+		Msg: sign + " relies on a watchdog, but sbd is not supported: set watchdog in systole.conf on every node, if you have not already done so"}}
 }

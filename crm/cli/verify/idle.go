@@ -43,7 +43,7 @@ func (c *checker) repeated(object string, list *cib.Element) {
 		var name, text string
 		switch e.Name() {
 		case "nvpair":
-			name, text = e.Get("name"), "%s is set twice, and only the first value counts; remove one of them"
+			name, text = e.Get("name"), "%s is set twice, and only the first value counts; remove one of the two values"
 		case "obj_ref", "resource_ref":
 			name, text = e.ID(), "%s is listed twice; remove one of them"
 		}

@@ -31,7 +31,7 @@ func (c *checker) pair() {
 	if len(nodes) != 2 || !slices.ContainsFunc(c.view.Resources(), service) {
 		return
 	}
-	const choices = "configure a fence device and set stonith-enabled=true, or set two-node-takeover=addresses (as VRRP does) or two-node-takeover=everything (which risks shared data)"
+	const choices = "configure a fence device and set stonith-enabled=true. Alternatively, set two-node-takeover=addresses (addresses move as with VRRP) or two-node-takeover=everything (shared data is at risk)"
 	switch {
 	case s.Takeover != pair.Nothing:
 		c.add(cib.Warning, "property", "two-node-takeover=%s: %s", s.Takeover, s.Takeover.Price())

@@ -21,7 +21,7 @@ func TestPair(t *testing.T) {
 		off + " no-quorum-policy=ignore":     {"warning: property: in a two-node cluster, no-quorum-policy=ignore does not make one node take over"},
 		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: if the two nodes cannot reach each other"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything": {
-			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: this resource writes shared data, and two-node-takeover=everything"},
+			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: two-node-takeover=everything"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {
 			"warning: property: two-node-takeover=everything: if all links", "warning: property: two-node-takeover=everything lets"},
 		"primitive s stonith:fence_scsi meta provides=unfencing":                                     {noProof},

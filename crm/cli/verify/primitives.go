@@ -60,7 +60,7 @@ func (c *checker) unfenced() {
 	for _, id := range u.Data {
 		if u.Accepted == "" {
 			c.found = append(c.found, Finding{Severity: cib.Warning, Object: id, Refused: true,
-				Msg: "this resource writes shared data, and " + u.Cause() + ", so two nodes may write at once: " + u.Remedy()})
+				Msg: u.Cause() + ", so two nodes may write this resource's shared data at once; " + u.Remedy()})
 		}
 	}
 	if u.Accepted != "" {

@@ -58,7 +58,7 @@ func TestTimeouts(t *testing.T) {
 		}
 		var got []string
 		for _, f := range Timeouts(t.Context(), cib.Empty().Root().WithChildren(d.Configuration()), slowAgent) {
-			_, write, _ := strings.Cut(f.Msg, "add or change: ")
+			_, write, _ := strings.Cut(f.Msg, "use these settings: ")
 			if got = append(got, write); f.Severity != cib.Warning || f.Object != "x" {
 				t.Errorf("%s: %v", text, f)
 			}

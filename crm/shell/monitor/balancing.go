@@ -103,7 +103,7 @@ func service(v director.Virtual, where string) []Line {
 		style, text = Alert, text+": NOT ENOUGH"
 	}
 	if v.Sorry != "" {
-		text += ", answered by the sorry server " + v.Sorry
+		text += ", requests go to the sorry server " + v.Sorry
 	}
 	if v.Panic {
 		style, text = Alert, text+", too many servers are down: health checks are ignored"

@@ -283,10 +283,10 @@ func or(lines []string, none string) []string {
 
 const help = `
 arrows     select a resource and a node; page up and down, home, end; also j, k and tab
-/          search by name, agent or node; enter keeps the search, esc ends it
-!          show only the resources with a problem, or all again
-p          show all problems in full, and the daemon's notices
-e, enter   explain why the resource is where it is, and what would change that
+/          search by name, agent or node; enter keeps the filter, esc clears it
+!          switch between all resources and only those with a problem
+p          show the full text of all problems and of the daemon's notices
+e, enter   explain the resource's placement, and how to change it
 v          events of the cluster
 l          log of the daemon on this node
 f          all failures and fencing

@@ -4,9 +4,9 @@ resource site {
     protocol C;
     device /dev/drbd0;
     meta-disk internal;
-    # When the other side is lost, the handler keeps it from being promoted until it has caught up.
+    # When the peer is lost, the handler prevents the peer from being promoted until its data is in sync again.
 {{- if ne .fencing "none"}}
-    # Writes wait for that, so no acknowledged write is ever on the losing side only.
+    # Writes wait until the handler has finished, so a failover never loses an acknowledged write.
 {{- end}}
     handlers {
         fence-peer "/usr/sbin/drbd-fence-peer --timeout 720h";
@@ -21,7 +21,7 @@ resource site {
         c-min-rate 8M;
     }
     # DRBD notices a dead peer within 1.5 s. A busy disk may take 11 s for a write (ko-count times timeout).
-    # If both sides have written without the other, nothing is discarded: they stay apart until you choose.
+    # After a split brain, nothing is discarded: the two sides stay disconnected until you choose which data to keep.
     net {
 {{- if eq .drbd "9"}}
         fencing {{$fencing}};

@@ -59,7 +59,7 @@ func (t Tool) once(fs *pflag.FlagSet) func(*pflag.Flag, string) error {
 			f = fs.Lookup(of[0])
 		}
 		if f.Changed && f.Value.Type() == "string" && f.Value.String() != value && !slices.Contains(strings.Fields(t.Always), f.Name) {
-			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run one command for each value", f.Name)
+			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run the command once for each value", f.Name)
 		}
 		return fs.Set(f.Name, value)
 	}

@@ -86,7 +86,7 @@ func (d *differ) versioned(e, original *cib.Element) *cib.Element {
 
 func (d *differ) read(r *call.Call, doc document, which string) (*cib.Element, error) {
 	if !doc.given() {
-		return nil, call.Plain(exit.DataErr, "the %s document is missing: specify the first with --original, and the second with --new or --patch", which)
+		return nil, call.Plain(exit.DataErr, "the %s document is missing: specify the first document with --original, and the second with --new or --patch", which)
 	}
 	e, err := doc.parse(r)
 	if err != nil {

@@ -225,7 +225,7 @@ const maxTable = 16 << 20
 func (p Program) restore(stdio *cli.IO, k Kernel) error {
 	text, err := io.ReadAll(io.LimitReader(stdio.In, maxTable+1))
 	if err != nil || len(text) > maxTable {
-		return cmp.Or(err, fmt.Errorf("the input is larger than %d bytes, too large for a saved table", maxTable))
+		return cmp.Or(err, fmt.Errorf("the input is larger than %d bytes, which is the limit for a saved table", maxTable))
 	}
 	n := 0
 	for line := range strings.Lines(string(plaintext.Read(text))) {

@@ -37,14 +37,14 @@ type request struct {
 const about = `Show the state of the cluster.
 
 Without -1, the display is refreshed until interrupted. The state comes from
-the running cluster, or from the file that CIB_file names.
+the running cluster, or from the file named by CIB_file.
 
 Sections for --include and --exclude, which apply from left to right:
   all none default attributes bans[:prefix] counts dc failcounts failures fencing
   fencing-failed fencing-pending fencing-succeeded maint-mode nodes operations
   options resources stack summary tickets times
 
-Example: everything about one resource, once:
+Example: show everything about one resource, then exit:
   crm_mon -1 -r -f -o --resource vip`
 
 // parse reads the command line; its error carries exit status 64.

@@ -62,11 +62,12 @@ var kinds = []struct {
 
 const about = `Simulate how the cluster reacts to its current state or to injected events.
 
-The CIB comes from a file (-x, "-" for standard input; bzip2 and gzip are
-unpacked), from standard input (-p), or from the cluster (-L, the default; or
-what CIB_file names). Nothing is written unless -X, -I, -O, -G or -D is given.
+The CIB comes from a file (-x), from standard input (-p or -x -), or from the
+cluster (-L, the default). If CIB_file is set, -L reads that file instead.
+Files compressed with bzip2 or gzip are unpacked automatically.
+Nothing is written unless -X, -I, -O, -G or -D is given.
 
-Example: what happens if node1 is lost and the address cannot start on node2:
+Example: simulate losing node1, then failing to start the resource vip on node2:
   crm_simulate -L -S -f node1 -F vip_start_0@node2=1`
 
 // parse reads the command line; its error carries exit status 64.

@@ -1,7 +1,7 @@
 <?php
 // How WordPress connects to its database, on every web server: /srv/wordpress/wp-content/db.php
 // A database failover takes seconds, so visitors wait instead of seeing an error. Each attempt is
-// short, because one that began while the address was down would be slow to notice its return.
+// short, because a long attempt would be slow to notice that the database's address is back.
 $wpdb = new class(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST) extends wpdb {
 	public function db_connect($allow_bail = true) {
 		$usual = ini_set('default_socket_timeout', 1);

@@ -10,7 +10,7 @@ resource site {
     # For DRBD 9, move the line "fencing" from disk to net, and write these handlers instead:
     #     fence-peer "/usr/lib/drbd/crm-fence-peer.9.sh";
     #     unfence-peer "/usr/lib/drbd/crm-unfence-peer.9.sh";
-    # Do not keep after-resync-target there: it runs when one volume has caught up with one peer.
+    # With DRBD 9, remove after-resync-target: it runs as soon as one volume has caught up with one peer.
     handlers {
         fence-peer "/usr/sbin/drbd-fence-peer";
         after-resync-target "/usr/sbin/drbd-unfence-peer";
