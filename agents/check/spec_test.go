@@ -74,7 +74,7 @@ func TestParseRefuses(t *testing.T) {
 		"tcp source-mark=0":              "is not a firewall mark",
 		"tcp connect-to=www.example.org": "is not an IP address",
 		"tcp send=hex:1":                 "expected hex: followed by pairs of digits",
-		"tcp expect=hex:1g":              "expected hex: followed by pairs of digits, in which x",
+		"tcp expect=hex:1g":              "expected hex: followed by pairs of digits (x matches",
 		"tcp expect=(":                   "is not a valid RE2 regular expression",
 		"tcp tls=maybe":                  `"maybe" is neither yes nor no`,
 		"tcp sni=a":                      "option tls: the options sni, verify and ca-file need tls=yes",

@@ -306,7 +306,7 @@ func (v *digestValue) set(s string) error {
 	algorithm, sum, _ := strings.Cut(strings.ToLower(s), ":")
 	raw, err := hex.DecodeString(sum)
 	if want := map[string]int{"md5": md5.Size, "sha256": sha256.Size}[algorithm]; err != nil || want == 0 || len(raw) != want {
-		return fmt.Errorf("%q is not a digest; expected md5: followed by 32 hexadecimal digits, or sha256: followed by 64", s)
+		return fmt.Errorf("%q is not a digest; expected md5: followed by 32 hexadecimal digits, or sha256: followed by 64 hexadecimal digits", s)
 	}
 	*v = digestValue{algorithm, sum}
 	return nil
@@ -386,7 +386,7 @@ func (v *patternValue) set(s string) error {
 	if isHex {
 		digits = strings.ToLower(digits)
 		if len(digits)%2 != 0 || digits == "" || strings.Trim(digits, "0123456789abcdefx") != "" {
-			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits, in which x stands for any digit", s)
+			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits (x matches any digit)", s)
 		}
 		*v = patternValue{text: hexPrefix + digits}
 		return nil

@@ -34,8 +34,8 @@ type Agent struct{ Service Service }
 var Metadata = resources.Metadata{
 	Name: "controld", Version: "1.0", API: "1.0",
 	Short: "Lets a node mount GFS2",
-	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which have been fenced. It also handles POSIX locks. " +
-		"Run it as a clone, and order each Filesystem resource with fstype=gfs2 after it. The agent needs fencing that powers a node off or resets it. " +
+	Long: "Tells the kernel's distributed lock manager (DLM) which nodes have a GFS2 file system mounted and which nodes have been fenced. The agent also handles POSIX locks. " +
+		"Run it as a clone, and add order constraints so that each Filesystem resource with fstype=gfs2 starts after the clone. The agent needs fencing that powers a node off or resets it. " +
 		"It needs neither Corosync nor dlm_controld. Systole also uses this agent for every resource that is configured as ocf:pacemaker:controld.",
 	Parameters: []resources.Parameter{
 		{Name: "args", Type: resources.ParamString, Short: "Options of dlm_controld",
@@ -43,7 +43,7 @@ var Metadata = resources.Metadata{
 		{Name: "daemon", Type: resources.ParamString, Default: foreignDaemon, Short: "Daemon that this agent replaces",
 			Long: "Accepted for compatibility. The value must be dlm_controld, but the agent does not start that daemon."},
 		{Name: "allow_stonith_disabled", Type: resources.ParamBoolean, Default: "false", Short: "Start without fencing",
-			Long: "Accepted for compatibility. It must be false."},
+			Long: "Accepted for compatibility. The value must be false."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "90s"},

@@ -80,7 +80,7 @@ func (a *Agent) read(op resources.Op) (m mirror, err error) {
 		m.conf = conf
 	}
 	if v.Bool("connect_only_after_promote") {
-		return m, Metadata.Wrong("connect_only_after_promote", "this agent always connects to the peer when it starts; if you need this parameter, use ocf:linbit:drbd instead")
+		return m, Metadata.Wrong("connect_only_after_promote", "this agent always connects to the peer during the start operation; if you need this parameter, use ocf:linbit:drbd instead")
 	}
 	words := strings.Fields(v.String("adjust_master_score"))
 	for i, w := range words {
@@ -194,7 +194,7 @@ func (m mirror) start(ctx context.Context) error {
 			return err
 		}
 		if !s.Up {
-			return fmt.Errorf("%s does not exist after being brought up", m.name)
+			return fmt.Errorf("the DRBD resource %s was brought up, but DRBD does not list it", m.name)
 		}
 		if !s.unseen() || s.Alone || time.Now().After(until) || !rest(ctx) {
 			m.rate(ctx, s)
@@ -226,7 +226,7 @@ func (m mirror) stop(ctx context.Context) error {
 		return err
 	}
 	if s.Up {
-		return fmt.Errorf("%s still exists after being taken down", m.name)
+		return fmt.Errorf("the DRBD resource %s was taken down, but DRBD still lists it", m.name)
 	}
 	m.tell(ctx, -1, settled)
 	return nil

@@ -6,10 +6,10 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "drbd", Version: "1.0", API: "1.1",
 	Short: "Manages a replicated DRBD device as a promotable clone",
-	Long: "Brings up a DRBD resource on both nodes and makes one of them primary. Use it as a promotable clone. It never forces a promotion, so a node whose data may be outdated stays secondary. " +
+	Long: "Brings up a DRBD resource on both nodes and makes one node primary. Run the agent as a promotable clone. The agent never forces a promotion, so a node whose data may be outdated stays secondary. " +
 		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use Systole's drbd-fence-peer program as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
-		"A node gets no score if it lacks DRBD quorum, or if its I/O is suspended for a reason other than fencing or \"drbdadm suspend-io\". If such a node is already promoted, its monitor fails. " +
+		"A node gets no promotion score if it lacks DRBD quorum or its I/O is suspended. If such a node is already promoted, its monitor operation fails. A suspension caused by fencing or by \"drbdadm suspend-io\" does not count. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "DRBD resource",
@@ -17,15 +17,15 @@ var Metadata = resources.Metadata{
 		{Name: "drbdconf", Type: resources.ParamString, Default: "/etc/drbd.conf", Short: "DRBD configuration file",
 			Long: "The file that the DRBD utilities read."},
 		{Name: "adjust_master_score", Type: resources.ParamString, Default: "0 10 1000 10000", Short: "Promotion scores",
-			Long: "Four scores, each at least as high as the one before. The first applies if the local data is consistent but may be outdated. The second applies if only the peer is up to date. The third applies if this node is up to date but cannot see the peer. The fourth applies if this node is up to date and either sees the peer or is promoted. A score of 0 prevents promotion."},
+			Long: "Four promotion scores, each at least as high as the one before. The first score applies if the local data is consistent but may be outdated. The second applies if only the peer is up to date. The third applies if this node is up to date but cannot see the peer. The fourth applies if this node is up to date and either sees the peer or is promoted. A score of 0 prevents promotion."},
 		{Name: "wfc_timeout", Type: resources.ParamString, Default: "5", Short: "How long a start waits for the peer, in seconds",
 			Long: "After this time, the start operation succeeds even if the peer has not connected. If the value is empty, the operation does not wait."},
 		{Name: "stop_outdates_secondary", Type: resources.ParamBoolean, Default: "false", Short: "Mark the data as outdated when stopping",
-			Long: "If the peer is promoted when this node stops, the local data is marked as outdated."},
+			Long: "If true, stopping the resource on this node marks the local data as outdated, provided that the peer is primary at that time."},
 		{Name: "remove_master_score_if_peer_primary", Type: resources.ParamString, Default: "false", Short: "No promotion score while the peer is promoted",
-			Long: "If true, this node has no promotion score while DRBD sees the peer as promoted. The value \"unexpected\" is treated as false."},
+			Long: "If true, this node has no promotion score while DRBD reports that the peer is primary. The value \"unexpected\" is treated as false."},
 		{Name: "fail_promote_early_if_peer_primary", Type: resources.ParamBoolean, Default: "false", Short: "Do not retry a promotion",
-			Long: "By default, a promotion is retried for as long as DRBD sees the peer as promoted, until the operation times out. If this parameter is true, the promotion fails after the first attempt."},
+			Long: "A promotion cannot succeed while DRBD reports that the peer is primary. By default, the agent then retries until the operation times out. If this parameter is true, the promotion fails after the first attempt."},
 		{Name: "require_drbd_module_version_ge", Type: resources.ParamString, Default: "8.0.0", Short: "Minimum version of the DRBD kernel module",
 			Long: "The resource does not start if the module is older than this version. If empty, there is no minimum."},
 		{Name: "require_drbd_module_version_lt", Type: resources.ParamString, Default: "10.0.0", Short: "Lowest version of the DRBD kernel module to reject",

@@ -93,9 +93,9 @@ func (s State) unfit() error {
 	case !s.each(func(v Volume) bool { return v.served() || v.Disk == consistent }):
 		return fmt.Errorf("the local disk is %s, and no up-to-date copy is reachable", s.Disks())
 	case !s.each(func(v Volume) bool { return v.Quorum }):
-		return errors.New("it does not have DRBD quorum")
+		return errors.New("the device does not have DRBD quorum")
 	case s.Failing:
-		return errors.New("DRBD is failing all its I/O (force-io-failures)")
+		return errors.New("DRBD is rejecting all I/O to the device (force-io-failures)")
 	case slices.ContainsFunc(s.Suspended, func(why string) bool { return why != "fencing" && why != "user" }):
 		return fmt.Errorf("its I/O is suspended (%s)", strings.Join(s.Suspended, ", "))
 	}

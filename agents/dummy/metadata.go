@@ -6,7 +6,7 @@ var all = []*resources.Metadata{&dummyMeta, &statefulMeta, &delayMeta}
 
 var (
 	stateParam = resources.Parameter{Name: "state", Type: resources.ParamString, Unique: true,
-		Short: "State file", Long: "The file that records that the resource is running; by default, a file named after the resource instance."}
+		Short: "State file", Long: "The file in which the agent records that the resource is running. By default, the file is named after the resource instance."}
 	sleepParam = resources.Parameter{Name: "op_sleep", Type: resources.ParamTime, Default: "0",
 		Short: "How long every operation takes", Long: "How long every operation takes"}
 )
@@ -23,7 +23,7 @@ func actions(names ...string) []resources.ActionSpec {
 }
 
 var dummyMeta = resources.Metadata{
-	Name: "Dummy", Version: "1.0", API: "1.0", Short: "Does nothing", Long: "A resource that only records that it is running. For tests and examples.",
+	Name: "Dummy", Version: "1.0", API: "1.0", Short: "Does nothing", Long: "A dummy resource for tests and examples. It does nothing except record that it is running.",
 	Parameters: []resources.Parameter{
 		stateParam, sleepParam,
 		{Name: "fake", Type: resources.ParamString, Default: "dummy", Short: "Any text", Long: "The value has no effect; change it to test how the cluster handles a parameter change."},
@@ -33,7 +33,7 @@ var dummyMeta = resources.Metadata{
 }
 
 var statefulMeta = resources.Metadata{
-	Name: "Stateful", Version: "1.0", API: "1.0", Short: "A promotable dummy resource", Long: "A resource with two roles that only records its current role. For tests and examples.",
+	Name: "Stateful", Version: "1.0", API: "1.0", Short: "A promotable dummy resource", Long: "A promotable dummy resource for tests and examples. It does nothing except record its current role.",
 	Parameters: []resources.Parameter{stateParam, sleepParam},
 	Actions:    actions("promote", "demote", "notify"),
 }

@@ -148,7 +148,7 @@ func (a *Agent) Use(ctx context.Context, c Call) resources.Result {
 	}
 	c.Action = word(c.Params, "on")
 	if on := a.once(ctx, meta, c); on.Code != resources.OK || on.Status != resources.StatusDone {
-		res.Output = fmt.Sprintf("%s is off; powering it back on failed: %s", c.Target, on.Reason)
+		res.Output = fmt.Sprintf("%s was powered off, but could not be powered back on: %s", c.Target, on.Reason)
 	}
 	return res
 }

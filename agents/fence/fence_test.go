@@ -131,7 +131,7 @@ func TestRebootWithoutReboot(t *testing.T) {
 		return as
 	}
 	a, input := device(t, false, "[ $action = off ]")
-	if res := a.Use(t.Context(), Call{Action: "reboot", Target: "n1"}); res.Code != resources.OK || !strings.Contains(res.Output, "powering it back on failed") {
+	if res := a.Use(t.Context(), Call{Action: "reboot", Target: "n1"}); res.Code != resources.OK || !strings.Contains(res.Output, "could not be powered back on") {
 		t.Errorf("off succeeded, on did not: %+v", res)
 	}
 	if got := actions(input()); !slices.Equal(got, []string{"off", "on"}) {

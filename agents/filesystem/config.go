@@ -94,14 +94,14 @@ func read(params map[string]string) (config, error) {
 		problem("fstype", "%q is not a valid file system type", c.fstype)
 	}
 	if !slices.Contains([]string{"auto", "force", "no"}, c.fsck) {
-		problem("run_fsck", "%q is not one of auto, force, no", c.fsck)
+		problem("run_fsck", "%q is not valid: use auto, force or no", c.fsck)
 	}
 	switch v.String("force_unmount") {
 	case "safe":
 		c.force = true
 	default:
 		if c.force, err = resources.ParseBool(v.String("force_unmount")); err != nil {
-			problem("force_unmount", "%q is not one of true, safe, false", v.String("force_unmount"))
+			problem("force_unmount", "%q is not valid: use true, safe or false", v.String("force_unmount"))
 		}
 	}
 	switch c.kind() {
@@ -157,5 +157,5 @@ func (c config) allowed(op resources.Op) error {
 		return nil
 	}
 	return fmt.Errorf("a clone would mount %s on several nodes at once, which destroys a file system of type %s: "+
-		"do not clone it, or set force_clones=true if each node has a device of its own", c.device, c.fstype)
+		"do not clone this resource, or set force_clones=true if each node has a device of its own", c.device, c.fstype)
 }

@@ -166,7 +166,7 @@ func check(ctx context.Context, fstype, device string) error {
 	}
 	const repaired = 1 // fsck(8): the exit status is a sum
 	if exit.Code&^repaired != 0 {
-		return fmt.Errorf("fsck of %s exited with status %d; repair it by hand. fsck reported: %s", device, exit.Code, exit.Text())
+		return fmt.Errorf("fsck of %s exited with status %d; repair the file system by hand. fsck reported: %s", device, exit.Code, exit.Text())
 	}
 	return nil
 }

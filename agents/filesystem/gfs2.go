@@ -70,7 +70,7 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 	case cluster == "":
 		return errors.New("GFS2 needs a clone of ocf:systole:controld, ordered to start before this file system")
 	case its != cluster:
-		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, but this cluster is %q; while it is not mounted on any node, run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, its, cluster, name)
+		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, but this cluster is %q; unmount the file system on all nodes, then run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, its, cluster, name)
 	}
 	return nil
 }

@@ -9,15 +9,15 @@ var Metadata = resources.Metadata{
 	Short: "Mounts a file system",
 	Long: "Mounts a local, network, in-memory or bind file system. By default, a monitor only reads the mount table, so it never hangs. " +
 		"With OCF_CHECK_LEVEL=10, the monitor also reads from the device or directory. With OCF_CHECK_LEVEL=20, it also writes a file and reads it back. " +
-		"The monitor fails if another mount hides the file system. A stop also unmounts anything mounted inside or on top of the file system, but leaves alone any earlier mounts that are hidden underneath it. " +
+		"The monitor fails if another mount hides the file system. A stop also unmounts anything that is mounted inside or on top of the file system. Earlier mounts hidden underneath the file system stay mounted. " +
 		"Processes that keep the file system busy are logged and killed. The stop succeeds only when the file system is unmounted.",
 	Parameters: []resources.Parameter{
 		{Name: "device", Type: resources.ParamString, Required: true, Short: "What to mount",
-			Long: "For a local file system, give a block device, or identify one as you would for mount(8): UUID=…, LABEL=…, PARTUUID=…, PARTLABEL=…, -U or -L. For NFS, give HOST:/PATH. For a bind mount, give a directory, and for a loop mount, a file. For a file system without a device, such as tmpfs, any word will do."},
+			Long: "For a local file system, give the path of a block device, or identify the device as you would for mount(8): UUID=…, LABEL=…, PARTUUID=…, PARTLABEL=…, -U or -L. For NFS, give HOST:/PATH. For a bind mount, give a directory. For a loop mount, give a file. For a file system without a device, such as tmpfs, any word will do."},
 		{Name: "directory", Type: resources.ParamString, Required: true, Unique: true, Short: "Mount point",
 			Long: "Absolute path of the mount point. It is created if it does not exist."},
 		{Name: "fstype", Type: resources.ParamString, Required: true, Short: "Type of the file system",
-			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A gfs2 file system may be cloned, and needs a clone of the controld agent that starts before it."},
+			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A resource with fstype=gfs2 may be cloned. It must start after a clone of the controld agent."},
 		{Name: "options", Type: resources.ParamString, Short: "Mount options",
 			Long: "Comma-separated options, as for \"mount -o\". If they include \"bind\" or \"rbind\", the device parameter must be a directory."},
 		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the test file's name",
@@ -25,11 +25,11 @@ var Metadata = resources.Metadata{
 		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "When to run fsck before mounting",
 			Long: "With \"auto\", only file systems without a journal (ext2, vfat, exfat, minix) are checked. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
 		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for processes that use the file system",
-			Long: "If true, processes that keep the file system busy get one second to exit before they are killed, and the stop gives up soon after. Otherwise they get up to a third of the stop timeout, and the unmount is retried until the timeout."},
+			Long: "If true, processes that keep the file system busy get one second to exit before they are killed, and the stop fails soon afterwards if the file system is still busy. If false, the processes get up to a third of the stop timeout, and the unmount is retried until the timeout."},
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
 			Long: "By default, the agent refuses to run a local file system as a clone, because mounting a local file system on two nodes at once destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because the agent's search for such processes never hangs. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
+			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent: this agent always searches for such processes in a way that cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

@@ -270,7 +270,7 @@ const maxNamed = 5
 // held is the error that says who is in the way.
 func (l ladder) held(m mounts.Mount, users []mounts.User) error {
 	if len(users) == 0 {
-		return fmt.Errorf("%s on %s is busy, but no visible process is using it: it is held by the kernel (an NFS export, a loop device, a swap file) or by a process in another namespace", m.Source, l.dir)
+		return fmt.Errorf("%s on %s is busy, but no visible process is using it: look for an NFS export, a loop device, a swap file, or a process in another namespace", m.Source, l.dir)
 	}
 	var names []string
 	for _, u := range users[:min(len(users), maxNamed)] {

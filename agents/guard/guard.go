@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables is not available, so virtual IPs will take longer to fail over if this node is lost. When the node's lease expires, a guard process will remove the addresses, because the kernel cannot block them", "err", nftErr)
+	g.log.Warn("nftables is not available, so virtual IPs will take longer to fail over if this node is lost. Without nftables, the kernel cannot block the addresses when the node's lease expires, so a guard process will remove them instead", "err", nftErr)
 	return g, nil
 }
 
@@ -236,7 +236,7 @@ func (g *Guard) ask(ctx context.Context, do func() error) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-g.ended:
-		return errors.New("the address guard is not running")
+		return errors.New("the address guard, which blocks virtual IPs when the node lease expires, is not running")
 	}
 }
 
@@ -292,7 +292,7 @@ func (g *Guard) mend() bool {
 	}
 	mended, err := m.mend()
 	if err != nil { // the device may be gone, and its addresses with it
-		g.log.Debug("the address guard could not be restored", "err", err)
+		g.log.Debug("the address guard, which blocks virtual IPs when the node lease expires, could not be restored", "err", err)
 	}
 	if mended {
 		g.log.Warn("the nftables rules that guard the virtual IPs were deleted externally and have been restored")
@@ -344,7 +344,7 @@ func (g *Guard) renew(until time.Duration) time.Duration {
 		}
 		if err := g.backend.renew(remaining - g.delay); err != nil {
 			g.unsure()
-			g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
+			g.log.Error("cannot renew the lease on this node's virtual IPs; the addresses will stop responding when the current lease expires", "err", err)
 			return until
 		}
 		took, expected := boottime()-read, g.delay

@@ -35,13 +35,13 @@ import (
 var Metadata = resources.Metadata{
 	Name: "httpd", Version: "1.0", API: "1.0",
 	Short: "A tiny web server",
-	Long:  "Serves one page, or the files of a directory, on an address and port. Every response names the node in the X-Served-By header.",
+	Long:  "Runs a small web server that serves either a single page or the files in a directory. Every response names the node in the X-Served-By header.",
 	Parameters: []resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Short: "Address to listen on", Long: "IPv4 or IPv6 address; by default, all addresses of the node."},
 		{Name: "port", Type: resources.ParamInteger, Default: "80", Short: "TCP port to listen on", Long: "TCP port to listen on"},
 		{Name: "page", Type: resources.ParamString, Default: "served by %n\n", Short: "Text of the page", Long: "The response body; %n is replaced with the name of the node."},
 		{Name: "root", Type: resources.ParamString, Short: "Directory to serve", Long: "If set, the files in this directory are served, and the page parameter is ignored."},
-		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "By default, a file named after the resource instance."},
+		{Name: "pidfile", Type: resources.ParamString, Unique: true, Short: "Pid file", Long: "By default, the file is named after the resource instance."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

@@ -41,7 +41,7 @@ func (f feed) run(ctx context.Context) {
 		if time.Since(began) > feedAgainMost {
 			wait = feedAgain
 		}
-		f.state(fmt.Sprintf("%s exited (%v); its last weights remain in effect, and it will be restarted in %s", f.argv[0], err, wait))
+		f.state(fmt.Sprintf("%s exited (%v); the last weights that it reported remain in effect, and the program will be restarted in %s", f.argv[0], err, wait))
 		select {
 		case <-ctx.Done():
 			return

@@ -202,7 +202,7 @@ func TestFeed(t *testing.T) {
 	for range 2 {
 		next(director.Weight{Drain: true})
 		next(director.Weight{Set: true, N: 5})
-		if s := <-states; !strings.Contains(s, "its last weights remain in effect, and it will be restarted in") {
+		if s := <-states; !strings.Contains(s, "remain in effect, and the program will be restarted in") {
 			t.Fatalf("after its end: %q", s)
 		}
 	}

@@ -56,7 +56,7 @@ func (r *replica) unblock(ctx context.Context, c *session) error {
 	if blocked, err := c.word(ctx, askBlocked); err != nil || blocked == "0" {
 		return err
 	}
-	r.log.Warn("disconnecting the clients: their locks prevent this replica from taking over")
+	r.log.Warn("disconnecting the database clients, because their locks prevent this replica from taking over")
 	return c.endClients(ctx)
 }
 

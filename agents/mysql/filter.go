@@ -84,6 +84,6 @@ func (r *replica) incomplete(filter, primary string) error {
 	if filter == "" {
 		return nil
 	}
-	return fmt.Errorf("this replica cannot take over, because it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, stop the instance; %s",
+	return fmt.Errorf("this replica cannot take over, because it has used a replication filter (%s) and may be missing data. First remove the filter. If you are sure that the filter never excluded anything, delete %s. Otherwise, stop the instance and rebuild it; %s",
 		filter, r.markFile(), r.rebuilding(cmp.Or(primary, "PRIMARY")))
 }

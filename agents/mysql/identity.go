@@ -152,7 +152,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errOther, s.socket, data, s.datadir)
 	}
 	if cwd := inProc(p, "cwd"); exists(cwd) && !same(cwd, s.datadir) {
-		return 0, fmt.Errorf("%w: %s was moved, mounted or unmounted since process %d opened it", errOther, s.datadir, p.PID)
+		return 0, fmt.Errorf("%w: %s has been moved, mounted or unmounted since process %d opened it", errOther, s.datadir, p.PID)
 	}
 	files := defaultConfigs
 	if _, rest, ok := strings.Cut(p.Command, " --defaults-file="); ok {

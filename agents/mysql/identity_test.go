@@ -59,7 +59,7 @@ func testAnotherServerIsNotTheResource(t *testing.T) {
 	if os.Rename(data, data+".old") != nil || os.Mkdir(data, 0o700) != nil {
 		t.Fatal("the data cannot be moved")
 	}
-	m.says(resources.ActionMonitor, resources.ErrGeneric, "was moved")
+	m.says(resources.ActionMonitor, resources.ErrGeneric, "has been moved")
 	m.op.Timeout = 2 * time.Second
 	m.do(resources.ActionStop, resources.OK)
 	m.probe(resources.NotRunning)
@@ -127,13 +127,13 @@ func TestCreationObeysTheSettings(t *testing.T) {
 func TestDemoteSaysThatTheServerDied(t *testing.T) {
 	dir := socketDir(t)
 	r := replica{server: server{datadir: dir, pidfile: filepath.Join(dir, "pid"), socket: filepath.Join(dir, "sock"), log: "error.log"}}
-	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || strings.Contains(err.Error(), "died") {
+	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || strings.Contains(err.Error(), "crashed") {
 		t.Errorf("after a clean shutdown: %v", err)
 	}
 	if err := os.WriteFile(r.pidfile, []byte("99999999\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || !strings.Contains(err.Error(), "had died (it crashed or was killed); see error.log") {
+	if err := r.demote(t.Context()); !ocferr.Is(err, resources.NotRunning) || !strings.Contains(err.Error(), "crashed or was killed; see error.log") {
 		t.Errorf("after a crash: %v", err)
 	}
 }

@@ -120,7 +120,7 @@ func judge(f Facts) (v Verdict, err error) {
 	best, found := furthest(line, f.Self)
 	if !found {
 		if !f.Accept {
-			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; choose the instance to keep, and rebuild the others", describe(line))
+			return Verdict{}, fmt.Errorf("the histories of %s have diverged, and no instance has all the transactions; choose one instance to keep, and rebuild the others", describe(line))
 		}
 		best, v.Loss = line[slices.IndexFunc(line, func(i Instance) bool { return i.Node == f.Self })], true
 	}
@@ -130,7 +130,7 @@ func judge(f Facts) (v Verdict, err error) {
 		if !f.Accept {
 			return Verdict{}, fmt.Errorf("%w; bring the missing instance back, or set accept_data_loss=true if you can afford to lose any writes that exist only on that instance", err)
 		}
-		why, v.Loss = "accept_data_loss allows the promotion although "+err.Error(), true
+		why, v.Loss = "accept_data_loss=true allows the promotion, although "+err.Error(), true
 	}
 	v.Proof = fmt.Sprintf("%s is at position %q and is the most up to date of the instances %s; %s", best.Node, v.Target, describe(line), why)
 	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
@@ -195,7 +195,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	case present(node):
 		return fmt.Sprintf("the last primary, %s, is among those instances", node), nil
 	case last.Role == RoleDemoted:
-		return "", fmt.Errorf("%s was demoted at position %q, which no available instance has reached", node, last.At)
+		return "", fmt.Errorf("%s was demoted at position %q, but no available instance has reached that position", node, last.At)
 	case len(last.With) == 0:
 		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging its transactions", node)
 	}
@@ -204,13 +204,13 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("%s may be the only replica with the latest transactions of the last primary, %s, and its data is not available now", m.Node, node)
+			return "", fmt.Errorf("the data on %s is not available now, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}
 	}
 	if len(in) == 0 {
-		return "", fmt.Errorf("no replica had caught up with the last primary, %s, which is not available", node)
+		return "", fmt.Errorf("the last primary, %s, is not available, and no replica had caught up with it", node)
 	}
 	slices.Sort(in)
 	return fmt.Sprintf("every write that %s acknowledged had first been received by %s", node, strings.Join(in, " or ")), nil
@@ -228,7 +228,7 @@ func describe(line []Instance) string {
 type DivergedError struct{ Node, Primary, What string }
 
 func (e DivergedError) Error() string {
-	return fmt.Sprintf("fenced out: the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
+	return fmt.Sprintf("cannot rejoin as a replica (fenced out): the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
 }
 
 // Joins tells whether an instance may follow a primary: its history must be a
@@ -240,13 +240,13 @@ func Joins(self, primary Instance) error {
 	}
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
-		return diverged("it records a promotion (number %d) that is not in the primary's history", self.Term)
+		return diverged("this instance records a promotion (number %d) that is not in the primary's history", self.Term)
 	}
 	if shared+1 == len(primary.History) {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("it contains transactions that the primary does not have (its position is %q, beyond the position %q at which %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
+		return diverged("this instance has transactions that the primary does not have (it is at position %q, but the position was only %q when %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ var Metadata = resources.Metadata{
 		"Start and monitor operations verify that the server uses the configured data directory and configuration file. The agent never stops any other server. " +
 		"Disable the distribution's systemd units for the server, including mariadb.socket. " +
 		"In a promotable clone, the agent also manages GTID replication. This requires notify=true, a monitor for each role, and at least MariaDB 10.5.9 or MySQL 8.4. " +
-		"An instance is promoted only if it is proven to have every acknowledged write. A former primary whose data has diverged cannot rejoin as a replica. " +
+		"An instance is promoted only if it is proven to have every acknowledged write. If the data of a former primary has diverged, that instance cannot rejoin as a replica. " +
 		"An instance is reported as degraded whenever a failover would not work.",
 	Parameters: []resources.Parameter{
 		{Name: "binary", Type: resources.ParamString, Short: "Server program",
@@ -31,26 +31,26 @@ var Metadata = resources.Metadata{
 			Long: "The database user that the agent connects as, over the socket. In a promotable clone this user needs all privileges."},
 		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of the user named in test_user. It is not needed with socket authentication."},
 		{Name: "enable_creation", Type: resources.ParamBoolean, Default: "false", Short: "Initialise an empty data directory",
-			Long: "If true, the agent creates the system tables when it finds the directory empty, using the server options in the configuration file and in additional_parameters. On MySQL, the new root account has no password."},
+			Long: "If true, the agent creates the system tables when the data directory is empty. For this, it uses the server options in the configuration file and in additional_parameters. On MySQL, the new root account has no password."},
 		{Name: "additional_parameters", Type: resources.ParamString, Short: "Additional server options", Long: "Separate the options with spaces, and quote values that contain spaces. These options override the agent's own. In a promotable clone, the agent refuses any option that could cause acknowledged transactions to be lost."},
 		{Name: "replication_user", Type: resources.ParamString, Default: "repl", Short: "Replication user",
-			Long: "The user that replicas connect as. The agent creates it on every instance and keeps its password up to date."},
+			Long: "The user that replicas connect as. The agent creates this user on every instance and keeps its password up to date."},
 		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "On MySQL, the password can be at most 32 bytes long."},
 		{Name: "replication_port", Type: resources.ParamInteger, Default: "3306", Short: "Replication port", Long: "The TCP port on which the instances connect to each other."},
 		{Name: "replication_require_ssl", Type: resources.ParamBoolean, Default: "false", Short: "Whether to replicate over TLS", Long: "Whether to replicate over TLS"},
-		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA certificate for replication", Long: "The CA certificate that must have signed the primary's certificate."},
+		{Name: "replication_master_ssl_ca", Type: resources.ParamString, Short: "CA certificate for replication", Long: "The certificate of the CA that replicas trust. The primary's certificate must be signed by this CA."},
 		{Name: "replication_master_ssl_cert", Type: resources.ParamString, Short: "Certificate of the replica", Long: "The client certificate that the replica presents."},
 		{Name: "replication_master_ssl_key", Type: resources.ParamString, Short: "Key of the replica", Long: "The private key of the replica's certificate."},
 		{Name: "semi_sync", Type: resources.ParamBoolean, Default: "true", Short: "Use semi-synchronous replication",
-			Long: "Whether the primary acknowledges a transaction only after a replica has received it. If no replica is available, the primary continues alone and reports this. " +
+			Long: "If true, the primary acknowledges a transaction only after a replica has received it. If no replica is available, the primary continues without one and is reported as degraded. " +
 				"If the primary then fails, a replica takes over only if accept_data_loss=true. With semi_sync=false, a replica never takes over from a failed primary unless accept_data_loss=true."},
 		{Name: "accept_data_loss", Type: resources.ParamBoolean, Default: "false", Short: "Promote even if data may be lost",
-			Long: "Whether an instance may be promoted even though it may lack transactions that were acknowledged to clients."},
+			Long: "If true, an instance can be promoted even though it may lack transactions that were acknowledged to clients."},
 		{Name: "max_slave_lag", Type: resources.ParamInteger, Default: "3600", Short: "Maximum replication lag for reads, in seconds",
-			Long: "If a replica lags by more than this, its reader attribute (see reader_attribute) no longer marks it as readable."},
-		{Name: "evict_outdated_slaves", Type: resources.ParamBoolean, Default: "false", Short: "Fail a replica that lags", Long: "Whether the monitor fails on a replica that lags by more than max_slave_lag."},
+			Long: "If a replica lags by more than this many seconds, its node is no longer marked as one that clients may read from (see reader_attribute)."},
+		{Name: "evict_outdated_slaves", Type: resources.ParamBoolean, Default: "false", Short: "Fail a replica that lags", Long: "If true, the monitor operation fails on a replica that lags by more than max_slave_lag."},
 		{Name: "reader_attribute", Type: resources.ParamString, Default: "readable", Unique: true, Short: "Attribute for readers",
-			Long: "The node attribute that is set to 1 on nodes that clients may read from."},
+			Long: "The name of a node attribute. The agent sets this attribute to 1 on each node that clients may read from."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "120s"},

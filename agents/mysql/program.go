@@ -111,7 +111,7 @@ func (r *replica) vet(ctx context.Context) (settings, error) {
 		return nil, err
 	}
 	if oldest := traits[d].oldest; slices.Compare(v[:], oldest[:]) < 0 {
-		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, but a promotable clone needs %v or later: upgrade it, or run it as an ordinary resource",
+		return nil, ocferr.Errorf(resources.ErrInstalled, "%s is %s %v, but a promotable clone needs %v or later: upgrade the server, or run it as an ordinary resource",
 			r.program, productName[d], v, oldest)
 	}
 	if most := traits[d].maxPassword; len(r.peer.password) > most {
@@ -145,7 +145,7 @@ func (s server) hasPlugins(ctx context.Context, set settings) error {
 			return err
 		}
 		if !strings.Contains(help, p.option) {
-			return ocferr.Errorf(resources.ErrInstalled, "%s cannot load the plugin %s, which semi-synchronous replication needs: install it, or correct plugin-dir", s.program, p.file)
+			return ocferr.Errorf(resources.ErrInstalled, "%s cannot load the plugin %s, which semi-synchronous replication needs: install the plugin, or correct plugin-dir", s.program, p.file)
 		}
 	}
 	return nil
@@ -158,7 +158,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: the directory holds no database, but it is not empty", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: the directory holds no database, but it is not empty (a new database needs an empty directory)", s.datadir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {

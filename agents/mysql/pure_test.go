@@ -95,18 +95,18 @@ func TestJudge(t *testing.T) {
 	for _, c := range []situation{
 		{name: "first of all", instances: []string{"b", "c"}, source: "b", says: "first promotion"},
 		{name: "an imported database goes first", instances: []string{"b", "c 0 - 0-9-7"}, source: "c", says: "first promotion"},
-		{name: "two databases of their own", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, says: "choose the instance to keep, and rebuild the others"},
+		{name: "two databases of their own", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, says: "choose one instance to keep, and rebuild the others"},
 		{name: "one of which is given up", instances: []string{"b 0 - 0-1-7", "c 0 - 0-2-7"}, accept: true, source: "b", says: "first promotion"},
 		{name: "all confirmations are here", instances: []string{"b 1 x 0-1-8", "c 1 x 0-1-7 0-1-9"},
 			notes: map[string]string{"a": primary, "b": in("1"), "c": in("2")}, source: "c", says: "had first been received by b or c"},
 		{name: "one who may have confirmed is missing", instances: []string{"b 1 x 0-1-8"},
-			notes: map[string]string{"a": primary, "b": in("1"), "c": in("2")}, says: "c may be the only replica"},
+			notes: map[string]string{"a": primary, "b": in("1"), "c": in("2")}, says: "the data on c is not available"},
 		{name: "and what it had may be lost", instances: []string{"b 1 x 0-1-8"}, accept: true,
 			notes: map[string]string{"a": primary, "b": in("1"), "c": in("2")}, source: "b", says: "accept_data_loss"},
 		{name: "one who never confirmed is missing", instances: []string{"b 1 x 0-1-8"},
 			notes: map[string]string{"a": primary, "b": in("1"), "c": in("1")}, source: "b", says: "had first been received by b"},
 		{name: "one that restarted", instances: []string{"b 1 x 0-1-8", "c 1 x 0-1-8"},
-			notes: map[string]string{"a": primary, "b": in("1"), "c": "replica term=1 nonce=x gen=2 state=out"}, says: "c may be the only replica"},
+			notes: map[string]string{"a": primary, "b": in("1"), "c": "replica term=1 nonce=x gen=2 state=out"}, says: "the data on c is not available"},
 		{name: "nobody had caught up", instances: []string{"b 1 x 0-1-8"},
 			notes: map[string]string{"a": primary}, says: "no replica had caught up"},
 		{name: "the primary was alone", instances: []string{"b 1 x 0-1-8"},
@@ -124,7 +124,7 @@ func TestJudge(t *testing.T) {
 			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="},
 			says:  "b may lack writes that a accepted as primary; repair the database on a, or set accept_data_loss=true"},
 		{name: "and those writes are given up", instances: []string{"b 1 x 0-1-8"}, accept: true,
-			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, source: "b", says: "accept_data_loss allows the promotion"},
+			notes: map[string]string{"a": "primary term=2 nonce=y at=0-1-8 gen=0 with="}, source: "b", says: "accept_data_loss=true allows the promotion"},
 		{name: "the record was deleted", instances: []string{"b 1 x 0-1-8"}, says: "record of promotion 1 is missing"},
 	} {
 		f := Facts{Self: "b", Notes: map[string]Note{}, Accept: c.accept}
@@ -179,7 +179,7 @@ func TestJoins(t *testing.T) {
 		if (err == nil) != c.joins {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if err != nil && !strings.Contains(err.Error(), "fenced out: the data of d") {
+		if err != nil && !strings.Contains(err.Error(), "(fenced out): the data of d") {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

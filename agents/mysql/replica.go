@@ -173,7 +173,7 @@ func (r *replica) recover(ctx context.Context, set settings, notes map[string]No
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		r.log.Info("the server could not be started in the recovery mode that discards unacknowledged transactions; starting it normally, with its whole binary log", "reason", err)
+		r.log.Info("cannot start the server in recovery mode to discard unacknowledged transactions; starting the server normally, with its whole binary log", "reason", err)
 	case notes[r.op.Node].Role == RolePrimary && r.stranger() == nil:
 		_, last, _ := Latest(notes)
 		if saved, err := r.cutLog(set, last.At.set); err != nil {
@@ -219,7 +219,7 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	c := r.local()
 	defer c.Close()
 	if err := r.saveBacklog(ctx, c, time.Until(until)*3/4); err != nil {
-		r.log.Warn("stopping the server, although transactions that only this replica has received may be lost", "err", err)
+		r.log.Warn("stopping the server; this may lose transactions that no other replica has received", "err", err)
 	}
 	quick, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -452,7 +452,7 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
-		return resources.Result{Code: resources.Degraded, Reason: "the server failed its check but is not restarted, since it may have the only copy of acknowledged writes: " + err.Error()}
+		return resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but is not restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
 	}
 	return ocferr.Result(sooner, err)
 }

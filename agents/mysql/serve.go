@@ -63,7 +63,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return err
 	}
 	if now.refused {
-		return errors.Join(r.fencedOut(fmt.Errorf("fenced out: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
+		return errors.Join(r.fencedOut(fmt.Errorf("cannot rejoin as a replica (fenced out): the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
 			r.cluster.Score(ctx, r.op, -1))
 	}
 	if now.applyError != "" && led {

@@ -197,9 +197,9 @@ var tableName = regexp.MustCompile(`^[A-Za-z0-9_$]+(\.[A-Za-z0-9_$]+)?$`)
 // absent is the error of a server that does not run. It names a crash, because the demotion that begins the recovery fails
 // with this error too, and replaces the monitor's failure in the status.
 func (s server) absent() error {
-	why := fmt.Errorf("the server is not running: no server process was found using the pid file %s", s.pidfile)
+	why := fmt.Errorf("the server is not running: the pid file %s does not identify a running server process", s.pidfile)
 	if exists(s.pidfile) { // a clean shutdown and a stop both remove it
-		why = fmt.Errorf("the database server had died (it crashed or was killed); see %s and the kernel log", s.log)
+		why = fmt.Errorf("the database server crashed or was killed; see %s and the kernel log", s.log)
 	}
 	return ocferr.With(resources.NotRunning, cmp.Or(s.stranger(), why))
 }

@@ -59,7 +59,7 @@ func (o tlsOptions) config() (*tls.Config, error) {
 	if o.ca != "" {
 		pem, err := os.ReadFile(o.ca)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the file in replication_master_ssl_ca: %w", err)
+			return nil, fmt.Errorf("cannot read the file named in replication_master_ssl_ca: %w", err)
 		}
 		c.RootCAs = x509.NewCertPool()
 		c.RootCAs.AppendCertsFromPEM(pem)
@@ -67,7 +67,7 @@ func (o tlsOptions) config() (*tls.Config, error) {
 	if o.cert != "" {
 		pair, err := tls.LoadX509KeyPair(o.cert, o.key)
 		if err != nil {
-			return nil, fmt.Errorf("cannot load the files in replication_master_ssl_cert and replication_master_ssl_key: %w", err)
+			return nil, fmt.Errorf("cannot load the files named in replication_master_ssl_cert and replication_master_ssl_key: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

@@ -144,7 +144,7 @@ func (s settings) unfit(d dialect, least firmness) error {
 	}
 	loaded := s["plugin-load"] + s["plugin-load-add"]
 	if d == mySQL && slices.ContainsFunc([]string{"semisync_master", "semisync_slave"}, func(old string) bool { return strings.Contains(loaded, old) }) {
-		return fmt.Errorf("the old plugins semisync_master and semisync_slave conflict with the newer ones that the agent loads: remove them from plugin-load")
+		return fmt.Errorf("the old plugins semisync_master and semisync_slave conflict with the newer plugins that the agent loads: remove the old plugins from plugin-load")
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func readServer(params map[string]string) (server, error) {
 	}
 	if s.infodir != "" {
 		if s.infodir = filepath.Clean(s.infodir); !filepath.IsAbs(s.infodir) || mounts.Under(s.infodir, system.lib) {
-			problem("nfs_shared_infodir", "%q is not an absolute path outside of %s", s.infodir, system.lib)
+			problem("nfs_shared_infodir", "%q must be an absolute path, and must be outside %s", s.infodir, system.lib)
 		}
 	}
 	if !filepath.IsAbs(s.pipes) {
@@ -65,7 +65,7 @@ func readServer(params map[string]string) (server, error) {
 		s.scope = s.ips[0]
 	}
 	if len(s.scope) > maxScope {
-		problem("nfs_server_scope", "%d characters is too long; a host name can have at most %d", len(s.scope), maxScope)
+		problem("nfs_server_scope", "the value has %d characters, but a host name can have at most %d", len(s.scope), maxScope)
 	}
 	if s.lease < shortestLease || s.lease > longestLease {
 		problem("nfsv4_leasetime", "%v is not between %v and %v", s.lease, shortestLease, longestLease)

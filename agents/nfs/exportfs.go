@@ -72,7 +72,7 @@ func readExports(params map[string]string) (exports, error) {
 	options := strings.Split(v.String("options"), ",")
 	x.options = strings.Join(slices.DeleteFunc(options, func(o string) bool { return o == "" || strings.HasPrefix(o, "fsid=") }), ",")
 	if strings.ContainsAny(x.options, " ()") {
-		problem("options", "%q contains a space or a parenthesis", v.String("options"))
+		problem("options", "%q contains a space or a parenthesis; neither is allowed", v.String("options"))
 	}
 	if x.backup != "" && !filepath.IsLocal(x.backup) {
 		problem("rmtab_backup", "%q is not a path below the exported directory", x.backup)
@@ -84,7 +84,7 @@ func readExports(params map[string]string) (exports, error) {
 	first, notNumber := strconv.ParseUint(fsid, 10, 32)
 	dirs, clients := strings.Fields(v.String("directory")), strings.Fields(v.String("clientspec"))
 	if strings.ContainsAny(fsid, ", ") || notNumber != nil && len(dirs) > 1 {
-		problem("fsid", "%q is not a file system id; expected a number, root or a UUID (only a number if there are several directories)", v.String("fsid"))
+		problem("fsid", "%q is not a file system id; expected a number, a UUID or the word root (to export several directories, use a number)", v.String("fsid"))
 	}
 	for i, dir := range dirs {
 		if !filepath.IsAbs(dir) {

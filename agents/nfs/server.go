@@ -174,7 +174,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 		return err
 	}
 	if running, err := a.running(s); !running {
-		return errors.Join(errors.New("the server was started but is not running"), err)
+		return errors.Join(errors.New("the NFS server is not running after the attempt to start it"), err)
 	}
 	if s.v3 && s.notify {
 		return a.notifyV3(ctx, s)
@@ -207,7 +207,7 @@ func (a *Server) stop(ctx context.Context, s server) error {
 		return err
 	}
 	if running, err := a.running(s); running || err != nil {
-		return errors.Join(errors.New("the server was stopped but is still running"), err)
+		return errors.Join(errors.New("the NFS server is still running after the attempt to stop it"), err)
 	}
 	return nil
 }

@@ -6,8 +6,8 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "php-fpm", Version: "1.0", API: "1.0",
 	Short: "Manages PHP's FastCGI process manager",
-	Long: "Tests the configuration, starts php-fpm and waits until every pool responds. Monitors the master process, checks the pools over FastCGI, " +
-		"and lets requests finish when stopping.",
+	Long: "Tests the configuration, starts php-fpm and waits until every pool responds. The agent monitors the master process and checks the pools over FastCGI. " +
+		"A stop lets requests in progress finish.",
 	Parameters: []resources.Parameter{
 		{Name: "phpfpm", Type: resources.ParamString, Short: "Program",
 			Long: "The default is /usr/sbin/php-fpm or the newest /usr/sbin/php-fpmX.Y."},
@@ -18,11 +18,11 @@ var Metadata = resources.Metadata{
 		{Name: "options", Type: resources.ParamString, Short: "Additional options", Long: "Options for the program, separated by spaces, for example \"-c /etc/php/site.ini\"."},
 		{Name: "pools", Type: resources.ParamString, Short: "Pools to check",
 			Long: "Space-separated pool addresses. If set, every monitor checks these pools. If not set, all configured pools are checked, but only " +
-				"at start and by monitors at check level 10 or higher."},
+				"by the start operation and by monitor operations at check level 10 or higher."},
 		{Name: "max_listen_queue", Type: resources.ParamInteger, Default: "0", Short: "Maximum number of queued requests",
 			Long: "A monitor at check level 10 fails if a pool has more queued requests than this. Only pools with a status page are checked. 0 means no limit."},
 		{Name: "graceful", Type: resources.ParamTime, Default: "5s", Short: "Grace period for requests when stopping",
-			Long: "How long a stop waits for requests in progress before aborting them. See also php-fpm's own process_control_timeout setting."},
+			Long: "How long a stop operation waits for requests to finish before aborting them. See also php-fpm's own process_control_timeout setting."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "40s"},

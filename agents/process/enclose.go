@@ -75,7 +75,7 @@ func (s Scope) ask(ctx context.Context, pid int) error {
 	}
 	for !s.Has(pid) {
 		if !pause(ctx, time.Millisecond) {
-			return errors.New("systemd accepted the request, but did not move the process into the scope")
+			return errors.New("systemd accepted the request to create a scope, but did not move the process into that scope")
 		}
 	}
 	// With version 1 of control groups there are several to enter. systemd does one thing at a time.

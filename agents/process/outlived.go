@@ -134,7 +134,7 @@ func (p outlived) wait(ctx context.Context) error {
 		close(exited)
 	}()
 	if !endGroup(p.pid, exited) {
-		return fmt.Errorf("cannot kill process %d, which is left over from an operation started before the daemon restarted: %w", p.pid, ErrStuck)
+		return fmt.Errorf("cannot kill process %d, which is left over from an operation that began before the daemon restarted: %w", p.pid, ErrStuck)
 	}
 	return nil
 }

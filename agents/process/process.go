@@ -77,7 +77,7 @@ type Exit struct {
 }
 
 // ErrStuck: the process did not go away after KILL.
-var ErrStuck = errors.New("the process did not exit after KILL: it is stuck in the kernel")
+var ErrStuck = errors.New("the process did not exit after SIGKILL: it is stuck in the kernel")
 
 // Run runs a command to its end. Its error says that it could not be started
 // (errors.Is fs.ErrNotExist, fs.ErrPermission) or is ErrStuck; a non-zero exit

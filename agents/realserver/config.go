@@ -42,7 +42,7 @@ func read(params map[string]string) (config, error) {
 		errs = append(errs, Metadata.Wrong(name, format, args...))
 	}
 	if !slices.Contains([]mode{direct, tunnel, nat}, c.mode) {
-		problem("mode", "%q is not one of dr, tun, nat", c.mode)
+		problem("mode", "%q is not valid: use dr, tun or nat", c.mode)
 	}
 	for _, s := range words(v.String("vip")) {
 		ip, err := netip.ParseAddr(s)
@@ -65,7 +65,7 @@ func read(params map[string]string) (config, error) {
 		if c.gateway, err = netip.ParseAddr(s); err != nil {
 			problem("gateway", "%q is not an IP address", s)
 		} else if c.mode != nat {
-			problem("gateway", "this parameter applies only to mode=nat, where replies pass through the director: remove it, or set mode=nat")
+			problem("gateway", "this parameter applies only to mode=nat, where replies pass through the director: remove the parameter, or set mode=nat")
 		}
 		c.gateway = c.gateway.Unmap()
 	}

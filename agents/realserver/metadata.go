@@ -6,20 +6,20 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "realserver", Version: "1.0", API: "1.0",
 	Short: "Makes this node a real server behind an LVS director",
-	Long: "Prepares a node to receive traffic from an LVS director. Run it as a clone on the real servers, ordered after the service that they offer. " +
-		"For direct routing and tunnels it adds the virtual IP to the node without advertising it on the network; for NAT it routes replies back through the director. " +
-		"A stop first sets the node attribute lvs-drain-RESOURCE, which tells the director to send no new connections, and then waits for existing connections to close.",
+	Long: "Prepares a node to receive traffic from an LVS director. Run the agent as a clone on the real servers, and order it after the load-balanced service. " +
+		"For direct routing and tunnels, the agent adds the virtual IP to the node but does not advertise the address on the network. For NAT, the agent routes replies back through the director. " +
+		"A stop first sets the node attribute lvs-drain-RESOURCE, which tells the director to send no new connections. The stop then waits for existing connections to close.",
 	Parameters: []resources.Parameter{
 		{Name: "vip", Type: resources.ParamString, Short: "Virtual addresses",
 			Long: "The IPv4 and IPv6 addresses of the virtual services, separated by spaces. Required unless mode=nat."},
 		{Name: "mode", Type: resources.ParamString, Default: "dr", Short: "How the director forwards",
 			Long: "Use \"dr\" for direct routing, \"tun\" for a tunnel (the node decapsulates the packets and replies directly), or \"nat\" for masquerading (replies go back through the director)."},
 		{Name: "nic", Type: resources.ParamString, Short: "Device that holds the addresses",
-			Long: "Defaults to lo. For mode=tun the default is tunl0 for IPv4 and ip6tnl0 for IPv6, created if necessary. For mode=nat this is the device that leads to the gateway; by default, the one with a direct route to it."},
+			Long: "With mode=dr, the default is lo. With mode=tun, the default is tunl0 for IPv4 and ip6tnl0 for IPv6; the agent creates these devices if necessary. With mode=nat, specify the device that leads to the gateway; the default is the device that has a direct route to the gateway."},
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address, which should move with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If no ports are given, it waits for all connections to the virtual addresses or, with mode=nat, does not wait at all. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If the gateway parameter is set and no ports are given, all traffic that leaves the node's own networks is routed through the gateway."},
+			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If you give no ports, a stop waits for all connections to the virtual addresses, except with mode=nat, where it does not wait. Without ports, the gateway (if set) carries all traffic that leaves the node's own networks."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than this value."},
 	},

@@ -49,10 +49,10 @@ func (c config) towards() (string, error) {
 	}
 	routes, err := netlink.RouteGet(c.gateway.AsSlice())
 	if err != nil || len(routes) == 0 {
-		return "", fmt.Errorf("there is no route to the gateway %v: it must be on a directly connected network (%w)", c.gateway, cmpErr(err))
+		return "", fmt.Errorf("there is no route to the gateway %v: the gateway must be on a directly connected network (%w)", c.gateway, cmpErr(err))
 	}
 	if routes[0].Gw != nil {
-		return "", fmt.Errorf("the gateway %v can be reached only through the router %v: it must be on a directly connected network", c.gateway, routes[0].Gw)
+		return "", fmt.Errorf("the gateway %v can be reached only through the router %v: the gateway must be on a directly connected network", c.gateway, routes[0].Gw)
 	}
 	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
 	if err != nil {

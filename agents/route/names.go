@@ -57,7 +57,7 @@ func prefixLength(s string, most int) (int, error) {
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 0 || n > most {
-		return 0, fmt.Errorf("%q is not a prefix length of at most %d", s, most)
+		return 0, fmt.Errorf("%q is not a valid prefix length; the maximum is %d", s, most)
 	}
 	return n, nil
 }

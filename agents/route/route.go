@@ -138,7 +138,7 @@ func readRoute(params map[string]string) (route, error) {
 	switch family {
 	case "ip4", "ip6", "detect":
 	default:
-		problem("family", fmt.Errorf("%q is not one of ip4, ip6, detect", family))
+		problem("family", fmt.Errorf("%q is not valid: use ip4, ip6 or detect", family))
 	}
 	if to := v.String("destination"); to == "default" {
 		r.to = anywhere(family == "ip6" || family == "detect" && (r.gateway.Is6() || r.source.Is6()))

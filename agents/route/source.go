@@ -151,7 +151,7 @@ func (s source) start() error {
 	case err != nil:
 		return err
 	case !f.here:
-		return ocferr.Errorf(resources.ErrInstalled, "%v is not on this node; add order and colocation constraints so that IPsrcaddr starts after, and on the same node as, the IPaddr2 resource for that address", s.ip)
+		return ocferr.Errorf(resources.ErrInstalled, "%v is not on this node; colocate IPsrcaddr with the IPaddr2 resource for that address, and order IPsrcaddr after that resource", s.ip)
 	case len(f.routes) == 0:
 		return fmt.Errorf("there is no route to %v", s.to)
 	case len(f.routes) > 1:

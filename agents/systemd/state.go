@@ -54,7 +54,7 @@ func (st State) missing() bool { return st.Load == notFound && st.phase() == sto
 func (st State) String() string {
 	switch {
 	case st.Abandoned > 0:
-		return fmt.Sprintf("not fully stopped (systemd gave up, leaving %d of its processes running)", st.Abandoned)
+		return fmt.Sprintf("not fully stopped (systemd stopped waiting and left %d of the unit's processes running)", st.Abandoned)
 	case st.Active == "failed" && st.Result != "":
 		return "failed (" + st.Result + ")"
 	}

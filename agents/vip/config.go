@@ -72,7 +72,7 @@ func read(params map[string]string) (config, error) {
 	switch c.duplicate {
 	case "refuse", "warn", "off":
 	default:
-		problem("duplicate_check", "%q is not one of refuse, warn, off", c.duplicate)
+		problem("duplicate_check", "%q is not valid: use refuse, warn or off", c.duplicate)
 	}
 	if s := v.String("preferred_lft"); s != "forever" {
 		if c.preferred, err = strconv.Atoi(s); err != nil || c.preferred < 0 {
@@ -98,7 +98,7 @@ func prefixLength(s string, most int) (int, error) {
 	}
 	n, err := strconv.Atoi(s)
 	if err != nil || n < 0 || n > most {
-		return 0, fmt.Errorf("%q is not a prefix length of at most %d", s, most)
+		return 0, fmt.Errorf("%q is not a valid prefix length; the maximum is %d", s, most)
 	}
 	return n, nil
 }

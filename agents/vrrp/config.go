@@ -18,11 +18,11 @@ import (
 var Metadata = resources.Metadata{
 	Name: "vrrp", Version: "1.0", API: "1.0",
 	Short: "Shares virtual IPs with VRRP routers",
-	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure it as a clone, ordered before the group that contains the virtual IPs, which must be ocf:systole:IPaddr2 resources. " +
+	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure the resource as a clone, and order it before the group that contains the virtual IPs. The virtual IPs must be ocf:systole:IPaddr2 resources. " +
 		"The node that holds the addresses sends the advertisements, even while systoled is restarting. " +
-		"The agent sets a node attribute (vrrp by default) to \"ready\" when the cluster may hold the addresses. Use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
+		"When VRRP allows the cluster to hold the addresses, the agent sets a node attribute (named vrrp by default) to \"ready\". Use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
 		"The other values of the attribute are \"listening\" (for three advertisement intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
-		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. An IPaddr2 resource also fails if it tries to start while VRRP does not allow the cluster to hold its address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
+		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. The start of an IPaddr2 resource also fails unless VRRP allows the cluster to hold the address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
 		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses to advertise",
 			Long: "Space-separated IPv4 or IPv6 addresses without a prefix length. They must match the addresses that the other routers advertise."},
@@ -31,18 +31,18 @@ var Metadata = resources.Metadata{
 		{Name: "nic", Type: resources.ParamString, Required: true, Short: "Network interface", Long: "The interface on which advertisements are sent and received."},
 		{Name: "router_id", Type: resources.ParamInteger, Required: true, Short: "Virtual router ID", Long: "From 1 to 255."},
 		{Name: "priority", Type: resources.ParamInteger, Default: "100", Short: "VRRP priority of the cluster",
-			Long: "From 1 to 254, and the same on all nodes. No other router should use this priority, because its advertisements would be mistaken for those of a cluster node."},
+			Long: "A number from 1 to 254, which must be the same on all nodes. Do not give any other router this priority, because that router's advertisements would be mistaken for those of a cluster node."},
 		{Name: "preempt", Type: resources.ParamBoolean, Default: "true", Short: "Take over from a master with a lower priority", Long: "If false, the cluster remains backup as long as any other router is master."},
 		{Name: "version", Type: resources.ParamInteger, Default: "3", Short: "VRRP version", Long: "2 (RFC 3768) or 3 (RFC 9568). IPv6 requires version 3."},
 		{Name: "interval", Type: resources.ParamTime, Default: "1s", Short: "Time between advertisements",
-			Long: "For version 2, whole seconds up to 255s; for version 3, a multiple of 10ms up to 40.95s."},
+			Long: "With VRRP version 2, the interval must be a whole number of seconds, up to 255s. With version 3, it must be a multiple of 10ms, up to 40.95s."},
 		{Name: "password", Type: resources.ParamString, Private: true, Short: "Password for simple authentication",
-			Long: "Version 2 only. Only the first 8 bytes are used, and they are sent in plain text. Use \"crm resource secret set\" to keep the password out of the configuration."},
+			Long: "A password requires VRRP version 2. Only its first 8 bytes are used, and they are sent in plain text. Use \"crm resource secret set\" to keep the password out of the configuration."},
 		{Name: "peers", Type: resources.ParamString, Short: "Destinations of advertisements",
 			Long: "Either a multicast group, or the space-separated addresses of the other routers and of all cluster nodes. The default is 224.0.0.18 or ff02::12."},
-		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "The default is the oldest address on the interface, or a link-local address for IPv6 multicast."},
+		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "The default is the oldest address on the interface. For IPv6 multicast, the default is a link-local address."},
 		{Name: "pseudo_header", Type: resources.ParamBoolean, Default: "true", Short: "Include the IPv4 pseudo-header in version 3 checksums",
-			Long: "By default, keepalived expects the checksum to include the pseudo-header. Set this to false for the many routers that follow RFC 9568 and leave it out."},
+			Long: "By default, keepalived expects the checksum to include the pseudo-header. Many other routers follow RFC 9568 and omit the pseudo-header; to work with them, set this parameter to false."},
 		{Name: "attribute", Type: resources.ParamString, Default: "vrrp", Unique: true, Short: "Node attribute that holds the VRRP state", Long: "Each virtual router needs its own attribute."},
 	},
 	Actions: []resources.ActionSpec{
@@ -104,7 +104,7 @@ func read(params map[string]string) (config, error) {
 	require(v.Int("version") == 2 || v.Int("version") == 3, "version", "%d is neither 2 nor 3", v.Int("version"))
 	require(len(c.nic) < unix.IFNAMSIZ && !strings.ContainsAny(c.nic, "/ :"), "nic", "%q is not a valid interface name", c.nic)
 	if len(c.addresses) == 0 || len(c.addresses) > 255 {
-		return c, errors.Join(append(errs, Metadata.Wrong("addresses", "specify from 1 to 255 addresses"))...)
+		return c, errors.Join(append(errs, Metadata.Wrong("addresses", "specify between 1 and 255 addresses"))...)
 	}
 
 	v6 := c.addresses[0].Is6()
@@ -112,7 +112,7 @@ func read(params map[string]string) (config, error) {
 		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Is6() != v6 })
 	}
 	source := list("source")
-	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the excluded parameter")
+	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the parameter named excluded")
 	require(alike(c.peers), "peers", "must be in the same family (IPv4 or IPv6) as the advertised addresses")
 	require(alike(source) && len(source) <= 1, "source", "must be a single address in the same family (IPv4 or IPv6) as the advertised addresses")
 	if len(source) > 0 {

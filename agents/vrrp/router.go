@@ -172,7 +172,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 	switch {
 	case own && f.source.Less(h.from):
 		r.rival, r.stubborn = h.from, true
-		return giveWay(backup, "with priority %d, the same as the cluster's, and wins because its IP address is higher; if that router is not a cluster node, change its priority", h.priority)
+		return giveWay(backup, "because it has the same priority as the cluster (%d) and a higher IP address; if that router is not a cluster node, change its priority", h.priority)
 	case now.Sub(r.first) >= r.down(h.interval):
 		r.rival, r.stubborn = h.from, true
 		return giveWay(backup, "with priority %d and is not receiving this node's advertisements; allow IP protocol %d through its firewall", h.priority, protocol)

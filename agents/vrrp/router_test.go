@@ -196,7 +196,7 @@ func TestWhoseAdvertisementCounts(t *testing.T) {
 
 func TestWrongParameters(t *testing.T) {
 	for wrong, want := range map[string]string{
-		"addresses= ": "from 1 to 255 addresses", "addresses=192.0.2.10/24": "not an IP address", "addresses=192.0.2.10 ::2": "mixed",
+		"addresses= ": "between 1 and 255 addresses", "addresses=192.0.2.10/24": "not an IP address", "addresses=192.0.2.10 ::2": "mixed",
 		"router_id=256": "from 1 to 255", "priority=255": "from 1 to 254", "priority=0": "from 1 to 254", "version=4": "neither 2 nor 3",
 		"interval=15ms": "multiple of 10ms", "interval=41s": "at most 40.95s", "version=2,interval=0.5": "multiple of 1s", "interval=0": "multiple",
 		"version=2,addresses=::2": "needs version 3", "password=hunter2": "does not support passwords", "peers=::1": "same family", "source=::1": "same family",

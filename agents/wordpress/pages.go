@@ -82,7 +82,7 @@ func (p page) formHost() string {
 }
 
 func (s site) remedy() string {
-	return fmt.Sprintf("either another server is answering, or the WordPress in %s does not read %s", s.docroot, s.config)
+	return fmt.Sprintf("either another server is answering, or the WordPress installation in %s does not read %s", s.docroot, s.config)
 }
 
 // glanceWithin bounds a question that only a working site has to answer.

@@ -103,7 +103,7 @@ func (a Agent) read(op resources.Op) (site, error) {
 		errs = append(errs, Metadata.Wrong("table_prefix", "%q is not a valid prefix; use only letters, digits and underscores", s.db.prefix))
 	}
 	if s.fpm != "" && s.address != "" {
-		errs = append(errs, Metadata.Wrong("address", "the fpm parameter is also set; use only one of the two"))
+		errs = append(errs, Metadata.Wrong("address", "the fpm parameter is also set; set fpm or address, not both"))
 	}
 	if s.install && s.adminPassword == "" && op.Action == resources.ActionStart {
 		errs = append(errs, Metadata.Wrong("admin_password", "required to install the site; set it with \"crm resource secret set\""))

@@ -359,7 +359,7 @@ func (s *lockServer) conflict(l lockspace.Lock) (conflict, error) {
 	defer s.mu.Unlock()
 	if s.device == nil {
 		if _, err := os.Stat(s.file()); !errors.Is(err, fs.ErrNotExist) {
-			return conflict{}, errors.New("the locks from the daemon's previous run have not been read yet")
+			return conflict{}, errors.New("the daemon has restarted and has not yet read the existing locks")
 		}
 	}
 	return conflict{Held: s.ledger.Held.Conflict(l), Claimed: s.claim != nil && s.claim.Excludes(l)}, nil

@@ -252,7 +252,7 @@ func (l *loop) act(step lockspace.Step) error {
 		}
 		return l.events.Answer(space, 0)
 	}
-	panic("no action for the step " + step.Verb)
+	panic("no action is defined for the step " + step.Verb)
 }
 
 // propose makes one attempt to write a step into the log. Whatever comes of it, the next turn goes by the log.

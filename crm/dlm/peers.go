@@ -56,10 +56,10 @@ func (s *Service) nobodyHas(ctx context.Context, c *cib.CIB, space string) error
 	return errors.Join(api.FromAll(others, func(node string) error {
 		var has bool
 		if err := api.AskNode(ctx, s.cfg.Peers, node, pathHas, maxMessage, space, &has); err != nil {
-			return fmt.Errorf("cannot determine whether %s has the file system mounted (%w); that node must be either powered off, or online and running this release", node, err)
+			return fmt.Errorf("cannot determine whether %s has the file system mounted (%w); either power that node off, or bring it online with this release of Systole", node, err)
 		}
 		if has {
-			return fmt.Errorf("node %s has the file system mounted outside the control of this cluster's controld: unmount it on that node", node)
+			return fmt.Errorf("node %s has the file system mounted, but this cluster's controld does not manage that mount: unmount it on that node", node)
 		}
 		return nil
 	})...)

@@ -136,7 +136,7 @@ func (s *Service) Start(ctx context.Context) error {
 	if k := s.known.Load(); k != nil && k.trouble != nil {
 		return k.trouble
 	}
-	return fmt.Errorf("the other nodes have not admitted this node; see the warnings in \"crm status\": %w", context.Cause(ctx))
+	return fmt.Errorf("the other nodes have not admitted this node to GFS2 lock management; see the warnings in \"crm status\": %w", context.Cause(ctx))
 }
 
 // Check implements controld.Service.

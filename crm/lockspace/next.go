@@ -192,7 +192,7 @@ func (v view) fault() string {
 		case l.Withdrawn:
 			return fmt.Sprintf("GFS2 has withdrawn from %s on %s after an error", l.Name, v.Name)
 		case l.Listed && l.Prepared && !l.Unmounting && !v.member(l.Name):
-			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not count the node as a member of it", v.Name, l.Name)
+			return fmt.Sprintf("the kernel of %s has joined the lockspace %s, but the cluster does not list that node as a member of the lockspace", v.Name, l.Name)
 		case v.blind(l.Name) && !l.Unmounting:
 			return fmt.Sprintf("a node failed while the members of %s were changing, and the failed node's journal can no longer be replayed on %s", l.Name, v.Name)
 		}
@@ -296,7 +296,7 @@ func (v view) objection(l Local) string {
 	case v.Objection != "":
 		return v.Objection
 	case twin.Name != "":
-		return "its name has the same checksum as the name " + twin.Name + ": rename the file system with tunegfs2"
+		return "its name has the same checksum as the name of the file system " + twin.Name + ": rename the file system with tunegfs2"
 	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
 		return "the nodes that have it mounted must be fenced first"
 	case l.Overdue:
@@ -353,7 +353,7 @@ func (r Record) Waits(s Space, machines map[string]Machine, slow bool) string {
 	case !slow || s.Settled():
 		return ""
 	case len(s.Nodes(Asked)) > 0:
-		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see its log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
+		return fmt.Sprintf("The GFS2 file system %s is waiting for the daemon on %s: see that daemon's log.", s.Name, strings.Join(names(s.Nodes(Asked)), ", "))
 	}
 	return fmt.Sprintf("The GFS2 file system %s is waiting for the kernel lock managers on %s; check that these nodes can reach each other on TCP port 21064.", s.Name, strings.Join(names(s.Nodes()), ", "))
 }

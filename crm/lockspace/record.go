@@ -85,7 +85,7 @@ func Parse(text string) (r Record, _ error) {
 		}
 	}
 	if err != nil {
-		return Record{}, fmt.Errorf("the cluster's record of lockspaces cannot be read (%w): if other nodes run a later release, upgrade this one", err)
+		return Record{}, fmt.Errorf("the cluster's record of lockspaces cannot be read (%w): if other nodes run a later release, upgrade this node", err)
 	}
 	return r, nil
 }

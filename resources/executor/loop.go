@@ -218,7 +218,7 @@ func (l *loop) await(ctx context.Context, outlived func(context.Context) error, 
 	if outlived == nil {
 		return nil
 	}
-	l.log.Info("an operation started before the daemon restarted is still running: waiting for it to finish", "rsc", id)
+	l.log.Info("an operation that began before the daemon restarted is still running: waiting for it to finish", "rsc", id)
 	if !l.leased() {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()

@@ -168,7 +168,7 @@ func (m *machine) try(o Order, leased bool, now time.Time, answer func(resources
 func (o Order) check() error {
 	switch {
 	case instanceID(o.Op) == "" || o.Op.Action == "":
-		return fmt.Errorf("%w: the resource or the action is missing", ErrInvalid)
+		return fmt.Errorf("%w: it must name both a resource and an action", ErrInvalid)
 	case o.Op.Interval < 0 || o.Op.Timeout < 0 || o.StartDelay < 0 || o.StopTimeout < 0:
 		return fmt.Errorf("%w: %s of %s has a negative interval, timeout or delay", ErrInvalid, o.Op.Action, instanceID(o.Op))
 	}
@@ -345,7 +345,7 @@ func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Tim
 		return
 	}
 	if j.run.Action == resources.ActionStop && refused(res) && !m.blind && r.neverRan() {
-		res = resources.Result{Reason: "no stop is needed, because the resource has not been started on this node since boot or since its last successful stop: " + res.Reason, Output: res.Output}
+		res = resources.Result{Reason: "no stop is needed, because the resource has not been started on this node since boot or since its last successful stop; the agent reported: " + res.Reason, Output: res.Output}
 	}
 	was := r.role
 	switch {

@@ -40,7 +40,7 @@ func (q *question) dns(ctx context.Context) (answer, error) {
 
 func (q *question) dnsReply(reply *dns.Msg) (answer, error) {
 	if reply.Rcode != dns.RcodeSuccess {
-		return answer{}, fmt.Errorf("the server replied %s for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, q.Type)
+		return answer{}, fmt.Errorf("the server replied %s to the query for %s %s; expected NOERROR", dns.RcodeToString[reply.Rcode], q.Name, q.Type)
 	}
 	if len(reply.Answer) == 0 && !reply.Truncated && !q.Empty {
 		return answer{}, fmt.Errorf("no record for %s %s", q.Name, q.Type)

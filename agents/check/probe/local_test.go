@@ -110,7 +110,7 @@ func TestNewRefuses(t *testing.T) {
 		want   string
 	}{
 		{"tcp", netip.MustParseAddrPort("192.0.2.7:0"), "check tcp of 192.0.2.7:0: no port: set port=…"},
-		{"tcp port=1", netip.AddrPort{}, "no address: specify a server or set connect-to=…"},
+		{"tcp port=1", netip.AddrPort{}, "no address to check: specify a server or set connect-to=…"},
 		{"ping source=192.0.2.1", v6, "option source: 192.0.2.1 is not in the same address family (IPv4 or IPv6) as the server"},
 	} {
 		spec, err := check.Parse(c.spec)

@@ -85,7 +85,7 @@ func (q *question) address(target netip.AddrPort) error {
 		port = 1 // it has none
 	}
 	if !addr.IsValid() {
-		return errors.New("no address: specify a server or set connect-to=…")
+		return errors.New("no address to check: specify a server or set connect-to=…")
 	}
 	if port == 0 {
 		return errors.New("no port: set port=…")

@@ -102,7 +102,7 @@ func (d Daemon) Monitor(ctx context.Context) (proc.Process, error) {
 	if err := d.taken(); err != nil {
 		return proc.Process{}, ocferr.With(resources.NotRunning, err)
 	}
-	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "no master process was found using the pid file %s", d.PIDFile)
+	return proc.Process{}, ocferr.Errorf(resources.NotRunning, "the pid file %s does not identify a running master process", d.PIDFile)
 }
 
 // Present tells whether anything of the server lives, perhaps although its program or configuration is gone.

@@ -88,7 +88,7 @@ var ErrOther = errors.New("a frame of another protocol")
 // ParseARP reads a frame.
 func ParseARP(b []byte) (ARP, error) {
 	if len(b) < etherLen {
-		return ARP{}, fmt.Errorf("frame of %d bytes is shorter than its header", len(b))
+		return ARP{}, fmt.Errorf("frame of %d bytes is too short to contain a complete header", len(b))
 	}
 	if binary.BigEndian.Uint16(b[12:]) != TypeARP {
 		return ARP{}, ErrOther

@@ -109,7 +109,7 @@ func checksum(from, to netip.Addr, msg []byte) uint16 {
 // neighbour messages with them are not valid on an ordinary link.
 func ParseNeighbour(b []byte) (Neighbour, error) {
 	if len(b) < etherLen {
-		return Neighbour{}, fmt.Errorf("frame of %d bytes is shorter than its header", len(b))
+		return Neighbour{}, fmt.Errorf("frame of %d bytes is too short to contain a complete header", len(b))
 	}
 	if binary.BigEndian.Uint16(b[12:]) != TypeIPv6 {
 		return Neighbour{}, ErrOther

@@ -273,7 +273,7 @@ func stamp(control []byte) (time.Time, error) {
 			return time.Unix(int64(binary.NativeEndian.Uint64(m.Data)), int64(binary.NativeEndian.Uint64(m.Data[8:]))), nil
 		}
 	}
-	return time.Time{}, errors.New("a frame without the time of its arrival")
+	return time.Time{}, errors.New("a frame has no arrival timestamp")
 }
 
 func htons(v uint16) uint16 { return v<<8 | v>>8 }

@@ -112,7 +112,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, nil
 	}
 	if u.User != nil { // everybody sees the arguments of a process
-		return t, errors.New("a user name and password cannot be passed to a client program, because every user on the node can see the program's arguments; remove \"client\" and \"client_opts\" from the test, or let the client read the credentials from its own file")
+		return t, errors.New("a user name and password cannot be passed to a client program, because every user on the node can see the program's arguments; remove \"client\" and \"client_opts\" from the test, or have the client program read the credentials from a file")
 	}
 	opts, err := process.Words(k["client_opts"])
 	if err != nil {

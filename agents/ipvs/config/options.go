@@ -60,7 +60,7 @@ var virtualOptions = []option{
 		v.Flags |= f
 		return err
 	})},
-	{"persistent", false, "how long a client stays with the same server", on(func(v *virtual, s string) (err error) {
+	{"persistent", false, "persistence timeout: how long new connections from a client keep going to the same real server", on(func(v *virtual, s string) (err error) {
 		v.Persistent, err = duration(s)
 		return err
 	})},
@@ -98,12 +98,12 @@ var virtualOptions = []option{
 		v.QuorumDown, err = argv(s)
 		return err
 	})},
-	{"omega", true, "also run the quorum-down program and each server's notify-down program during a planned stop or demotion of the director", on(func(v *virtual, s string) (err error) {
+	{"omega", true, "during a planned stop or demotion of the director, also run the quorum-down program and each server's notify-down program", on(func(v *virtual, s string) (err error) {
 		v.Omega, err = resources.ParseBool(s)
 		return err
 	})},
-	{"alerts", true, "whether changes of quorum and server state trigger cluster alerts (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
-	{"panic", false, "when to ignore the health checks and send traffic to all real servers. With panic=N, this happens when fewer than N percent of them are healthy. With panic=last, it happens when none is healthy; this is the default if the service has no sorry server. With panic=off, it never happens", on(func(v *virtual, s string) (err error) {
+	{"alerts", true, "whether to send a cluster alert when the service's quorum or a server's state changes (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
+	{"panic", false, "when to ignore the health checks and send traffic to all real servers. With panic=N, the checks are ignored when fewer than N percent of the servers are healthy. With panic=last, they are ignored when no server is healthy. With panic=off, they are never ignored. If the service has no sorry server, the default is panic=last", on(func(v *virtual, s string) (err error) {
 		v.panicSet = true
 		switch s {
 		case "off":
@@ -115,7 +115,7 @@ var virtualOptions = []option{
 		}
 		return err
 	})},
-	{"drain-timeout", false, "how long a server removed from the configuration keeps its connections (default 60s)", on(func(v *virtual, s string) (err error) {
+	{"drain-timeout", false, "how long existing connections may continue after their server is removed from the configuration (default 60s)", on(func(v *virtual, s string) (err error) {
 		v.DrainTimeout, err = duration(s)
 		return err
 	})},
@@ -123,14 +123,14 @@ var virtualOptions = []option{
 		v.server.Forward, err = table.ParseForward(s)
 		return err
 	})},
-	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11; each director uses only those addresses in the list that are configured on its own interfaces (default: the address of the outgoing interface)", on(func(v *virtual, s string) (err error) {
+	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11. Each director uses only the listed addresses that are configured on its own interfaces. The default is the address of the outgoing interface", on(func(v *virtual, s string) (err error) {
 		v.Local, err = pool(s, v.Family)
 		return err
 	})},
 	{"tunnel", false, "tunnel type for forward=tun: ipip (default), gue or gre", on(func(v *virtual, s string) error { return setTunnel(&v.server, s) })},
 	{"tunnel-port", false, "port of a gue tunnel", on(func(v *virtual, s string) error { return setTunnelPort(&v.server, s) })},
 	{"tunnel-checksum", false, "checksum mode of a gue or gre tunnel: nocsum (default), csum, remcsum", on(func(v *virtual, s string) error { return setTunnelChecksum(&v.server, s) })},
-	{"weight", false, "weight of each real server that does not set its own (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
+	{"weight", false, "weight of each real server that has no weight option of its own (default 1)", on(func(v *virtual, s string) error { return setWeight(&v.server, s) })},
 	{"on-failure", false, "what to do with a failed server: remove (default) takes the server out of the IPVS table; inhibit sets its weight to 0 and keeps its connections", on(func(v *virtual, s string) error { return setOnFailure(&v.inhibit, s) })},
 }
 
@@ -157,7 +157,7 @@ var realOptions = []option{
 		r.NotifyDown, err = argv(s)
 		return err
 	})},
-	{"alerts", true, "whether changes of this server's state trigger cluster alerts", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
+	{"alerts", true, "whether to send a cluster alert when this server's state changes", on(func(r *Real, s string) error { return setQuiet(&r.Quiet, s) })},
 	{"forward", false, "forwarding method for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setForward(&r.Server, s) })},
 	{"tunnel", false, "tunnel type for this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnel(&r.Server, s) })},
 	{"tunnel-port", false, "port of the gue tunnel to this server; takes the same values as in the virtual statement", on(func(r *Real, s string) error { return setTunnelPort(&r.Server, s) })},

@@ -372,7 +372,7 @@ func (s *service) leave(wanted []table.Server) []table.Server {
 		stay = append(stay, e.Server)
 		s.report.Servers = append(s.report.Servers, Server{
 			Server: e.Addr.String(), Forward: e.Forward.String(), State: StateLeaving, InTable: true,
-			Reason: "not in the configuration; draining its connections", Since: since, Active: e.Active, Inactive: e.Inactive,
+			Reason: "the server is no longer in the configuration; draining its connections", Since: since, Active: e.Active, Inactive: e.Inactive,
 		})
 	}
 	return stay

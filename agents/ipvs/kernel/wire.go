@@ -210,7 +210,7 @@ func inside(data []byte, attr uint16, each func(ad *netlink.AttributeDecoder)) e
 	return ad.Err()
 }
 
-var errShort = errors.New("the kernel sent a port of less than two bytes")
+var errShort = errors.New("the kernel sent a port number that is shorter than two bytes")
 
 func decodeService(data []byte) (table.Entry, error) {
 	var e table.Entry

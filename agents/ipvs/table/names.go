@@ -120,7 +120,7 @@ func ParseSchedFlags(s string, sched Scheduler) (Flags, error) {
 			return n.name == word
 		})
 		if i < 0 {
-			return 0, fmt.Errorf("scheduler flag %q is not known: use flag-1, flag-2 or flag-3; the sh scheduler also accepts sh-fallback and sh-port, and the mh scheduler mh-fallback and mh-port", word)
+			return 0, fmt.Errorf("scheduler flag %q is not known: use flag-1, flag-2 or flag-3; the sh scheduler also accepts sh-fallback and sh-port, and the mh scheduler accepts mh-fallback and mh-port", word)
 		}
 		if n := schedFlags[i]; n.scheduler != "" && n.scheduler != sched {
 			return 0, fmt.Errorf("scheduler flag %s is only for scheduler %s, not %s", word, n.scheduler, sched)

@@ -119,7 +119,7 @@ func (r Server) validateTunnel() error {
 	case t.Type == IPIP && t.Flags != NoChecksum:
 		return errors.New("an ipip tunnel has no checksums: leave tunnel-checksum out")
 	case t.Type == GRE && t.Flags == RemoteChecksum:
-		return errors.New("a gre tunnel has no remote checksum: use csum or nocsum")
+		return errors.New("a gre tunnel does not support remcsum: use csum or nocsum")
 	}
 	return nil
 }

@@ -152,7 +152,7 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
 					"run ocf:systole:realserver on this node, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
 			} else {
-				d.find(AnswersARP, "", fmt.Sprintf("a machine with the MAC address %s, which is not a node of this cluster, answers for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the address from it")
+				d.find(AnswersARP, "", fmt.Sprintf("a machine outside this cluster (MAC address %s) answers ARP or neighbour requests for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the virtual IP from the machine")
 			}
 		}
 	}
@@ -266,10 +266,10 @@ func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "run sysctl -w net.ipv4.ip_forward=1, or use ocf:systole:ipvs, which sets it for you"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
-		remedy = "use ocf:systole:ipvs, which enables forwarding; to enable it manually, first set accept_ra=2 on the interface that gets its default route from router advertisements, or that route will be lost"
+		remedy = "use ocf:systole:ipvs, which enables forwarding, or enable forwarding manually. If an interface gets its default route from router advertisements, set accept_ra=2 on it before you enable forwarding manually; otherwise the route will be lost"
 	}
 	if director.Settings[key] == "0" {
-		d.find(IPForward, director.Node, fmt.Sprintf("this node masquerades %s but does not forward packets: %s is 0", s.Service, key), remedy)
+		d.find(IPForward, director.Node, fmt.Sprintf("this node uses masquerading for %s but does not forward packets: %s is 0", s.Service, key), remedy)
 	}
 }
 
@@ -306,7 +306,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 		for _, t := range n.Tried {
 			if t.To == s.Addr && t.Failed > 0 {
 				d.find(PathDead, director.Node, fmt.Sprintf("of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
-					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); crm lvs list -c on the director shows which server does not answer")
+					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
 			}
 		}
 	}

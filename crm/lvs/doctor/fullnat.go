@@ -96,10 +96,10 @@ func (s Service) translates(r RealServer) bool {
 // fullNAT looks at what the translation of a service needs. Most of it is on the director, so it does not matter
 // whether the servers are nodes.
 func (d *diagnosis) fullNAT(director *Facts, s Service) {
-	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, or for another program that keeps undoing the repair"
+	const repairs = "the director repairs this within seconds; if the problem persists, look for the cause in crm lvs status, and check whether another program keeps undoing the repair"
 	d.forwards(director, s, s.family() == table.IPv4)
 	for _, server := range s.FullNAT.Missing {
-		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no rule that translates the source address of connections from the service %s to the real server %v", s.Service, server), repairs)
+		d.find(FullNATRules, director.Node, fmt.Sprintf("the firewall has no source NAT rule for connections that the service %s forwards to the real server %v", s.Service, server), repairs)
 	}
 	if director.Settings[conntrack] == "0" {
 		d.find(FullNATRules, director.Node, conntrack+" is 0, so the firewall does not translate the source address of packets that IPVS forwards", repairs)
