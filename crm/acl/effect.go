@@ -28,7 +28,7 @@ func (s *Sight) mayCause(next *Sight) error {
 			return s.needsAll(fmt.Sprintf("change attribute %s of node %s, which acts as a command to the cluster", key.name, key.node))
 		}
 		if !s.writesPermanent(key) {
-			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
+			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with the permission write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
 		}
 	}
 	for _, p := range is.powers {
@@ -37,7 +37,7 @@ func (s *Sight) mayCause(next *Sight) error {
 		}
 	}
 	if !onlyForgotten(s.whole, next.whole) {
-		return s.needsAll("change a node's state or operation history, because these decide whether the node is fenced")
+		return s.needsAll("change a node's state or operation history, because the cluster uses that data to decide whether to fence the node")
 	}
 	for e := range cib.All(next.whole) {
 		if s.marks[e] == deny && next.marks[e] != deny {

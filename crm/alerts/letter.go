@@ -47,7 +47,7 @@ func letter(c Call, from, to *mail.Address) []byte {
 	for _, e := range others {
 		fmt.Fprintf(body, "%s  %s\n", e.Time.Format(letterTime), e.Text())
 	}
-	fmt.Fprintf(body, "\nSent by the cluster %s. \"crm health\" shows what is wrong now, and \"crm history events\" what happened.\n", OneLine(c.Cluster))
+	fmt.Fprintf(body, "\nSent by the cluster %s. \"crm health\" shows what is wrong now, and \"crm history events\" shows what happened.\n", OneLine(c.Cluster))
 	body.Close()
 	return b.Bytes()
 }

@@ -58,7 +58,7 @@ func login(s *smtp.Client, ehlo string, local bool, user, password string) error
 		return errors.New("refusing to send the password over an unencrypted connection: use a port with TLS (587 or 465), and do not set tls=no")
 	}
 	_, list := extension(s, ehlo, "AUTH")
-	err := fmt.Errorf("the server offers %s, but PLAIN, LOGIN or CRAM-MD5 is required; if the server needs no login, omit the user attribute", cmp.Or(OneLine(list), "no authentication"))
+	err := fmt.Errorf("the server offers %s, but Systole needs the login method PLAIN, LOGIN or CRAM-MD5; if the server needs no login, omit the user attribute", cmp.Or(OneLine(list), "no authentication"))
 	for _, a := range []smtp.Auth{
 		&answers{"PLAIN", []byte("\x00" + user + "\x00" + password), nil},
 		&answers{"LOGIN", nil, []string{user, password}},

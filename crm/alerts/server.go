@@ -54,7 +54,7 @@ type Servers struct {
 func (s Servers) Handler() http.Handler {
 	return api.Endpoint(api.MaxBody, func(_ context.Context, r Report) (struct{}, error) {
 		if len(r.Changes) > MaxReport {
-			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
+			return struct{}{}, &api.Error{Code: api.CodeUsage, Message: fmt.Sprintf("too many real server changes (%d): at most %d can be reported at once", len(r.Changes), MaxReport)}
 		}
 		for _, c := range r.Changes {
 			s.Tell(ofServer(s.Node, r.Resource, c))

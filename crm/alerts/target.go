@@ -207,7 +207,7 @@ func (t Target) Check() error {
 		return w.check(t)
 	}
 	if !filepath.IsAbs(t.Path) {
-		return fmt.Errorf("%q is neither the absolute path of a program nor one of %s", t.Path, strings.Join(slices.Sorted(maps.Keys(ready)), ", "))
+		return fmt.Errorf("%q is neither the absolute path of a program nor a built-in alert type (%s)", t.Path, strings.Join(slices.Sorted(maps.Keys(ready)), ", "))
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func fill(template string, facts map[string]string) ([]byte, error) {
 	}
 	var doc any
 	if err := json.Unmarshal([]byte(template), &doc); err != nil {
-		return nil, fmt.Errorf(`the template is not valid JSON (%w); use one such as {"text": "{text}"}`, err)
+		return nil, fmt.Errorf(`the template is not valid JSON (%w); a valid example is {"text": "{text}"}`, err)
 	}
 	var pairs []string
 	for name, value := range facts {

@@ -46,7 +46,7 @@ func (a *auditor) against(op operation) string {
 		return "it is not managed"
 	case op.is(transition.TaskDelete):
 		if op.rsc.ActiveOn(op.node) && !a.ended(op, op.rsc, op.node, resources.ActionStop) {
-			return "it may still be active there"
+			return "the resource may still be active there"
 		}
 	case op.is(resources.ActionStart, resources.ActionMigrateTo, resources.ActionMigrateFrom):
 		return a.againstStart(op)
@@ -78,7 +78,7 @@ func (a *auditor) againstStart(op operation) string {
 			case other.is(resources.ActionStart, resources.ActionMigrateFrom):
 				held = append(held, other.Node)
 			case other.is(resources.ActionMonitor) && other.Interval() == 0 && len(copies) == 1 && !c.IsActive() && !a.follows(op, other.ID):
-				return "it does not wait for the probe on " + other.Node
+				return "the action does not wait for the probe on " + other.Node
 			}
 		}
 	}

@@ -85,7 +85,7 @@ func TestCheck(t *testing.T) {
 		{a, "promote a n1", "not promotable"},
 
 		{a, "stop a n1; delete a n1, delete a n2", ""},
-		{a, "delete a n1", "it may still be active there"},
+		{a, "delete a n1", "the resource may still be active there"},
 
 		{"@op n1 u start 0\n", "monitor u n2, cancel u n1", ""},
 		{"@op n1 u start 0\n", "stop u n1", "it is not managed"},

@@ -152,7 +152,7 @@ func (u *upgrader) tidied(e *Element) *Element {
 		provider, has := e.Lookup("provider")
 		switch class := e.Get("class"); {
 		case class == "ocf" && provider == "":
-			u.note("%q now uses the provider heartbeat", e.ID())
+			u.note("%q now uses the OCF provider \"heartbeat\"", e.ID())
 			e = e.With("provider", "heartbeat")
 		case class == "heartbeat": // scripts of /etc/ha.d/resource.d, or else of /etc/init.d
 			if e.Child("instance_attributes") != nil {

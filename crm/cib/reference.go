@@ -12,7 +12,7 @@ func (v *validator) references(conf *Element) {
 			continue
 		}
 		if first := ids[id]; first != nil {
-			v.add(Error, at, "the id %q is used twice, here and by the <%s> on line %d: rename one of the two", id, first.name, first.line)
+			v.add(Error, at, "the id %q is used both here and by the <%s> on line %d: rename one of the two", id, first.name, first.line)
 			continue
 		}
 		ids[id] = e

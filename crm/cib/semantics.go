@@ -106,7 +106,7 @@ func (v *validator) operations(at Path, e *Element) {
 		lists++
 	}
 	if lists > 1 {
-		v.add(Error, at, "<operations> appears %d times: put all operations into one", lists)
+		v.add(Error, at, "<operations> appears %d times: put all operations into a single <operations> element", lists)
 	}
 	seen := make(map[string]string)
 	for op := range e.Child("operations").Each("op") {
@@ -345,7 +345,7 @@ func (v *validator) orderCycles(constraints *Element) {
 			switch state[then] {
 			case open:
 				circle := append(slices.Clone(trail[slices.Index(trail, then):]), then)
-				v.add(Warning, where[rsc+" "+then], "the order constraints on these resources form a cycle, so none of them will ever start: %s", strings.Join(circle, ", "))
+				v.add(Warning, where[rsc+" "+then], "these resources will never start, because their order constraints form a cycle: %s", strings.Join(circle, ", "))
 			case fresh:
 				visit(then, trail)
 			}

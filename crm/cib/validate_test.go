@@ -46,12 +46,12 @@ func TestValidity(t *testing.T) {
 func TestProblems(t *testing.T) {
 	for _, c := range []struct{ section, xml, want string }{
 		{"resources", `<primitive id="x" class="ocf" type="Dummy"/>`, "error: /cib/configuration/resources/primitive[@id='x'] line 4: an ocf resource needs a provider, such as heartbeat"},
-		{"resources", `<primitive id="p" class="lsb" type="x"/>`, `error: /cib/configuration/resources/primitive[@id='p'] line 4: the id "p" is used twice, here and by the <primitive> on line 4: rename one of the two`},
+		{"resources", `<primitive id="p" class="lsb" type="x"/>`, `error: /cib/configuration/resources/primitive[@id='p'] line 4: the id "p" is used both here and by the <primitive> on line 4: rename one of the two`},
 		{"resources", `<primitive id="x" class="lsb" type="x" colour="red"/>`, "error: /cib/configuration/resources/primitive[@id='x'] line 4: <primitive> does not allow the attribute colour: remove it"},
 		{"constraints", `<rsc_location id="l" rsc="gone" node="a" score="1"/>`, `error: /cib/configuration/constraints/rsc_location[@id='l'] line 5: rsc="gone" is not a resource, template or tag: create it or fix the reference`},
 		{"constraints", `<rsc_order id="o" first="p" then="q" kind="Foo"/>`, `error: /cib/configuration/constraints/rsc_order[@id='o'] line 5: kind="Foo" is not valid: use one of Optional, Mandatory, Serialize`},
 		{"constraints", `<rsc_order id="o" first="p" then="q"/><rsc_order id="o2" first="q" then="p"/>`,
-			"warning: /cib/configuration/constraints/rsc_order[@id='o2'] line 5: the order constraints on these resources form a cycle, so none of them will ever start: p, q, p"},
+			"warning: /cib/configuration/constraints/rsc_order[@id='o2'] line 5: these resources will never start, because their order constraints form a cycle: p, q, p"},
 		{"constraints", `<rsc_order id="o" first="p" then="p"/>`, `warning: /cib/configuration/constraints/rsc_order[@id='o'] line 5: "p" is ordered after itself`},
 		{"crm_config", `<cluster_property_set id="c"><nvpair id="n" name="no-quorum-policy" value="panic"/></cluster_property_set>`,
 			`warning: /cib/configuration/crm_config/cluster_property_set[@id='c']/nvpair[@id='n'] line 2: no-quorum-policy="panic" is not valid, so the default is used: use one of stop, freeze, ignore, demote, suicide, fence`},

@@ -98,7 +98,7 @@ const noAttr = -1
 // step counts one move, and ends an evaluation that makes too many; find recovers.
 func (n *navigator) step() {
 	if *n.left--; *n.left < 0 {
-		panic("it is too expensive to evaluate: make it more specific")
+		panic("the expression is too expensive to evaluate: make it more specific")
 	}
 }
 

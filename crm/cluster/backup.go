@@ -183,7 +183,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	switch {
 	case sealed == nil || o.NoSecrets:
 	case len(o.Passphrase) == 0:
-		return Report{}, refuse(api.CodeUsage, "the backup contains secrets: specify the passphrase or key file it was created with (--key-file FILE, - for standard input), or restore without them (--no-secrets)")
+		return Report{}, refuse(api.CodeUsage, "the backup contains secrets: specify the passphrase or key file that was used to create it (--key-file FILE, or --key-file - for standard input), or restore without them (--no-secrets)")
 	default:
 		if secrets, err = unseal(sealed, o.Passphrase); err != nil {
 			return Report{}, refuse(int(exit.DataErr), "cannot decrypt the secrets in the backup: %v", err)

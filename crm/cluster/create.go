@@ -93,7 +93,7 @@ func begin(o InitOptions, cib []byte, action string, furnish func(*Dir, Trust) e
 		fmt.Sprintf("Created cluster %s with CA, certificates and keys in %s.", o.Cluster, o.Dir),
 		fmt.Sprintf("Start the daemon: systemctl enable --now systoled. Node %s will then listen on %s (TCP and UDP).", o.Node, strings.Join(own, " and ")),
 		"To add a node, run \"crm cluster token\" here, then \"crm cluster join HOST\" on the new node.",
-		"Two nodes form a pair: if one fails, the other fences it and takes over. Without a fence device, set the properties stonith-enabled=false and two-node-takeover.",
+		"Two nodes form a pair: if one fails, the other fences it and takes over. If you have no fence device, set the property stonith-enabled=false and choose a value for the property two-node-takeover.",
 	}}, nil
 }
 

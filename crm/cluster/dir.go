@@ -39,7 +39,7 @@ const (
 )
 
 // ErrNoCluster is a directory without a cluster.
-var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" here, or \"crm cluster join HOST\" with a token from a node of the cluster")
+var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" to create a cluster, or \"crm cluster join HOST\" to join one (with a token from one of its nodes)")
 
 // Identity says which node of which cluster this is.
 type Identity struct {
@@ -187,7 +187,7 @@ func (d *Dir) readTrust() error {
 		return d.broken(fileTrust, err)
 	}
 	if d.trust.ClusterID != d.identity.ClusterID {
-		return d.broken(fileTrust, errors.New("it belongs to a different cluster than identity.json does"))
+		return d.broken(fileTrust, errors.New("the file and identity.json belong to different clusters"))
 	}
 	return nil
 }

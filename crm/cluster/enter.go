@@ -123,7 +123,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	self := s.o.Dir.Identity()
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
-		return Report{}, refuse(api.CodeNoDC, "%v. If this node never manages to join, stop systoled and delete %s; to join again, first run \"crm cluster remove %s\" on a node of the cluster", err, s.o.Dir.Path(), self.Node)
+		return Report{}, refuse(api.CodeNoDC, "%v. If this node cannot finish joining, stop systoled and delete %s. Before you try to join again, run \"crm cluster remove %s\" on a node of the cluster", err, s.o.Dir.Path(), self.Node)
 	}
 	if len(members) < 2 {
 		return Report{}, refuse(api.CodeUnsafe, "node %s is the last node of cluster %s: to dissolve the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())
@@ -195,7 +195,7 @@ func (s *Server) askToDepart(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
-	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal. Run \"crm cluster status\" on another node; if this node is still a member, try again or remove it from there. Cause: %v", errs)
+	return refuse(api.CodeNoDC, "this node has stopped its resources, but no DC confirmed its removal. Run \"crm cluster status\" on another node; if this node is still listed as a member, try again here, or run \"crm cluster remove\" on the other node. Cause: %v", errs)
 }
 
 // depart (DC) takes the asking node out.

@@ -164,7 +164,7 @@ func (s *Server) linkWarnings() []string {
 	for _, node := range s.o.Network.Peers() {
 		p := s.o.Network.Peer(node)
 		if p.Copy != "" {
-			w = append(w, fmt.Sprintf("Two machines have the name %s: the member at %s, and a copy at %s, which is ignored. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
+			w = append(w, fmt.Sprintf("Two machines have the name %s: the cluster member at %s, and a copy of it at %s. The cluster ignores the copy. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
 		}
 		if p.Disowns {
 			w = append(w, fmt.Sprintf("Node %s ignores this machine, because another machine already has the name %s. Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))

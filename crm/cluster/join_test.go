@@ -55,7 +55,7 @@ func TestTokenIsSpentWhereItWasMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := w.tryJoin("n4", b, token)
-	wantRefusal(t, err, api.CodePrivilege, "was used by n3", "create a new one")
+	wantRefusal(t, err, api.CodePrivilege, "was already used by n3", "create a new one")
 }
 
 func TestJoinRefusals(t *testing.T) {
@@ -144,7 +144,7 @@ func TestSpentTokenStaysSpentAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = dir.spendToken(dir.tokens[0].ID, tk.secret, "n3", w.now())
-	wantRefusal(t, err, api.CodePrivilege, "was used by n2")
+	wantRefusal(t, err, api.CodePrivilege, "was already used by n2")
 }
 
 func TestIncompatibleReleaseIsRefused(t *testing.T) {

@@ -80,8 +80,8 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		return Report{}, err
 	}
 	done := []string{
-		fmt.Sprintf("Node %s is now the only voter; removed as voters: %s. This is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
-		"Start the daemon: systemctl start systoled. The resources of the lost nodes start here once those nodes have been fenced or have had time to stop their resources, or once you confirm that the nodes are off (stonith_admin --confirm NODE).",
+		fmt.Sprintf("Node %s is now the only voter. These nodes are no longer voters: %s. This is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
+		"Start the daemon: systemctl start systoled. The resources of a lost node will start here when one of these conditions is met: the node has been fenced, it has had time to stop its resources, or you have confirmed that it is off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {
 		done = append(done, fmt.Sprintf("Node %s must not be started with its old data: empty its cluster directory, then join it again with a new token.", n))

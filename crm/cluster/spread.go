@@ -216,7 +216,7 @@ func (s *Server) rotateSteps(ctx context.Context, r RotateRequest, ca *authority
 				describeLate(late), i+1, len(steps), step.name)
 		}
 		for _, l := range late {
-			report.Done = append(report.Done, fmt.Sprintf("Key rotation, \"%s\" step: node %s is not responding; it will fetch the new keys when it is back.", step.name, l.node))
+			report.Done = append(report.Done, fmt.Sprintf("During the \"%s\" step of the key rotation, node %s did not respond; it will fetch the new keys when it is back.", step.name, l.node))
 		}
 	}
 	what := "cluster key"

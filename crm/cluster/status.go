@@ -140,7 +140,7 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 	}
 	if st.DC == "" {
 		if lost := absentVoters(st); joined != 2 && len(lost) > 0 && st.Voters-len(lost) < st.Majority {
-			add("Quorum is lost: the cluster has %d voters, and there is no answer from %s. Bring them back. If, and only if, they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
+			add("Quorum is lost: the cluster has %d voters, and there is no answer from %s. Bring the missing nodes back. If, and only if, they are permanently lost, stop systoled here and run \"crm cluster recover --lost %s\".",
 				st.Voters, strings.Join(lost, ", "), strings.Join(lost, " --lost "))
 		} else {
 			add("There is no DC at the moment.")
@@ -153,10 +153,10 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		add("Node %s has not finished joining. Start systoled there, or cancel the join with: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
-		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when it expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
+		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when the certificate expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if now.Before(cert.NotBefore) {
-		add("The certificate for node %s is not valid until %s, so the clock is wrong. Set the clock (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))
+		add("The certificate for node %s is not valid until %s, which means that the clock is wrong. Set the clock (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if st.CAEnds.Sub(now) < renewBefore {
 		add("The cluster's CA expires on %s: run \"crm cluster rotate-keys --ca\".", st.CAEnds.UTC().Format(time.DateOnly))

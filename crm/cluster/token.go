@@ -51,7 +51,7 @@ func (t token) text() string {
 }
 
 // errToken does not repeat what was read: it may be nearly right.
-var errToken = errors.New("the join token is incomplete: copy the line that \"crm cluster token\" printed, from systole1- to the end")
+var errToken = errors.New("the join token is incomplete: copy the whole token that \"crm cluster token\" printed; it begins with systole1-")
 
 func parseToken(text string) (token, error) {
 	coded, ok := strings.CutPrefix(strings.TrimSpace(text), tokenPrefix)
@@ -132,7 +132,7 @@ func spend(all []issued, id string, secret Secret, node string, now time.Time) (
 		case subtle.ConstantTimeCompare([]byte(hex.EncodeToString(sum[:])), []byte(e.Hash)) != 1:
 			return nil, errNotKnown
 		case e.UsedBy != "":
-			return nil, refuse(api.CodePrivilege, "the join token was used by %s at %s: create a new one with \"crm cluster token\"", e.UsedBy, e.Used.UTC().Format(time.RFC3339))
+			return nil, refuse(api.CodePrivilege, "the join token was already used by %s at %s: create a new one with \"crm cluster token\"", e.UsedBy, e.Used.UTC().Format(time.RFC3339))
 		case now.After(e.Expires):
 			return nil, refuse(int(exit.Expired), "the join token expired at %s: create a new one with \"crm cluster token\"", e.Expires.UTC().Format(time.RFC3339))
 		}

@@ -188,7 +188,7 @@ func TestRotationStopsForAnAbsentNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 is not responding; it will fetch the new keys") {
+	if !strings.Contains(strings.Join(report.Done, "\n"), "node n3 did not respond; it will fetch the new keys") {
 		t.Errorf("report: %q", report.Done)
 	}
 	// n3 comes back with keys nobody uses any more, and fetches the new ones.

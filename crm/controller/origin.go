@@ -137,7 +137,7 @@ func resultNews(r command.NodeRecord, resource string, op command.Operation) (o 
 	case unordered && !r.Online:
 		return loss(r.Name), true
 	case unordered && done && code == resources.OK:
-		return origin{text: "node " + r.Name + " gave up its resources", node: r.Name}, true
+		return origin{text: "node " + r.Name + " stopped or demoted its resources on its own", node: r.Name}, true
 	case done && code == key.TargetRC:
 		return says("%s of %s completed on %s"), false
 	case done && action == resources.ActionMonitor && op.Interval() == 0 && (code == resources.OK || code == resources.RunningPromoted):

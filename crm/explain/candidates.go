@@ -129,7 +129,7 @@ func (m *maker) cluster() {
 		m.add(undo, withProperty("stop-all-resources", "false"), "let resources run again", "crm configure property stop-all-resources=false")
 	}
 	if m.s.LacksFencing() {
-		m.add(dangerous, withProperty("stonith-enabled", "false"), "disable fencing (configuring a fence device is better: without one, data may be corrupted)", "crm configure property stonith-enabled=false")
+		m.add(dangerous, withProperty("stonith-enabled", "false"), "disable fencing (this risks data corruption; it is better to configure a fence device)", "crm configure property stonith-enabled=false")
 	}
 }
 
@@ -369,7 +369,7 @@ func (m *maker) moves(node string) {
 			id := model.MovePrefix + name
 			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
 			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // as the command takes back a ban from there
-				"move "+name+" there (until crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
+				"move "+name+" there (to undo this later, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (t *teller) awaiting(id status.ResID) (causes []string) {
 		if s.Options.Fencing {
 			causes = append(causes, "waiting for the fencing of "+n.Name+" ("+cmp.Or(n.UncleanReason, "it is unclean")+")")
 		} else {
-			causes = append(causes, "waiting for proof that nothing runs on "+n.Name+" any more, because fencing is disabled")
+			causes = append(causes, "fencing is disabled, so the cluster is waiting for proof that nothing runs on "+n.Name+" any more")
 		}
 	}
 	return causes

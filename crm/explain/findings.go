@@ -89,7 +89,7 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	case r.Orphan && r.IsActive() && (!planned || c.Blocked):
 		return "cannot stop", append(causes, "it is no longer configured")
 	case r.Orphan:
-		return "is to stop", append(causes, "it is no longer configured")
+		return "is scheduled to stop", append(causes, "it is no longer configured")
 	case planned && c.Blocked:
 		state = "cannot " + strings.ToLower(c.Verb)
 		if causes == nil {
@@ -98,7 +98,7 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 	case to == status.NoNode && from == status.NoNode:
 		state, causes = "is stopped", append(causes, t.everywhere(id)...)
 	case to == status.NoNode:
-		state, causes = "is to stop", append(causes, t.everywhere(id)...)
+		state, causes = "is scheduled to stop", append(causes, t.everywhere(id)...)
 		if clone := &s.Resources[s.Top(id)]; causes == nil && clone.Clone != nil {
 			causes = []string{fmt.Sprintf("%s already has its maximum number of instances (clone-max %d, clone-node-max %d)", clone.ID, clone.Clone.Max, clone.Clone.NodeMax)}
 		}
@@ -111,13 +111,13 @@ func (t *teller) fate(id status.ResID) (state string, causes []string) {
 			state = "has failed on " + s.Nodes[from].Name
 		}
 	case c.Verb == "Stop":
-		state, causes = "is to stop", append(causes, t.waits(c)...)
+		state, causes = "is scheduled to stop", append(causes, t.waits(c)...)
 	case from == status.NoNode:
-		state = "is to start on " + s.Nodes[to].Name
+		state = "is scheduled to start on " + s.Nodes[to].Name
 	case from != to:
-		state, causes = "is to move from "+s.Nodes[from].Name+" to "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
+		state, causes = "is scheduled to move from "+s.Nodes[from].Name+" to "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
 	default:
-		state, causes = "is to "+strings.ToLower(c.Verb)+" on "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
+		state, causes = "is scheduled to "+strings.ToLower(c.Verb)+" on "+s.Nodes[to].Name, append(causes, t.trigger(c, from, to)...)
 	}
 	return state, causes
 }
@@ -278,7 +278,7 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	}
 	switch {
 	case !ok:
-		return "the agent of " + t.name(id) + " has not set a promotion score; it sets one when the instance is ready to be promoted"
+		return "the agent of " + t.name(id) + " has not set a promotion score; the agent sets the score when the instance is ready to be promoted"
 	case strings.HasPrefix(said, "-"):
 		return "the agent of " + t.name(id) + " has set the promotion score to " + said
 	}

@@ -66,7 +66,7 @@ func (t *teller) obstacle(id status.ResID, n status.NodeID) (o obstacle, ok bool
 	}
 	for _, f := range t.result.Placement.Fence {
 		if f.Node == n && best == nothing {
-			o, best = obstacle{text: "the node is to be fenced (" + f.Reason + ")"}, nodeState
+			o, best = obstacle{text: "the node is scheduled to be fenced (" + f.Reason + ")"}, nodeState
 		}
 	}
 	if best < tied {
@@ -136,7 +136,7 @@ func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obsta
 	for _, c := range t.result.Status.Config.Constraints {
 		if l, is := c.(*model.Location); is && l.ID == source {
 			if model.ByHand(l.Source) {
-				return obstacle{text: fmt.Sprintf("%s was manually moved away from or banned from this node (%s)", l.Resource, l.ID)}, own
+				return obstacle{text: fmt.Sprintf("%s is kept off this node by a manual move or ban (%s)", l.Resource, l.ID)}, own
 			}
 			if l.Resource != "" {
 				name = l.Resource
@@ -231,7 +231,7 @@ func (t *teller) elsewhere(id status.ResID, n status.NodeID, role status.Role) (
 		return t.name(id) + " will not be " + placed + " on any node", false
 	}
 	slices.SortFunc(at, status.CompareNames)
-	return t.name(id) + " is to be " + placed + " on " + some(at), true
+	return t.name(id) + " will be " + placed + " on " + some(at), true
 }
 
 // parts are the primitives to ask about a resource; about a member of a group, all of them.
@@ -377,7 +377,7 @@ func (t *teller) lacking(id status.ResID, n status.NodeID) (name string, need, f
 
 func (t *teller) room(id status.ResID, n status.NodeID) string {
 	if name, need, free := t.lacking(id, n); name != "" {
-		return fmt.Sprintf("%s needs %s %d, and only %d is free", t.name(id), name, need, free)
+		return fmt.Sprintf("%s needs %s=%d, but the node has only %d free", t.name(id), name, need, free)
 	}
 	return "there is no room for " + t.name(id) + " and the resources that must run with it"
 }

@@ -167,7 +167,7 @@ func (f *fencing) ableByAgent(ctx context.Context, d Device) (bool, error) {
 	case status && f.tellsApart(ctx, d):
 		return true, nil
 	}
-	return false, errors.New("set pcmk_host_list to the nodes that the device can fence, because the device cannot list them itself")
+	return false, errors.New("the device cannot list the nodes that it can fence: name them in pcmk_host_list")
 }
 
 // tellsApart says whether a device that knows the target does not know a name that nobody has. It asks

@@ -13,7 +13,7 @@ func (c *cluster) holds() {
 	held := problem.Problem{Kind: problem.Maintenance, Severity: problem.Warning, Handling: problem.Deliberate, Remedy: "Run %s to resume normal operation."}
 	switch {
 	case c.s.Options.Maintenance:
-		held.Summary, held.Cause = "The cluster is in maintenance", "It does not monitor or recover anything"
+		held.Summary, held.Cause = "The cluster is in maintenance", "The cluster does not monitor or recover any resources"
 		held.Command = "crm configure property maintenance-mode=false"
 		c.add(held)
 	case c.s.Options.StopAll:

@@ -26,7 +26,7 @@ func (c *cluster) noQuorum() {
 		c.add(p)
 		return
 	}
-	why := "Quorum is lost: too few nodes are in contact with a DC to form a majority"
+	why := "Quorum is lost: the nodes that are in contact with a DC do not form a majority"
 	if c.Silent != nil {
 		why = "Quorum is lost: there is no majority, because " + subject(c.Silent, "does", "do") + " not answer"
 	}
@@ -107,7 +107,7 @@ func (c *cluster) unfenced(n *status.Node) {
 	case c.s.CanFence(n.Index):
 		p.Remedy, p.Command = "", ""
 	case !n.ProofBy.IsZero():
-		p.Summary, tried = "Node "+n.Name+" is lost", "It may still be stopping its resources, so the cluster waits until "+n.ProofBy.UTC().Format("15:04:05 UTC")
+		p.Summary, tried = "Node "+n.Name+" is lost", "The node may still be stopping its resources, so the cluster waits until "+n.ProofBy.UTC().Format("15:04:05 UTC")
 		p.Remedy = "To shorten the wait, make sure that " + n.Name + " is off and run %s."
 	default:
 		p.Handling, p.Summary, tried = problem.NeedsPerson, "Node "+n.Name+" cannot be fenced", "The cluster has no fence device in use"
@@ -150,14 +150,14 @@ func (c *cluster) offline(n *status.Node) {
 	why, left := "", "The cluster has less redundancy until the node is online"
 	switch r := command.ReadRecord(n.State); {
 	case !r.Seen || n.Pending:
-		p.Handling, why = problem.Recovering, "It has not joined the cluster yet"
+		p.Handling, why = problem.Recovering, "The node has not joined the cluster yet"
 	case slices.Contains(c.Departed, n.Name):
 		p.Handling, why = problem.Deliberate, "It was shut down"
 	case c.Now.Sub(r.Fenced.At) < time.Hour:
 		why = "It was fenced at " + r.Fenced.At.UTC().Format("15:04:05 UTC") + ": " + r.Fenced.Cause
 	}
 	if c.Pair != nil && c.Pair.Shown() == pair.ShownAlone {
-		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, all services go down"
+		p.Summary, left = p.Summary+", and "+c.Pair.Node+" is running alone", "There is no redundancy left: if "+c.Pair.Node+" fails too, all services go down"
 	}
 	p.Cause = sentences(why, left)
 	c.add(p)

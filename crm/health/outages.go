@@ -85,7 +85,7 @@ func (o outage) down(v *service) {
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: r.BaseID + " is not running anywhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
-		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that it can start."}
+		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch {
 	case starts:
 		p.Handling, p.Cause, p.Remedy, p.Command = problem.Recovering, sentences(o.describeAll(failed), "It is being started"), "", ""
@@ -96,7 +96,7 @@ func (o outage) down(v *service) {
 		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
 	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
 		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
-		p.Cause = sentences("The device starts again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "It is not allowed to run on any node that is online")
+		p.Cause = sentences("The device starts again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
 		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
 			p.Handling = problem.Retrying

@@ -84,7 +84,7 @@ func (a mailed) as(r *Report, first mailed) {
 		if slices.ContainsFunc(first.how, func(f Word) bool { return f.Text == o.Text }) {
 			r.Taken(o.At)
 		} else {
-			r.Changed(o.At, "this setting is ignored for %s, because that recipient is also listed at %s, whose email settings take precedence", a.Text, first.At)
+			r.Changed(o.At, "this setting is ignored for %s, because that recipient is also listed at %s, and the email settings there take precedence", a.Text, first.At)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (m Mails) wanted(r *Report) bool {
 	for _, w := range m.Wanted {
 		switch {
 		case !on:
-			r.Changed(w.At, "this line turns email off: its recipients are imported with enabled=false, unless another setting sends them email")
+			r.Changed(w.At, "this line turns email off, so the recipients are imported with enabled=false, unless another setting turns email on for them")
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:

@@ -67,7 +67,7 @@ func (s *Service) meaningful(r *Report) {
 		}
 	}
 	if s.Lines[0].Option("persistent") < 0 {
-		idle("netmask", "a client netmask applies only with persistence")
+		idle("netmask", "a client netmask applies only to a service with persistence")
 	}
 	if strings.HasPrefix(s.Name(), "tcp") || strings.HasPrefix(s.Name(), "sctp") {
 		idle("ops", "one-packet scheduling is for UDP only")

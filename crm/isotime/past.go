@@ -12,7 +12,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 	if ago, ok := strings.CutPrefix(text, "-"); ok {
 		length, err := ParseInterval(ago)
 		if err != nil || ago == "" {
-			return time.Time{}, &SyntaxError{text, "time", "expected a duration such as 2h or 30min after the -"}
+			return time.Time{}, &SyntaxError{text, "time", "expected a duration such as 2h or 30min after the minus sign"}
 		}
 		return now.Add(-length), nil
 	}

@@ -28,7 +28,7 @@ var (
 var (
 	info           = gauge("systole_info", "Information about this node; always 1.", "cluster", "node", "version")
 	isDC           = gauge("systole_is_dc", "Whether this node is the DC.")
-	leaseRemaining = gauge("systole_lease_remaining_seconds", "Time remaining on this node's lease, during which it may run resources.")
+	leaseRemaining = gauge("systole_lease_remaining_seconds", "Time remaining on this node's lease (its permission to run resources).")
 	term           = gauge("systole_term", "The current Raft election term, a number that increases with every change of DC.")
 	commitIndex    = gauge("systole_commit_index", "The index of the latest entry in the replicated log that this node knows to be committed.")
 	appliedIndex   = gauge("systole_applied_index", "The index of the latest entry in the replicated log that this node has applied to its CIB.")
@@ -38,7 +38,7 @@ var (
 	handshakes     = counter("systole_failed_handshakes_total", "The number of incoming cluster connections that were refused or failed their handshake since the daemon started.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "When the certificate of a node expires, in seconds since 1970.", "node")
 	linkUp         = gauge("systole_link_up", "Whether the link from this node to an address of another node carries TCP and full-sized UDP packets.", "node", "address")
-	pairState      = gauge("systole_pair_state", "The state of this node in a pair (together, waiting, alone, alone without proof, leaving): 1 for the current state, 0 for the others. Absent unless the cluster is a pair.", "state")
+	pairState      = gauge("systole_pair_state", "The state of this node in a two-node cluster (together, waiting, alone, alone without proof, leaving): 1 for the current state, 0 for the others. Only two-node clusters report this metric.", "state")
 	beatAge        = gauge("systole_beat_age_seconds", "Time since the DC last heard from each node; reported only by the DC.", "node")
 )
 

@@ -16,7 +16,7 @@ import (
 // The names, labels and values of ha_cluster_exporter's pacemaker collector.
 var (
 	nodes             = gauge("ha_cluster_pacemaker_nodes", "The status of each node, one series for each possible status.", "node", "type", "status")
-	nodeAttributes    = gauge("ha_cluster_pacemaker_node_attributes", "The attributes of each node, permanent and transient; the value is a label.", "node", "name", "value")
+	nodeAttributes    = gauge("ha_cluster_pacemaker_node_attributes", "The permanent and transient attributes of each node. Each attribute's value is reported as a label.", "node", "name", "value")
 	resources         = gauge("ha_cluster_pacemaker_resources", "The status of each resource, one series for each possible status.", "node", "resource", "role", "managed", "status", "agent", "group", "clone")
 	stonith           = gauge("ha_cluster_pacemaker_stonith_enabled", "Whether the cluster option stonith-enabled is set.")
 	maintenance       = gauge("ha_cluster_pacemaker_maintenance_mode_enabled", "Whether the cluster option maintenance-mode is set.")

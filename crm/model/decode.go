@@ -232,7 +232,7 @@ func (c *Config) decodeFencing(topology *cib.Element) {
 	for l := range topology.Each("fencing-level") {
 		index, err := strconv.Atoi(l.Get("index"))
 		if err != nil || index < 1 || index > 9 {
-			c.problem("fencing level %s is ignored: its index %q is not from 1 to 9", l.ID(), l.Get("index"))
+			c.problem("fencing level %s is ignored: its index %q is not between 1 and 9", l.ID(), l.Get("index"))
 			continue
 		}
 		c.FencingLevels = append(c.FencingLevels, FencingLevel{

@@ -42,7 +42,7 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
 // fence device.
 func (f *fences) ConfirmFence(ctx context.Context, target string) error {
-	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s still answers, so it is not down: power it off first, then confirm again", target)}
+	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
 	if f.partner.Needs(target) { // there is no DC to ask

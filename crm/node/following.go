@@ -104,7 +104,7 @@ var troubles = [...]string{
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
 	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is its disk full or broken?",
-	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, confirmed to be off or replaced by a copy. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
+	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 
 // withTroubles adds the sentences about the nodes to the faults, and the faults to the warnings.

@@ -193,7 +193,7 @@ func (g *gateway) proposeUntilDone(ctx context.Context, e command.Entry) (propos
 	var err error
 	if !wake.Until(ctx, dcRetry, func() (answered bool) {
 		if p, err = g.propose(ctx, e); err != nil && ctx.Err() == nil {
-			g.log.Debug("an entry cannot be written yet", "kind", e.Kind, "err", err)
+			g.log.Debug("an entry cannot be written to the replicated log yet", "kind", e.Kind, "err", err)
 		}
 		return err == nil
 	}) {

@@ -171,7 +171,7 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*d.timing.DetectWithin)
 		defer cancel()
 		if err := d.gateway.setShutdown(ctx, d.name, ""); err != nil {
-			d.log.Warn("this node is no longer leaving the cluster, but the DC could not be notified; run \"crm node ready\"", "err", err)
+			d.log.Warn("this node has cancelled its shutdown, but could not notify the DC; run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
 		d.partner.Stay()
@@ -268,7 +268,7 @@ func (d *departure) handOver(ctx context.Context) {
 		return
 	}
 	if err := d.store.HandOver(ctx); err != nil {
-		d.log.Warn("no other node has taken over as DC: the others will elect one", "err", err)
+		d.log.Warn("the DC role could not be handed over; the remaining nodes will elect a new DC", "err", err)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestPairSaysWhatAFailureWouldDo(t *testing.T) {
 	const power, addresses = "primitive power stonith:fence_ipmilan\n", "property two-node-takeover=addresses\n"
 	const off, disk = "property stonith-enabled=false\n", "primitive disk stonith:fence_scsi\n"
 	for text, want := range map[string]string{
-		"":                "No fence device is configured, so nothing starts or fails over until you add one, or set both stonith-enabled=false and two-node-takeover.",
+		"":                "No fence device is configured, so nothing starts or fails over until you add one. To run without fencing, set stonith-enabled=false and choose a value for two-node-takeover.",
 		addresses:         "No fence device is configured, so nothing starts or fails over until you add one or set stonith-enabled=false.",
 		off:               "If one fails, the other keeps its own resources running",
 		off + power:       "If one fails, the other keeps its own resources running",
@@ -38,7 +38,7 @@ func TestPairSaysWhatAFailureWouldDo(t *testing.T) {
 		}
 		s := pair.Read(optionsOf(c))
 		r := pair.Report{Node: "a", Peer: "b", State: pair.Together, Facts: pair.Facts{Fencing: s.Fencing, Takeover: s.Takeover}}
-		if got := pairSentence(r, c); !strings.HasPrefix(got, "a and b are together. "+want) {
+		if got := pairSentence(r, c); !strings.HasPrefix(got, "a and b are in contact with each other. "+want) {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

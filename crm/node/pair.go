@@ -127,7 +127,7 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 // discarded are sentences about configurations that this machine has given up.
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
-		all = append(all, "Each node of the pair had been running without the other, so "+o.name+" discarded its configuration. A copy is saved in "+path+
+		all = append(all, "The two nodes ran independently while they were out of contact, so "+o.name+" discarded its configuration. A copy is saved in "+path+
 			`: compare it with "crm_diff", reapply the changes that you need, and delete the file.`)
 	}
 	return all

@@ -88,7 +88,7 @@ func (m *paramCache) read(ctx context.Context, r *reading) {
 	defer cancel()
 	meta, err := m.metadata(ctx, r.agent)
 	if err != nil {
-		m.log.Debug("agent metadata could not be read: the agent's parameters cannot be reloaded", "agent", r.agent.String(), "err", err)
+		m.log.Debug("agent metadata could not be read, so parameter changes cannot be applied by a reload", "agent", r.agent.String(), "err", err)
 		r.failed.Store(true)
 		return
 	}

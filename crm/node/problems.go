@@ -57,7 +57,7 @@ func (l *lookout) shown(found []problem.Problem) []problem.Problem {
 func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole, please report it: %v.", mistake))
+			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it: %v.", mistake))
 		}
 	}()
 	v := l.view
@@ -86,7 +86,7 @@ func (l *lookout) own() []problem.Problem {
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}
 		if v.heart.describe(&n); n.Trouble != "" {
-			all = append(all, l.fault(name, "Node "+name+" answers, but is not working properly", n.Trouble)...)
+			all = append(all, l.fault(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
 		}
 	}
 	return all

@@ -84,7 +84,7 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 	if len(unmanaged) == 0 {
 		return nil
 	}
-	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is running unmanaged resources (%s), which the cluster would not stop: make them managed first (crm resource manage, crm maintenance off)", name, strings.Join(unmanaged, ", "))}
+	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is running unmanaged resources (%s), which the cluster would not stop: first return them to cluster control (crm resource manage, or crm maintenance off)", name, strings.Join(unmanaged, ", "))}
 }
 
 // proofDue is how long after its loss a node is proved silent without fencing; 0 if waiting does not prove it.

@@ -77,7 +77,7 @@ func (u *unmanaged) warnings() (out []string) {
 		}
 		if ids != nil {
 			out = append(out, fmt.Sprintf("Node %s stopped %s when it lost its lease (its permission to run resources). These resources are unmanaged, so the cluster will not start them again. "+
-				`Make them managed again ("crm resource manage" or "crm resource maintenance RESOURCE off"), or start them by hand and run "crm resource refresh".`, r.Name, some(ids)))
+				`Return them to cluster control ("crm resource manage" or "crm resource maintenance RESOURCE off"), or start them by hand and run "crm resource refresh".`, r.Name, some(ids)))
 		}
 	}
 	return out

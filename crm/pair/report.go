@@ -87,18 +87,18 @@ func (r Report) Sentence() string {
 	case r.Failure != "":
 		next = "Fencing has failed (%[3]s) and is being retried. " + next
 	case f.Fencing && f.Armed && r.State != Isolated:
-		next = `%[1]s will fence %[2]s; if the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
+		next = `%[1]s will fence %[2]s. If the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	}
 	var text string
 	switch s := r.State; {
 	case r.Shown() == ShownTogether && r.Maintenance:
-		text = "%[1]s and %[2]s are together. The cluster is in maintenance, so nothing fails over."
+		text = "%[1]s and %[2]s are in contact with each other. The cluster is in maintenance, so nothing fails over."
 	case r.Shown() == ShownTogether:
-		text = "%[1]s and %[2]s are together. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
+		text = "%[1]s and %[2]s are in contact with each other. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
 	case s.Sole():
-		text = "%[1]s is alone: it runs everything and accepts configuration changes. If it fails before %[2]s is back, all services go down."
+		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
-		text = "%[1]s is alone without proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
+		text = "%[1]s is running alone, and has no proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s will keep running without it."
 	case s == Meeting:
@@ -108,10 +108,10 @@ func (r Report) Sentence() string {
 	case s == Isolated:
 		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence or take over any resources; check its network."
 		if f.Takeover > Nothing {
-			text += " %[1]s gives up " + takes[f.Takeover] + "."
+			text += " %[1]s stops " + takes[f.Takeover] + "."
 		}
 	case s == Yielded && f.Takeover > Nothing:
-		text = "%[1]s has lost contact with %[2]s, and has given up " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
+		text = "%[1]s has lost contact with %[2]s, and has stopped " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:
 		text = "%[1]s has not synchronized with %[2]s since booting, so %[2]s may have newer data. %[1]s is waiting. " + next
 	case f.Contact == InTouch:
@@ -120,7 +120,7 @@ func (r Report) Sentence() string {
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
 			" unless %[2]s is heard from or answers on a virtual IP. %[1]s refuses configuration changes. " + next
 	default:
-		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, takes nothing over and refuses configuration changes. " + next
+		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
 	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
 }
@@ -135,13 +135,13 @@ func (s Settings) Outlook(m Means) string {
 	}
 	switch {
 	case s.Fencing && m == NoDevice && s.Takeover == Nothing:
-		return "No fence device is configured, so nothing starts or fails over until you add one, or set both stonith-enabled=false and two-node-takeover."
+		return "No fence device is configured, so nothing starts or fails over until you add one. To run without fencing, set stonith-enabled=false and choose a value for two-node-takeover."
 	case s.Fencing && m == NoDevice:
 		return "No fence device is configured, so nothing starts or fails over until you add one or set stonith-enabled=false."
 	case s.Fencing && s.Takeover == Nothing:
 		return fails + "the other fences it and takes over."
 	case s.Takeover == Nothing:
-		return fails + `the other keeps its own resources running, but takes over only after "stonith_admin --confirm".`
+		return fails + `the other keeps its own resources running, but takes over only after you run "stonith_admin --confirm".`
 	case s.Fencing:
 		return fails + "the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 	}
@@ -152,7 +152,7 @@ func (s Settings) Outlook(m Means) string {
 func (r Reach) Price() string {
 	return [...]string{
 		Nothing:    "without a fence device, an administrator must confirm each failure",
-		Addresses:  "if the two nodes cannot reach each other, not even on a virtual IP's own network, both may hold that address",
-		Everything: "if all links between the two fail, both may run everything, which destroys shared data",
+		Addresses:  "a virtual IP may be active on both nodes if they lose all contact, including on that IP's own network",
+		Everything: "if all links between the two nodes fail, both may run everything, which destroys shared data",
 	}[r]
 }

@@ -12,8 +12,8 @@ import (
 // verbs are the words of the transition summary for people who do not read graphs; %s is the
 // node, or from where to where.
 var verbs = map[string]string{
-	"Start": "starts on %s", "Stop": "stops on %s", "Move": "moves from %s", "Restart": "restarts on %s", "Reload": "takes new parameters on %s",
-	"Promote": "is promoted on %s", "Re-promote": "is promoted again on %s", "Demote": "is demoted on %s", "Migrate": "moves, while it runs, from %s",
+	"Start": "starts on %s", "Stop": "stops on %s", "Move": "moves from %s", "Restart": "restarts on %s", "Reload": "reloads its parameters on %s",
+	"Promote": "is promoted on %s", "Re-promote": "is promoted again on %s", "Demote": "is demoted on %s", "Migrate": "live-migrates from %s",
 }
 
 // Intents are what the plan does, and what it would do if it could, in words.
@@ -57,7 +57,7 @@ func (r *Result) Intents() (out []transition.Intent) {
 	for i := range r.Status.Resources {
 		if s := &r.Status.Resources[i]; s.Blocked && len(s.Children) == 0 {
 			out = append(out, transition.Intent{Blocked: true, Resource: s.ID,
-				Text: s.ID + " is left alone because of a failure: fix the cause, then run \"crm resource cleanup " + s.ID + "\""})
+				Text: s.ID + " is blocked because of a failure: fix the cause, then run \"crm resource cleanup " + s.ID + "\""})
 		}
 	}
 	return out

@@ -99,7 +99,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.report(r, n, e)
 	}
 	if absent {
-		h.ban(h.Whole(r), n, strings.TrimSuffix("the probe reported that it cannot run here: "+e.op.Get("exit-reason"), ": "))
+		h.ban(h.Whole(r), n, strings.TrimSuffix("the probe reported that the resource cannot run here: "+e.op.Get("exit-reason"), ": "))
 		b.role = RoleStopped
 		return
 	}

@@ -121,7 +121,7 @@ func (m *maker) judge(n *Node, t testimony) {
 		if by, err := strconv.ParseInt(n.State.Get("proof-by"), 10, 64); err == nil && by > 0 {
 			n.ProofBy = time.Unix(by, 0).In(m.Now.Location())
 		}
-		m.fence(n, "node was lost, and nothing proves that it has stopped")
+		m.fence(n, "node was lost, and there is no proof that it has stopped")
 	case !m.Options.Fencing:
 		n.Online = t.member == yes && t.controller == yes && t.join == joined
 		if t.member == yes && t.controller == no && n.Expected {

@@ -55,7 +55,7 @@ func (e *MajorityError) Error() string {
 	if len(e.Absent) == 0 {
 		return fmt.Sprintf("node %s is the only voter: wait until \"crm cluster status\" shows another voter", e.Node)
 	}
-	return fmt.Sprintf("without node %s the cluster would lose its quorum and stop all resources, because these voters are offline, shutting down or not working: %s. Bring them back, or remove them first (\"crm cluster remove %s\")",
+	return fmt.Sprintf("without node %s, the cluster would lose its quorum and stop all resources, because these voters are offline, shutting down or not working: %s. Bring them back, or remove them first (\"crm cluster remove %s\")",
 		e.Node, strings.Join(e.Absent, ", "), e.Absent[0])
 }
 

@@ -36,7 +36,7 @@ var (
 	// ErrDisowned is the [ErrRevoked] of a peer, about this node.
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
-	ErrWrongNode = errors.New("a different node than expected answers at this address")
+	ErrWrongNode = errors.New("the node at this address is not the expected one")
 
 	errApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
 )
@@ -91,7 +91,7 @@ func Expiry(cert *x509.Certificate, now time.Time) string {
 	case now.After(cert.NotAfter):
 		return fmt.Sprintf("certificate of %s expired on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
 	case now.Before(cert.NotBefore):
-		return fmt.Sprintf("certificate of %s is not valid before %s: the clock of this machine or of that node is wrong", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("certificate of %s is not valid before %s: the clock is wrong either on this machine or on that node", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return ""
 }

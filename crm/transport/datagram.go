@@ -48,7 +48,7 @@ func (s *Secure) SendTo(addr string, ch Channel, payload []byte) error {
 	case errors.Is(err, net.ErrClosed):
 		return fmt.Errorf("cannot send to %s: %w", addr, net.ErrClosed)
 	default:
-		s.log.Debug("the kernel did not send a datagram", "peer", addr, "err", err)
+		s.log.Debug("the kernel could not send a datagram", "peer", addr, "err", err)
 	}
 	return nil
 }

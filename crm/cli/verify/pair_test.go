@@ -19,7 +19,7 @@ func TestPair(t *testing.T) {
 		"node c\n" + off:                     nil,
 		off:                                  {`warning: property: if one of the two nodes fails, the other takes over only after "stonith_admin --confirm"`},
 		off + " no-quorum-policy=ignore":     {"warning: property: in a two-node cluster, no-quorum-policy=ignore does not make one node take over"},
-		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: if the two nodes cannot reach each other"},
+		off + " two-node-takeover=addresses": {"warning: property: two-node-takeover=addresses: a virtual IP may be active on both nodes"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything": {
 			"warning: property: two-node-takeover=everything: if all links", "refused warning: db: two-node-takeover=everything"},
 		power + "primitive db mysql\nproperty two-node-takeover=everything accept-unfenced-data=2026-12-18": {

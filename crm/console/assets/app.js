@@ -59,7 +59,7 @@ function show() {
     el("div", { class: "page", "data-key": name }, drawn ? page.draw(data.value, p, filters) : !data.error && el("p", { class: "soft" }, "Loading…"))));
   reachable();
   if (!performance.getEntriesByName("board").length) performance.mark("board"); // for who measures how long people wait
-  update($("about"), el("p", {}, `As node ${p.node} sees it. ${p.dc ? `The DC is ${p.dc}.` : "There is no DC."} Configuration ${p.version}.` +
+  update($("about"), el("p", {}, `This page shows the cluster as seen from node ${p.node}. ${p.dc ? `The DC is ${p.dc}.` : "There is no DC."} The configuration version is ${p.version}.` +
     (p.pair ? " " + p.pair : "") + (p.read_only ? " This account is read-only." : "")));
   fetchPage();
 }

@@ -46,13 +46,13 @@ function resources(p, filters) {
     el("div", { class: "tools" },
       el("input", { type: "search", name: "q", value: filters.q ?? "", placeholder: "Search", "aria-label": "Search by name, agent, node or state", autocapitalize: "none" }),
       el("label", {}, el("input", { type: "checkbox", name: "problems", checked: Boolean(filters.problems) }), " Only problems"),
-      groups.length > 0 && button(allFolded ? "Unfold all" : "Fold all", { class: "small last", "data-fold-all": String(!allFolded) })),
+      groups.length > 0 && button(allFolded ? "Expand all" : "Collapse all", { class: "small last", "data-fold-all": String(!allFolded) })),
     el("div", { class: p.nodes.length > manyNodes ? "sheet scroll" : "sheet" }, grid(p, rows),
-      rows.length === 0 && el("p", { class: "none" }, p.rows.length === 0 ? ["No resource is configured. ", el("code", {}, "crm configure"), " creates one."] :
+      rows.length === 0 && el("p", { class: "none" }, p.rows.length === 0 ? ["No resources are configured. Use ", el("code", {}, "crm configure"), " to create one."] :
         filters.q ? "No resource matches." : "No resource has a problem."))];
 }
 
-const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-label": "Resources by nodes" },
+const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-label": "Resources by node" },
   el("thead", {}, el("tr", {},
     el("th", { scope: "col", class: "soft" }, "Resource"),
     p.nodes.map((n) => el("th", { scope: "col", class: "is-" + n.level }, cell({ "data-node": n.name }, el("b", {}, n.name), " ",

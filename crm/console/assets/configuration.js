@@ -26,7 +26,7 @@ export const configuration = {
 export const history = {
   version: () => state.picture.version,
   load: () => ask("GET", "/history"),
-  draw: (all) => [title("History", "Configuration changes, newest first. Reverting is recorded as a new change."),
+  draw: (all) => [title("History", "Configuration changes, newest first. A rollback is recorded as a new change."),
     table(["Version", "Time", "Who", "What", ""], all.map((c, i) => row(c.version, when(c.time), c.user,
       [c.what, el("div", { class: c.what ? "soft" : null }, c.origin, !c.what && c.comment && c.comment !== "patch" && `: ${c.comment}`)],
       (i > 0 || all[1]) && button("Details", { class: "small", "data-version": c.version, "data-before": all[i + 1]?.version, "data-past": i > 0 }))), "cards")],

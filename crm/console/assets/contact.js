@@ -80,12 +80,12 @@ export function silence() {
   const { since, why, refused } = state.silence, p = state.picture;
   if (refused) {
     const headline = "This account is not allowed to view the cluster";
-    return [headline, [el("h1", { role: "alert" }, headline), el("p", {}, why), el("p", {}, "An administrator can give it a role with ", el("code", {}, "crm configure acl_target"), ".")]];
+    return [headline, [el("h1", { role: "alert" }, headline), el("p", {}, why), el("p", {}, "An administrator can assign a role to the account with ", el("code", {}, "crm configure acl_target"), ".")]];
   }
   const headline = `No contact with ${p?.node ?? "this node"} since ${when(since)}`;
   const others = p?.nodes.filter((n) => n.host && n.name !== p.node) ?? [];
   return [headline, [
     el("h1", { role: "alert" }, headline),
-    el("p", {}, p && `What you see below is ${age(since)} old. `, why ? `The machine is reachable, but systoled is not responding: ${why}` : "The node or the network to it may be down. This page keeps trying."),
+    el("p", {}, p && `What you see below is ${age(since)} old. `, why ? `The machine is reachable, but systoled is not responding: ${why}` : "The node may be down or unreachable. This page will keep trying to reconnect."),
     others.length > 0 && el("div", { class: "do" }, "Try the console of ", others.map((n) => el("a", { href: consoleOf(n) }, n.name)))]];
 }

@@ -6,7 +6,7 @@ import { area, dialog, open } from "./dialog.js";
 const label = (w) => ({
   move: `Move to ${w.node}`, clear: "Remove moves and bans", cleanup: "Clean up", start: "Start", stop: "Stop",
   unmanage: "Maintenance", manage: "End maintenance", standby: "Standby", online: "End standby", maintenance: "Maintenance", ready: "End maintenance",
-  "hands-on": "End maintenance", rollback: "Go back to this version", confirm: `Confirm that ${w.node} is off…`,
+  "hands-on": "End maintenance", rollback: "Roll back to this version", confirm: `Confirm that ${w.node} is off…`,
 })[w.do];
 
 // What the server has said of wishes, for one session and one version of the configuration, which has the roles.
@@ -44,7 +44,7 @@ function confirm(wish) {
     (p) => p.nodes.find((n) => n.name === name)?.online && box("bad", el("b", {}, `${name} is still responding to the cluster, so it is not off.`)),
     box("bad", el("p", {}, el("b", {}, `If ${name} is still running, this can destroy data.`), ` The cluster will take your word for it, and immediately start the resources of ${name} elsewhere. ` +
       "Two machines may then write to the same disk or database.")),
-    el("p", {}, "Confirm only if you have switched the machine off yourself, or have seen at its BMC or PDU that it is off. A machine that does not answer may only be cut off from the network."),
+    el("p", {}, "Confirm only if you have switched the machine off yourself, or if its BMC or PDU shows that it is off. A machine that does not respond may still be running, and merely cut off from the network."),
     area("Command", ask("POST", "/preview", wish), (answer) => el("pre", {}, answer.command)),
     el("label", { class: "field" }, `To confirm, type the node's name`, typed),
     el("div", { class: "do" }, yes, cancel()));

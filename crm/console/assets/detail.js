@@ -13,8 +13,8 @@ const get = (path, about) => ask("GET", path + "?" + new URLSearchParams(about))
 const heading = (text, ...more) => el("div", { class: "heading" }, el("h3", {}, text), more);
 const facts = (pairs) => el("dl", {}, pairs.filter(([, value]) => value).map(([name, value]) => [el("dt", { class: "soft" }, name), el("dd", {}, value)]));
 
-const lastEvents = (about) => area("Last events", get("/events", { ...about, last: 6 }), (got) =>
-  [heading("Last events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All of them")), brief(got.events, "None recorded.")]);
+const lastEvents = (about) => area("Latest events", get("/events", { ...about, last: 6 }), (got) =>
+  [heading("Latest events", el("a", { href: "#events?" + new URLSearchParams(about) }, "All events")), brief(got.events, "None recorded.")]);
 
 // openResource shows a resource, on one node if that is given. whyFirst is for people who come from its problem.
 function openResource(resource, node, whyFirst) {
@@ -30,7 +30,7 @@ function openResource(resource, node, whyFirst) {
 
 function resourceNow(p, resource, node) {
   const r = p.rows.find((x) => x.id === resource);
-  if (!r) return el("p", {}, "It is no longer configured.");
+  if (!r) return el("p", {}, "This resource is no longer configured.");
   const targets = p.nodes.filter((n, i) => (node ? n.name === node : r.kind !== "clone" && !r.in) && !r.cells[i].state && n.online);
   return [
     el("p", { class: "do" }, el("span", { class: "soft" }, r.agent || r.kind), r.state && el("small", { class: "tag is-" + r.level }, r.state),
@@ -78,13 +78,13 @@ function why(answer) {
 function openNode(node) {
   open("Node " + node, (p) => nodeNow(p, node),
     area("Details", get("/node", { node }), nodeDetails),
-    area("What if", ask("GET", "/failures"), (r) => [heading("If it is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === node))]),
+    area("What if", ask("GET", "/failures"), (r) => [heading("If this node is lost"), outcome(r.outcomes.find((o) => !o.failed && o.lost?.length === 1 && o.lost[0] === node))]),
     lastEvents({ node }));
 }
 
 function nodeNow(p, node) {
   const i = p.nodes.findIndex((n) => n.name === node), n = p.nodes[i];
-  if (!n) return el("p", {}, "It is no longer in the cluster.");
+  if (!n) return el("p", {}, "This node is no longer in the cluster.");
   const runs = p.rows.filter((r) => !r.in && r.cells[i].state).length;
   return [
     el("p", { class: "do" }, el("span", {}, sign(n.level), " ", n.state, n.as_of && ` at ${when(n.as_of)}`), p.dc === node && el("small", { class: "tag" }, "DC"),
@@ -105,17 +105,17 @@ function nodeDetails({ kind, member: m, attributes, fencings, fencings_unknown: 
     heading("Details"),
     facts([
       ["Kind", m ? `${m.witness ? "witness" : kind}, ${m.voter ? "has a vote" : "has no vote"}` : kind], ["Address", m?.address],
-      ["Links", m?.links?.map((l) => `${l.address} ${l.state}`).join(", ")], ["Trouble", m?.trouble], ["Release", m?.version],
+      ["Links", m?.links?.map((l) => `${l.address} ${l.state}`).join(", ")], ["Problem", m?.trouble], ["Release", m?.version],
       ["Certificate expires", m?.certificate_expires && when(m.certificate_expires)]]),
     Object.keys(attributes).length > 0 && [heading("Attributes"), facts(Object.entries(attributes))],
-    heading("Fencing"), brief(newest, unknown ? "Its history cannot be read now: " + unknown : "No fencing is on record.")];
+    heading("Fencing"), brief(newest, unknown ? "The fencing history cannot be read now: " + unknown : "No fencing is on record.")];
 }
 
 addEventListener("click", (e) => {
   const b = e.target.closest?.("button");
   const { resource, node, whatIf, why } = b?.dataset ?? {};
   if (whatIf !== undefined) b.parentNode.replaceWith(area("What if", ask("GET", "/failures"), (r) =>
-    [heading("If it fails here permanently"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
+    [heading("If the resource fails permanently on this node"), outcome(r.outcomes.find((o) => o.on === node && o.failed === resource))]));
   else if (resource) openResource(resource, node, why !== undefined);
   else if (node) openNode(node);
 });

@@ -19,7 +19,7 @@ export function open(title, drawLive, ...parts) {
 function follow() {
   const place = dialog.querySelector(".live");
   if (!state.picture) dialog.close();
-  else if (place) update(place, el("div", {}, state.silence && box("warn", "There is no contact with this node, so this may be out of date."), live?.(state.picture)));
+  else if (place) update(place, el("div", {}, state.silence && box("warn", "There is no contact with this node, so this information may be out of date."), live?.(state.picture)));
 }
 
 // area is a part of the dialog that is filled when the answer is there.

@@ -34,7 +34,7 @@ export const events = {
       field(`From (${zone(now())})`, moment("since", filters.since)), field(`To (${zone(now())})`, moment("until", filters.until)),
       field("Node", choice("node", filters.node, p.nodes.map((n) => n.name))),
       field("Resource", choice("resource", filters.resource, p.rows.map((r) => r.id).sort())),
-      el("label", {}, el("input", { type: "checkbox", name: "important", checked: Boolean(filters.important) }), " Only important"),
+      el("label", {}, el("input", { type: "checkbox", name: "important", checked: Boolean(filters.important) }), " Only important events"),
       Object.keys(filters).length > 0 && el("a", { href: "#events", class: "last" }, "Clear the filters")),
     got && el("div", { class: "sheet" },
       got.events.length === 0 && el("p", { class: "none" }, "No event matches."),

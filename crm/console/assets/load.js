@@ -6,7 +6,7 @@ import { when } from "./time.js";
 // A service of an active director, with its real servers.
 const service = (node, v) => [
   el("div", {}, el("h2", {}, !v.quorum && [sign("bad"), " "], v.service),
-    el("p", { class: "soft" }, `Balanced by ${node} (${v.scheduler}). Weight ${v.alive} is up, ${v.needed} is needed${v.quorum ? "" : ": not enough"}.` +
+    el("p", { class: "soft" }, `Balanced by ${node} (${v.scheduler}). The servers that are up have a total weight of ${v.alive}, ${v.quorum ? "and" : "but"} quorum requires ${v.needed}.` +
       (v.sorry ? ` The sorry server ${v.sorry} is handling requests.` : "") + (v.panic ? " Too many servers are down, so health checks are being ignored." : ""))),
   table(["Real server", "Checks", "Weight", "Connections"], (v.servers ?? []).map((s) => row(
     [s.server, s.node && el("div", { class: "soft" }, s.node)],
@@ -32,5 +32,5 @@ export const load = {
     got.nodes.map((n) => n.directors.filter((d) => d.role === "active").map((d) => (d.services ?? []).map((v) => service(n.node, v)))),
     el("ul", {}, got.nodes.flatMap(remarks).map((r) => el("li", {}, r))),
     el("h2", {}, "Target load for each node"),
-    table(["Node", "Takes", "Why"], got.weights.map((w) => row(w.node, w.drain ? [sign("warn"), " nothing new"] : w.set ? `weight ${w.number}` : "its configured weight", w.why ?? "")))],
+    table(["Node", "Load", "Reason"], got.weights.map((w) => row(w.node, w.drain ? [sign("warn"), " no new connections"] : w.set ? `weight ${w.number}` : "its configured weight", w.why ?? "")))],
 };

@@ -30,7 +30,7 @@ function effects(o) {
 }
 
 export const outcome = (o) => (o ? effects(o).map(([level, head, text]) => el("p", {}, sign(level), " ", el("b", {}, head), " ", text)) :
-  el("p", {}, "It is not running now, so this was not tried."));
+  el("p", {}, "This scenario was not simulated, because the node or resource is not running now."));
 
 // harm puts what stops something first, and losses of nodes before failures of resources.
 const harm = (o) => (o.stops || o.demotes || !o.quorum ? 8 : 0) + (o.failed ? 0 : 4) + (o.promotes ? 2 : 0) + (o.unprotected ? 1 : 0);
@@ -42,7 +42,7 @@ const scenarios = (outcomes) => table(["If this happens", "Then"],
 function scenario(all) {
   const [o] = all, names = grouped(all.map((x) => x.failed));
   if (!o.failed) return el("b", {}, `${o.lost.join(" and ")} ${o.lost.length > 1 ? "are" : "is"} lost`);
-  return `${names.length > 1 ? "One of " : all.length > 1 ? "A member of " : ""}${list(names)} fails on ${o.on} for good`;
+  return `${names.length > 1 ? "One of " : all.length > 1 ? "A member of " : ""}${list(names)} fails permanently on ${o.on}`;
 }
 
 export const whatIf = {

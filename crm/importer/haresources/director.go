@@ -31,7 +31,7 @@ func (p *pack) ldirectord(args []string) {
 		d := p.directors.Director(f)
 		p.director.Services = append(p.director.Services, d.Services...)
 	}
-	p.changed("ldirectord is replaced by Systole's IPVS director, which takes over the services defined in %s; the director starts before the virtual IPs, so that the IPVS table is ready when traffic arrives", name)
+	p.changed("ldirectord is replaced by Systole's IPVS director, which takes over the services defined in %s. The director starts before the virtual IPs, so that the IPVS table is ready when traffic arrives", name)
 }
 
 // syncDaemon is LVSSyncDaemonSwap::master[::id].

@@ -18,14 +18,14 @@ var directives = map[string]string{
 	"logfile":     logging,
 	"debugfile":   logging,
 	"logfacility": logging, "use_logd": logging, "debug": logging, "conn_logd_time": logging,
-	"apiauth":     "root and the group haclient can use the tools; use ACLs for finer-grained permissions",
+	"apiauth":     "Systole's tools can be used by root and by members of the group haclient; use ACLs for finer-grained permissions",
 	"compression": nothing, "compression_threshold": nothing, "traditional_compression": nothing, "realtime": nothing, "rtprio": nothing,
 	"uuidfrom": nothing, "coredumps": nothing, "hbgenmethod": nothing, "crm_daemon_dir": nothing, "crmd_spawns_pengine": nothing, "quorum": nothing, "quorum_server": nothing, "memreserve": nothing, "cluster": "set the cluster's name with crm cluster init --name",
 }
 
 const (
 	timing  = "this value is not imported: Systole derives its heartbeat timing from the detect-within setting in systole.conf (350ms by default)"
-	network = "nodes reach each other over TCP and UDP port 7737 at the addresses given when they joined"
+	network = "Systole's nodes communicate over TCP and UDP port 7737, using the addresses that were specified when they joined the cluster"
 	logging = "Systole logs to the systemd journal"
 	nothing = "does not apply to Systole"
 )
@@ -108,7 +108,7 @@ func (t *translator) pingNodes(at importer.Place, hosts []string) {
 			addr, err = t.src.Names(host)
 		}
 		if err != nil {
-			t.report.Changed(at, "the name could not be resolved, so you must add the address of %s to the property two-node-tiebreaker", host)
+			t.report.Changed(at, "the host name %s could not be resolved, so you must add the host's IP address to the property two-node-tiebreaker", host)
 			continue
 		}
 		t.tieBreakers = append(t.tieBreakers, addr.String())

@@ -39,7 +39,7 @@ func TestMeaning(t *testing.T) {
 		"ipfail, nobody to ping": {"a 192.0.2.10\n", "respawn hacluster /usr/lib/heartbeat/ipfail\nauto_failback off\n", []string{"!pingd:", "resource-stickiness=INFINITY$"}},
 		"fence plugin":           {"a 192.0.2.10\n", "stonith_host a external/ipmi b 192.0.2.9 admin hunter2 lan\n", []string{`stonith:fence_ipmilan`, `pcmk_host_list=b ip=192.0.2.9 username=admin password=hunter2 lanplus=0`, "stonith-enabled=true"}},
 		"plugin without a twin":  {"a 192.0.2.10\n", "stonith_host * baytech 192.0.2.9 admin hunter2\n", []string{"!hunter2", "stonith-enabled=false", "two-node-takeover=fenced", "not supported +stonith_host", "configure a fence agent"}},
-		"no STONITH":             {"a 192.0.2.10\n", "ping 192.0.2.1 gw\nping_group g 192.0.2.2\n", []string{`two-node-takeover=everything two-node-tiebreaker="192.0.2.1 192.0.2.2"$`, "add the address of gw"}},
+		"no STONITH":             {"a 192.0.2.10\n", "ping 192.0.2.1 gw\nping_group g 192.0.2.2\n", []string{`two-node-takeover=everything two-node-tiebreaker="192.0.2.1 192.0.2.2"$`, "the host name gw could not be resolved"}},
 		"STONITH in a file":      {"a 192.0.2.10\n", "stonith baytech /etc/ha.d/baytech\n", []string{"two-node-takeover=fenced$"}},
 		"announcement":           {"a SendArp::192.0.2.10/24/eth0\n", "", []string{"ip=192.0.2.10 nic=eth0"}},
 		"comment in Latin-1":     {"a 192.0.2.10\n", "node a # B\xfcro\n", []string{"# Büro", "0 not supported"}},

@@ -139,7 +139,7 @@ func parse(words []string) (command, error) {
 		}
 	}
 	if c.verb == "" {
-		return c, fmt.Errorf("no command: expected -A, -a or similar")
+		return c, fmt.Errorf("the line has no command: expected -A, -a or similar")
 	}
 	return c, nil
 }
@@ -215,7 +215,7 @@ func (t *translator) serviceKey(at importer.Place, c command) (key string, addr 
 	}
 	mark, ok := c.opt["fwmark-service"]
 	if n, err := strconv.ParseUint(mark, 0, 32); !ok || err != nil || n == 0 {
-		return "", addr, fmt.Errorf("no service: expected -t, -u, --sctp-service or -f")
+		return "", addr, fmt.Errorf("the line names no service: expected -t, -u, --sctp-service or -f")
 	}
 	key = "fwmark " + mark
 	if _, six := c.opt["ipv6"]; six {
@@ -247,7 +247,7 @@ func (t *translator) local(s *service, at importer.Place, c command) error {
 	s.local = slices.DeleteFunc(s.local, func(w importer.Word) bool { return w.Text == addr.Addr().String() })
 	if c.verb == "add-laddr" {
 		s.local = append(s.local, importer.Word{At: at, Text: addr.Addr().String()})
-		t.report.Changed(at, "this address is added to the service's local= option; add the other director's local addresses to that option too, because each director uses only the addresses on its own interfaces")
+		t.report.Changed(at, "this address is added to the service's local= option. Each director uses only the addresses on its own interfaces, so add the other director's local addresses to that option too")
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ const retry = "failure-timeout=30s"
 func (p *plan) balance(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
-	where := "the director runs on only one node of the cluster; pass the files as NODE=FILE to run it on each of those nodes"
+	where := "the director runs on only one node of the cluster; to run a director on each file's node, pass the files as NODE=FILE"
 	if p.nodes != nil {
 		names := map[string]bool{}
 		for _, v := range d.Services {
@@ -53,7 +53,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
-		p.report.Changed(v.At, "this service's address is not in any vrrp_instance, so the cluster will not manage it; make sure that traffic for it reaches the director: %s", where)
+		p.report.Changed(v.At, "this service's address is not in any vrrp_instance, so the cluster will not manage the address. Make sure that its traffic reaches the director: %s", where)
 	}
 }
 
@@ -165,7 +165,7 @@ func (p *plan) covers(m *member, u *unit) bool {
 func (p *plan) setApart(c *importer.Config, id string, at importer.Place, nodes []string) {
 	c.Extend(id, importer.Break, "meta", "critical=false", retry)
 	if p.nodes == nil {
-		p.report.Changed(at, "this address appears in only some of the files, but it will now move to any node together with the other addresses; to keep it on its own node, pass the files as NODE=FILE")
+		p.report.Changed(at, "this address appears in only some of the files, but it will now follow the other addresses to any node. To keep it on its original node, pass the files as NODE=FILE")
 		return
 	}
 	p.only(c, id, nodes, "resource-discovery=never")
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to whichever interface is on that address's subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "the interface has a different name at %s, so the import uses neither name; the agent will add each address to whichever interface is on that address's subnet", i.at)
+			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on the same subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on the same subnet", i.at)
 			return nil
 		}
 	}
@@ -190,7 +190,7 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	switch {
 	case !same:
 		for _, i := range m.of {
-			p.report.Changed(i.device.at, "the interface name differs between the directors: each node uses its own")
+			p.report.Changed(i.device.at, "the interface name differs between the directors, so each node uses the name from its own file")
 		}
 		return importer.PerNode("nic", on)
 	case first == "":
@@ -264,7 +264,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 			}
 			p.report.Changed(i.at, "a location constraint sets how strongly the group %s prefers node %s", group, i.node)
 			if len(p.sites) == 1 {
-				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to restrict this to the directors, import all of their files together")
+				p.report.Changed(i.at, "only one director's file was imported, so any node of the cluster can become active; to allow only the directors to become active, import all of their files together")
 			}
 			first := slices.IndexFunc(of, func(f *instance) bool { return f.node == i.node })
 			switch {

@@ -130,11 +130,11 @@ func (p *plan) rank(m *member, params map[string]string) {
 		at := cmp.Or(i.priority.at, i.at)
 		switch {
 		case len(m.of) == 1:
-			p.report.Changed(at, "the cluster always advertises priority %d, and adds no tracking weights to it; no other router may use the same priority", priority)
+			p.report.Changed(at, "the cluster always advertises priority %d, without adding tracking weights; no other router may use the same priority", priority)
 		case i.score == highest:
 			p.report.Unsupported(at, "the cluster will advertise the same priority as this router, but VRRP priorities must be unique: lower keepalived's priority first")
 		case i.score == maxPriority:
-			p.report.Unsupported(at, "with this priority keepalived takes the addresses whenever it starts, without waiting for the cluster: set its priority below %d first", highest)
+			p.report.Unsupported(at, "with this priority, keepalived takes over the addresses whenever it starts, without waiting for the cluster: set keepalived's priority below %d first", highest)
 		default:
 			p.report.Changed(at, "the cluster advertises priority %d, and so takes over from keepalived", priority)
 		}

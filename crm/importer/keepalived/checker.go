@@ -78,7 +78,7 @@ func timing(to *settings) keywords {
 }
 
 func routing(to *importer.Statement) keywords {
-	k := keywords{"bind_port": idle("the kernel chooses the source port of checks")}
+	k := keywords{"bind_port": idle("Systole lets the kernel choose the source port for health checks")}
 	for name, option := range map[string]string{"connect_ip": "connect-to", "connect_port": "port", "bindto": "source", "bind_if": "device", "fwmark": "source-mark"} {
 		k[name] = keep(func(_ *translator, s *statement) { *to = to.With(s.said().option(option)) })
 	}
@@ -211,7 +211,7 @@ func (t *translator) url(s *statement, c *checker) {
 		}),
 		"regex_min_offset": idle("offsets are not used: Systole matches the regular expression against the whole page"),
 		"regex_max_offset": drop("offsets are not used: Systole matches the regular expression against the whole page"),
-		"regex_stack":      idle("Systole's regular expression engine has no stack size to set"),
+		"regex_stack":      idle("Systole's regular expression engine has no stack size setting"),
 	})
 	if regex != nil {
 		part = append(part, t.expression(regex, modifiers, not)...)

@@ -60,7 +60,7 @@ func init() { // the handlers refer to root through translator.each
 		},
 		"SSL":           drop("health checks cannot use client certificates: make the checked page available without a client certificate, or use a check script (MISC_CHECK)"),
 		"net_namespace": drop("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
-		"config_id":     idle("the node name that you pass as NODE=FILE determines which @ lines apply"),
+		"config_id":     idle("the node name in the NODE=FILE argument determines which conditional (@) lines apply"),
 	}
 	root["local_address_group"] = root["virtual_server_group"]
 	root.alias(idle("does not apply to Systole"), "instance", "use_pid_dir", "namespace_with_ipsets", "linkbeat_use_polling", "child_wait_time")
@@ -73,7 +73,7 @@ func (t *translator) linkDelays(s *statement) {
 	t.heard(s)
 	for _, line := range s.block {
 		if slices.ContainsFunc(line.args(), func(delay string) bool { return !isZero(delay) }) {
-			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately; to tolerate short outages, set rise and fall on the link's ocf:systole:track resource, and set link_check=false on the virtual IPs")
+			t.lost(line, "these delays are not imported, so the cluster reacts to a link change immediately. To tolerate short outages, set rise and fall on the link's ocf:systole:track resource, and set link_check=false on the virtual IPs")
 		} else {
 			t.needless(line, noEffect)
 		}
@@ -101,7 +101,7 @@ func global() keywords {
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
 	k["vrrp_strict"] = strictMode
 	k["vrrp_notify_priority_changes"] = priorityChanges
-	k["vrrp_startup_delay"] = unlessZero(note("the delay is not imported: a node may take addresses as soon as it has joined and its tracked links are up; to wait longer, delay the start of systoled in its unit"))
+	k["vrrp_startup_delay"] = unlessZero(note("the delay is not imported: a node may take addresses as soon as it has joined and its tracked links are up. To wait longer, delay the start of systoled in its systemd unit"))
 	k["dynamic_interfaces"] = idle("Systole always allows interfaces to be added and removed; a node cannot become active while a required interface is missing")
 	k.alias(idle("keepalived's process settings do not apply to systoled, which has its own systemd unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")

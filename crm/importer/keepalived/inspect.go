@@ -21,16 +21,16 @@ func (t *translator) runnable(s *statement, command string) {
 	switch {
 	case name == "":
 	case !found:
-		t.report.Changed(s.at, "the script %s was not found in the directory of the imported file, so it was not inspected. Check that it works on every director when keepalived is not running: %s", name, ignored)
+		t.report.Changed(s.at, "the script %s was not found in the directory of the imported file, so it was not inspected. Check that it works on every director when keepalived is not running. Note that %s", name, ignored)
 	case f.NotExecutable && strings.HasPrefix(strings.TrimLeft(command, " '"), name):
-		t.report.Changed(s.at, "%s is not executable. Make it executable on every director, or stop tracking it: %s", f.Name, ignored)
+		t.report.Changed(s.at, "%s is not executable. Make it executable on every director, or stop tracking it. Note that %s", f.Name, ignored)
 	}
 }
 
 // independent warns of a command that needs keepalived, or whose script does.
 func (t *translator) independent(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
-		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived: a check that needs keepalived will fail on every node, "+
+		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived. A check that needs keepalived will fail on every node, "+
 			"and stopping keepalived will not trigger a failover. To trigger a failover, have a tracked script exit with status 1")
 	}
 }

@@ -188,7 +188,7 @@ func (p *preprocessor) strangers() {
 		if p.selected {
 			p.report.Needless(l.at, "the @ condition excludes this line on machine %q", p.configID)
 		} else {
-			p.report.Unsupported(l.at, "this line is left out, because no @ condition in this file matches machine %q; if that machine runs keepalived with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
+			p.report.Unsupported(l.at, "this line is left out, because no @ condition in this file matches machine %q. If that machine runs keepalived with --config-id %s, change @%[2]s to @%[1]s", p.configID, l.text)
 		}
 	}
 }

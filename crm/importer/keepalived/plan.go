@@ -105,7 +105,7 @@ func (p *plan) join(s *site, i *instance) {
 		name := i.name
 		if k = find(func(j *instance) bool { return j.name == i.name }); k >= 0 {
 			name = fmt.Sprintf("%s-%d", i.name, i.routerID)
-			p.report.Changed(i.at, "this instance is renamed, because %s uses the same name for a different virtual router; its new name is %s", p.members[k].of[0].at, name)
+			p.report.Changed(i.at, "a different virtual router at %s has the same name, so this instance is renamed to %s", p.members[k].of[0].at, name)
 		}
 		p.members = append(p.members, &member{name, []*instance{i}})
 		return
@@ -143,7 +143,7 @@ func (p *plan) group() {
 					in[m] = u
 					u.members = append(u.members, m)
 				case in[m] != u:
-					p.report.Unsupported(g.at, "the instance %s is in two sync groups: it moves with the group %s", m.name, in[m].name)
+					p.report.Unsupported(g.at, "the instance %s is in two sync groups; it will fail over only with the group %s", m.name, in[m].name)
 				}
 			}
 			u.groups = append(u.groups, g)
@@ -169,7 +169,7 @@ func (p *plan) lead(u *unit) {
 	for _, m := range u.members[1:] {
 		for _, i := range m.of {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
-				p.report.Unsupported(i.at, "this instance moves with the instance %s, which is missing from the file of node %s, so neither instance can run on that node; define the same sync group in all files", u.members[0].name, i.node)
+				p.report.Unsupported(i.at, "this instance fails over together with the instance %s, which is missing from the file of node %s. As a result, neither instance can run on that node. Define the same sync group in all files", u.members[0].name, i.node)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (p *plan) distribute() (rest importer.Director) {
 		case i < 0 && len(p.units) == 1:
 			i = 0
 		case i < 0 && len(p.units) > 1 && !v.Addr.IsValid():
-			p.report.Changed(v.At, "the import cannot tell which addresses carry this firewall mark, so the service will run wherever %s is active; if the mark is for another group's addresses, move the service to that group's director", p.units[0].name)
+			p.report.Changed(v.At, "the import cannot tell which addresses carry this firewall mark, so the service will run wherever %s is active. If the mark is for another group's addresses, move the service to that group's director", p.units[0].name)
 			i = 0
 		case i < 0:
 			rest.Services = append(rest.Services, v)

@@ -42,7 +42,7 @@ func (t *translator) script(s *statement) {
 		"rise":      value(&p.rise),
 		"fall":      value(&p.fall),
 		"user":      keep(func(_ *translator, s *statement) { user = s.args() }),
-		"init_fail": idle("Systole never makes a node active until its tracked scripts have returned a result"),
+		"init_fail": idle("Systole always waits for the results of a node's tracked scripts before making the node active"),
 	}))
 	if p.program == nil {
 		t.lost(s, "no script is specified")

@@ -42,21 +42,21 @@ func (p *plan) serve() {
 }
 
 // everywhere is said of a line that counts although another file does not have it.
-const everywhere = "%s does not have this line, but it now applies to every director; if that is wrong, make the files agree"
+const everywhere = "%s does not have this line, but the line now applies to every director; if that is wrong, make the files agree"
 
 // compare reports where two files differ in a service, at the lines of both.
 func (p *plan) compare(first, other importer.Service) {
 	firsts, others := parts(first), parts(other)
 	for _, l := range first.Lines {
 		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
-			p.report.Changed(l[0].At, "this server is missing from the same service at %s, but every director will now use it", other.At)
+			p.report.Changed(l[0].At, "the definition of this service at %s does not list this server, but every director will now use the server", other.At)
 		}
 	}
 	for _, head := range other.Lines {
 		switch key := partKey(head); {
 		case head[0].Text == "check":
 		case firsts[key] == nil:
-			p.report.Unsupported(head[0].At, "this line is left out, because it is missing from the definition at %s, which the import uses for the service %s", first.At, first.Name())
+			p.report.Unsupported(head[0].At, "this line is left out: the import uses the definition at %s for the service %s, and that definition does not have this line", first.At, first.Name())
 		default:
 			p.comparePart(firsts[key], others[key])
 		}

@@ -67,7 +67,7 @@ func (t *translator) virtual(s *statement) {
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
 	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
-		t.lost(s, "the import handles at most %d services and real servers per machine, and counts them separately for each virtual address: use a firewall mark to cover many addresses with one service", maxEntries)
+		t.lost(s, "the import handles at most %d services and real servers per machine, and counts them again for each virtual address. To cover many addresses with one service, use a firewall mark", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -177,7 +177,7 @@ func (t *translator) groupLine(s *statement, v *virtual) []key {
 			return keys
 		}
 	}
-	t.lost(s, "more than %d addresses: use a firewall mark for all of them", maxRange)
+	t.lost(s, "the range has more than %d addresses: use a firewall mark to cover them with one service", maxRange)
 	return nil
 }
 

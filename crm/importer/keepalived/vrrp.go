@@ -75,10 +75,10 @@ func (t *translator) instance(s *statement) {
 // What there is in the place of VRRP's own words.
 const (
 	announced = "the IPaddr2 agent sends the gratuitous ARP; to tune it, set the agent's parameters arp_count, arp_interval and announce_refresh"
-	reached   = "nodes reach each other at the addresses given when they joined"
+	reached   = "Systole's nodes communicate using the addresses that were specified when they joined the cluster"
 	noVRRP    = "the nodes of a cluster do not use VRRP among themselves"
 	neverText = "Systole has no such event, so this script is never run"
-	accepting = "under Systole a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
+	accepting = "under Systole, a node always accepts packets for its virtual addresses: to block those packets, use the firewall"
 )
 
 // Switches that global_defs and instances have alike.
@@ -143,7 +143,7 @@ func instanceKeywords(i *instance) keywords {
 		},
 	}
 	k.alias(func(t *translator, s *statement) {
-		t.needless(s, "Systole uses no virtual MAC address: it adds the address directly to the interface, and announces a failover with ARP and neighbour advertisements")
+		t.needless(s, "Systole does not use a virtual MAC address: it adds the virtual IP directly to the interface, and announces a failover with ARP and neighbour advertisements")
 		i.vmac = said{s.at, s.arg(0)}
 	}, "use_vmac", "use_ipvlan")
 	k.alias(keep(func(_ *translator, s *statement) { i.syncOn = s.said() }), "lvs_sync_daemon_interface", "lvs_sync_daemon_inteface")

@@ -46,7 +46,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 	case kind.value == "on":
 		return none, false
 	case kind.value == "off":
-		t.report.Changed(q.at, "with checktype=off, ldirectord never used this server; it is imported with weight 0 and no health check, so raise its weight to use it")
+		t.report.Changed(q.at, "with checktype=off, ldirectord never used this server; it is imported with weight 0 and no health check. To use the server, raise its weight")
 		return none, true
 	case kind.value == "connect":
 		check = t.connect(v, q)
@@ -186,8 +186,8 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		}
 		return begin("smtp")
 	case "ftp":
-		lost(request, "ldirectord downloaded this file; Systole's FTP check goes no further than the login, so use a check script to test the download")
-		lost(receive, "ldirectord looked for this text in the downloaded file; Systole's FTP check downloads nothing, so use a check script to test the file's contents")
+		lost(request, "ldirectord downloaded this file, but Systole's FTP check only logs in. To test the download, use a check script")
+		lost(receive, "ldirectord looked for this text in the downloaded file, but Systole's FTP check downloads nothing. To test the file's contents, use a check script")
 		return t.login(v, begin("ftp"))
 	case "imap", "imaps":
 		return t.login(v, begin("imap", secure("imap", service, q)...))
@@ -198,7 +198,7 @@ func (t *translator) negotiate(v *section, q question) importer.Statement {
 		if request.value != "" {
 			check = append(check, request.option("base"))
 		}
-		lost(receive, "ldirectord looked for this text in the LDAP search result; Systole's LDAP check tests only that the entry named in \"request\" exists, so use a check script to test the entry's contents")
+		lost(receive, "ldirectord looked for this text in the LDAP search result, but Systole's LDAP check tests only that the entry named in \"request\" exists. To test the entry's contents, use a check script")
 		return t.login(v, check)
 	case "mysql", "pgsql":
 		check := begin(service.value)
@@ -296,7 +296,7 @@ func (t *translator) login(v *section, check importer.Statement) importer.Statem
 		}
 		t.passwords[key] = file
 	}
-	t.report.Changed(password.at, "secrets are not kept in the CIB: write the password into %s on each director, readable only by root", file)
+	t.report.Changed(password.at, "secrets are not kept in the CIB: write the password into %s on each director, and make that file readable only by root", file)
 	return append(check, setting{password.at, file}.option("password-file"))
 }
 

@@ -146,7 +146,7 @@ var keys = map[string]struct {
 	"readdquiescent": {kind: anywhere, note: "Systole always keeps the IPVS table in line with the configuration; to take a server out for maintenance, use crm lvs drain"},
 	"connecttimeout": {kind: globally, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord since version 1.5"},
 	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
-	"callback":       {kind: globally, note: "the configuration is in the CIB and needs no copying to other machines"},
+	"callback":       {kind: globally, note: "the configuration is in the CIB, so you do not need to copy it to other machines"},
 	"logfile":        {kind: globally, note: "Systole logs to the systemd journal"},
 	"supervised":     {kind: globally, note: "the cluster supervises the director"},
 	"fork":           {kind: globally, note: "Systole always runs health checks in parallel, without forking"},
@@ -224,7 +224,7 @@ func (t *translator) key(current *section, key string, s setting) {
 		t.report.Unsupported(s.at, "%q is not a valid keyword%s", key, hint)
 		return
 	case isGlobal && k.kind == virtually:
-		t.report.Unsupported(s.at, "%s belongs to a virtual service: indent it", key)
+		t.report.Unsupported(s.at, "%s is valid only inside a virtual service: indent the line", key)
 		return
 	case !isGlobal && k.kind == globally:
 		t.report.Unsupported(s.at, "%s belongs before the virtual services, not inside one", key)
@@ -301,7 +301,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	}
 	quiescent := t.get(v, "quiescent", "")
 	if quiescent.value == "" {
-		t.report.Changed(v.at, "quiescent is not set, so failed servers are removed from the IPVS table. This matches what ldirectord actually does, although its manual says that it sets their weight to 0")
+		t.report.Changed(v.at, "quiescent is not set, so failed servers are removed from the IPVS table. ldirectord also removes them, although its manual says that it sets their weight to 0")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
 	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {
@@ -442,7 +442,7 @@ func (t *translator) real(v *section, r setting, protocol string, vport uint16) 
 			return lines
 		}
 		if len(lines) > 2*maxRange {
-			return lost("more than %d servers in one line", maxRange)
+			return lost("this line defines more than %d servers, which is too many", maxRange)
 		}
 	}
 }
@@ -471,7 +471,7 @@ func (t *translator) serverOptions(r setting, words []string) (options importer.
 		case len(pair) < 2:
 			pair = append(pair, w)
 		default:
-			t.report.Unsupported(r.at, "%q is not valid after the server", w)
+			t.report.Unsupported(r.at, "%q is not valid after the server's address", w)
 		}
 	}
 	return options, pair

@@ -44,7 +44,7 @@ func (t *translator) service(b *block) error {
 	if !system && (t.program(start) == nil || t.program(stop) == nil) {
 		return errors.New("the service needs a start_cmd and a stop_cmd, each beginning with the absolute path of a program")
 	}
-	t.report.Changed(b.at, "as with Piranha, if this service fails, all services move to the other machine, and the failed machine is not fenced; to enable fencing, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
+	t.report.Changed(b.at, "if this service fails, all services move to the other machine. As with Piranha, the failed machine is not fenced. To enable fencing, configure a fence device, and set stonith-enabled=true and two-node-takeover=fenced")
 	t.hold(b.name+"-vip", ip, get["address"], get["vip_nmask"])
 	if system {
 		t.member(cmp.Or(b.name, name), "service:"+name, importer.Break, "op start interval=0 timeout=120s", importer.Break, "op stop interval=0 timeout=120s", importer.Break, "op monitor", "interval=10s", "timeout=60s")

@@ -109,7 +109,7 @@ func (t *translator) confine(rsc string) {
 func (t *translator) pulse() {
 	at := func(key string) importer.Place { return t.top.values[key].at }
 	if t.src.Primary != "" {
-		t.report.Changed(at("primary"), "this machine becomes node %s, and resources start there by default; as with Piranha, they do not fail back when a node returns", t.src.Primary)
+		t.report.Changed(at("primary"), "this machine becomes node %s, and resources start there by default. As with Piranha, resources do not fail back when a node returns", t.src.Primary)
 	}
 	if t.src.Backup != "" {
 		t.report.Changed(at("backup"), "this machine becomes node %s", t.src.Backup)
@@ -118,10 +118,10 @@ func (t *translator) pulse() {
 		}
 	}
 	if t.machines() == nil {
-		t.report.Changed(cmp.Or(at("primary"), at("backup")), "any node of the cluster can become active; use --primary and --backup to restrict this to two nodes")
+		t.report.Changed(cmp.Or(at("primary"), at("backup")), "any node of the cluster can become active; to allow only two nodes to become active, name them with --primary and --backup")
 	}
 	for _, key := range []string{"primary_private", "backup_private", "heartbeat_port"} {
-		t.report.Needless(at(key), "nodes reach each other on port 7737, at the addresses that they joined with")
+		t.report.Needless(at(key), "Systole's nodes communicate on port 7737, using the addresses that were specified when they joined the cluster")
 	}
 	for _, key := range []string{"keepalive", "deadtime"} {
 		t.report.Changed(at(key), "this value is not imported: detect-within in systole.conf sets how quickly a dead node is detected (350ms by default)")

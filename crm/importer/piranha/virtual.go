@@ -23,7 +23,7 @@ func (t *translator) balance() {
 	var all []*virtual
 	for _, b := range t.active(t.top, "virtual") {
 		if !known {
-			b.leave(t.report.Unsupported, "the forwarding method is unknown: correct the network setting above")
+			b.leave(t.report.Unsupported, "the forwarding method is unknown: correct the \"network\" setting above")
 		} else if v, err := t.virtual(b, forward); err != nil {
 			b.leave(t.report.Unsupported, err.Error())
 		} else if all = append(all, v); !t.bundle(&d, v) {
@@ -136,7 +136,7 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 		v.Addr = v.vip
 	}
 	if forward.At == (importer.Place{}) {
-		t.report.Changed(b.at, "the file has no network setting: NAT is used")
+		t.report.Changed(b.at, "the file has no \"network\" setting, so NAT is used")
 	}
 	head := importer.Statement{{At: b.at, Text: "virtual"}, key, {At: b.at, Text: forward.Text}, silent(get["port"]), silent(get["protocol"])}
 	v.Lines = []importer.Statement{append(head, t.options(b)...)}
@@ -204,7 +204,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	port := checked
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because only NAT without a firewall mark can change it; health checks go to port %d", checked)
+		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because the port can be changed only with NAT and without a firewall mark. Health checks go to port %d", checked)
 	}
 	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{

@@ -375,7 +375,7 @@ func TestShadow(t *testing.T) {
 // What is wrong is said where crmsh looks for it, and in proportion to -V.
 func TestVerifySays(t *testing.T) {
 	for argv, want := range map[string]string{
-		"crm_verify -x broken.xml":      "broken.xml:18: element primitive: validity error : the id \"p\" is used twice",
+		"crm_verify -x broken.xml":      "broken.xml:18: element primitive: validity error : the id \"p\" is used both here",
 		"crm_verify -x unfenced.xml":    "-V may provide more details",
 		"crm_verify -V -x unfenced.xml": "(verify) \terror: property: stonith-enabled is true and there is no fence device",
 		"crm_verify -VVV -x cib.xml":    "",

@@ -117,7 +117,7 @@ func (m *machines) begin(name string) site {
 
 // redundant returns an error unless either machine could take over.
 func (m *machines) redundant(context.Context) error {
-	_, err := m.try(m.a, "grep ds:UpToDate/UpToDate /proc/drbd; crm status | grep 'are together'; if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi")
+	_, err := m.try(m.a, "grep ds:UpToDate/UpToDate /proc/drbd; crm status | grep 'are in contact with each other'; if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi")
 	return err
 }
 

@@ -117,7 +117,7 @@ func TestConsole(t *testing.T) {
 	}
 	do(p.Press("Escape"))
 	do(p.Eval(`document.querySelector("thead [data-node=c]").click()`, nil))
-	do(p.Await(ctx, `document.querySelector("#detail").textContent.includes("If it is lost") && !document.querySelector("#detail [aria-busy]")`))
+	do(p.Await(ctx, `document.querySelector("#detail").textContent.includes("If this node is lost") && !document.querySelector("#detail [aria-busy]")`))
 	var shown string
 	do(p.Eval(`document.querySelector("#detail").textContent`, &shown))
 	if strings.Contains(shown, "[object") || !strings.Contains(shown, "Nothing stops.") || !strings.Contains(shown, c.Nodes[2].Addr.String()) {

@@ -114,7 +114,7 @@ func TestPairWaitsForProof(t *testing.T) {
 	s.expect("b", p)
 	s.crm("b", "-F", "node", "clearstate", "a")
 	s.resolved("b", p)
-	s.eventually("crm health", func() string { return s.crm("b", "health") }, "WARNING: Node a is offline, and b is alone")
+	s.eventually("crm health", func() string { return s.crm("b", "health") }, "WARNING: Node a is offline, and b is running alone")
 }
 
 func TestMailServerIsDown(t *testing.T) {
