@@ -33,8 +33,7 @@ func (h *historian) read(r ResID, n NodeID, b *belief, e *entry, later []entry) 
 	}
 	f := findings[e.code]
 	if e.task == resources.ActionMigrateTo {
-		ignored := h.ev.OpMeta(r, string(e.task), 0, false).OnFail == OnFailIgnore && e.status != resources.StatusNotInstalled
-		h.migrated(r, n, b, e, later, done && e.code == e.expected || ignored)
+		h.migrated(r, n, b, e, later)
 	}
 	switch {
 	case done && f.fact && (e.code == e.expected || e.probe()):

@@ -32,7 +32,7 @@ var traces = []traceRow{
 	{arrived: no, news: yes, source: RoleStarted, failed: true},
 	{arrived: no, online: no, left: no, source: RoleStarted, failed: true}, // what may be on a target that is gone, its own history tells
 	{arrived: no, online: no},
-	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true, failed: true},
+	{arrived: no, source: RoleStarted, target: RoleStarted, unfinished: true},
 	{sent: yes, arrived: never, left: no, news: yes, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: no, source: RoleStarted, failed: true},
 	{sent: yes, arrived: never, left: no, online: yes, known: yes, news: no, source: RoleStarted, target: RoleStarted, unfinished: true},
@@ -62,13 +62,13 @@ var moves = map[resources.Action]bool{
 }
 
 // migrated reads the first half of a migration, on its source; later are the entries that follow it there.
-func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []entry, well bool) {
+func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []entry) {
 	target, named := h.names.nodes[e.op.Get("migrate_target")]
 	if !named || e.op.Get("migrate_source") != h.Nodes[n].Name {
 		return
 	}
-	t := h.arrival(target, e)
-	t.sent, t.left, t.online = yesNo(well), no, yesNo(h.Nodes[target].Online)
+	t := h.arrival(r, target, e)
+	t.sent, t.left, t.online = h.wentWell(r, e), no, yesNo(h.Nodes[target].Online)
 	for i := range later {
 		if moves[later[i].task] {
 			t.left = yes
@@ -99,8 +99,14 @@ func (h *historian) migrated(r ResID, n NodeID, b *belief, e *entry, later []ent
 	}
 }
 
+// wentWell tells whether a half of a migration has succeeded, or counts as a success because of on-fail=ignore.
+func (h *historian) wentWell(r ResID, e *entry) word {
+	ignored := h.ev.OpMeta(r, string(e.task), 0, false).OnFail == OnFailIgnore && e.status != resources.StatusNotInstalled
+	return yesNo(ignored || e.status == resources.StatusDone && e.code == resources.OK)
+}
+
 // arrival is what the target remembers of a migration, and of what came after it.
-func (h *historian) arrival(target NodeID, e *entry) traceRow {
+func (h *historian) arrival(r ResID, target NodeID, e *entry) traceRow {
 	t := traceRow{arrived: never, known: no, news: no}
 	entries := remembered(h.ev.History(target, e.resource))
 	for i := range entries {
@@ -111,7 +117,7 @@ func (h *historian) arrival(target NodeID, e *entry) traceRow {
 		t.known = yes
 		switch {
 		case x.task == resources.ActionMigrateFrom && x.op.Get("migrate_source") == e.op.Get("migrate_source") && !x.before(e):
-			t.arrived, t.news = yesNo(x.status == resources.StatusDone && x.code == resources.OK), no
+			t.arrived, t.news = h.wentWell(r, x), no
 		case !moves[x.task] && !(x.task == resources.ActionMonitor && x.code == resources.NotRunning):
 		case t.arrived != never || e.before(x) || !x.before(e) && x.compare(e, false) > 0: // the clocks count last, because they may disagree
 			t.news = yes
