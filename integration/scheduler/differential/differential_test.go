@@ -67,6 +67,8 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 		"@op n2 a migrate_from 1 from=n1\n@op n1 a migrate_to 0 to=n2\n",
 		"@op n1 a migrate_to 1 to=n2\n",
 		"clone as a\nclone bs b meta interleave=true\ncolocation c -inf: bs as\n",
+		"primitive c ocf:pacemaker:Dummy op migrate_from interval=0 on-fail=ignore\n@op n1 c migrate_to 0 to=n2\n@op n2 c migrate_from 1 from=n1\n",
+		"property no-quorum-policy=freeze\n@no-quorum\n@op n1 a start 0 changed\n",
 		// No dispute claims these.
 		"clone as a\nclone bs b meta interleave=true\ncolocation c inf: bs as\n",
 		"clone as a\nclone bs b\ncolocation c -inf: bs as\n",

@@ -23,6 +23,8 @@ var disputes = []dispute{
 	{"the origin of a failed migration", withSourceFirst},
 	{"the target of a failed migration", withoutFailedDepartures},
 	{"interleaved clones kept apart", withoutRestlessClones},
+	{"an ignored failure of a migration", withoutIgnoredArrivals},
+	{"a change while the cluster is frozen", withoutFrozenChanges},
 }
 
 // overruled names the dispute that explains the difference that was just found, "" if none does.
@@ -51,7 +53,7 @@ func withoutHiddenFailures(root *cib.Element, r *scheduler.Result) *cib.Element 
 			case op.Get("interval") != "0":
 				root = replaced(root, op, nil)
 			case op.Get("operation") == "start":
-				root = replaced(root, op, op.With("rc-code", "0").With("transition-magic", "0:0;"+op.Get("transition-key")))
+				root = succeeded(root, op)
 			}
 		}
 	}
@@ -89,6 +91,9 @@ func withSourceFirst(root *cib.Element, r *scheduler.Result) *cib.Element {
 		return root
 	}
 	all, target := root.Child("status"), r.Status.Nodes[i].State
+	if states := elements(all, "node_state"); states[len(states)-1] == target {
+		return root
+	}
 	return replaced(root, all, replaced(all, target, nil).Append(target))
 }
 
@@ -107,4 +112,33 @@ func withoutRestlessClones(root *cib.Element, r *scheduler.Result) *cib.Element 
 		}
 	}
 	return root
+}
+
+func withoutIgnoredArrivals(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, f := range r.Status.Failures {
+		if f.Op.Get("operation") == "migrate_from" && r.Status.Resources[f.Res].FailureIgnored {
+			root = succeeded(root, f.Op)
+		}
+	}
+	return root
+}
+
+// withoutFrozenChanges gives quorum to a frozen cluster in which changed parameters restart a resource.
+func withoutFrozenChanges(root *cib.Element, r *scheduler.Result) *cib.Element {
+	changed := func(c scheduler.Change) bool { return c.Verb == "Restart" && c.Reason == "resource definition change" }
+	if r.Status.Quorum || r.Status.Options.NoQuorum != status.NoQuorumFreeze || !slices.ContainsFunc(r.Plan.Changes, changed) {
+		return root
+	}
+	return root.With("have-quorum", "1")
+}
+
+// succeeded turns a failed operation into a success.
+func succeeded(root, op *cib.Element) *cib.Element {
+	key := op.Get("transition-key")
+	return rewrite(root, func(e *cib.Element) *cib.Element {
+		if e.Get("transition-key") != key || e.Get("operation") != op.Get("operation") {
+			return e
+		}
+		return e.With("rc-code", "0").With("transition-magic", "0:0;"+key)
+	})
 }
