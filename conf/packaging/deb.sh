@@ -41,9 +41,10 @@ Recommends: resource-agents, fence-agents
 Provides: pacemaker (= 2.1.5), pacemaker-cli-utils (= 2.1.5)
 Installed-Size: $(du -sk "$work" | cut -f1)
 Description: Linux-HA cluster resource manager
- Keeps ordered services on the right node through any single failure, and
- never on two nodes at once. Reads and writes the CIB of Heartbeat and
- Pacemaker, and answers to the names of their tools, so that crmsh and pcs
- drive it. Programs of those names from other packages are moved aside.
+ Systole is a high availability cluster manager. It starts services in order,
+ monitors them, and fails them over to another node. It reads and writes the
+ CIB of Heartbeat and Pacemaker, and provides tools with the same names, so
+ crmsh and pcs work with it. If other packages have installed programs with
+ those names, this package diverts them.
 CONTROL
 dpkg-deb --root-owner-group --build "$work" "$out/systole_${version}_$arch.deb"

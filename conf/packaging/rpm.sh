@@ -37,9 +37,9 @@ rm -r "$work/tree/lib"
 		Provides: pacemaker = 2.1.5, pacemaker-cli = 2.1.5, corosync = 3.1.7
 		Conflicts: pacemaker, pacemaker-cli, pacemaker-schemas, corosync, crmsh
 		%description
-		Keeps ordered services on the right node through any single failure, and
-		never on two nodes at once. Reads and writes the CIB of Heartbeat and
-		Pacemaker, and answers to the names of their tools.
+		Systole is a high availability cluster manager. It starts services in order,
+		monitors them, and fails them over to another node. It reads and writes the
+		CIB of Heartbeat and Pacemaker, and provides tools with the same names.
 		%install
 		mkdir -p %{buildroot}
 		cp -a $work/tree/. %{buildroot}/

@@ -154,7 +154,7 @@ func TestDeviceWithoutHostList(t *testing.T) {
 		if c.want && err != nil || !c.want && !errors.Is(err, ErrNoDevice) {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if c.outlets == "" && !c.want && !strings.Contains(err.Error(), "bmc: set pcmk_host_list") {
+		if c.outlets == "" && !c.want && !strings.Contains(err.Error(), "bmc: the device cannot list") {
 			t.Errorf("%s: no remedy in %q", c.name, err)
 		}
 	}

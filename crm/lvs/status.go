@@ -42,7 +42,7 @@ func StatusText(st control.Status, now time.Time) string {
 			quorum = "has no quorum"
 		}
 		if v.Sorry != "" {
-			more = ", answered by the sorry server " + v.Sorry
+			more = ", requests go to the sorry server " + v.Sorry
 		}
 		if v.Panic {
 			more += ", health checks are ignored because too many servers are down"

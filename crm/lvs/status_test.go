@@ -25,7 +25,7 @@ func TestStatusText(t *testing.T) {
   problem: the kernel refuses
   cluster: connected
   sync daemon: master on eth0, id 7
-  tcp 192.0.2.10:80 wrr: has no quorum (total weight 0, required 1), answered by the sorry server 10.0.0.99:80
+  tcp 192.0.2.10:80 wrr: has no quorum (total weight 0, required 1), requests go to the sorry server 10.0.0.99:80
     10.0.0.11:80 (web-1) dr: down, weight 0 of 3, 0 connections, not in the table: connection refused, 1m30s ago
     10.0.0.12:80 dr: up, weight 0 of 3, 5 connections, drained by the operator
   2026-01-02 03:04:05 10.0.0.11:80 is down

@@ -62,7 +62,7 @@ func TestEveryOptionHasAnEffect(t *testing.T) {
 				t.Errorf("%s does not exist, or does not set %s", test, p.Name)
 			}
 		case p.Name == "name": // an operation cannot be without it
-		case strings.Contains(p.Long, "has no effect"), strings.HasSuffix(p.Short, "written by the cluster"):
+		case strings.Contains(p.Long, "has no effect"), strings.HasSuffix(p.Short, "the cluster sets this property itself"):
 		case !slices.ContainsFunc(worlds, matters):
 			t.Errorf("no plan depends on %s: add a case, name its test in testedElsewhere, or say that it has no effect", p.Name)
 		}

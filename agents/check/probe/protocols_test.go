@@ -244,7 +244,7 @@ func TestDNS(t *testing.T) {
 		{"dns name=large.example.org type=TXT", true, "0 records"},
 		{"dns name=empty.example.org type=A", false, "no record for empty.example.org A"},
 		{"dns name=empty.example.org type=A empty=yes", true, "0 records"},
-		{"dns name=lame.example.org type=A", false, "the server replied SERVFAIL for lame.example.org A; expected NOERROR"},
+		{"dns name=lame.example.org type=A", false, "the server replied SERVFAIL to the query for lame.example.org A; expected NOERROR"},
 	} {
 		r := ask(t, c.spec+" timeout=10s", at)
 		if c.up {
