@@ -161,10 +161,10 @@ func TestManualIsValidMarkup(t *testing.T) {
 		t.Log("groff is not installed: the markup was not checked by it")
 		return
 	}
-	cmd := exec.Command(man, "-man", "-Tutf8", "-ww")
+	cmd := exec.Command(man, "-man", "-Tutf8", "-ww", "-z") // -z: print only the warnings
 	cmd.Stdin = strings.NewReader(page)
 	out, err := cmd.CombinedOutput()
-	if err != nil || strings.Contains(string(out), "warning") {
+	if err != nil || len(out) > 0 {
 		t.Errorf("groff: %v\n%s", err, out)
 	}
 }
