@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/model"
@@ -132,12 +133,15 @@ func withoutFrozenChanges(root *cib.Element, r *scheduler.Result) *cib.Element {
 	return root.With("have-quorum", "1")
 }
 
-// succeeded turns a failed operation into a success.
+// succeeded turns a failed operation into a success, which leaves no entry for the last failure.
 func succeeded(root, op *cib.Element) *cib.Element {
 	key := op.Get("transition-key")
 	return rewrite(root, func(e *cib.Element) *cib.Element {
 		if e.Get("transition-key") != key || e.Get("operation") != op.Get("operation") {
 			return e
+		}
+		if strings.HasSuffix(e.ID(), "_last_failure_0") {
+			return nil
 		}
 		return e.With("rc-code", "0").With("transition-magic", "0:0;"+key)
 	})
