@@ -42,8 +42,14 @@ func newStory(t *testing.T) *story {
 // call runs a tool: its exit status and what it wrote.
 func (s *story) call(run cli.Program, args string) (code int, out, errs string) {
 	s.t.Helper()
+	return s.callWith(run, strings.Fields(args))
+}
+
+// callWith is call for arguments that contain blanks.
+func (s *story) callWith(run cli.Program, args []string) (code int, out, errs string) {
+	s.t.Helper()
 	var o, e bytes.Buffer
-	code = run(s.t.Context(), &cli.IO{In: strings.NewReader(""), Out: &o, Err: &e, Env: func(name string) string { return s.env[name] }, Agents: ra.Open}, strings.Fields(args))
+	code = run(s.t.Context(), &cli.IO{In: strings.NewReader(""), Out: &o, Err: &e, Env: func(name string) string { return s.env[name] }, Agents: ra.Open}, args)
 	return code, o.String(), e.String()
 }
 

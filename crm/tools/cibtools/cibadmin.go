@@ -295,6 +295,15 @@ func write(ctx context.Context, src *source.Source, op cib.Op) (output string, e
 	if op.Kind == cib.OpModify && op.XPath == "" && slices.Contains(cib.Sections(), op.Data.Name()) {
 		op.AllowCreate = true // a section that is left out is an empty one
 	}
+	if op.Kind == cib.OpModify || op.Kind == cib.OpReplace && op.Data.ID() == "" {
+		c, err := src.Read(ctx)
+		if err != nil {
+			return "", err
+		}
+		if err := op.CheckTargets(c.Root()); err != nil {
+			return "", err
+		}
+	}
 	if op.Refers() {
 		_, _, err = src.Update(ctx, source.Change{Client: "cibadmin"}, op.WithReferences)
 		return "", err

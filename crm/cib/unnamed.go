@@ -1,0 +1,63 @@
+package cib
+
+import (
+	"slices"
+
+	"systole/crm/exit"
+)
+
+// Operations take an element without an id for the first one with its tag. The logs of running clusters hold operations, so that
+// stays. A client uses this file to refuse an operation that would change an element which the user may not have meant.
+
+// CheckTargets returns an error with [exit.NoSuch] if a modify or a replace would write an element without an id over an element
+// of root that it does not identify. Other errors are left to the operation itself.
+func (op Op) CheckTargets(root *Element) error {
+	if op.Kind != OpModify && (op.Kind != OpReplace || op.XPath != "") {
+		return nil
+	}
+	root, at, data, err := op.target(root)
+	if err != nil {
+		return nil
+	}
+	if op.Kind == OpReplace { // only the outermost element is looked for
+		data = data.WithChildren()
+	}
+	scopes, located := []*Element{at.In(root)}, false
+	if op.XPath != "" {
+		scopes, _ = Select(root, op.XPath)
+		located = len(scopes) == 1 && scopes[0].name == data.name
+	}
+	var candidates []*Element
+	for _, scope := range scopes {
+		candidates = slices.AppendSeq(candidates, All(scope))
+	}
+	if located {
+		candidates = scopes
+	}
+	return checkTarget(data, candidates, located)
+}
+
+// checkTarget checks that data identifies the first of the candidates that has its key, and likewise for the children of data.
+// located says that an id or an XPath has already narrowed the candidates to one object.
+func checkTarget(data *Element, candidates []*Element, located bool) error {
+	like := slices.DeleteFunc(slices.Clone(candidates), func(e *Element) bool { return !sameKey(e, data) })
+	if len(like) == 0 || data.name == commentName || isReference(data) {
+		return nil
+	}
+	target := like[0]
+	if data.ID() == "" {
+		name := data.Get("name")
+		rival := slices.ContainsFunc(like[1:], func(e *Element) bool { return name == "" || e.Get("name") == name })
+		// That a cluster has only one node or one constraint does not show that this one is meant.
+		arbitrary := !located && name == "" && target.ID() != "" && len(data.attrs) > 0
+		if rival || arbitrary || name != "" && name != target.Get("name") {
+			return exit.Errorf(exit.NoSuch, "the given <%s> has no id, so it is unclear which element to change; add the id of the element, or select one element with --xpath", data.name)
+		}
+	}
+	for _, c := range data.children {
+		if err := checkTarget(c, target.children, located || data.ID() != ""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
