@@ -159,9 +159,7 @@ func (c *call) without(name string, nodes []string) func(*cib.Element) (*cib.Ele
 			if err != nil {
 				return nil, err
 			}
-			if changed, _, ok := change.Delete(n, change.NodeAttr(n.ID(), name, false)); ok {
-				root = change.With(root, n, changed)
-			}
+			root = change.With(root, n, change.DeleteAll(n, change.NodeAttr(n.ID(), name, false)))
 		}
 		return root, nil
 	}

@@ -127,12 +127,5 @@ func putMeta(root *cib.Element, id, name, value string, now time.Time) *cib.Elem
 // dropMeta takes a meta attribute of a resource away.
 func dropMeta(root *cib.Element, id, name string) *cib.Element {
 	e, _ := change.Resource(root, id)
-	for {
-		changed, _, ok := change.Delete(e, change.Attr{Tag: "meta_attributes", Name: name})
-		if !ok {
-			return root
-		}
-		root = change.With(root, e, changed)
-		e = changed
-	}
+	return change.With(root, e, change.DeleteAll(e, change.Attr{Tag: "meta_attributes", Name: name}))
 }

@@ -359,8 +359,9 @@ func (a *attribute) delete(p *program) error {
 		if err != nil {
 			return nil, err
 		}
-		v := effective.Read(grown, p.now)
-		at, _ = at.InForce(v, owner, a.on(v, owner))
+		if err := deletable(change.Find(owner, at), cmp.Or(a.node, a.typ)); err != nil {
+			return nil, err
+		}
 		var changed *cib.Element
 		if changed, gone, ok = change.Delete(owner, at); !ok {
 			return root, nil
@@ -377,11 +378,28 @@ func (a *attribute) delete(p *program) error {
 	return err
 }
 
+// deletable refuses a deletion that matches several values of an owner. Deleting one of them would put the next in force, and each
+// further run would delete another.
+func deletable(found []change.Found, owner string) error {
+	if len(found) < 2 {
+		return nil
+	}
+	var values []string
+	for _, f := range found {
+		values = append(values, fmt.Sprintf("%s in set %s", f.Pair.ID(), f.Set.ID()))
+	}
+	return exit.Errorf(exit.Multiple, "%s of %s is set more than once (%s), so nothing was deleted; select one value with -i ID, or use crm configure edit",
+		found[0].Name, owner, strings.Join(values, ", "))
+}
+
 // deleteTransient reports only what it deletes from a file; the daemon's attributes are deleted without a word.
 func (a *attribute) deleteTransient(p *program) (err error) {
 	var had []change.Found
 	if a.id != "" || !p.src.Live() {
 		if _, had, err = a.recorded(p); err != nil || len(had) == 0 {
+			return err
+		}
+		if err := deletable(had, a.node); err != nil {
 			return err
 		}
 		a.set = had[0].Set.ID()

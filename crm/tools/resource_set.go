@@ -65,7 +65,7 @@ func (a *resourceCall) attr(id, name string, first bool) change.Attr {
 }
 
 // editAttribute changes an attribute wherever that is needed for the resources. one changes it for one owner, and says what it did.
-func (a *resourceCall) editAttribute(p *program, name string, one func(*effective.View, *cib.Element, change.Attr, effective.Attributes) (*cib.Element, string)) error {
+func (a *resourceCall) editAttribute(p *program, name string, one func(*effective.View, *cib.Element, change.Attr, effective.Attributes) (*cib.Element, string, error)) error {
 	var lines []string
 	err := a.edit(p, func(root *cib.Element) (*cib.Element, error) {
 		lines = nil // the edit may be tried again
@@ -81,7 +81,10 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 			}
 			for j, id := range owners {
 				owner, _ := change.Resource(root, id)
-				changed, line := one(effective.Read(root, p.now), owner, a.attr(id, name, i == 0 && j == len(owners)-1), on)
+				changed, line, err := one(effective.Read(root, p.now), owner, a.attr(id, name, i == 0 && j == len(owners)-1), on)
+				if err != nil {
+					return nil, err
+				}
 				root, lines = change.With(root, owner, changed), append(lines, line)
 			}
 		}
@@ -100,25 +103,29 @@ func (a *resourceCall) setParameter(p *program, name string) error {
 	if a.recursive && !a.meta {
 		fmt.Fprintf(p.Err, "%s: --recursive applies only to meta attributes, so %s is set only for %s\n", p.Tool, name, a.resource)
 	}
-	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
+	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string, error) {
 		at = at.Aim(v, owner, on)
 		changed, set, pair := change.Set(owner, at, a.value)
 		line := fmt.Sprintf(textSet, owner.ID(), pair)
 		if len(change.Find(owner, at)) == 0 {
 			line += " set=" + set
 		}
-		return changed, fmt.Sprintf("%s name=%s value=%s\n", line, name, a.value)
+		return changed, fmt.Sprintf("%s name=%s value=%s\n", line, name, a.value), nil
 	})
 }
 
 func (a *resourceCall) deleteParameter(p *program, name string) error {
-	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string) {
-		at, _ = at.InForce(v, owner, on)
-		changed, gone, ok := change.Delete(owner, at)
-		if !ok {
-			return owner, ""
+	return a.editAttribute(p, name, func(v *effective.View, owner *cib.Element, at change.Attr, on effective.Attributes) (*cib.Element, string, error) {
+		found := change.Find(owner, at)
+		if a.node != "" && on != nil && at.Set == "" && at.ID == "" { // only the values for that node are meant
+			found = slices.DeleteFunc(found, func(f change.Found) bool { return !v.Applies(f.Set, v.Facts(on)) })
 		}
-		return changed, fmt.Sprintf(textDeleted, owner.ID(), gone.Pair.ID(), name)
+		if err := deletable(found, owner.ID()); err != nil || len(found) == 0 {
+			return owner, "", err
+		}
+		at.Set = found[0].Set.ID()
+		changed, gone, _ := change.Delete(owner, at)
+		return changed, fmt.Sprintf(textDeleted, owner.ID(), gone.Pair.ID(), name), nil
 	})
 }
 

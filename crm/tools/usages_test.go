@@ -36,7 +36,7 @@ var usages = map[string]usage{
 			"--constraints --resource=web", "--stack --resource=web", "--why", "--validate --resource=web", "live --validate --resource=web",
 			"--validate --class=ocf --provider=test --agent=Toy", "live --cleanup", "live --cleanup --operation=monitor", "live --refresh",
 			"--set-parameter=state --resource=web --parameter-value=new", "--set-parameter=state --resource=ruled --parameter-value=new",
-			"--delete-parameter=state --resource=web", "--delete-parameter=state --resource=ruled", "--move --resource=web", "--move --resource=web --node=b",
+			"--delete-parameter=state --resource=web", "--delete-parameter=state --resource=ruled --node=a", "--move --resource=web", "--move --resource=web --node=b",
 			"--ban --resource=web", "--clear --resource=web", "--clear --resource=web --node=a", "--delete --resource=dbs --resource-type=clone",
 			"live --fail --resource=web --node=a", "live --restart --resource=dbs", "live --wait", "--digests --resource=web --node=a",
 			"live --force-demote --resource=db", "live --force-stop --resource=web", "live --force-start --resource=web",

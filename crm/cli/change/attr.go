@@ -88,6 +88,14 @@ func Delete(owner *cib.Element, a Attr) (changed *cib.Element, f Found, ok bool)
 	return replaceChild(owner, f.Set, set), f, true
 }
 
+// DeleteAll takes every matching attribute away.
+func DeleteAll(owner *cib.Element, a Attr) *cib.Element {
+	for more := true; more; {
+		owner, _, more = Delete(owner, a)
+	}
+	return owner
+}
+
 func replaceChild(e, old, by *cib.Element) *cib.Element {
 	children := slices.Clone(e.Children())
 	children[slices.Index(children, old)] = by
