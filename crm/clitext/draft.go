@@ -70,7 +70,7 @@ type Mode int
 
 // The modes.
 const (
-	Create Mode = iota // the object must be new, or as the statement has it; options and nodes may exist, and the new values are added
+	Create Mode = iota // the object must be new, or as the statement has it; options, nodes and the fencing topology may exist, and the new values are added
 	Update             // the object is created, or replaces the one with the same id
 )
 
@@ -112,7 +112,11 @@ func (d *Draft) define(s Statement, mode Mode) error {
 		return err
 	}
 	switch {
-	case mode == Update || old.elem == nil || k.isOptions() || k.keyword == "fencing_topology":
+	case mode == Update || old.elem == nil || k.isOptions():
+	case k.keyword == "fencing_topology":
+		if e, err = d.addedLevels(k, s, old.elem, e); err != nil {
+			return err
+		}
 	case k.keyword == "node":
 		if e, err = addedTo(old.elem, withoutComments(e), s.words[0]); err != nil {
 			return err
