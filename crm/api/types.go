@@ -398,7 +398,7 @@ type TimingInequality struct {
 	// Warning is true if the rule is violated, but the cluster is still safe: it is only slower or less resilient than it
 	// should be.
 	Warning bool `json:"warning,omitempty"`
-	// Remedy is the fix for a violated rule, unless the text already includes it.
+	// Remedy is the fix for a violated rule, unless the "text" field already describes the fix.
 	Remedy string `json:"remedy,omitempty"`
 }
 

@@ -59,7 +59,7 @@ type Answer struct {
 	// Suggestions are the suggested changes, at most one for each desired outcome, such as running on a given node. Each
 	// is a single change that has been verified by simulation.
 	Suggestions []Suggestion `json:"suggestions,omitempty"`
-	// Unsolved are the nodes on which no single change was found to place the resource. An empty string in the list means
+	// Unsolved are the nodes for which no single change was found that would make the resource run there. An empty string in the list means
 	// that no change was found to start the resource anywhere.
 	Unsolved []string `json:"unsolved,omitempty"`
 	// Incomplete is true if the search for suggestions reached its limit before it finished.

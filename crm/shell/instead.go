@@ -60,7 +60,7 @@ var substitutes = []substitute{
 	{"history", "log latest info limit timeframe detail exclude refresh source session setnodes", "use `crm history events --since TIME`; `journalctl -u systoled` has the log, and `crm report` collects it from all nodes"},
 	{"history", "resource", "use `crm history events --resource RESOURCE`"},
 	{"history", "node", "use `crm history events --node NODE`"},
-	{"history", "transition transitions peinputs graph", "`crm history events` lists the transitions, and `crm explain RESOURCE --transition N` gives the reasons for them"},
+	{"history", "transition transitions peinputs graph", "`crm history events` lists the transitions, and `crm explain RESOURCE --transition N` gives the reasons for transition N"},
 	{"history", "show diff wdiff", "use `crm configure show @VERSION` and `crm configure diff VERSION`"},
 	{"maintenance", "action", "run the agent by hand: `crm_resource --force-start`, `--force-check` and `--force-stop`"},
 	{"options", "editor", "set the EDITOR environment variable"},

@@ -125,7 +125,7 @@ type Status struct {
 	Since      time.Time `json:"since"`
 	Role       Role      `json:"role"`
 	Promotable bool      `json:"promotable"`
-	// Ready is true if every service has either a usable server or a result from all of its health checks.
+	// Ready is true if each service has a usable server, or else has no health check that is still waiting for its first result.
 	Ready bool `json:"ready"`
 	// Warm is true if this standby director has a copy of the active director's connections, as far as can be determined.
 	Warm bool `json:"warm"`
