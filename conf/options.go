@@ -62,10 +62,10 @@ var options = []Option{
 		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
-		"The format of log messages. \"text\" is for people. \"json\" is for programs: some facts that \"text\" reports only as sentences also get their own machine-readable records. \"auto\" uses text for the journal or a terminal, and json for a file. With either format, journal entries have a priority, so \"journalctl -u systoled -p 4\" shows only warnings and errors.",
+		"The format of log messages. \"text\" is for people. \"json\" is for programs, and adds machine-readable records for some facts that are otherwise logged only as sentences. \"auto\" selects text for the journal or a terminal, and json for a file. In both text and json format, journal entries have a priority, so \"journalctl -u systoled -p 4\" shows only warnings and errors.",
 		func(c *Config, v string) error {
 			if v != "auto" && v != "text" && v != "json" {
-				return errors.New("use auto, text or json")
+				return errors.New("not a valid log format; use auto, text or json")
 			}
 			c.LogFormat = v
 			return nil
@@ -74,17 +74,17 @@ var options = []Option{
 		fmt.Sprintf("The maximum time that a node can go without sending a heartbeat before it is considered lost. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
-				return errors.New("use a number and a unit, such as 500ms or 1s")
+				return errors.New("not a valid duration; use a number and a unit, such as 500ms or 1s")
 			}
 			_, err = lease.Derive(c.DetectWithin)
 			return err
 		}},
 	{"voters", "N", "5",
-		"The number of nodes that vote for quorum; the first N nodes in the cluster are the voters. Additional nodes keep a copy of the replicated log but do not vote. If a voter leaves or stays down, one of the additional nodes replaces it. Odd numbers work best; five voters survive the loss of two.",
+		"The number (N) of nodes that vote for quorum. The first N nodes in the cluster are the voters. Additional nodes keep a copy of the replicated log but do not vote. If a voter leaves or stays down, one of the additional nodes replaces it. Odd numbers work best; five voters survive the loss of two.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 1 || n > maxVoters {
-				return fmt.Errorf("use a number from 1 to %d", maxVoters)
+				return fmt.Errorf("not a valid number of voters; use a number from 1 to %d", maxVoters)
 			}
 			c.Voters = n
 			return nil
@@ -102,7 +102,7 @@ var options = []Option{
 			return absolute(v)
 		}},
 	{"realtime", "yes|no", "yes",
-		"Run the daemon with real-time priority and locked memory, if the system permits. Resources inherit neither.",
+		"Run the daemon with real-time priority and locked memory, if the system permits. Resources do not inherit the priority or the memory lock.",
 		func(c *Config, v string) error { return boolean(&c.Realtime, v) }},
 	{"metrics", "IP:PORT", "",
 		"The address on which to serve Prometheus metrics over plain HTTP, such as 127.0.0.1:9664. If empty, metrics are available only on the local socket.",
@@ -125,14 +125,14 @@ var options = []Option{
 			return err
 		}},
 	{"group", "NAME", "haclient",
-		"The group whose members can use the cluster's tools. Only root can create, join or rekey the cluster, work with secrets, backups and reports, or run \"crm lvs doctor\". If empty, only root can use the tools.",
+		"The group whose members can use the cluster's tools. If empty, only root can use the tools. Some tasks always require root: creating, joining or rekeying the cluster; working with secrets, backups and reports; and running \"crm lvs doctor\".",
 		func(c *Config, v string) error { c.Group = v; return oneWord(v) }},
 	{"inputs", "N", "100",
 		"The number of scheduler inputs to keep for use with \"crm simulate\". They are stored compressed.",
 		func(c *Config, v string) error {
 			n, err := strconv.Atoi(v)
 			if err != nil || n < 0 || n > maxInputs {
-				return fmt.Errorf("use a number from 0 to %d", maxInputs)
+				return fmt.Errorf("not a valid number of inputs; use a number from 0 to %d", maxInputs)
 			}
 			c.Inputs = n
 			return nil
@@ -161,14 +161,14 @@ func find(key string) (Option, bool) {
 func addrPort(v string) (netip.AddrPort, error) {
 	a, err := netip.ParseAddrPort(v)
 	if err != nil {
-		return a, fmt.Errorf("use an IP address and a port, such as 192.168.1.11:%d or [::]:%d", cluster.DefaultPort, cluster.DefaultPort)
+		return a, fmt.Errorf("not a valid address; use an IP address and a port, such as 192.168.1.11:%d or [::]:%d", cluster.DefaultPort, cluster.DefaultPort)
 	}
 	return a, nil
 }
 
 func absolute(v string) error {
 	if !filepath.IsAbs(v) || filepath.Clean(v) != v {
-		return errors.New("use a plain absolute path, such as /var/lib/systole")
+		return errors.New("not a valid path; use an absolute path with no \"..\" or extra slashes, such as /var/lib/systole")
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func boolean(b *bool, v string) error {
 	case "no", "false", "off", "0":
 		*b = false
 	default:
-		return errors.New("use yes or no")
+		return errors.New("not a valid value; use yes or no")
 	}
 	return nil
 }
@@ -196,14 +196,14 @@ func logLevel(l *slog.Level, v string) error {
 	case "error":
 		*l = slog.LevelError
 	default:
-		return errors.New("use debug, info, warn or error")
+		return errors.New("not a valid log level; use debug, info, warn or error")
 	}
 	return nil
 }
 
 func oneWord(v string) error {
 	if strings.ContainsAny(v, " \t:/") {
-		return errors.New("use the name of one group")
+		return errors.New("not a valid group name; use the name of one group")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (a *Agent) claim(ctx context.Context, c config, p place) (release func(), e
 	err = retry.Until(ctx, 10*time.Millisecond, func(ctx context.Context) error {
 		who, err := c.holder(ctx, p, holders)
 		if who != "" {
-			err = fmt.Errorf("%s has not released %v on %s; make sure that the other host receives this node's VRRP advertisements and has a lower priority", who, c.ip, p.device())
+			err = fmt.Errorf("host %s has not released %v on %s; make sure that it receives this node's VRRP advertisements and has a lower priority", who, c.ip, p.device())
 		}
 		return cmp.Or(err, ctx.Err())
 	})

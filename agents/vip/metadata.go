@@ -8,7 +8,7 @@ var Metadata = resources.Metadata{
 	Name: "IPaddr2", Version: "1.0", API: "1.0",
 	Short: "Manages a virtual IPv4 or IPv6 address",
 	Long: "Adds an address to a network device, announces it to the local network (gratuitous ARP or IPv6 neighbour advertisements), and removes it when stopping. " +
-		"If this node loses contact with the cluster, the node's lease (its time-limited permission to run resources) expires. The address then stops responding automatically, provided that the kernel supports this.",
+		"If this node loses contact with the cluster, the node's lease (its time-limited permission to run resources) expires. The kernel then blocks the address automatically, provided that it supports this feature.",
 	Parameters: []resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Required: true, Unique: true, Short: "IPv4 or IPv6 address",
 			Long: "Use dotted quad or colon notation, without a prefix length."},
@@ -21,11 +21,11 @@ var Metadata = resources.Metadata{
 		{Name: "iflabel", Type: resources.ParamString, Short: "Label of the address",
 			Long: "A label appended to the device's name (eth0:label), for tools that show interfaces by label. IPv4 only."},
 		{Name: "lvs_support", Type: resources.ParamBoolean, Default: "false", Short: "Keep the address on lo when stopped",
-			Long: "This parameter is for LVS direct routing. If true, a stop moves the address to the loopback device, so that this node still accepts traffic from a director but does not announce the address. The sysctl net.ipv4.conf.all.arp_ignore must prevent the kernel from answering ARP for addresses on lo; ocf:systole:realserver sets this sysctl for you. Without that setting, a stop removes the address."},
+			Long: "This parameter is for LVS direct routing. If true, a stop moves the address to the loopback device, so that this node still accepts traffic from a director but does not announce the address. For IPv4, the sysctl net.ipv4.conf.all.arp_ignore must be 1, 2 or 8, so that the kernel does not answer ARP requests for addresses on lo. With any other value, a stop removes the address instead of moving it. The ocf:systole:realserver agent sets this sysctl for you."},
 		{Name: "arp_interval", Type: resources.ParamInteger, Default: "200", Short: "Time between announcements, in milliseconds",
 			Long: "The interval between the announcements that are sent after a start (see arp_count)."},
 		{Name: "arp_count", Type: resources.ParamInteger, Default: "5", Short: "Number of announcements after a start",
-			Long: "The first announcement is sent before the start completes, and the rest are sent in the background. A value of 0 disables these announcements and the periodic ones (see announce_refresh), so neighbours keep sending to the old node until their caches expire."},
+			Long: "The first announcement is sent before the start completes, and the rest are sent in the background. A value of 0 disables both the announcements after a start and the periodic announcements (see announce_refresh). Neighbours then keep sending to the old node until their caches expire."},
 		{Name: "arp_count_refresh", Type: resources.ParamInteger, Default: "0", Short: "Announcements in each monitor",
 			Long: "How many announcements each recurring monitor sends."},
 		{Name: "announce_refresh", Type: resources.ParamTime, Default: "60s", Short: "Time between periodic announcements",
@@ -36,7 +36,7 @@ var Metadata = resources.Metadata{
 			Long: "Before adding the address, the agent spends up to 20 ms checking whether another host has it. With \"refuse\", the start fails if the address is in use. With \"warn\", the agent only logs a warning. With \"off\", the check is skipped."},
 		{Name: "link_check", Type: resources.ParamBoolean, Default: "true", Short: "Fail over when the link is down",
 			Long: "If true, the resource fails immediately when its device is down or has no carrier. The resource cannot restart on that node, so the address moves to another node. " +
-				"When the link is back, the node clears these failures by itself. The carrier check is skipped for tun and tap devices, for empty bridges, and for bridges that contain only tun or tap devices. If this parameter is false, the device only has to exist."},
+				"When the link is back, the node clears the resource's failures automatically. The carrier check is skipped for tun and tap devices, for empty bridges, and for bridges that contain only tun or tap devices. If this parameter is false, the device only has to exist."},
 		{Name: "nodad", Type: resources.ParamBoolean, Default: "true", Short: "Skip the kernel's IPv6 duplicate address detection",
 			Long: "The kernel's check takes a second or more, during which the address is unusable. The agent's own check (see duplicate_check) does the same job faster."},
 		{Name: "noprefixroute", Type: resources.ParamBoolean, Default: "false", Short: "No route for the subnet",

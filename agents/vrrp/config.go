@@ -20,7 +20,7 @@ var Metadata = resources.Metadata{
 	Short: "Shares virtual IPs with VRRP routers",
 	Long: "Makes the whole cluster act as a single VRRP router alongside keepalived or a hardware router. Configure the resource as a clone, and order it before the group that contains the virtual IPs. The virtual IPs must be ocf:systole:IPaddr2 resources. " +
 		"The node that holds the addresses sends the advertisements, even while systoled is restarting. " +
-		"When VRRP allows the cluster to hold the addresses, the agent sets a node attribute (named vrrp by default) to \"ready\". Use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
+		"When VRRP allows the cluster to hold the addresses, the agent sets a node attribute (named vrrp by default) to \"ready\". To keep the group stopped until then, use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
 		"The other values of the attribute are \"listening\" (for three advertisement intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
 		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. The start of an IPaddr2 resource also fails unless VRRP allows the cluster to hold the address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
@@ -31,8 +31,8 @@ var Metadata = resources.Metadata{
 		{Name: "nic", Type: resources.ParamString, Required: true, Short: "Network interface", Long: "The interface on which advertisements are sent and received."},
 		{Name: "router_id", Type: resources.ParamInteger, Required: true, Short: "Virtual router ID", Long: "From 1 to 255."},
 		{Name: "priority", Type: resources.ParamInteger, Default: "100", Short: "VRRP priority of the cluster",
-			Long: "A number from 1 to 254, which must be the same on all nodes. Do not give any other router this priority, because that router's advertisements would be mistaken for those of a cluster node."},
-		{Name: "preempt", Type: resources.ParamBoolean, Default: "true", Short: "Take over from a master with a lower priority", Long: "If false, the cluster remains backup as long as any other router is master."},
+			Long: "A number from 1 to 254, which must be the same on all nodes. Do not give this priority to a router outside the cluster, because that router would be mistaken for a cluster node."},
+		{Name: "preempt", Type: resources.ParamBoolean, Default: "true", Short: "Take over from a master with a lower priority", Long: "If false, the cluster stays in the backup state as long as any other router is master."},
 		{Name: "version", Type: resources.ParamInteger, Default: "3", Short: "VRRP version", Long: "2 (RFC 3768) or 3 (RFC 9568). IPv6 requires version 3."},
 		{Name: "interval", Type: resources.ParamTime, Default: "1s", Short: "Time between advertisements",
 			Long: "With VRRP version 2, the interval must be a whole number of seconds, up to 255s. With version 3, it must be a multiple of 10ms, up to 40.95s."},

@@ -151,7 +151,7 @@ func (r *router) hear(now time.Time, f facts, h heard) action {
 		}
 		return nothing
 	case differs != "":
-		return giveWay(mismatch, "with %s, so it ignores this cluster; use the same settings on both sides", differs)
+		return giveWay(mismatch, "with %s, so it ignores this cluster's advertisements; use the same VRRP settings on that router and in the cluster", differs)
 	case h.priority > r.c.priority, !r.c.preempt && !own && !holds:
 		return giveWay(backup, "with priority %d; the cluster's priority is %d", h.priority, r.c.priority)
 	case r.stubborn && h.from == r.rival:

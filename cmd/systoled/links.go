@@ -34,7 +34,7 @@ func (n network) Use(addrs []string) error {
 		case !slices.Contains(before, text) && !onInterface(addr.Addr()):
 			return fmt.Errorf("the address %s is not on any interface of that machine", addr.Addr())
 		case i == 0 && text != before[0] && (c.Advertise.IsValid() || !transport.Covers(c.Bind, addr)):
-			return fmt.Errorf("systole.conf on that node allows only the address %s; in that file, first remove the advertise setting and set bind = [::]:%d, then reload systoled", before[0], addr.Port())
+			return fmt.Errorf("systole.conf on that node allows only the address %s; to allow another address, remove the advertise setting from that file, set bind = [::]:%d, and reload systoled", before[0], addr.Port())
 		}
 	}
 	if err := n.d.wire.ListenAlso(addrs[1:]); err != nil {

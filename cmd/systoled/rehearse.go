@@ -135,7 +135,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 		return err
 	}
 	if err := d.reachable(); err != nil && p.known() && (p.Bind != d.conf.Bind || p.Advertised != d.advertised()) {
-		return fmt.Errorf("other nodes would not reach this one after the reload: %w (if this node is behind NAT, use \"systemctl restart systoled\")", err)
+		return fmt.Errorf("other nodes would not be able to reach this node after the reload: %w (if this node is behind NAT, use \"systemctl restart systoled\")", err)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (p predecessor) tryNetwork(d *daemon) error {
 func (p predecessor) tryServers(d *daemon) error {
 	c := d.conf
 	if overlap(c.Metrics, c.Bind) || overlap(c.Console, c.Bind) || overlap(c.Metrics, c.Console) {
-		return errors.New("two of the settings \"bind\", \"metrics\" and \"console\" in systole.conf have the same port; each needs its own")
+		return errors.New("two of the settings \"bind\", \"metrics\" and \"console\" in systole.conf use the same port; give each setting a different port")
 	}
 	if err := cmp.Or(p.tryPort("metrics", c.Metrics), p.tryPort("console", c.Console)); err != nil || !c.Console.IsValid() {
 		return err

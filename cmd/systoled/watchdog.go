@@ -28,7 +28,7 @@ func (d *daemon) openWatchdog() (err error) {
 			return nil // none was left
 		}
 		if d.watchdog, err = watchdog.Open(strings.TrimSpace(string(note)), watchdogTimeout); err != nil {
-			d.log.Warn("the watchdog was armed before the daemon restarted, and is no longer being fed; this machine may be reset", "err", err)
+			d.log.Warn("cannot reopen the watchdog that was armed before the daemon restarted; the watchdog is no longer being fed and may reset this machine", "err", err)
 		}
 		return nil
 	}

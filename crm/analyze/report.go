@@ -163,7 +163,7 @@ func (r Report) String() string {
 	}
 	switch {
 	case r.Stopping == 0 && slices.ContainsFunc(r.Outcomes, Outcome.stopping):
-		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops only when its own target is the last node that could run it. This is expected.\n")
+		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops only when the last node that could run it is the node that it fences. This is expected.\n")
 	case r.Stopping == 0:
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")
 	case r.Devices != nil && !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(without(o.Stops, r.Devices))+len(o.Demotes) > 0 }):

@@ -62,7 +62,7 @@ func (u *upgrader) unfenced(conf *Element) *Element {
 	if _, said := valueIn(conf.Child("crm_config"), isSet, "stonith-enabled"); said {
 		return conf
 	}
-	u.note("stonith-enabled=false was added because it was the default in the old version; set it to true once fence devices are configured")
+	u.note("stonith-enabled=false was added because that was the default in the old CIB version; set stonith-enabled=true once fence devices are configured")
 	conf, _, _ = descend(conf, []string{"crm_config"}, true)
 	i := conf.IndexFunc(func(c *Element) bool { return c.name == "crm_config" })
 	section := conf.children[i]

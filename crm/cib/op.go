@@ -369,7 +369,7 @@ func replaceRoot(root, data *Element) (*Element, error) {
 		return nil, exit.With(exit.DataErr, err)
 	}
 	if given.Compare(have) < 0 {
-		return nil, exit.Errorf(exit.Old, "the given CIB has version %s, but the current version is %s: read it again and repeat the change", given, have)
+		return nil, exit.Errorf(exit.Old, "the given CIB has version %s, but the current version is %s: read the current CIB again and repeat the change", given, have)
 	}
 	if status := root.Child("status"); status != nil && data.Child("status") == nil {
 		data = data.Append(status)

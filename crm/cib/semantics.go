@@ -77,7 +77,7 @@ var shapes = map[string]func(v *validator, at Path, e *Element){
 func (v *validator) agent(at Path, e *Element) {
 	if _, ok := e.Lookup("template"); ok {
 		if e.Get("class") != "" || e.Get("type") != "" || e.Get("provider") != "" {
-			v.add(Error, at, "a resource that uses a template inherits its class, provider and type: remove them from the resource")
+			v.add(Error, at, "a resource that uses a template inherits the template's class, provider and type: remove these attributes from the resource")
 		}
 		return
 	}

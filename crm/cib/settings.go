@@ -172,7 +172,7 @@ func (u *upgrader) isolation(e *Element) *Element {
 	if on, _ := valueIn(said, isAttributeSet, "isolation"); sets == nil || slices.Contains([]string{"false", "no", "off", "0"}, strings.ToLower(on)) {
 		return e
 	}
-	u.lose("Systole has no equivalent of the isolation setting of %s, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker", describe(e))
+	u.lose("Systole does not support the isolation setting of %s, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker", describe(e))
 	e = rewrite(e, func(pair *Element) []*Element {
 		if pair.name == "nvpair" && pair.Get("name") == "target-role" {
 			pair = pair.With("value", "Stopped")

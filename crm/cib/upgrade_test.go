@@ -141,7 +141,7 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 			[]string{`id="a" name="migration-threshold" value="1"`, `id="b" name="migration-threshold" value="1"`}, ""},
 		{"in a container", second, p("", `<meta_attributes id="m"><nvpair id="a" name="target-role" value="Started"/><nvpair id="b" name="isolation-wrapper" value="docker-wrapper"/></meta_attributes>`),
 			[]string{`<nvpair id="a" name="target-role" value="Stopped"/></meta_attributes>`},
-			`Systole has no equivalent of the isolation setting of <primitive id="p">, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker`},
+			`Systole does not support the isolation setting of <primitive id="p">, so the resource was given target-role=Stopped. Run the container with an agent such as ocf:heartbeat:docker`},
 		{"in no container", second, p("", `<meta_attributes id="m"><nvpair id="b" name="isolation" value="false"/></meta_attributes>`), []string{`-Stopped`}, ""},
 		{"a script of Heartbeat", second, `<resources><primitive id="w" class="heartbeat" type="httpd"/></resources>`, []string{`class="lsb"`}, ``},
 		{"one with arguments", second, `<resources><primitive id="w" class="heartbeat" type="own"><instance_attributes id="i"><nvpair id="n" name="1" value="x"/></instance_attributes></primitive></resources>`, nil, `"w" passes arguments to the script own in /etc/ha.d/resource.d, which is not supported: choose an agent instead (crm ra list ocf)`},

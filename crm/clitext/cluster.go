@@ -292,7 +292,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 				}
 			}
 			if targets == nil {
-				return nil, errorAt(w, "devices listed without a node apply to all nodes, but the configuration has no nodes yet; write the node name first, as in NODE: DEVICE")
+				return nil, errorAt(w, "devices listed without a node apply to all nodes, but the configuration has no nodes yet; put a node name before the devices, as in NODE: DEVICE")
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {

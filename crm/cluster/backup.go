@@ -215,7 +215,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	if secrets != nil {
 		report.Done = append(report.Done, "Resource secrets and console accounts were restored.")
 	} else if strings.Contains(doc.String(), `value="lrm://"`) {
-		report.Done = append(report.Done, "Some parameters are secrets that were not restored: set them again with cibsecret.")
+		report.Done = append(report.Done, "The values of secret parameters were not restored: set them again with cibsecret.")
 	}
 	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {

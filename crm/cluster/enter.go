@@ -106,7 +106,7 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	// A node whose store was lost comes with a new raft id from its old address.
 	// The same name from elsewhere while it is alive is a second machine.
 	if m, ok := find(members, e.Name); ok && m.Online && m.RaftID != "" && m.RaftID != e.RaftID && m.Addr != e.Addr {
-		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, so this machine (%s) cannot use the same name; delete this machine's cluster directory and join it under another name", e.Name, m.Addr, e.Addr)
+		return enterReply{}, refuse(api.CodeExists, "a node named %s is already running at %s, so this machine (%s) cannot use the same name; delete this machine's cluster directory, then join the cluster under another name", e.Name, m.Addr, e.Addr)
 	}
 	if s.elsewhere(e.Name, e.Addr) {
 		return enterReply{}, refuse(api.CodeTemporary, "node %s is still responding at an address other than %s; check whether this machine is a clone of that node", e.Name, e.Addr)
@@ -262,7 +262,7 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 	s.o.Log.Info("node removed", "node", node)
 	done := []string{"Node " + node + " was removed from the cluster and its certificate is revoked."}
 	for _, l := range late {
-		done = append(done, "Node "+l.node+" is not responding. If that node is still a member, it will learn of the removal when it returns.")
+		done = append(done, "Node "+l.node+" is not responding. If it is still a member, it will be informed of the removal when it comes back online.")
 	}
 	return Report{Done: done}, nil
 }

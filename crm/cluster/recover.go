@@ -107,7 +107,7 @@ func namedLost(others []Member, lost []string) error {
 		}
 	}
 	if len(missing) > 0 {
-		return refuse(api.CodeUnsafe, "recovery makes this node the only voter, so every other voter must be declared permanently lost, including %s (--lost %s). If any of those nodes is still running, stop systoled on it; you can join it again after the recovery",
+		return refuse(api.CodeUnsafe, "recovery makes this node the only voter, so every other voter must be declared permanently lost, including %s (--lost %s). If any of those nodes is still running, stop systoled on it; that node can rejoin the cluster after the recovery",
 			strings.Join(missing, ", "), strings.Join(missing, " --lost "))
 	}
 	if len(lost) == 0 {

@@ -147,13 +147,13 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		}
 	}
 	if joined > 2 && st.Voters == 2 {
-		add("%d nodes have joined, but only two of them have a vote, so losing either of those two may stop the cluster. Bring the other nodes online so that they get a vote, or remove them.", joined)
+		add("%d nodes have joined, but only two of them have a vote, so losing either of those two may stop the cluster. Bring the non-voting nodes online so that they get a vote, or remove them from the cluster.", joined)
 	}
 	for _, name := range st.Outside {
 		add("Node %s has not finished joining. Start systoled there, or cancel the join with: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
-		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. Nothing will stop working when the certificate expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
+		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. The cluster will keep working even after the certificate expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if now.Before(cert.NotBefore) {
 		add("The certificate for node %s is not valid until %s, which means that the clock is wrong. Set the clock (chronyc makestep).", st.Node, cert.NotBefore.UTC().Format(time.RFC3339))

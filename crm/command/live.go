@@ -153,7 +153,7 @@ func keepsReports(c, next *cib.CIB) error {
 		switch {
 		case after == before:
 		case before.Get("crmd") != "online" && (after == nil || !cib.Equal(before.Child("lrm"), after.Child("lrm"))):
-			return exit.Errorf(exit.Unsafe, "node %s may still be running %s, so the node's state is kept until the node is confirmed down; make sure that the machine is powered off, then run stonith_admin --confirm %s",
+			return exit.Errorf(exit.Unsafe, "node %s may still be running %s, so its state cannot be cleared until the node is confirmed down; make sure that the node is powered off, then run stonith_admin --confirm %s",
 				name, strings.Join(lostHistories(before, after), ", "), name)
 		case after == nil || !sameWord(before, after):
 			return exit.Errorf(exit.Unsafe, "the state of node %s can only be written by the cluster", name)

@@ -135,7 +135,7 @@ func (s *Server) wish(r *http.Request) (a asking, err error) {
 	}
 	// The question may have been open for a long time, and the node may be back.
 	if !slices.ContainsFunc(a.seen.problems, func(p problem.Problem) bool { w := wishFor(p); return w != nil && *w == a.Wish }) {
-		return a, fmt.Errorf("nothing was confirmed, because the cluster is not waiting for confirmation that %s is off", a.Node)
+		return a, fmt.Errorf("your confirmation was ignored, because the cluster is not waiting for confirmation that %s is off", a.Node)
 	}
 	return a, nil
 }

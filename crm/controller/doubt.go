@@ -104,7 +104,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
 		if s.doubt != outnumbered {
-			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this DC. Check whether a firewall is blocking UDP to this machine, and whether this machine is overloaded", "target", s.Target)
+			c.log(Warn, "fencing is postponed: a majority of the voters are alive, but their heartbeats are not reaching this node (the DC). Check whether a firewall is blocking UDP to this node, and whether this node is overloaded", "target", s.Target)
 		}
 		return outnumbered
 	case s.doubt == asking:

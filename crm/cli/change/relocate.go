@@ -128,7 +128,7 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 		return out, nil, exit.Errorf(exit.NoSuch, "Resource '%s' not found", r.Resource)
 	}
 	if rsc.Instance != "" && r.Resource != rsc.BaseID {
-		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, and constraints apply to all instances; specify %s instead", r.Resource, rsc.BaseID)
+		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, but a constraint can only apply to the whole clone; specify %s instead", r.Resource, rsc.BaseID)
 	}
 	if r.Lifetime != "" {
 		until, err := lifetimeEnd(r.Lifetime, now)

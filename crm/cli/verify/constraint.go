@@ -65,7 +65,7 @@ func (c *checker) names(e *cib.Element, id string) {
 		}
 		c.add(cib.Error, e.ID(), "the %s constraint names the resource %q, which does not exist%s", kind, id, hint)
 	case c.parent[id] != nil && c.parent[id].Name() == "group" && e.Name() != "rsc_order":
-		c.add(cib.Warning, e.ID(), "%s is in the group %s; put the constraint on the group instead", id, c.parent[id].ID())
+		c.add(cib.Warning, e.ID(), "the constraint refers to %s, which is a member of the group %s; put the constraint on the group instead", id, c.parent[id].ID())
 	case c.parent[id] != nil && c.parent[id].Name() != "group" && c.parent[id].Name() != "bundle":
 		c.add(cib.Warning, e.ID(), "%s is in the %s %s, so the constraint applies to %[3]s as a whole; refer to %[3]s in the constraint instead", id, c.parent[id].Name(), c.parent[id].ID())
 	}

@@ -68,7 +68,7 @@ func (c *checker) outweighed() {
 			for nv := range set.Each("nvpair") {
 				winner, pair := c.view.Origin(section, set.Name(), nv.Get("name"), nil)
 				if winner != nil && winner != set && winner.Child("rule") == nil && nv.Get("value") != "" && pair.Get("value") != nv.Get("value") {
-					c.add(cib.Warning, set.ID(), "%s has no effect here, because the set %s gives it another value and takes precedence; define %[1]s in only one of the two sets", nv.Get("name"), winner.ID())
+					c.add(cib.Warning, set.ID(), "%s has no effect here, because the set %s takes precedence and gives it another value; define %[1]s in only one of the two sets", nv.Get("name"), winner.ID())
 				}
 			}
 		}

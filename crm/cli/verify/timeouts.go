@@ -50,7 +50,7 @@ func Timeouts(ctx context.Context, root *cib.Element, metadata MetadataOf) (foun
 		}
 		if gets != nil {
 			found = append(found, Finding{Severity: cib.Warning, Object: r.BaseID, Agent: true, Msg: fmt.Sprintf(
-				"some timeouts are shorter than the agent recommends (currently %s); use these settings: %s", strings.Join(gets, ", "), strings.Join(write, " "))})
+				"some timeouts are shorter than the agent recommends (your values: %s); use these settings: %s", strings.Join(gets, ", "), strings.Join(write, " "))})
 		}
 	}
 	return found
