@@ -7,7 +7,7 @@ var Metadata = resources.Metadata{
 	Name: "apache", Version: "1.0", API: "1.0",
 	Short: "Manages an Apache web server",
 	Long: "Starts Apache 2.4 (with mod_php or in front of php-fpm) and waits until the server responds. The agent monitors the master process and reloads the server without dropping requests. " +
-		"A stop lets requests in progress finish. The agent identifies its server by the configuration file, and never stops a server that uses another file.",
+		"A stop lets requests in progress finish. The agent identifies its server by the configuration file, and never stops a server that uses a different configuration file.",
 	Parameters: []resources.Parameter{
 		{Name: "configfile", Type: resources.ParamString, Unique: true, Short: "Configuration file",
 			Long: "The default is the distribution's file: /etc/apache2/apache2.conf or /etc/httpd/conf/httpd.conf."},
@@ -31,9 +31,9 @@ var Metadata = resources.Metadata{
 		{Name: "testname", Type: resources.ParamString, Short: "Name of the test to run",
 			Long: "The name of a test in testconffile; by default, the first one."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options",
-			Long: "Options for the program, for example \"-D SITE -C 'Define port 8080'\". Separate them with spaces, and quote values that contain spaces. The agent always adds -DSTATUS."},
+			Long: "Command-line options for the Apache server, for example \"-D SITE -C 'Define port 8080'\". Separate them with spaces, and quote values that contain spaces. The agent always adds -DSTATUS."},
 		{Name: "envfiles", Type: resources.ParamString, Default: debianEnvironment, Short: "Environment files",
-			Long: "A space-separated list of shell scripts that set environment variables for the server. The default script is read only if it exists. If the value is empty, no file is read."},
+			Long: "A space-separated list of shell scripts that set environment variables for the server. The default script is skipped if it does not exist. If the value is empty, no file is read."},
 		{Name: "use_ipv6", Type: resources.ParamBoolean, Default: "false", Short: "Check over IPv6",
 			Long: "If true, the agent checks the server at ::1 instead of 127.0.0.1. This applies only if the server listens on all addresses."},
 		{Name: "graceful", Type: resources.ParamTime, Default: "2s", Short: "Grace period for requests when stopping",

@@ -123,7 +123,7 @@ func fromValues(v resources.Values) (server, error) {
 	refuse(err != nil, "options", "%v", err)
 	// Neither a relative name nor -f is refused: a stop goes by the other parameters then, and would find the distribution's server.
 	named := values(s.options, "-f")
-	refuse(len(named) > 0 && v.String("configfile") != "", "options", "-f cannot be used together with configfile; remove -f")
+	refuse(len(named) > 0 && v.String("configfile") != "", "options", "the -f option cannot be used together with the configfile parameter; remove -f")
 	root := append([]string{l.root}, values(s.options, "-d")...)
 	s.configfile = settings{root: root[len(root)-1]}.path(cmp.Or(v.String("configfile"), cmp.Or(named...), l.configfile))
 	refuse(slices.Contains(s.options, "-X") || slices.Contains(s.options, "-k") || slices.ContainsFunc(values(s.options, "-D"), staysInForeground),

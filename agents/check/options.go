@@ -29,7 +29,7 @@ var kinds = []struct {
 	{Ping, 0, "an ICMP echo request is answered"},
 	{UDP, 0, "a datagram is sent, and no ICMP error comes back within the timeout; if `expect` is set, the server must send a matching response"},
 	{Script, 0, "a program exits with status 0. The program receives the environment variables `CHECK_ADDRESS`, `CHECK_PORT` and `CHECK_TIMEOUT` (in seconds). In its arguments, `{address}` and `{port}` are replaced with the address and port being checked"},
-	{File, 0, "a local file either contains the number 0 or does not exist. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the option's value, and the result is added to the server's weight"},
+	{File, 0, "a local file either contains the number 0 or does not exist. If the `weight` option is not 0, the check passes with any number in the file. That number is multiplied by the `weight` option, and the result is added to the server's configured weight"},
 }
 
 // Kinds are all kinds.
@@ -165,7 +165,7 @@ var options = []option{
 	{name: "path", kinds: web, doc: "path to request, including any query string", field: func(s *Spec) value { return (*textValue)(&s.Path) }},
 	{name: "path", kinds: []Kind{Script, File}, doc: "absolute path of the program or file", field: func(s *Spec) value { return (*pathValue)(&s.Path) }},
 	{name: "arg", kinds: []Kind{Script}, repeat: true, doc: "an argument to pass to the program; may be repeated", field: func(s *Spec) value { return (*listValue)(&s.Args) }},
-	{name: "dynamic", kinds: []Kind{Script}, doc: "use the program's exit status as the server's weight. A status from 2 to 255 marks the server as up and sets its weight to the status minus 2. Without this option, any non-zero status is a failure", field: func(s *Spec) value { return (*boolValue)(&s.Dynamic) }},
+	{name: "dynamic", kinds: []Kind{Script}, doc: "derive the server's weight from the program's exit status. A status from 2 to 255 marks the server as up and sets its weight to the status minus 2. Without this option, any non-zero status is a failure", field: func(s *Spec) value { return (*boolValue)(&s.Dynamic) }},
 	{name: "weight", kinds: []Kind{File}, doc: "multiplier for the number in the file; may be negative. With `weight=0`, the server is up only while the number in the file is 0", field: func(s *Spec) value { return &intValue{&s.Weight, -maxWeight, maxWeight} }},
 	{name: "host", kinds: web, doc: "value of the Host header (default: the address being checked)", field: func(s *Spec) value { return (*textValue)(&s.Host) }},
 	{name: "method", kinds: web, doc: "HTTP method: GET, HEAD, OPTIONS or POST", field: func(s *Spec) value { return &choiceValue{&s.Method, []string{"GET", "HEAD", "OPTIONS", "POST"}} }},
@@ -180,7 +180,7 @@ var options = []option{
 	{name: "type", kinds: []Kind{DNS}, doc: "DNS record type: A, AAAA, CNAME, MX, NS, PTR, SOA, SRV or TXT", field: func(s *Spec) value {
 		return &choiceValue{&s.Type, []string{"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT"}}
 	}},
-	{name: "empty", kinds: []Kind{DNS}, doc: "accept a NOERROR response even if its answer contains no record. This happens with a referral, or when the name has no record of the requested type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
+	{name: "empty", kinds: []Kind{DNS}, doc: "accept a NOERROR response even if its answer section is empty. The section is empty in a referral, or when the name has no record of the requested type", field: func(s *Spec) value { return (*boolValue)(&s.Empty) }},
 	{name: "helo", kinds: []Kind{SMTP}, doc: "host name to send in EHLO or HELO", field: func(s *Spec) value { return (*textValue)(&s.Helo) }},
 	{name: "send", kinds: []Kind{TCP, UDP}, doc: "data to send: text, or `hex:` followed by hexadecimal digits", field: func(s *Spec) value { return (*bytesValue)(&s.Send) }},
 	{name: "expect", kinds: []Kind{TCP, UDP}, doc: "regular expression that the response must match. For a binary response, write `hex:` followed by its first bytes in hexadecimal; an `x` in place of a digit matches any digit", field: func(s *Spec) value { return (*patternValue)(&s.Expect) }},

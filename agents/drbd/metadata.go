@@ -9,17 +9,17 @@ var Metadata = resources.Metadata{
 	Long: "Brings up a DRBD resource on both nodes and makes one node primary. Run the agent as a promotable clone. The agent never forces a promotion, so a node whose data may be outdated stays secondary. " +
 		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use Systole's drbd-fence-peer program as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
-		"A node gets no promotion score if it lacks DRBD quorum or its I/O is suspended. If such a node is already promoted, its monitor operation fails. A suspension caused by fencing or by \"drbdadm suspend-io\" does not count. " +
+		"A node gets no promotion score if it lacks DRBD quorum or its I/O is suspended. If such a node is already promoted, its monitor operation fails. However, I/O that is suspended by fencing or by \"drbdadm suspend-io\" neither removes the score nor fails the monitor. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "DRBD resource",
 			Long: "The name of the resource in the DRBD configuration."},
 		{Name: "drbdconf", Type: resources.ParamString, Default: "/etc/drbd.conf", Short: "DRBD configuration file",
-			Long: "The file that the DRBD utilities read."},
+			Long: "The configuration file that the DRBD utilities read."},
 		{Name: "adjust_master_score", Type: resources.ParamString, Default: "0 10 1000 10000", Short: "Promotion scores",
 			Long: "Four promotion scores, each at least as high as the one before. The first score applies if the local data is consistent but may be outdated. The second applies if only the peer is up to date. The third applies if this node is up to date but cannot see the peer. The fourth applies if this node is up to date and either sees the peer or is promoted. A score of 0 prevents promotion."},
 		{Name: "wfc_timeout", Type: resources.ParamString, Default: "5", Short: "How long a start waits for the peer, in seconds",
-			Long: "After this time, the start operation succeeds even if the peer has not connected. If the value is empty, the operation does not wait."},
+			Long: "The start operation waits this long for the peer to connect, and then succeeds even without the peer. If the value is empty, the operation does not wait."},
 		{Name: "stop_outdates_secondary", Type: resources.ParamBoolean, Default: "false", Short: "Mark the data as outdated when stopping",
 			Long: "If true, stopping the resource on this node marks the local data as outdated, provided that the peer is primary at that time."},
 		{Name: "remove_master_score_if_peer_primary", Type: resources.ParamString, Default: "false", Short: "No promotion score while the peer is promoted",

@@ -17,7 +17,7 @@ var Metadata = resources.Metadata{
 		{Name: "directory", Type: resources.ParamString, Required: true, Unique: true, Short: "Mount point",
 			Long: "Absolute path of the mount point. It is created if it does not exist."},
 		{Name: "fstype", Type: resources.ParamString, Required: true, Short: "Type of the file system",
-			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A resource with fstype=gfs2 may be cloned. It must start after a clone of the controld agent."},
+			Long: "The type as you would give it to \"mount -t\", such as ext4, xfs, nfs or tmpfs. Use fstype=none for a bind mount. A resource with fstype=gfs2 may be cloned, and must start after a clone of the controld agent."},
 		{Name: "options", Type: resources.ParamString, Short: "Mount options",
 			Long: "Comma-separated options, as for \"mount -o\". If they include \"bind\" or \"rbind\", the device parameter must be a directory."},
 		{Name: "statusfile_prefix", Type: resources.ParamString, Default: ".Filesystem_status/", Short: "Prefix of the test file's name",
@@ -29,7 +29,7 @@ var Metadata = resources.Metadata{
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
 			Long: "By default, the agent refuses to run a local file system as a clone, because mounting a local file system on two nodes at once destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent: this agent always searches for such processes in a way that cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
+			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because this agent always uses the safe way of finding such processes, which cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

@@ -58,7 +58,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 		return err
 	}
 	if others := t.Of(d.dev); d.dev != "" && len(others) > 0 {
-		return fmt.Errorf("%s is not mounted on %s, but it is still mounted on %s: unmount it there", c.device, c.dir, others[0].Point)
+		return fmt.Errorf("%s is not mounted on its configured directory %s, but it is still mounted on %s: unmount it there", c.device, c.dir, others[0].Point)
 	}
 	if who := inNamespaces(d.dev); who != "" {
 		return fmt.Errorf("%s is not mounted on %s, but it is still mounted in another mount namespace%s: unmount it there, or kill those processes", c.device, c.dir, who)

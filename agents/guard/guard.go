@@ -117,7 +117,7 @@ func Open(cfg Config) (*Guard, error) {
 		return nil, errors.Join(fmt.Errorf("nftables guard: %w", nftErr), fmt.Errorf("process guard: %w", err))
 	}
 	g := newGuard(cfg, proc)
-	g.log.Warn("nftables is not available, so virtual IPs will take longer to fail over if this node is lost. Without nftables, the kernel cannot block the addresses when the node's lease expires, so a guard process will remove them instead", "err", nftErr)
+	g.log.Warn("nftables is not available, so the kernel cannot block this node's virtual IPs when the node's lease expires. A guard process will remove the virtual IPs instead. As a result, they will take longer to fail over if this node is lost", "err", nftErr)
 	return g, nil
 }
 
@@ -344,7 +344,7 @@ func (g *Guard) renew(until time.Duration) time.Duration {
 		}
 		if err := g.backend.renew(remaining - g.delay); err != nil {
 			g.unsure()
-			g.log.Error("cannot renew the lease on this node's virtual IPs; the addresses will stop responding when the current lease expires", "err", err)
+			g.log.Error("cannot renew the lease on this node's virtual IPs; they will stop responding when the current lease expires", "err", err)
 			return until
 		}
 		took, expected := boottime()-read, g.delay

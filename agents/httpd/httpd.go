@@ -35,7 +35,7 @@ import (
 var Metadata = resources.Metadata{
 	Name: "httpd", Version: "1.0", API: "1.0",
 	Short: "A tiny web server",
-	Long:  "Runs a small web server that serves either a single page or the files in a directory. Every response names the node in the X-Served-By header.",
+	Long:  "Runs a small web server that serves either a single page or the files in a directory. Every response has an X-Served-By header that contains the node's name.",
 	Parameters: []resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Short: "Address to listen on", Long: "IPv4 or IPv6 address; by default, all addresses of the node."},
 		{Name: "port", Type: resources.ParamInteger, Default: "80", Short: "TCP port to listen on", Long: "TCP port to listen on"},

@@ -105,7 +105,7 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		return i, err
 	}
 	if i.setup.Services == "" && i.setup.File == "" && i.setup.Sync == nil {
-		return i, errors.New("ipvs has nothing to do: set one of the parameters services, config or sync_interface")
+		return i, errors.New("the ipvs resource has no virtual services or connection synchronisation configured: set one of the parameters services, config or sync_interface")
 	}
 	return i, nil
 }

@@ -12,19 +12,19 @@ var Metadata = resources.Metadata{
 	Name: "ipvs", Version: "1.0", API: "1.1",
 	Short: "IPVS director with health checks",
 	Long: "Manages virtual services in the kernel's IPVS table. The agent checks the real servers, sets their weights, and drains or removes them as needed. " +
-		"If another program changes the table, the agent restores it. The agent leaves alone any services that it did not create.\n\n" +
-		"In a promotable clone, the promoted instance forwards traffic. If sync_interface is set, the other instances keep a copy of its connection table. Colocate the " +
+		"If another program changes or deletes one of the agent's virtual services, the agent undoes the change. Virtual services that the agent did not create are left alone.\n\n" +
+		"In a promotable clone, the promoted instance forwards traffic. If sync_interface is set, the other instances keep a copy of the promoted instance's connection table. Colocate the " +
 		"virtual IP with the promoted instance. You can also run the agent as a plain resource, placed before the virtual IP in a group. The node that runs the resource then forwards traffic.\n\n" + manual(),
 	Parameters: []resources.Parameter{
 		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or the config parameter. If neither is set, the agent creates no virtual services and only synchronises the connection table."},
 		{Name: "config", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "File with the virtual services", Long: "The file must be the same on every director. It is read again when the resource is reloaded or you run `crm lvs reload`."},
 		{Name: "check_defaults", Type: resources.ParamString, Reloadable: true, Short: "Default check options", Long: "Default options for all health checks, for example \"interval=1s timeout=1s rise=1 fall=3\". An option set on an individual check overrides the default."},
-		{Name: "sorry", Type: resources.ParamString, Reloadable: true, Short: "Sorry server", Long: "Address of the fallback server, with or without a port. It receives the traffic of any service that has lost its quorum and has no sorry server of its own."},
+		{Name: "sorry", Type: resources.ParamString, Reloadable: true, Short: "Sorry server", Long: "Address of the default sorry (fallback) server, with or without a port. This server receives the traffic of any service that has too few healthy real servers (see the quorum option) and no sorry server of its own."},
 		{Name: "sync_interface", Type: resources.ParamString, Reloadable: true, Short: "Interface for connection synchronisation", Long: "The interface over which the active director copies its connection table to the standby director, so that connections survive a failover. If this parameter is not set, connections are lost in a failover."},
 		{Name: "sync_id", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Synchronisation ID", Long: "A number from 0 to 255. Each pair of directors on a network needs its own ID. A standby director with ID 0 accepts synchronisation messages from any active director."},
 		{Name: "sync_group", Type: resources.ParamString, Reloadable: true, Short: "Multicast group for synchronisation", Long: "An IPv4 or IPv6 multicast address. If not set, the kernel uses 224.0.0.81."},
-		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "The maximum payload of a message, in bytes. The default is the largest size that the interface's MTU allows."},
-		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby director needs time to receive the connection table. Until its table is complete, it is promoted only as a last resort. The table counts as complete when it stops growing or when this time has passed, whichever comes first."},
+		{Name: "sync_maxlen", Type: resources.ParamInteger, Reloadable: true, Short: "Largest synchronisation message", Long: "The maximum payload of a synchronisation message, in bytes. The default is the largest size that the interface's MTU allows."},
+		{Name: "warmup", Type: resources.ParamTime, Default: "30s", Reloadable: true, Short: "Maximum wait for the connection table", Long: "A standby director needs time to receive the connection table. Until the table is complete, that director is promoted only as a last resort. The table counts as complete when it stops growing or when this time has passed, whichever comes first."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

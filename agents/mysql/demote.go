@@ -79,7 +79,7 @@ func (r *replica) closeWrites(ctx context.Context, c *session) error {
 			return refused
 		}
 		if err := r.probe(ctx, c); err != nil && !timedOut(err) {
-			return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server was killed, because no replica is acknowledging its transactions: %w", err))
+			return cmp.Or(r.stop(ctx, 0), ocferr.Errorf(resources.NotRunning, "the server could not be demoted and was killed, because its commits were waiting for an acknowledgement that no replica sent: %w", err))
 		}
 		if err := c.endClients(ctx); err != nil {
 			return err

@@ -197,14 +197,14 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 	case last.Role == RoleDemoted:
 		return "", fmt.Errorf("%s was demoted at position %q, but no available instance has reached that position", node, last.At)
 	case len(last.With) == 0:
-		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging its transactions", node)
+		return "", fmt.Errorf("the last primary, %s, is not available, and no replica was acknowledging that primary's transactions", node)
 	}
 	var in []string
 	for _, m := range last.With {
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("the data on %s is not available now, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
+			return "", fmt.Errorf("the data of the replica on %s is not available now, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}
@@ -246,7 +246,7 @@ func Joins(self, primary Instance) error {
 		return nil // both are in the same term, which one server wrote
 	}
 	if next := primary.History[shared+1]; !next.At.Covers(self.Applied) {
-		return diverged("this instance has transactions that the primary does not have (it is at position %q, but the position was only %q when %s became primary in promotion %d)", self.Applied, next.At, next.Node, next.Term)
+		return diverged("this instance has transactions that the primary does not have (this instance is at position %q, but the primary's history had reached only %q when %s took over in promotion %d)", self.Applied, next.At, next.Node, next.Term)
 	}
 	return nil
 }

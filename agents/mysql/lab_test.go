@@ -602,7 +602,7 @@ func testDivergedPrimaryIsKeptOut(t *testing.T) {
 
 	// Nothing proves that b has everything, and it has not.
 	c.running("b")
-	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "no replica was acknowledging its transactions") || !strings.Contains(res.Reason, "accept_data_loss") {
+	if res := b.do(resources.ActionPromote, resources.ErrGeneric); !strings.Contains(res.Reason, "no replica was acknowledging that primary's transactions") || !strings.Contains(res.Reason, "accept_data_loss") {
 		t.Errorf("reason %q", res.Reason)
 	}
 	if got := b.word("SELECT @@global.read_only"); !isOn(got) {

@@ -98,7 +98,7 @@ func (s server) overruled(ctx context.Context, op resources.Op) error {
 	}
 	set, _ := s.settings(ctx) // what cannot be read is for a start to report
 	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
-		return fmt.Errorf("%s has datadir=%s, but the server uses %s because the resource's datadir parameter is not set; set that parameter to the correct directory", s.config, dir, s.datadir)
+		return fmt.Errorf("%s has datadir=%s, but the agent starts the server with the directory %s instead, because the resource's datadir parameter is not set; set that parameter to the correct directory", s.config, dir, s.datadir)
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: the directory holds no database, but it is not empty (a new database needs an empty directory)", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: a new database needs an empty directory, and this directory holds files that are not a database", s.datadir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {

@@ -98,7 +98,7 @@ func (r *replica) promote(ctx context.Context) error {
 	if v.Source != r.op.Node {
 		i := slices.IndexFunc(instances, func(i Instance) bool { return i.Node == v.Source })
 		if err := r.fetch(ctx, notes[r.op.Node], instances[i], kept); err != nil {
-			return fmt.Errorf("not promoted: %s has more transactions than this instance, and replication from it failed: %w", v.Source, err)
+			return fmt.Errorf("not promoted: %s has more transactions than this instance, and fetching the missing transactions failed: %w", v.Source, err)
 		}
 		if done, err := c.reach(ctx, v.Target, remaining(ctx)/3); !done {
 			return fmt.Errorf("%w: %s has more transactions than this instance: %w", errLater, v.Source, cmp.Or(err, r.unblock(ctx, c), errBacklog))

@@ -219,7 +219,7 @@ func (r *replica) windUp(ctx context.Context) (grace time.Duration) {
 	c := r.local()
 	defer c.Close()
 	if err := r.saveBacklog(ctx, c, time.Until(until)*3/4); err != nil {
-		r.log.Warn("stopping the server; this may lose transactions that no other replica has received", "err", err)
+		r.log.Warn("cannot confirm that this replica has applied all the transactions that it received; stopping it anyway, which may lose transactions that no other replica has received", "err", err)
 	}
 	quick, cancel = context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -270,7 +270,7 @@ func (r *replica) park(ctx context.Context, c *session) error {
 	if err == nil || timedOut(err) {
 		return err
 	}
-	r.log.Warn("scheduled events on this server may still modify its data", "err", err)
+	r.log.Warn("cannot disable the scheduled events on this server, so they may still modify data", "err", err)
 	return nil
 }
 
@@ -452,7 +452,7 @@ func (r *replica) watchOver(ctx context.Context) resources.Result {
 			return resources.Result{Code: code, Reason: fmt.Errorf(noRoom, err).Error()}
 		}
 	case r.lives() && r.op.Meta["role"] != "Promoted" && r.op.Meta["role"] != "Master" && r.onlyCopy(ctx):
-		return resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but is not restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
+		return resources.Result{Code: resources.Degraded, Reason: "the server failed its health check but will not be restarted, because it may have the only copy of acknowledged writes: " + err.Error()}
 	}
 	return ocferr.Result(sooner, err)
 }

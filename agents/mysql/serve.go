@@ -18,11 +18,11 @@ func (r *replica) obstacle(ctx context.Context, c *session) string {
 	switch {
 	case err != nil:
 	case isOn(rows[0]["closed"]):
-		return "skip-networking is set on " + r.op.Node + ": remove it on all nodes"
+		return "skip-networking is set on " + r.op.Node + ", which prevents replication: remove that setting on all nodes"
 	case rows[0]["port"] != r.port:
 		return fmt.Sprintf("the server on %s has port=%s, but replication_port is %s: make them the same", r.op.Node, rows[0]["port"], r.port)
 	case isOn(rows[0]["tls"]) && !r.tls.require:
-		return "require_secure_transport is ON on " + r.op.Node + ": set replication_require_ssl=true"
+		return "require_secure_transport is ON on " + r.op.Node + ", so replicas must connect over TLS: set replication_require_ssl=true"
 	}
 	return ""
 }

@@ -132,14 +132,14 @@ func (s settings) filter() string {
 // unfit names the first setting with which an acknowledged write could be lost. Options that are less firm than least may differ.
 func (s settings) unfit(d dialect, least firmness) error {
 	if filter := s.filter(); filter != "" {
-		return fmt.Errorf("%s prevents acknowledged writes from reaching the replicas; remove it", filter)
+		return fmt.Errorf("the setting %s prevents acknowledged writes from reaching the replicas; remove that setting", filter)
 	}
 	if s["log-bin"] == "OFF" {
 		return fmt.Errorf("replication needs the binary log: remove skip-log-bin")
 	}
 	for _, o := range cloneOptions[d] {
 		if value, is := s[o.name]; is && o.holds >= least && spelled(value) != spelled(o.value) {
-			return fmt.Errorf("%s is %s, but must be %s to keep acknowledged writes safe; remove that setting", o.name, value, o.value)
+			return fmt.Errorf("%s is %s, but must be %s to keep acknowledged writes safe; remove your setting, so that the agent's value applies", o.name, value, o.value)
 		}
 	}
 	loaded := s["plugin-load"] + s["plugin-load-add"]

@@ -207,7 +207,7 @@ func (a *Exporter) monitor(ctx context.Context, x exports, op resources.Op) erro
 		case !there:
 			missing = append(missing, want.spec())
 		case "fsid="+e.fsid() != want.options[0]:
-			return fmt.Errorf("%s is exported with fsid %q, not %s, so clients would get stale file handles", want.spec(), e.fsid(), want.options[0])
+			return fmt.Errorf("%s is exported with fsid %q instead of the configured %s, so clients would get stale file handles", want.spec(), e.fsid(), want.options[0])
 		}
 	}
 	switch {

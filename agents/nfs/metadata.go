@@ -9,7 +9,7 @@ var ServerMetadata = resources.Metadata{
 	Name: "nfsserver", Version: "1.0", API: "1.0",
 	Short: "Runs the kernel's NFS server",
 	Long: "Runs the kernel NFS server and its daemons, with or without systemd, and keeps client recovery state on shared storage. " +
-		"Order the resources so that the file system starts first, then nfsserver, then exportfs, and the virtual IP last. They stop in reverse order, so clients wait instead of getting errors. " +
+		"Order the resources so that the file system starts first, then nfsserver, then exportfs, and the virtual IP last. The resources stop in reverse order. Because the virtual IP is removed first, clients wait instead of getting errors. " +
 		"Disable the NFS server's systemd unit (systemctl disable nfs-server).",
 	Parameters: []resources.Parameter{
 		{Name: "nfs_shared_infodir", Type: resources.ParamString, Short: "Recovery directory on shared storage",
@@ -19,7 +19,7 @@ var ServerMetadata = resources.Metadata{
 		{Name: "nfs_server_scope", Type: resources.ParamString, Short: "NFS 4 server scope",
 			Long: "The name that identifies the server to its clients, whichever node the server runs on. If the name changes in a failover, clients do not reclaim their state (RFC 8881, 8.4.2.1). The default is the first address in nfs_ip, or the node's name if nfs_ip is not set."},
 		{Name: "nfsv4_gracetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 grace period",
-			Long: "The time allowed for existing clients to reclaim their state after the server starts. No new files can be opened during this period. The period ends early once all clients have reclaimed their state. The grace period must be at least as long as the lease time."},
+			Long: "The grace period is the time allowed for existing clients to reclaim their state after the server starts. No new files can be opened during this period. The period ends early once all clients have reclaimed their state. The grace period must be at least as long as the lease time."},
 		{Name: "nfsv4_leasetime", Type: resources.ParamTime, Default: "10s", Short: "NFS 4 lease time",
 			Long: "A client that is silent for this long may lose its locks. Shorter leases mean faster failover but more traffic. The allowed range is 10 to 3600 seconds."},
 		{Name: "threads", Type: resources.ParamInteger, Default: "8", Short: "Number of server threads",
@@ -33,7 +33,7 @@ var ServerMetadata = resources.Metadata{
 		{Name: "nfs_smnotify_retry_time", Type: resources.ParamInteger, Short: "How long to retry notifying NFS 3 clients, in minutes",
 			Long: "The default is 15 minutes. With 0, the retries continue until all clients have responded."},
 		{Name: "rpcpipefs_dir", Type: resources.ParamString, Default: "/run/rpc_pipefs", Short: "Mount point of rpc_pipefs",
-			Long: "The daemons communicate with the kernel through the rpc_pipefs file system. The agent mounts that file system on this directory, unless it is already mounted."},
+			Long: "The daemons communicate with the kernel through the rpc_pipefs file system. The agent mounts rpc_pipefs on this directory if it is not already mounted there."},
 		{Name: "nfs_init_script", Type: resources.ParamString, Deprecated: true, Short: "Not used",
 			Long: "Accepted for compatibility with existing configurations: this agent starts the daemons itself."},
 	},
@@ -62,9 +62,9 @@ var ExportMetadata = resources.Metadata{
 		{Name: "options", Type: resources.ParamString, Short: "Export options",
 			Long: "As in exports(5), but without parentheses, for example \"rw,no_root_squash\". The fsid parameter overrides an fsid given here."},
 		{Name: "unlock_on_stop", Type: resources.ParamBoolean, Default: "1", Short: "Release locks when stopping",
-			Long: "Makes the kernel release the clients' NFS 3 locks on the file system, so that it can be unmounted."},
+			Long: "Makes the kernel release the clients' NFS 3 locks on the file system, so that the file system can be unmounted."},
 		{Name: "wait_for_leasetime_on_stop", Type: resources.ParamBoolean, Default: "0", Short: "Wait for leases to expire when stopping",
-			Long: "This is needed only if the NFS server keeps running on this node while the file system moves to another node. In that case, files opened by NFS 4 clients keep the file system busy until the clients' leases expire. Set the stop timeout higher than the lease time."},
+			Long: "Waiting is needed only if the NFS server keeps running on this node while the file system moves to another node. In that case, files opened by NFS 4 clients keep the file system busy until the clients' leases expire. Set the stop timeout higher than the lease time."},
 		{Name: "rmtab_backup", Type: resources.ParamString, Default: ".rmtab", Short: "Where to keep the list of NFS 3 mounts",
 			Long: "The name of a file, under the exported directory, in which the agent keeps a backup of the list of NFS 3 mounts. In a failover, this file moves with the exported data. Monitor operations keep the file up to date. Set rmtab_backup=none to disable the backup."},
 	},

@@ -87,7 +87,7 @@ func (a *Server) monitor(ctx context.Context, s server, op resources.Op) error {
 }
 
 // errAnother: the kernel's one server is somebody else's; it is left alone.
-var errAnother = errors.New("the server is running with a different recovery directory")
+var errAnother = errors.New("the NFS server is running with a recovery directory other than the configured one")
 
 // running looks at the parts: all of them run, none does, or the error says which.
 func (a *Server) running(s server) (bool, error) {

@@ -31,7 +31,7 @@ var Metadata = resources.Metadata{
 		{Name: "external_monitor30_cmd", Type: resources.ParamString, Short: "Program to run at check level 30",
 			Long: "If set, monitor operations at check level 30 also run this command, which must exit with status 0. Arguments are separated by spaces and may be quoted; no shell is used."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options",
-			Long: "Options for the program, for example \"-g 'worker_processes 2;'\". Separate them with spaces, and quote values that contain spaces."},
+			Long: "Command-line options for nginx, for example \"-g 'worker_processes 2;'\". Separate them with spaces, and quote values that contain spaces."},
 		{Name: "graceful", Type: resources.ParamTime, Default: "1s", Short: "Grace period for requests when stopping",
 			Long: "How long a stop operation waits for requests to finish before aborting them."},
 	},

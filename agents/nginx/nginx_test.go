@@ -229,7 +229,7 @@ func TestTestFile(t *testing.T) {
 		{"", "test one\nurl /\nclient " + client + "s\nend", resources.ErrInstalled, `client program of test "one"`},
 		{"", "test one\nurl /\nclient_opts 'opensesame\nend", resources.ErrConfigured, "quote"},
 		{"", "test one\nurl /\nmatch (\nend", resources.ErrConfigured, `test "one": match`},
-		{"", "test one\nurl http://me:opensesame@[\nend", resources.ErrConfigured, "url cannot be parsed"},
+		{"", "test one\nurl http://me:opensesame@[\nend", resources.ErrConfigured, "is not a valid URL or path"},
 		{"", "test one\nend", resources.ErrConfigured, "no url"},
 	} {
 		if err := os.WriteFile(s.params["test20conffile"], []byte(c.tests), 0o600); err != nil {

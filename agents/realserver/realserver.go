@@ -126,7 +126,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 	}
 	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
 	if talker.IsValid() {
-		return "", errors.Join(fmt.Errorf("the kernel answers ARP for %v despite arp_ignore, so the address cannot stay on this node", talker), c.withdraw(func(string) bool { return true }))
+		return "", errors.Join(fmt.Errorf("the kernel answers ARP requests for the virtual IP %v although the arp_ignore sysctl should prevent this; the agent is removing the address from this node so that clients do not bypass the director", talker), c.withdraw(func(string) bool { return true }))
 	}
 	if err != nil {
 		note = err.Error()
@@ -310,7 +310,7 @@ func (a *Agent) drain(ctx context.Context, c config, op resources.Op, user strin
 		return fmt.Sprintf("drained in %v", took)
 	}
 	a.cfg.Log.Warn("stopped with connections still open", "rsc", op.Resource, "count", left, "took", took, "err", err)
-	return fmt.Sprintf("drained for %v; connections still open: %d", took, left)
+	return fmt.Sprintf("waited %v for connections to close; connections still open: %d", took, left)
 }
 
 func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user string) resources.Result {
@@ -358,7 +358,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op, user str
 	}
 	talker, err := a.talker(ctx, a.cfg.Dir, c.local())
 	if talker.IsValid() {
-		return failed(fmt.Sprintf("this node answers ARP for %v, so clients may bypass the director", talker))
+		return failed(fmt.Sprintf("this node answers ARP requests for the virtual IP %v, so clients may bypass the director", talker))
 	}
 	if err != nil {
 		note = join(note, err.Error())

@@ -251,7 +251,7 @@ func TestKernelAnswersInSpite(t *testing.T) {
 	const rs = "vip=" + vip4
 	talks := func(_ context.Context, _ string, vips []netip.Addr) (netip.Addr, error) { return vips[0], nil }
 	r.a.talker = talks
-	if res := r.run("rs", resources.ActionStart, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP for "+vip4) {
+	if res := r.run("rs", resources.ActionStart, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP requests for the virtual IP "+vip4) {
 		t.Errorf("the start failed for another reason: %s", res.Reason)
 	}
 	if have := addressesOf(t, vip4); len(have) != 0 {
@@ -260,7 +260,7 @@ func TestKernelAnswersInSpite(t *testing.T) {
 	r.restart()
 	r.run("rs", resources.ActionStart, resources.OK, rs)
 	r.a.talker = talks
-	if res := r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP for "+vip4) {
+	if res := r.run("rs", resources.ActionMonitor, resources.ErrGeneric, rs); !strings.Contains(res.Reason, "answers ARP requests for the virtual IP "+vip4) {
 		t.Errorf("the monitor failed for another reason: %s", res.Reason)
 	}
 }

@@ -80,7 +80,7 @@ func talkative() (string, error) {
 			continue // the device is gone
 		}
 		if value != "0" && !slices.Contains(silent, value) {
-			return fmt.Sprintf("%s has arp_ignore=%s, so it answers ARP for addresses on lo: set net.ipv4.conf.%s.arp_ignore to 0 or 1", d.Name(), value, d.Name()), nil
+			return fmt.Sprintf("interface %s has arp_ignore=%s, so it answers ARP requests for the virtual IPs on lo, and clients may bypass the director: set net.ipv4.conf.%s.arp_ignore to 0 or 1", d.Name(), value, d.Name()), nil
 		}
 	}
 	return "", nil

@@ -16,7 +16,7 @@ var actions = []resources.ActionSpec{
 var RouteMetadata = resources.Metadata{
 	Name: "Route", Version: "1.0", API: "1.0",
 	Short: "Manages a route",
-	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. If another program has added a route to the same destination, the agent never replaces or removes that route.",
+	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. The agent never replaces or removes a route that another program has added, even if the destination is the same.",
 	Parameters: []resources.Parameter{
 		{Name: "destination", Type: resources.ParamString, Required: true, Unique: true, Short: "Destination",
 			Long: "A network address with a prefix length, a host address, or the word \"default\"."},
@@ -44,13 +44,13 @@ var RouteMetadata = resources.Metadata{
 var SourceMetadata = resources.Metadata{
 	Name: "IPsrcaddr", Version: "1.0", API: "1.0",
 	Short: "Manages the preferred source address",
-	Long: "Makes a virtual IP the source address of outgoing traffic, so that other hosts see the virtual IP instead of the node's address. The agent changes two routes: the route to the virtual IP's own subnet, and the default route. To change another route instead of the default route, set the destination parameter. " +
+	Long: "Makes a virtual IP the source address of outgoing traffic, so that other hosts see the virtual IP instead of the node's address. The agent changes two routes: the route to the virtual IP's own subnet, and the default route. To have the agent change a different route in place of the default route, set the destination parameter. " +
 		"The address must be on this node: colocate this resource with the IPaddr2 resource for the address, and order it after that resource. After a stop, the kernel chooses the source address again.",
 	Parameters: []resources.Parameter{
 		{Name: "ipaddress", Type: resources.ParamString, Required: true, Short: "Address to prefer",
 			Long: "An IPv4 or IPv6 address of this node."},
 		{Name: "cidr_netmask", Type: resources.ParamString, Short: "Prefix length of the address's subnet",
-			Long: "Give a prefix length or a netmask. The agent also sets the source address on the route to this subnet. By default, the agent looks at the device that has the address, and takes the length from that device's most specific route to the subnet."},
+			Long: "Give a prefix length or a netmask. The agent also sets the source address on the route to this subnet. By default, the agent finds the device that has the address, and uses the prefix length of that device's most specific route to the subnet."},
 		{Name: "destination", Type: resources.ParamString, Default: "0.0.0.0/0", Short: "Destination of the route",
 			Long: "The destination of the route on which the agent sets the source address. The value 0.0.0.0/0 means the default route, for both IPv4 and IPv6."},
 		{Name: "proto", Type: resources.ParamString, Short: "Protocol of the route to change",

@@ -189,7 +189,7 @@ func (s source) monitor() error {
 	case !f.here:
 		return fmt.Errorf("the route to %v has the source address %v, which is not on this node", s.to, s.ip)
 	case f.subnet != nil && !sameIP(f.subnet.Src, s.ip):
-		return fmt.Errorf("the route to the subnet %v lacks the source address %v, although the route to %v has it", f.subnet.Dst, s.ip, s.to)
+		return fmt.Errorf("the route to the subnet %v does not use the source address %v; only the route to %v does", f.subnet.Dst, s.ip, s.to)
 	}
 	return nil
 }

@@ -23,13 +23,13 @@ var NotifyMetadata = resources.Metadata{
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
 	Parameters: []resources.Parameter{
 		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes MASTER", Long: "Runs when the instance is promoted."},
-		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes BACKUP", Long: "The command also runs if BACKUP is the node's first state after a boot, and when a fault clears."},
-		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "The command also runs if FAULT is the node's first state after a boot."},
+		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes BACKUP", Long: "The command runs when the node changes from MASTER or FAULT to BACKUP, and when BACKUP is the node's first state after a boot."},
+		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "The command runs when the node changes to FAULT, and when FAULT is the node's first state after a boot."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
 		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "This command is started after the master, backup, fault or stop command, and receives two extra arguments: the new state and the value of the priority parameter."},
 		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument for the \"any\" command", Long: "The value is passed as the last argument to the command in the \"any\" parameter, and has no other effect."},
 		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
-			Long: "To report FAULT, use a rule to set this parameter on two operations: demote, and the monitor for the unpromoted role. For example, \"op_params 1: rule uplink eq 0 unpromoted=FAULT\" reports FAULT while the node attribute uplink is 0. With \"unknown\", the node keeps its last state, except that a demoted MASTER becomes BACKUP."},
+			Long: "To report FAULT, use a rule to set this parameter on two operations: demote, and the monitor for the unpromoted role. For example, \"op_params 1: rule uplink eq 0 unpromoted=FAULT\" reports FAULT while the node attribute uplink is 0. With unpromoted=unknown, the node keeps its last state, except that a demoted MASTER becomes BACKUP."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

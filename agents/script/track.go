@@ -27,7 +27,7 @@ var TrackMetadata = resources.Metadata{
 	Name: "track", Version: "1.0", API: "1.1",
 	Short: "Tracks a network link or a file in a node attribute",
 	Long: "Stores a number in a node attribute that location rules can use, for example \"location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0\". " +
-		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation; changes are detected immediately, regardless of the monitor interval. The resource itself does not fail.",
+		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation. Changes are detected immediately, regardless of the monitor interval. A lost link or a missing file changes the number, but does not make the resource fail.",
 	Parameters: []resources.Parameter{
 		{Name: "attribute", Type: resources.ParamString, Required: true, Short: "Node attribute that holds the number", Long: "The attribute is defined while the resource is running on the node."},
 		{Name: "nic", Type: resources.ParamString, Short: "Network interface to track", Long: "The number is 1 while the interface exists, is up and has a carrier, and 0 otherwise."},
@@ -38,7 +38,7 @@ var TrackMetadata = resources.Metadata{
 		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "The tracked number is multiplied by this factor, which is useful if a rule takes its score from the attribute. The result is limited to the range -500000 to 500000."},
 		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute is raised only after the tracked number has stayed above the attribute's value for this long."},
 		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute is lowered only after the tracked number has stayed below the attribute's value for this long."},
-		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute when the resource starts", Long: "The attribute starts at this value, and the rise and fall delays apply even to its first change. If this parameter is not set, the attribute is immediately set to the tracked number."},
+		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute when the resource starts", Long: "The attribute starts at this value, and even the first change waits for the rise or fall delay. If this parameter is not set, the attribute is immediately set to the tracked number."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

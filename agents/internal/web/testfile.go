@@ -96,11 +96,11 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	}
 	page, err := OnServer(k["url"], f.Base, f.Port)
 	if err != nil {
-		return t, errors.New("the test's url cannot be parsed")
+		return t, errors.New("the url line of the test is not a valid URL or path")
 	}
 	u, err := url.Parse(page)
 	if err != nil {
-		return t, errors.New("the test's url cannot be parsed")
+		return t, errors.New("the url line of the test is not a valid URL or path")
 	}
 	if k["user"] != "" {
 		u.User = url.UserPassword(k["user"], k["password"])
@@ -112,7 +112,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, nil
 	}
 	if u.User != nil { // everybody sees the arguments of a process
-		return t, errors.New("a user name and password cannot be passed to a client program, because every user on the node can see the program's arguments; remove \"client\" and \"client_opts\" from the test, or have the client program read the credentials from a file")
+		return t, errors.New("a user name and password cannot be passed to a client program, because anyone logged in to the node could read them in the program's arguments; remove \"client\" and \"client_opts\" from the test, or have the client program read the credentials from a file")
 	}
 	opts, err := process.Words(k["client_opts"])
 	if err != nil {

@@ -47,7 +47,7 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
-		return errors.New("the page URL cannot be parsed") // the cause quotes it
+		return errors.New("the URL of the page to check is not valid") // the cause quotes it
 	}
 	if u := req.URL.User; u != nil {
 		password, _ := u.Password()

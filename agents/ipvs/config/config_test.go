@@ -148,7 +148,7 @@ func TestProblems(t *testing.T) {
 		"virtual tcp 1.2.3.4:80 quorum-up=\"/bin/x":                "not closed",
 		"virtual tcp 1.2.3.4:80 quorum-up='/bin/x\n'":              "line 1: the quote",
 		"virtual tcp 1.2.3.4:80\x00":                               "control character",
-		"a=b":                                                      "a line cannot begin with a=",
+		"a=b":                                                      "a line cannot begin with an option (a=)",
 	} {
 		_, err := Parse(text, Defaults{})
 		if err == nil || !strings.Contains(err.Error(), want) {

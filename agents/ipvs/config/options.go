@@ -123,7 +123,7 @@ var virtualOptions = []option{
 		v.server.Forward, err = table.ParseForward(s)
 		return err
 	})},
-	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11. Each director uses only the listed addresses that are configured on its own interfaces. The default is the address of the outgoing interface", on(func(v *virtual, s string) (err error) {
+	{"local", false, "source addresses for forward=fullnat, such as 10.0.0.5,10.0.0.8-10.0.0.11. From this list, each director uses only the addresses that are configured on its own interfaces. The default is the address of the outgoing interface", on(func(v *virtual, s string) (err error) {
 		v.Local, err = pool(s, v.Family)
 		return err
 	})},
@@ -144,7 +144,7 @@ var realOptions = []option{
 		r.Upper, err = threshold(s)
 		return err
 	})},
-	{"lower", false, "connection count below which the server gets new connections again", on(func(r *Real, s string) (err error) {
+	{"lower", false, "connection count below which a server that has reached its upper limit gets new connections again", on(func(r *Real, s string) (err error) {
 		r.Lower, err = threshold(s)
 		return err
 	})},

@@ -62,7 +62,7 @@ func (p *parser) problem(l int, format string, args ...any) {
 // take reads one statement.
 func (p *parser) take(l line) {
 	if l.words[0].name != "" {
-		p.problem(l.number, "a line cannot begin with %s=: begin it with virtual, check, real, sorry, timeouts or sysctl", l.words[0].name)
+		p.problem(l.number, "a line cannot begin with an option (%s=); it must begin with virtual, check, real, sorry, timeouts or sysctl", l.words[0].name)
 		return
 	}
 	switch kind := l.words[0].value; kind {

@@ -62,7 +62,7 @@ func (s *service) tellQuorum(up, known bool, weight int) {
 	case up:
 		t = s.tell(t, Change{Up: true})
 	case known:
-		t = s.tell(t, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but %d is required", weight, s.cfg.Quorum)})
+		t = s.tell(t, Change{Reason: fmt.Sprintf("the service's healthy servers have a total weight of %d, but its quorum requires %d", weight, s.cfg.Quorum)})
 	}
 	s.next.told[id] = t
 }

@@ -115,7 +115,7 @@ func (r Server) validateTunnel() error {
 	case t.Type == GUE && t.Port == 0:
 		return errors.New("a gue tunnel needs a port: add tunnel-port=6080")
 	case t.Type != GUE && t.Port != 0:
-		return fmt.Errorf("a tunnel port applies only to gue tunnels, not to %s: remove it", t.Type)
+		return fmt.Errorf("a tunnel port applies only to gue tunnels, not to %s: remove the tunnel-port option", t.Type)
 	case t.Type == IPIP && t.Flags != NoChecksum:
 		return errors.New("an ipip tunnel has no checksums: leave tunnel-checksum out")
 	case t.Type == GRE && t.Flags == RemoteChecksum:
