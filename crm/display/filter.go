@@ -2,6 +2,7 @@ package display
 
 import (
 	"slices"
+	"strings"
 
 	"systole/crm/model"
 	"systole/crm/status"
@@ -10,7 +11,7 @@ import (
 // wantsNode applies --node: a node's name, or a tag that holds it.
 func (v *View) wantsNode(n *status.Node) bool {
 	only := v.Options.Node
-	return only == "" || n.Name == only || slices.Contains(v.Status.Config.Tags[only], n.ID) || slices.Contains(v.Status.Config.Tags[only], n.Name)
+	return only == "" || strings.EqualFold(n.Name, only) && n.Name == v.Status.Spelling(only) || slices.Contains(v.Status.Config.Tags[only], n.ID) || slices.Contains(v.Status.Config.Tags[only], n.Name)
 }
 
 // wantsResource applies --resource: the id of a resource, of one it is part of or of a

@@ -67,8 +67,8 @@ func (a *attrdCall) run(p *program) (err error) {
 		return exit.Errorf(exit.Usage, "specify an attribute with -n, or several with -P PATTERN")
 	case p.Command == "":
 		return exit.Errorf(exit.Usage, "specify a command: -U VALUE, -D or -Q")
-	case !a.all && (a.Node == "" || a.Node == "localhost"):
-		if a.Node, err = p.localNode(); err != nil {
+	case !a.all:
+		if a.Node, err = p.node(a.Node); err != nil {
 			return err
 		}
 	}

@@ -136,13 +136,11 @@ func (a *attribute) place(p *program) error {
 	}
 	switch a.typ {
 	case "nodes", "status":
-		if a.node == "" || a.node == "localhost" {
-			n, err := p.localNode()
-			if err != nil {
-				return err
-			}
-			a.node = n
+		n, err := p.node(a.node)
+		if err != nil {
+			return err
 		}
+		a.node = n
 	case "crm_config", "rsc_defaults", "op_defaults", "tickets":
 	default:
 		return exit.Errorf(exit.Usage, "%q is not a section with attributes; use crm_config, nodes, status, rsc_defaults, op_defaults or tickets", a.typ)

@@ -76,16 +76,11 @@ var CrmStandby = call.Tool{
 }.Run
 
 // endStandby takes away a standby until the next restart too, when the node is to run resources again.
-func (a *attribute) endStandby(p *program) (err error) {
+func (a *attribute) endStandby(p *program) error {
 	if on, _ := cib.ParseBool(a.value); on {
 		return nil
 	}
 	now := attribute{name: a.name, typ: "status", node: a.node, del: true}
-	if now.node == "" {
-		if now.node, err = p.localNode(); err != nil {
-			return err
-		}
-	}
 	if there, err := p.transient(now.node, a.name); err != nil || len(there) == 0 {
 		return err
 	}

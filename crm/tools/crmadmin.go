@@ -75,6 +75,7 @@ func (p *program) controllerState(node string, quiet bool) error {
 	if err != nil {
 		return err
 	}
+	node = knownSpelling(st, node)
 	word := "S_NOT_DC"
 	if node == st.DC {
 		word = map[api.TransitionState]string{

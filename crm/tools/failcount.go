@@ -38,10 +38,9 @@ var CrmFailcount = call.Tool{
 				return exit.Errorf(exit.Usage, "specify the resource with -r")
 			case p.Command == "update" && p.Value != "0":
 				return exit.Errorf(exit.Usage, "a fail count can only be set to 0")
-			case a.node == "":
-				if a.node, err = p.localNode(); err != nil {
-					return err
-				}
+			}
+			if a.node, err = p.node(a.node); err != nil {
+				return err
 			}
 			if p.Command == "query" {
 				return a.failcount(p)

@@ -30,6 +30,34 @@ func (p *program) localNode() (string, error) {
 	return st.Node, err
 }
 
+// node is the node that the option --node means, as the cluster spells it; by default the local one. If the nodes cannot be
+// read, the name is taken as typed: the request that follows either works or reports the error.
+func (p *program) node(typed string) (string, error) {
+	switch {
+	case typed == "" || typed == "localhost":
+		return p.localNode()
+	case typed == p.Getenv("OCF_RESKEY_CRM_meta_on_node"): // saves agents a request
+	case p.src.Live():
+		if st, err := p.status(); err == nil {
+			return knownSpelling(st, typed), nil
+		}
+	default:
+		if _, s, err := p.state(); err == nil {
+			return s.Spelling(typed), nil
+		}
+	}
+	return typed, nil
+}
+
+// knownSpelling is [status.Spelling] among the nodes that the daemon knows.
+func knownSpelling(st api.Status, typed string) string {
+	var names []string
+	for _, n := range st.Nodes {
+		names = append(names, n.Name)
+	}
+	return status.Spelling(typed, names)
+}
+
 // status asks the daemon.
 func (p *program) status() (api.Status, error) {
 	client, err := p.src.Client()
@@ -54,7 +82,7 @@ func (p *program) stateWith(node string) (*status.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := s.Node(node); !ok {
+	if _, ok := s.Node(s.Spelling(node)); !ok {
 		return nil, exit.Errorf(exit.NoSuch, "there is no node %s", node)
 	}
 	return s, nil

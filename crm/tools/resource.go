@@ -150,6 +150,7 @@ func (a *resourceCall) run(p *program, command, param string) error {
 		if err != nil {
 			return err
 		}
+		a.node = state.Spelling(a.node)
 		if _, ok := state.Node(a.node); !ok {
 			return exit.Errorf(exit.NoSuch, textNoNode, a.node)
 		}
