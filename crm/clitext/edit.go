@@ -98,7 +98,8 @@ func replaceChild(e, old, by *cib.Element) *cib.Element {
 	return e.WithChildren(children...)
 }
 
-// AddToGroup puts a primitive into a group: at the end, or after or before a member.
+// AddToGroup puts a primitive into a group: at the end, or after or before a member. The primitive keeps its constraints,
+// unless the group is cloned: then they pass to the clone.
 func (d *Draft) AddToGroup(group, id, where, member string) error {
 	g, ok := d.findResource(group)
 	if !ok || g.elem.Name() != "group" {
@@ -126,7 +127,9 @@ func (d *Draft) AddToGroup(group, id, where, member string) error {
 	}
 	before := d.Configuration()
 	d.put(g.kind, g.at, g.elem.WithChildren(slices.Insert(children, at, m)...))
-	d.Notes = append(d.Notes, d.followIntoContainer(before, nil)...)
+	if _, clone := d.resource(group); clone != nil {
+		d.Notes = append(d.Notes, d.followIntoContainer(before, nil)...)
+	}
 	return nil
 }
 
