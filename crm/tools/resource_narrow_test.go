@@ -211,3 +211,25 @@ func TestNamedSetSparesMembers(t *testing.T) {
 		step{"-r site -m -d target-role -s other", 0, ""}, step{"-r site -m -d target-role -i other", 0, ""},
 		step{"-r site -m -p target-role -v Stopped -s other -Q", 0, ""}, step{"-r ip -m -g target-role", 0, "Started\n"})
 }
+
+// A member that is unmanaged or in maintenance stays so in a cloned group. In a plain group it does not, as in Pacemaker.
+// Even --quiet does not hide either outcome.
+func TestMemberIsNotReleasedSilently(t *testing.T) {
+	for _, tt := range []struct{ member, name, held, args, want, warning string }{
+		{"mail", "maintenance", "true", "-r packs -p maintenance -v false", "true\n", "mail keeps its own maintenance=true"},
+		{"mail", "maintenance", "yes", "-r pack -d maintenance", "yes\n", "mail keeps its own maintenance=yes"},
+		{"mail", "is-managed", "false", "-r packs -d is-managed", "false\n", "mail keeps its own is-managed=false"},
+		{"mail", "is-managed", "false", "-r packs -p is-managed -v false", "false\n", ""},
+		{"mail", "is-managed", "false", "-r mail -p is-managed -v true", "true\n", ""},
+		{"www", "is-managed", "false", "-r site -p is-managed -v true", "true\n", "www loses its own is-managed=false"},
+		{"db", "maintenance", "true", "-r dbs -d maintenance", "", "db loses its own maintenance=true"},
+	} {
+		s := newSite(t, shop)
+		s.play(CrmResource, step{"-m -f -Q -r " + tt.member + " -p " + tt.name + " -v " + tt.held, 0, ""})
+		code, _, errs := s.call(CrmResource, "-m -Q "+tt.args)
+		if code != 0 || !strings.Contains(errs, tt.warning) || tt.warning == "" && errs != "" {
+			t.Errorf("%s: status %d, %q; want the warning %q", tt.args, code, errs, tt.warning)
+		}
+		s.play(CrmResource, step{"-m -r " + tt.member + " -g " + tt.name, 0, tt.want})
+	}
+}

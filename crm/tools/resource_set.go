@@ -52,7 +52,35 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 		}
 		e = in
 	}
-	return append(members, e.ID()), nil
+	return append(a.withoutHeld(p, v, members, name), e.ID()), nil
+}
+
+// withoutHeld leaves out the members of a cloned group that the change would return to the cluster's control. Other members are
+// released, as in Pacemaker. Somebody may be working on such a member, so both outcomes are reported even with --quiet.
+func (a *resourceCall) withoutHeld(p *program, v *effective.View, members []string, name string) []string {
+	return slices.DeleteFunc(members, func(id string) bool {
+		r, ok := v.Resource(id)
+		if !ok {
+			return false
+		}
+		own := v.Meta(r)[name]
+		if !holds(name, own) || holds(name, a.value) {
+			return false
+		}
+		inClonedGroup := len(r.Within) > 1
+		if inClonedGroup {
+			fmt.Fprintf(p.Err, "%s: %s keeps its own %s=%s; to change that too, repeat the command with -r %[2]s\n", p.Tool, id, name, own)
+		} else {
+			fmt.Fprintf(p.Err, "%s: %s loses its own %s=%s, because the change applies to members too\n", p.Tool, id, name, own)
+		}
+		return inClonedGroup
+	})
+}
+
+// holds says whether a meta attribute with this value keeps the cluster from managing a resource.
+func holds(name, value string) bool {
+	on, ok := cib.ParseBool(value)
+	return ok && (name == "maintenance" && on || name == "is-managed" && !on)
 }
 
 // attr is the attribute of one of the owners. The ids of a set and a pair are those of the first resource alone.
