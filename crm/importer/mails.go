@@ -51,7 +51,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 			a.as(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "this timeout now applies to retries: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "this timeout now covers all delivery attempts together: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
 			timeout = max(timeout, n)
 		}
 	}

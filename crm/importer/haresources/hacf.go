@@ -77,7 +77,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 		t.stonith(at, args)
 	case "stonith":
 		t.hadStonith = true
-		t.report.Unsupported(at, "the fence device's parameters are in a separate file, which is not imported: use them to create a stonith primitive (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
+		t.report.Unsupported(at, "the fence device's parameters are in a separate file, which is not imported: use those parameters to create a stonith primitive (crm ra info stonith:%s)", strings.Join(args[:min(1, len(args))], ""))
 	case "hbaping":
 		t.report.Unsupported(at, "Systole does not ping Fibre Channel adapters: use a resource agent to monitor the storage path")
 	default:
@@ -161,7 +161,7 @@ func (t *translator) stonith(at importer.Place, args []string) {
 		switch name {
 		case "password", "community":
 			t.report.Hide(at, value)
-			t.report.Changed(at, "the %s is now in the CIB, where members of the haclient group can read it: store it as a secret instead (crm resource secret)", name)
+			t.report.Changed(at, "the %s is now in the CIB, where members of the haclient group can read it: to protect it, store it as a secret instead (crm resource secret)", name)
 		case "lanplus":
 			value = map[bool]string{true: "1", false: "0"}[value == "lanplus"]
 		}

@@ -155,7 +155,7 @@ func (p *pack) script(kind string, args []string) {
 		p.lost("%q is not the name of a script", kind)
 		return
 	case !known && len(args) > 0:
-		p.lost("%q has arguments, so it appears to be a Heartbeat script from /etc/ha.d/resource.d. Systole does not run such scripts: write an OCF agent for it, or call it from a systemd unit", kind)
+		p.lost("%q has arguments, so it appears to be a Heartbeat script from /etc/ha.d/resource.d. Systole does not run such scripts: replace the script with an OCF agent, or call the script from a systemd unit", kind)
 		return
 	case !known:
 		p.changed("%q becomes lsb:%s, so its init script must be in /etc/init.d and support the status action; if the service now has a systemd unit, use systemd:%s instead", kind, kind, kind)

@@ -37,7 +37,7 @@ func Import(f importer.File, names importer.Names) importer.Result {
 	}
 	d.Sound(t.report)
 	for _, s := range d.Services {
-		t.report.Changed(s.At, "as before, the real servers have no health checks: add a check line to each service, such as \"check tcp\"")
+		t.report.Changed(s.At, "the real servers still have no health checks, because ipvsadm defines none: add a check line to each service, such as \"check tcp\"")
 	}
 	if len(d.Services) > 0 {
 		d.Define(&r.Config, t.report, "director")

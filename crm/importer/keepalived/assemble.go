@@ -53,7 +53,7 @@ func (p *plan) balance(c *importer.Config, d importer.Director) {
 		where = "the director runs on " + strings.Join(nodes, " and ")
 	}
 	for _, v := range d.Services {
-		p.report.Changed(v.At, "this service's address is not in any vrrp_instance, so the cluster will not manage the address. Make sure that its traffic reaches the director: %s", where)
+		p.report.Changed(v.At, "this service's address is not in any vrrp_instance, so the cluster will not manage the address. Make sure that traffic for this address reaches the director. Note that %s", where)
 	}
 }
 
@@ -127,7 +127,7 @@ func (p *plan) addresses(c *importer.Config, u *unit, m *member) (shared, own []
 				p.report.Taken(i.device.at)
 			}
 			if a.bits != b.bits || a.label != b.label || a.broadcast != b.broadcast || a.preferred != b.preferred {
-				p.report.Unsupported(a.at, "this address also appears at %s with different options; those options are used instead", b.at)
+				p.report.Unsupported(a.at, "this address also appears at %s with different options; the options given there are used", b.at)
 			}
 		}
 	}
@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on the same subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on the same subnet", i.at)
+			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on that address's subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on that address's subnet", i.at)
 			return nil
 		}
 	}
@@ -284,7 +284,7 @@ func times(factor int) string {
 	if factor == 1 {
 		return ""
 	}
-	return fmt.Sprintf("; it is multiplied by %d, so that small differences between the nodes still decide the placement", factor)
+	return fmt.Sprintf("; the priority is multiplied by %d, so that small differences between the nodes still decide the placement", factor)
 }
 
 // confine keeps a resource on the directors that have it, where the files of more than one are known.

@@ -84,7 +84,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 	group := holder(c, params["addresses"])
 	err := vrrp.Check(params)
 	if err == nil && group == "" {
-		err = errors.New("its first address belongs to another instance")
+		err = errors.New("the instance's first address belongs to another instance")
 	}
 	if err != nil {
 		p.report.Unsupported(m.of[0].at, "the cluster cannot run VRRP for this instance (%s), so stop keepalived everywhere before starting the cluster's resources", strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -132,7 +132,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 		case len(m.of) == 1:
 			p.report.Changed(at, "the cluster always advertises priority %d, without adding tracking weights; no other router may use the same priority", priority)
 		case i.score == highest:
-			p.report.Unsupported(at, "the cluster will advertise the same priority as this router, but VRRP priorities must be unique: lower keepalived's priority first")
+			p.report.Unsupported(at, "the cluster will advertise the same priority as this keepalived instance, but VRRP priorities must be unique: first lower the priority of this instance")
 		case i.score == maxPriority:
 			p.report.Unsupported(at, "with this priority, keepalived takes over the addresses whenever it starts, without waiting for the cluster: set keepalived's priority below %d first", highest)
 		default:

@@ -51,8 +51,8 @@ func init() { // the handlers refer to root through translator.each
 		"track_file":         collected,
 		"vrrp_track_file":    collected,
 		"track_group":        idle("a track_group affects only static addresses, which the cluster does not manage"),
-		"bfd_instance":       drop("BFD is not supported: detect-within in systole.conf sets how quickly a dead node is detected"),
-		"garp_group":         idle("the IPaddr2 agent sends gratuitous ARP for each address by itself"),
+		"bfd_instance":       drop("BFD is not supported; instead, detect-within in systole.conf sets how quickly a dead node is detected"),
+		"garp_group":         idle("the IPaddr2 agent sends gratuitous ARP separately for each address"),
 		"virtual_server":     func(t *translator, s *statement) { t.virtual(s) },
 		"virtual_server_group": func(t *translator, s *statement) {
 			t.report.Comment(s.at)
@@ -95,7 +95,7 @@ func global() keywords {
 	}
 	k.alias(note("each address in a group becomes a separate service without a firewall mark, so persistence applies to each address rather than to the whole group"), "nftables_ipvs")
 	k.alias(drop("Systole does not write events to a FIFO: use notify, notify_up, quorum_up and similar scripts instead"), "lvs_notify_fifo", "lvs_notify_fifo_script", "vrrp_notify_fifo", "vrrp_notify_fifo_script", "notify_fifo", "notify_fifo_script")
-	k.alias(idle("Systole runs programs by their absolute paths"), "enable_script_security")
+	k.alias(idle("this setting is not needed, because Systole runs programs by their absolute paths"), "enable_script_security")
 	k.alias(idle(announced), "vrrp_garp_master_delay", "vrrp_garp_master_repeat", "vrrp_garp_lower_prio_delay", "vrrp_garp_lower_prio_repeat", "vrrp_garp_master_refresh", "vrrp_garp_master_refresh_repeat", "vrrp_garp_interval", "vrrp_gna_interval", "vrrp_garp_extra_if", "vrrp_min_garp")
 	k.alias(idle(noVRRP), "vrrp_version", "vrrp_mcast_group4", "vrrp_mcast_group6", "default_interface", "vrrp_check_unicast_src", "vrrp_skip_check_adv_addr", "vrrp_lower_prio_no_advert", "vrrp_higher_prio_send_advert", "vrrp_iptables", "vrrp_nftables", "vrrp_ipsets", "vrrp_down_timer_adverts", "vrrp_rx_bufs_policy", "vrrp_rx_bufs_multiplier", "vrrp_owner_ignore_adverts", "nftables", "nftables_counters", "nftables_ifindex", "nftables_priority",
 		"disable_local_igmp", "log_unknown_vrids", "vmac_prefix", "vmac_addr_prefix", "nftables_ipvs_priority", "nftables_ipvs_start_fwmark")
@@ -106,7 +106,7 @@ func global() keywords {
 	k.alias(idle("keepalived's process settings do not apply to systoled, which has its own systemd unit"), "vrrp_priority", "checker_priority", "bfd_priority", "vrrp_no_swap", "checker_no_swap", "vrrp_rt_priority", "checker_rt_priority", "vrrp_rlimit_rttime", "checker_rlimit_rttime", "vrrp_rlimit_rtime", "checker_rlimit_rtime", "bfd_rlimit_rtime", "vrrp_cpu_affinity", "checker_cpu_affinity", "max_auto_priority", "min_auto_priority_delay",
 		"process_names", "process_name", "vrrp_process_name", "checker_process_name", "bfd_process_name", "bfd_no_swap", "bfd_rlimit_rttime", "bfd_rt_priority", "bfd_cpu_affinity")
 	k.alias(idle("Systole provides Prometheus metrics instead of keepalived's SNMP and D-Bus interfaces"), "enable_snmp_vrrp", "enable_snmp_checker", "enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3", "enable_snmp_keepalived", "enable_traps", "snmp_socket", "snmp_server", "enable_dbus", "dbus_service_name", "dbus_no_interface_name")
-	k.alias(idle("crm lvs status shows each server's last failure and its reason"), "checker_log_all_failures")
+	k.alias(idle("crm lvs status shows each server's last failure and the reason for it"), "checker_log_all_failures")
 	k.alias(idle("does not apply to Systole"), "lvs_id", "rs_init_notifies", "use_pid_dir", "instance", "umask", "reload_time_file", "reload_repeat", "reload_check_config", "reload_file", "config_save_dir", "tmp_config_directory", "data_use_instance", "json_version", "max_open_files", "random_seed", "include_check", "fifo_write_vrrp_states_on_reload", "startup_script_timeout", "shutdown_script_timeout", "plugin_dir",
 		"lvs_netlink_cmd_rcv_bufs", "lvs_netlink_cmd_rcv_bufs_force", "lvs_netlink_monitor_rcv_bufs", "lvs_netlink_monitor_rcv_bufs_force",
 		"vrrp_netlink_cmd_rcv_bufs", "vrrp_netlink_cmd_rcv_bufs_force", "vrrp_netlink_monitor_rcv_bufs", "vrrp_netlink_monitor_rcv_bufs_force",

@@ -30,8 +30,8 @@ func (t *translator) runnable(s *statement, command string) {
 // independent warns of a command that needs keepalived, or whose script does.
 func (t *translator) independent(s *statement, command string) {
 	if _, f, _ := t.source(s, command); mentionsKeepalived(command) || mentionsKeepalived(f.Text) {
-		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived. A check that needs keepalived will fail on every node, "+
-			"and stopping keepalived will not trigger a failover. To trigger a failover, have a tracked script exit with status 1")
+		t.report.Changed(s.at, "this command seems to depend on keepalived, which will no longer run. Remove the part that refers to keepalived, because a check that needs keepalived will fail on every node. "+
+			"Also, stopping keepalived will no longer trigger a failover. To trigger a failover, have a tracked script exit with status 1")
 	}
 }
 

@@ -57,7 +57,7 @@ func (p *plan) notifier(c *importer.Config, u *unit, kind string, of []*instance
 					}
 				}
 				if first, twice := commands[i.node]; twice && first != call.command {
-					p.report.Changed(call.at, "this script will not be run, because %s is already set for the same event; if the two files are from different machines, pass them as NODE=FILE", first)
+					p.report.Changed(call.at, "this script will not be run, because %s is already set for the same event; if the two scripts belong to different machines, pass each machine's file as NODE=FILE", first)
 					continue
 				}
 				p.report.Taken(call.at)

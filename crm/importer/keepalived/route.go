@@ -85,7 +85,7 @@ func (r route) problem() string {
 	case r.gateway != "" && !isAddress(r.gateway), r.source != "" && !isAddress(r.source):
 		return "the values of \"via\" and \"src\" must be addresses"
 	case !isCount(r.table) && !slices.Contains([]string{"main", "local", "default"}, r.table):
-		return "use the table's number, as listed in /etc/iproute2/rt_tables"
+		return "the routing table must be given by number, not by name: look up the number in /etc/iproute2/rt_tables"
 	case !isCount(r.metric):
 		return "the metric must be a number"
 	case r.onlink != "" && (r.gateway == "" || r.device == ""):

@@ -67,7 +67,7 @@ func (t *translator) virtual(s *statement) {
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
 	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
-		t.lost(s, "the import handles at most %d services and real servers per machine, and counts them again for each virtual address. To cover many addresses with one service, use a firewall mark", maxEntries)
+		t.lost(s, "the import handles at most %d services and real servers per machine; a service and its servers count once for each of the service's virtual addresses. To cover many addresses with one service, use a firewall mark", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -250,7 +250,7 @@ func virtualKeywords(v *virtual) keywords {
 	})
 	k["ha_suspend"] = idle("the director and its health checks run only on the node that has the address")
 	k["sorry_server"] = keep(func(_ *translator, s *statement) { v.sorry = s })
-	k["sorry_server_inhibit"] = idle("Systole does not keep an idle sorry server at weight 0: it adds the server to the IPVS table only while it is needed")
+	k["sorry_server_inhibit"] = idle("Systole does not keep an idle sorry server at weight 0: the sorry server is in the IPVS table only while it is needed")
 	k["sorry_server_lvs_method"] = keep(func(t *translator, s *statement) { v.sorryOpt = t.method(s.args(), s) })
 	k["smtp_alert"] = told(&v.options)
 	k["snmp_name"] = idle("keepalived uses this name only for SNMP; Systole's metrics identify services by address")
@@ -275,7 +275,7 @@ func inherited(to *settings) keywords {
 		"delay_before_retry": value(&to.delayRetry), "connect_timeout": value(&to.connectTimeout), "delay_loop": value(&to.delayLoop),
 		"warmup": value(&to.warmup), "weight": value(&to.weight), "virtualhost": value(&to.virtualhost),
 		"lvs_method": method, "lb_kind": method,
-		"log_all_failures": idle("crm lvs status shows each server's last failure and its reason"),
+		"log_all_failures": idle("crm lvs status shows each server's last failure and the reason for it"),
 	}
 }
 

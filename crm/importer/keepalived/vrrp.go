@@ -59,7 +59,7 @@ func (t *translator) instance(s *statement) {
 	}
 	t.each(s.block, instanceKeywords(i))
 	if i.noPreempt != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent that, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
+		t.report.Changed(i.noPreempt.at, "keepalived ignores nopreempt with state MASTER, and so does the import: the node takes its addresses back when it returns. To prevent this failback, run: crm resource meta %s set resource-stickiness %d", importer.SanitizeID(i.name), sticky)
 		i.noPreempt = said{}
 	}
 	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
@@ -122,7 +122,7 @@ func instanceKeywords(i *instance) keywords {
 			case err != nil || !(d >= 0 && d <= maxDelay):
 				t.lost(s, "the delay must be a number of seconds from 0 to %d", maxDelay)
 			case d == 0:
-				t.report.Needless(s.at, "by default, there is no delay")
+				t.report.Needless(s.at, "a delay of 0 is already the default")
 				i.delay = said{}
 			default:
 				i.delay = s.said()

@@ -110,7 +110,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
-		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set, so the import also uses the global interval")
+		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set, and so does the import: the global checkinterval is used")
 		if interval = (setting{value: "10"}); ok {
 			interval = global
 		}

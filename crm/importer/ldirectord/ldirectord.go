@@ -301,7 +301,7 @@ func (t *translator) service(v *section) (importer.Service, bool) {
 	}
 	quiescent := t.get(v, "quiescent", "")
 	if quiescent.value == "" {
-		t.report.Changed(v.at, "quiescent is not set, so failed servers are removed from the IPVS table. ldirectord also removes them, although its manual says that it sets their weight to 0")
+		t.report.Changed(v.at, "quiescent is not set, so Systole removes failed servers from the IPVS table. ldirectord does the same, although the ldirectord manual says that their weight is set to 0")
 	}
 	options = append(options, importer.Word{At: quiescent.at, Text: "on-failure=inhibit", Silent: !yes(quiescent.value)})
 	if silent := t.get(v, "emailalertstatus", ""); silent.value == "none" && t.get(v, "emailalert", "").value != "" {

@@ -136,7 +136,7 @@ func (t *translator) program(v value) []string {
 		return nil
 	}
 	if len(argv) == 0 || !path.IsAbs(argv[0]) {
-		t.report.Unsupported(v.at, "specify the program by its absolute path")
+		t.report.Unsupported(v.at, "the program must be specified by its absolute path")
 		return nil
 	}
 	return argv

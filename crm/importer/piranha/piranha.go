@@ -174,7 +174,7 @@ func (t *translator) address(v value) (netip.Addr, error) {
 	}
 	a, hasPort, err := t.report.AddrPort(v.at, strings.Fields(v.text)[0])
 	if err == nil && hasPort {
-		err = fmt.Errorf("%q is not an address: put the port on its own line", v.text)
+		err = fmt.Errorf("%q includes a port: give only the address here, and put the port on its own line", v.text)
 	}
 	return a.Addr(), err
 }

@@ -131,7 +131,7 @@ func (t *translator) virtual(b *block, forward importer.Word) (*virtual, error) 
 		if v.vip.Is6() {
 			key.Text += " family=ipv6"
 		}
-		t.report.Changed(key.At, "the firewall on each director must continue to set this mark: those rules are not in lvs.cf")
+		t.report.Changed(key.At, "the firewall on each director must continue to set this mark; the firewall rules are not in lvs.cf, so they are not imported")
 	} else {
 		v.Addr = v.vip
 	}
@@ -222,7 +222,7 @@ func (t *translator) bundle(d *importer.Director, v *virtual) bool {
 		return false
 	}
 	first := &d.Services[i]
-	t.report.Changed(v.At, "this virtual server has the same firewall mark as the one at %s, so they become one service; a server must pass the checks of both", first.At)
+	t.report.Changed(v.At, "this virtual server has the same firewall mark as the one at %s, so the two become one service; each real server must pass the health checks of both virtual servers", first.At)
 	same := func(l, kept importer.Statement) {
 		for _, w := range l {
 			if w.Silent || slices.ContainsFunc(kept, func(k importer.Word) bool { return k.Text == w.Text }) {
