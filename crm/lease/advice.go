@@ -56,7 +56,7 @@ func Warnings(t Timing, m Measured) []string {
 		case v.Name == ruleVoters:
 			out = append(out, v.Text)
 		case v.Name == ruleGiveUp:
-			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this node is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
+			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this machine is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
 		case !v.Warning:
 			danger, rule = "Healthy nodes may be declared lost.", v.Name
 		case danger == "":

@@ -40,7 +40,7 @@ var Rules = []Rule{
 	{"I8", "the wait before a failover (the give-up bound) must be longer than the time that a lost node needs to stop its resources"},
 	{"I9", "a disk write must take much less time than the timeout for a hung disk"},
 	{"I10", "applying changes or restoring a snapshot must not hold up the heartbeats"},
-	{"I11", "a cluster of more than two voters should have an odd number of them"},
+	{"I11", "a cluster of more than two voters should have an odd number of voters"},
 	{"I12", "a node's lease should outlast the election of a new DC"},
 	{"I13", "a new DC must wait until the previous DC's lease to run services has expired"},
 	{"I14", "the DC lease must outlast the longest pause of this machine"},

@@ -174,7 +174,7 @@ type Resignation string
 const (
 	HearsNoMajority   Resignation = "a majority of the voters is responding to this node over TCP, but not over UDP"
 	ReachesNoMajority Resignation = "a majority of the voters is responding to this node over UDP, but not over TCP"
-	HasNoLease        Resignation = "this node cannot get a new lease (permission to run resources), because some of its resources have not stopped"
+	HasNoLease        Resignation = "this node cannot get a new lease (permission to run resources), because some resources on this node have not stopped"
 )
 
 // Judge decides which nodes are broken, and returns why this leader must step down; "" if it need not. unleased says

@@ -296,7 +296,7 @@ func (v view) objection(l Local) string {
 	case v.Objection != "":
 		return v.Objection
 	case twin.Name != "":
-		return "its name has the same checksum as the name of the file system " + twin.Name + ": rename the file system with tunegfs2"
+		return "the file system's name has the same checksum as the name of another file system, " + twin.Name + "; rename one of the two with tunegfs2"
 	case v.Space(l.Name).Journals == Lost: // the DC does not fence before this mount has ended
 		return "the nodes that have it mounted must be fenced first"
 	case l.Overdue:

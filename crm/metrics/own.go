@@ -37,7 +37,7 @@ var (
 	datagrams      = counter("systole_datagrams_total", "The number of cluster datagrams since the daemon started, by result: sent, received, dropped (a queue was full) or refused (malformed, or not encrypted with a cluster key).", "result")
 	handshakes     = counter("systole_failed_handshakes_total", "The number of incoming cluster connections that were refused or failed their handshake since the daemon started.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "When the certificate of a node expires, in seconds since 1970.", "node")
-	linkUp         = gauge("systole_link_up", "Whether the link from this node to an address of another node carries TCP and full-sized UDP packets.", "node", "address")
+	linkUp         = gauge("systole_link_up", "Whether this node can reach the given address of another node with both TCP and full-sized UDP packets.", "node", "address")
 	pairState      = gauge("systole_pair_state", "The state of this node in a two-node cluster (together, waiting, alone, alone without proof, leaving): 1 for the current state, 0 for the others. Only two-node clusters report this metric.", "state")
 	beatAge        = gauge("systole_beat_age_seconds", "Time since the DC last heard from each node; reported only by the DC.", "node")
 )

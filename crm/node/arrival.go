@@ -50,7 +50,7 @@ func (a announcer) announce(ctx context.Context, o executor.Order) error {
 		}
 		r, refused := errors.AsType[*refusal](err)
 		if refused && !r.Later || time.Now().After(deadline) || !wake.Sleep(ctx, orderRetry) {
-			return fmt.Errorf("the live migration was not started, because the target node %s has not confirmed it: %w", target, err)
+			return fmt.Errorf("the live migration was not started, because the target node %s has not confirmed the migration: %w", target, err)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestMigrationWaitsForItsTarget(t *testing.T) {
 		within time.Duration
 	}{
 		{"a release that knows no such request", http.NotFound, "", 0},
-		{"it holds no lease", refuse(executor.ErrLease), "b has not confirmed it: the node lease has expired", orderRetryFor + orderRetry},
+		{"it holds no lease", refuse(executor.ErrLease), "b has not confirmed the migration: the node lease has expired", orderRetryFor + orderRetry},
 		{"something else runs there", refuse(executor.ErrOccupied), "the resource may still be running on this node with different parameters", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -98,12 +98,12 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 
 // troubles are the sentences, with the node, the DC, and the port and address in question.
 var troubles = [...]string{
-	lease.Deaf:        "Node %[1]s is sending heartbeats, but receiving none from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is its address still %[4]s?",
+	lease.Deaf:        "Node %[1]s is sending heartbeats, but receiving none from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
 	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
 	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets pass (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
-	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is its disk hung, or are full-sized packets lost (MTU)?",
-	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is its disk full or broken?",
+	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk of %[1]s hung, or are full-sized packets lost (MTU)?",
+	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk of %[1]s full or broken?",
 	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 

@@ -361,7 +361,7 @@ func (h *heart) beginTerm(now time.Duration) {
 // lease. So the next DC need not wait longer than that lease.
 func (h *heart) markTerm() {
 	if err := h.store.MarkDC(h.life); err != nil && h.life.Err() == nil {
-		h.log.Debug("this DC could not record itself in the replicated log: if this node is lost, the next DC will wait longer", "err", err)
+		h.log.Debug("this DC could not record itself in the replicated log: if this node is lost, the next DC will wait longer before it takes over", "err", err)
 	}
 }
 

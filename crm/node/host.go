@@ -172,7 +172,7 @@ func (h *host) keepMembers(ctx context.Context) {
 		}
 		h.log.Warn("a cluster node was missing from the CIB; adding it again", "node", name)
 		if err := h.configure(ctx, cluster.Entrant{Name: name}); err != nil && ctx.Err() == nil {
-			h.log.Warn("the missing node could not be added to the CIB", "node", name, "err", err)
+			h.log.Warn("a cluster node is missing from the CIB and could not be added again", "node", name, "err", err)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 			out = append(out, waitSentence(r.Name, some(r.MayRun()), r.ProofBy))
 		}
 		if f := r.Fenced; now.Sub(f.At) < fencingIsNews {
-			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s. This notice expires by itself %.0f hours after the fencing.",
+			out = append(out, fmt.Sprintf("Node %s was fenced at %s: %s. This notice disappears automatically %.0f hours after the fencing.",
 				r.Name, f.At.Format("2006-01-02 15:04:05 UTC"), f.Cause, fencingIsNews.Hours()))
 		}
 	}

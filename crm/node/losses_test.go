@@ -18,7 +18,7 @@ func TestLossWarnings(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"Node a was fenced at 2026-01-02 03:04:05 UTC: stop of db failed there. This notice expires by itself 24 hours after the fencing.",
+		"Node a was fenced at 2026-01-02 03:04:05 UTC: stop of db failed there. This notice disappears automatically 24 hours after the fencing.",
 		"Node b is lost and was not fenced. It may still be stopping db, so the cluster cannot start those resources elsewhere until 03:04:25 UTC.",
 		`Node c is lost and may still be running fs. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and confirm that with "stonith_admin --confirm c".`,
 	}

@@ -128,7 +128,7 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
 		all = append(all, "The two nodes ran independently while they were out of contact, so "+o.name+" discarded its configuration. A copy is saved in "+path+
-			`: compare it with "crm_diff", reapply the changes that you need, and delete the file.`)
+			`: use "crm_diff" to compare the copy with the current configuration, reapply the changes that you need, and delete the file.`)
 	}
 	return all
 }

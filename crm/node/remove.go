@@ -59,7 +59,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		case lost.IsZero():
 			lost = time.Now()
 		case time.Since(lost) >= proofWait+proofDue(s.CIB, name):
-			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still be running resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove it", name, name)}
+			return nil, &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s was not removed, because it may still be running resources: make sure that the machine is off, run \"stonith_admin --confirm %s\", then remove the node", name, name)}
 		}
 		select {
 		case <-s.Next:

@@ -42,7 +42,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
 				d.Stay()
-				return errors.New("restarting this node would stop the cluster, because it has only two voters and has not yet switched to two-node mode. To keep resources running, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
+				return errors.New("restarting this node would stop the cluster, because the cluster has only two voters and has not yet switched to two-node mode. To keep resources running, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
 			}
 		case d.store.DC().Active: // the DC cannot grant itself a restart, and its own request would keep the others waiting
 			d.askFor(0)

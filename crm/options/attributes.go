@@ -4,14 +4,14 @@ import "systole/resources"
 
 // metaAttributes are what can be said of any resource besides its agent's parameters.
 var metaAttributes = []resources.Parameter{
-	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted, if its agent supports it"),
+	truth("allow-migrate", "false", "Whether the resource is live-migrated instead of being stopped and restarted; the resource's agent must support live migration"),
 	truth("allow-unhealthy-nodes", "false", "Whether the resource may run on an unhealthy node"),
 	number("clone-max", "", "Number of instances in the whole cluster; the default is one per node"),
 	number("clone-min", "1", "Minimum number of running instances; until this number is reached, resources that are ordered after the clone cannot start"),
 	number("clone-node-max", "1", "Maximum number of instances on one node"),
 	text("container", "", "The resource inside which this resource runs; the cluster sets this attribute itself"),
 	choice("container-attribute-target", "", "If set to \"host\", a bundle's scores are based on the node attributes of the container's host, not on the container's own attributes", "", "host"),
-	truth("critical", "true", "Applies when this resource is colocated with another resource. If true, this resource can force the other one to move, for example after a failure. If false, the other resource keeps running where it is"),
+	truth("critical", "true", "Applies when this resource is colocated with another resource. If true, this resource can force the other resource to move, for example when this resource fails. If false, the other resource keeps running where it is"),
 	span("failure-timeout", "0", "Time after which a failure expires; 0 means never"),
 	truth("globally-unique", "false", "Whether each clone instance is distinct, so that several can run on one node. Init scripts and systemd units cannot tell instances apart, and ignore this setting"),
 	truth("interleave", "false", "Applies when this clone is ordered after another clone. If true, each instance waits only for the other clone's instance on the same node. If false, it waits for all instances of the other clone"),
@@ -44,7 +44,7 @@ var operationAttributes = []resources.Parameter{
 	number("OCF_CHECK_LEVEL", "0", "Depth of the monitor check, as defined by the agent"),
 	truth("enabled", "true", "Whether the operation is enabled"),
 	span("interval", "0", "How often the operation runs; 0 means only when needed"),
-	text("interval-origin", "", "Point in time from which the intervals are counted"),
+	text("interval-origin", "", "Point in time from which the intervals of a recurring operation are counted"),
 	text("name", "", "The action: start, stop, monitor and so on"),
 	text("on-fail", "", "What to do when the operation fails: ignore, block, stop, restart (the default), demote, fence (the default for stop when fencing is enabled), standby or restart-container"),
 	kept(truth("record-pending", "true", "Whether the operation appears in the cluster status while it is running"), "starts, promotions and migrations are always shown as pending while they run, and other operations never are."),

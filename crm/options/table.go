@@ -40,7 +40,7 @@ func simulated(p resources.Parameter) resources.Parameter {
 
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
 	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
-		"A node also applies this policy by itself when its lease (its permission to run resources) expires. In that case, the node applies the last policy that it acknowledged.")
+		"A node also applies no-quorum-policy, without orders from the DC, when its lease (its permission to run resources) expires. In that case, the node uses the last value of this option that it acknowledged.")
 
 // watchdogTimeout has a value that is not a time.
 var watchdogTimeout = func() resources.Parameter {
@@ -64,7 +64,7 @@ var (
 		text("cluster-name", "", "Name of the cluster, for display and for rules that use #cluster-name"),
 		span("dc-deadtime", "20s", "How long the cluster waits for missing nodes at startup before it may fence them"),
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
-		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. If none of these actions finishes, the limit rises by one each second. When the DC's own load is above the threshold, the limit is lowered on every node."),
+		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. As long as none of these actions finishes, the node is allowed one more action each second. When the DC's own load is above the threshold, all nodes run fewer concurrent actions."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
 		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a fenced node has lost its lease (its permission to run resources), so no-quorum-policy determines what it does."),
 		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the DC is the Raft leader, and the election timeout is derived from detect-within in systole.conf."),
@@ -72,11 +72,11 @@ var (
 			"If you set this to more than 20min, also raise TimeoutStopSec in systoled.service."),
 		kept(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node joins with its first heartbeat."),
 		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
-		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "a new event aborts the transition in progress."),
+		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "the cluster does not wait for further events; a new event aborts the transition in progress."),
 		watchdogTimeout,
-		number("stonith-max-attempts", "10", "How many times the cluster tries to fence a node before it stops trying. The cluster tries again after a configuration change or at the next recheck"),
+		number("stonith-max-attempts", "10", "How many times in a row the cluster tries to fence a node. After that many failures, the cluster does not try again until the configuration changes or the next recheck is due"),
 		long(choice("two-node-takeover", "fenced", "Which resources a node in a two-node cluster may take over without proof that its peer is powered off", "fenced", "addresses", "everything"),
-			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. If the nodes cannot reach each other on the network of an address, both may then have that address. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
+			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. If the nodes cannot reach each other even on the network that an IP address belongs to, that address may be active on both nodes. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
 		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) that a node in a two-node cluster pings when its peer stops responding"),
 			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,
@@ -90,13 +90,13 @@ var (
 		truth("enable-startup-probes", "true", "Whether the cluster probes a joining node for resources that are already running"),
 		shutdownLock,
 		span("shutdown-lock-limit", "0", "Maximum time for which shutdown-lock keeps a node's resources stopped; 0 means no limit"),
-		long(truth("stonith-enabled", "true", "Whether the cluster fences nodes that have failed or whose state is unknown"), "Without fencing, the resources of a lost node start elsewhere only if the lost node is known to stop them by itself. That is the case if no-quorum-policy was \"stop\" or \"suicide\" on that node. Before it starts the resources, the cluster waits until the node's lease has expired and the node has had time to stop its resources."),
+		long(truth("stonith-enabled", "true", "Whether the cluster fences nodes that have failed or whose state is unknown"), "Without fencing, the resources of a lost node start elsewhere only if the cluster can rely on the lost node to stop them. That is the case if no-quorum-policy was \"stop\" or \"suicide\" on that node. The cluster then waits until the lost node's lease has expired and the node has had time to stop the resources, and only then starts them elsewhere."),
 		choice("stonith-action", "reboot", "The action used to fence a node", "reboot", "off", "poweroff"),
 		span("stonith-timeout", "60s", "Timeout of a fence device action"),
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; the cluster sets this property itself"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
-		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, such a node may still be running resources, which can corrupt data."),
-		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when at most half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, the node with fewer resources waits this long (5s if this option is 0) before it fences its peer."),
+		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, such a node is not fenced even though it may still be running resources, so data can be corrupted."),
+		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when at most half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, one node waits this long (5s if this option is 0) before it fences its peer. The node that waits is the one with fewer promoted resources or, in a tie, with fewer resources overall."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
@@ -128,7 +128,7 @@ var (
 		text("pcmk_host_list", "", "The nodes this device can fence, separated by commas or spaces"),
 		long(choice("pcmk_host_check", "dynamic-list", "How to find out which nodes the device can fence: ask the device for a list (dynamic-list), use pcmk_host_list (static-list), ask the device for each node's status (status), or do not check (none)", "dynamic-list", "static-list", "status", "none"),
 			"If pcmk_host_list or pcmk_host_map is set, the default is static-list."),
-		span("pcmk_delay_max", "0s", "Maximum random delay before fencing, so that two nodes do not fence each other"),
+		span("pcmk_delay_max", "0s", "Maximum random delay before fencing; the delay keeps two nodes from fencing each other at the same time"),
 		text("pcmk_delay_base", "0s", "Fixed delay before fencing; to set a different delay for each node, use the form node:time;node:time"),
 		number("pcmk_action_limit", "1", "Maximum number of concurrent fencing actions on the device, across the cluster; -1 means no limit. Monitor operations do not count toward the limit"),
 	}

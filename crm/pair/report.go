@@ -102,11 +102,11 @@ func (r Report) Sentence() string {
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s will keep running without it."
 	case s == Meeting:
-		text = "%[1]s is in contact with %[2]s again. Resources that run on both nodes are stopped first."
+		text = "%[1]s is in contact with %[2]s again. Before normal operation resumes, any resource that is running on both nodes is stopped on one of them."
 	case s == Overruled:
 		text = "%[1]s and %[2]s have each been running without the other. %[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s."
 	case s == Isolated:
-		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence or take over any resources; check its network."
+		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence %[2]s or take over any resources; check the network of %[1]s."
 		if f.Takeover > Nothing {
 			text += " %[1]s stops " + takes[f.Takeover] + "."
 		}
@@ -152,7 +152,7 @@ func (s Settings) Outlook(m Means) string {
 func (r Reach) Price() string {
 	return [...]string{
 		Nothing:    "without a fence device, an administrator must confirm each failure",
-		Addresses:  "a virtual IP may be active on both nodes if they lose all contact, including on that IP's own network",
+		Addresses:  "a virtual IP may be active on both nodes if they lose all contact, even over the network that the virtual IP is on",
 		Everything: "if all links between the two nodes fail, both may run everything, which destroys shared data",
 	}[r]
 }

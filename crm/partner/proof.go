@@ -75,7 +75,7 @@ func (p *Partner) Confirm(ctx context.Context, peer string, f command.Fencing) e
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
 	if !p.await(ctx, func() bool { return p.state == pair.Alone }) {
-		return fmt.Errorf("timed out waiting for this machine to take over from %s (its state is %q, expected \"alone\"); see the daemon's log for the reason", peer, p.State())
+		return fmt.Errorf("timed out waiting for this machine to take over from %s (this machine's state is %q, expected \"alone\"); see the daemon's log for the reason", peer, p.State())
 	}
 	return nil
 }

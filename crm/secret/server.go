@@ -303,5 +303,5 @@ func (s Spread) String() string {
 	if len(s.Late) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("no response from %s; each of these nodes will fetch the secret when it is back", strings.Join(s.Late, ", "))
+	return fmt.Sprintf("no response from %s; each of these nodes will fetch the secret when it comes back online", strings.Join(s.Late, ", "))
 }

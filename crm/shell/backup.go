@@ -139,7 +139,7 @@ func clusterRecover(ctx context.Context, c *call) error {
 	if !sure && !c.set.force {
 		question := fmt.Sprintf("Changes stored only on the lost nodes will be discarded. Is every lost node (%s) permanently powered off? (yes/no) ", strings.Join(lost, ", "))
 		if !isTerminal(c.io.In) || c.question(ctx, question) != "yes" {
-			return exit.Errorf(exit.Unsafe, "nothing was recovered: if a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
+			return exit.Errorf(exit.Unsafe, "nothing was recovered, because you did not confirm that the lost nodes are off. If a lost node is still running, resources could run on two nodes at once; make sure that all lost nodes are permanently off, then repeat with --yes")
 		}
 	}
 	dir, err := cluster.OpenDir(cfg.ClusterDir)

@@ -77,7 +77,7 @@ func (c *call) address(ctx context.Context, cfg conf.Config, bind string) (strin
 	}
 	ip, _, _ := net.SplitHostPort(bind)
 	if notHere(ip) {
-		c.warn("this machine does not have the address %s, so other nodes will not be able to reach it there (unless you use NAT); set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
+		c.warn("this machine does not have the address %s, so other nodes will not be able to reach this machine at that address (unless you use NAT); set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
 	}
 	return bind, nil
 }
@@ -234,7 +234,7 @@ func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) 
 	c.io.Println(t.Token)
 	if !quiet {
 		name, _ := os.Hostname()
-		c.info("the token can be used once, until %s; on the machine to be added, run: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
+		c.info("the token can be used only once and is valid until %s; on the machine to be added, run: crm cluster join %s", t.Expires.UTC().Format("2006-01-02 15:04Z"), cmp.Or(name, "THIS-HOST"))
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ import (
 func consoleCommands() []*command {
 	return []*command{
 		{name: "accounts", short: "List the accounts of the web console", shows: shows(consoleAccounts, tellAccounts),
-			long: "Each account is listed with the time its password was set and the roles of its acl_target."},
+			long: "For each account, the list shows when the password was set and which roles the account's acl_target assigns."},
 		{name: "passwd", args: "NAME [--delete]", short: "Create a web console account, or change its password", min: 1, max: 1, run: consolePasswd,
 			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
 			long: "The command prompts for the password or reads it from standard input. The password is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +
@@ -116,7 +116,7 @@ func (c *call) sayRights(ctx context.Context, name string) {
 	if err != nil || len(acl.Roles(base, acl.User{Name: name})) > 0 {
 		return
 	}
-	c.info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Without enable-acl, all accounts are read-only", name, name)
+	c.info("the account %q has no role; assign one with crm configure acl_target %s ROLE. Unless the cluster property enable-acl is true, all accounts are read-only", name, name)
 }
 
 // newPassword is typed twice unseen, or the first line of standard input.

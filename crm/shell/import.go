@@ -63,7 +63,7 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		load, _ := c.flags.GetBool("load")
 		output, _ := c.flags.GetString("output")
 		if load && output != "" {
-			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; write the file, review it, then load it with crm -f")
+			return exit.Errorf(exit.Usage, "--load and -o are mutually exclusive; to review the configuration first, write it to a file with -o, then load the file with crm -f")
 		}
 		if err := c.noDryRun(); err != nil && output != "" {
 			return err

@@ -150,7 +150,7 @@ func (d *diagnosis) claims(director *Facts, vip netip.Addr) {
 			seen[c.Hardware] = true
 			if n := d.station(c.Hardware); n != nil {
 				d.find(AnswersARP, n.Node, fmt.Sprintf("this node answers ARP or neighbour requests for %v (with the MAC address %s), but only the director, %s, should answer them", vip, c.Hardware, director.Node),
-					"run ocf:systole:realserver on this node, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the address only on lo; then flush the routers' ARP caches")
+					"run ocf:systole:realserver on this node, or set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 and keep the virtual IP only on lo; then flush the routers' ARP caches")
 			} else {
 				d.find(AnswersARP, "", fmt.Sprintf("a machine outside this cluster (MAC address %s) answers ARP or neighbour requests for %v", c.Hardware, vip), "locate that machine in your switches' MAC address tables, and remove the virtual IP from the machine")
 			}
@@ -266,7 +266,7 @@ func (d *diagnosis) forwards(director *Facts, s Service, v4 bool) {
 	key, remedy := "net.ipv4.ip_forward", "run sysctl -w net.ipv4.ip_forward=1, or use ocf:systole:ipvs, which sets it for you"
 	if !v4 {
 		key = "net.ipv6.conf.all.forwarding"
-		remedy = "use ocf:systole:ipvs, which enables forwarding, or enable forwarding manually. If an interface gets its default route from router advertisements, set accept_ra=2 on it before you enable forwarding manually; otherwise the route will be lost"
+		remedy = "use ocf:systole:ipvs, which enables forwarding for you. If you enable forwarding manually instead, first set accept_ra=2 on any interface that gets its default route from router advertisements; otherwise that route will be lost"
 	}
 	if director.Settings[key] == "0" {
 		d.find(IPForward, director.Node, fmt.Sprintf("this node uses masquerading for %s but does not forward packets: %s is 0", s.Service, key), remedy)
@@ -289,8 +289,8 @@ func (d *diagnosis) masquerade(director, n *Facts, r RealServer, s Service) {
 	if outside.Gateway.IsValid() {
 		gateway = outside.Gateway.String()
 	}
-	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but its gateway is %s", s.Service, director.Node, gateway),
-		"run ocf:systole:realserver on this node with mode=nat; set its ports parameter, and set its gateway parameter to an address that moves with the director")
+	d.find(NATGateway, n.Node, fmt.Sprintf("this node's replies for %s must pass through the director %s, but this node's gateway is %s", s.Service, director.Node, gateway),
+		"run ocf:systole:realserver on this node with mode=nat; set the agent's ports parameter, and set its gateway parameter to an address that moves with the director")
 }
 
 // path looks at connections that were tried where nothing explains a failure.

@@ -111,7 +111,7 @@ func (d *diagnosis) fullNAT(director *Facts, s Service) {
 	}
 	for _, local := range s.FullNAT.Local {
 		if len(director.devices(local)) == 0 {
-			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach it", s.Service, local),
+			d.find(FullNATLocal, director.Node, fmt.Sprintf("this node forwards connections for %s using the source address %v, but does not have that address, so the replies cannot reach this node", s.Service, local),
 				"give each director an address from the local= pool, or add an ocf:systole:IPaddr2 resource for this source address to the group that contains the virtual IP")
 			continue
 		}
