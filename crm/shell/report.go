@@ -43,7 +43,7 @@ var meantAsTime = regexp.MustCompile(`(^|\s)(\d+:\d+(:\d+)?|ago|\d+[YmdhHM]|\d+[
 func (c *call) reportWords() error {
 	set := func(name, value string) error {
 		if c.flags.Changed(name) {
-			return exit.Errorf(exit.Usage, "--%s and %q specify the same thing; omit one", name, value)
+			return exit.Errorf(exit.Usage, "--%s is set twice, because the argument %q also sets it; omit either the option or the argument", name, value)
 		}
 		return c.flags.Set(name, value)
 	}

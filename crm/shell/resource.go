@@ -239,7 +239,7 @@ func (c *call) setFailcount(ctx context.Context, rsc, node, value string, op []s
 	case len(found) == 0:
 		return exit.Errorf(exit.NoSuch, "fail counts are kept per operation, and resource %s has no fail count on node %s yet; specify the operation and its interval in seconds, as in: crm resource failcount %[1]s set %[2]s %s monitor 10", rsc, node, value)
 	default:
-		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); after the value, specify the operation and its interval in seconds", rsc, node, strings.Join(found, ", "))
+		return exit.Errorf(exit.Multiple, "fail counts are kept per operation, and resource %s has several fail counts on node %s (%s); to select one, add the operation and its interval in seconds at the end of the command", rsc, node, strings.Join(found, ", "))
 	}
 	return source.Coded(client.UpdateAttr(ctx, api.AttrUpdate{Node: node, Name: name, Value: &value}))
 }

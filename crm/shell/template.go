@@ -53,7 +53,7 @@ func templateCommand(t *template.Template) *command {
 	c := &command{
 		name: t.Name, args: "[--var NAME=VALUE]… [--output FILE|DIR/|-] [--yes] [--force]", short: t.Short, max: -1,
 		flags: templateFlags, harmless: true, run: templateWriter(t), complete: inTurn(func(context.Context, *Shell, []string) []string { return equals(variables) }),
-		long: "On a terminal, the command prompts for any variables that you have not set. Without a terminal, it uses their defaults (see crm template show " + t.Name + "). " +
+		long: "On a terminal, the command prompts for any variables that you have not set. Without a terminal, those variables get their default values (see crm template show " + t.Name + "). " +
 			"The configuration is written only if it passes verification. The nodes named in the variables are not contacted. Load the resulting script with crm -f.",
 		example: "crm template " + t.Name + " --output site/\ncrm template " + t.Name + " --yes --var " + t.Variables[0].Name + "=" + t.Variables[0].Default,
 	}
@@ -64,7 +64,7 @@ func templateCommand(t *template.Template) *command {
 			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
 		}
 		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
-			"Run it with --apply on one machine and then on the other; you enter the values only on the first machine. Running the command again changes nothing. " +
+			"Run the command with --apply on one machine and then on the other; you enter the values only on the first machine. Repeating the command on a machine that is already set up changes nothing. " +
 			"Without --apply, the command only prints the configuration and the steps that it would take."
 		c.example = "crm template " + t.Name + " --apply address=192.0.2.10"
 	}

@@ -15,18 +15,18 @@ func tree() *command {
 			{name: "status", aliases: []string{"st"}, args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", short: "Show the state of the cluster", max: -1, raw: true, shows: showsBeside(showStatus, statusBoard),
 				complete: words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
 			{name: "monitor", short: "Watch and control the cluster on a live screen", run: runMonitor,
-				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. Before it changes anything in the cluster, the monitor shows what will happen and asks for confirmation."},
+				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. If a key would change anything in the cluster, the screen first shows what will happen and asks for confirmation."},
 			{name: "health", short: "Report problems, their causes and how to fix them", shows: shows(clusterHealth, tellHealth),
 				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
 			{name: "explain", args: "RESOURCE [NODE] [--file FILE|--input FILE|--transition N]", short: "Explain why a resource runs where it does, and which commands would change its placement", min: 1, max: 2, flags: explainFlags, shows: shows(explainResource, printed), complete: inTurn(theResources, theNodes),
-				long:    "Each suggested command has been checked by simulating it with the scheduler. Nothing is changed.",
+				long:    "Each suggested command is first checked in a scheduler simulation. The commands are only printed, so nothing in the cluster is changed.",
 				example: "crm explain vip\ncrm explain vip b\ncrm explain vip --input /tmp/input.xml.gz"},
 			{name: "analyze", short: "Analyze the effect of possible failures", sub: []*command{
 				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show which resources would stop, move or be left unprotected if a node or resource failed", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
 					long: "The command simulates the loss of each node, and the permanent failure of each resource on its node. With --depth 2, it also simulates the loss of each pair of nodes. A resource is unprotected if losing one more node would stop it. " +
 						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check. " +
-						"No node fences itself, so a fence device for a single node is not counted as stopped if only that node is left to run it.",
+						"There is one exception: a fence device does not count as stopped if its only target is the only node left to run it, because a node never fences itself.",
 					example: "crm analyze failures --file cib.xml --except backup"},
 			}},
 			{name: "simulate", args: "[option…]", short: "Show what the cluster would do now (accepts crm_simulate options)", max: -1, raw: true, shows: showsBeside(simulateLive, simulateAnswer), example: "crm simulate -S -d a"},
@@ -35,7 +35,7 @@ func tree() *command {
 				long:    "Prints one line per event, in chronological order; ! marks events that need attention. If no time is given, the last 50 events are shown. You can run this command on any node, because all nodes have the same events.",
 				example: "crm history events --around 3:00\ncrm history events --since \"yesterday 18:00\" --resource vip"},
 			{name: "report", args: "[-f TIME] [-t TIME] [DEST]", short: "Collect diagnostic data from all nodes into an archive", max: 1, flags: reportFlags, run: makeReport,
-				long:    "The archive contains the events, logs, configuration, scheduler inputs, versions and timings of each node that responds, and a table of contents. It covers the last 24 hours unless a time is given. Secret values are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
+				long:    "The archive contains a table of contents and, for each node that responds, the events, logs, configuration, scheduler inputs, versions and timings. The archive covers the last 24 hours unless a time is given. Secret values are masked, and no keys are included. The suffix .tar.gz is added to DEST.",
 				example: "crm report -f \"yesterday 2:30\" -t \"yesterday 4:00\" /tmp/night"},
 			{name: "report __slave", args: "[NAME=VALUE…]", short: "Send this node's diagnostic data to crmsh (used by crmsh to collect a report)", max: -1, raw: true, run: reportForCrmsh},
 			{name: "configure", short: "Change the configuration", sub: configureCommands()},
@@ -153,7 +153,7 @@ func resourceCommands() []*command {
 		{name: "utilization", args: attribute, short: "Manage utilization attributes", min: 3, max: 4, raw: true, shows: attributes(resourceAttribute("--utilization")), complete: setShow},
 		{name: "secret", args: "{set|get|check|stash|unstash|delete} RESOURCE NAME [VALUE] | sync", short: "Manage secret parameters, which are stored outside the CIB", min: 1, max: 4, raw: true, run: resourceSecret,
 			complete: inTurn(words(secretVerbs...), theResources, words()),
-			long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so the value never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come first, and \"show\" is an alias for \"get\".", example: "crm resource secret set db test_passwd"},
+			long:     "If VALUE is omitted, the set command prompts for it or reads it from standard input, so the value never appears on the command line. The CIB contains lrm:// in place of the value. As in crmsh, the resource name may also come before the subcommand, and \"show\" is an alias for \"get\".", example: "crm resource secret set db test_passwd"},
 		{name: "failcount", args: "RESOURCE {show NODE|delete NODE|set NODE VALUE [OPERATION [INTERVAL]]}", short: "Manage fail counts", min: 3, max: 6, shows: attributes(resourceFailcount), complete: inTurn(theResources, words("show", "delete", "set"), theNodes, words())},
 		{name: "constraints", args: "RESOURCE", short: "Show the constraints on a resource", min: 1, max: 1, shows: showsBeside(resourceTool("--constraints"), resourceConstraints), complete: theResources},
 		{name: "operations", args: "[RESOURCE] [NODE]", short: "Show the operation history of resources", max: 2, shows: showsBeside(resourceTool("--list-operations"), resourceOperations), complete: inTurn(theResources, theNodes)},
@@ -207,7 +207,7 @@ func clusterCommands() []*command {
 		{name: "init", args: "[--name NAME] [--bind ADDR]… [--start]", short: "Create a new cluster on this machine", flags: initFlags, run: clusterInit, example: "crm cluster init --name prod"},
 		{name: "token", short: "Create a single-use token that lets one machine join", flags: tokenFlags, run: clusterToken},
 		{name: "join", args: "HOST [--token-file FILE] [--start]", short: "Join the cluster that HOST belongs to", max: 1, flags: joinFlags, run: clusterJoin,
-			long: "First create a token by running crm cluster token on a node of that cluster. This command prompts for the token, or reads it from standard input or a file, so the token never appears on the command line.", example: "crm cluster join a"},
+			long: "First create a token by running crm cluster token on a node of that cluster. The join command then prompts for the token, or reads it from standard input or a file, so the token never appears on the command line.", example: "crm cluster join a"},
 		{name: "leave", short: "Remove this node from the cluster", run: clusterLeave},
 		{name: "remove", args: "NODE", short: "Remove another node from the cluster", max: 1, flags: removeFlags, run: clusterRemove, complete: theNodes},
 		{name: "status", aliases: []string{"st"}, short: "Show the cluster's members and their state", shows: showsBeside(tellClusterStatus, clusterStatus)},
@@ -218,7 +218,7 @@ func clusterCommands() []*command {
 		{name: "timing", short: "Show the timings measured on this node, and the timeouts derived from detect-within (the failure detection time in systole.conf)", shows: shows(clusterTiming, tellTiming)},
 		{name: "rotate-keys", short: "Replace the cluster key on all nodes", flags: rotateFlags, run: clusterRotate},
 		{name: "backup", args: "[--key-file FILE] FILE", short: "Write a backup archive", min: 1, max: 1, flags: keyFileFlag, run: clusterBackup,
-			long: "The archive contains the configuration and the event history. With --key-file, it also contains resource secrets and console accounts, encrypted with the passphrase or key in that file; you need the same passphrase or key to restore them."},
+			long: "The archive contains the configuration and the event history. With --key-file, the archive also contains resource secrets and console accounts, encrypted with the passphrase or key in the key file; you need the same passphrase or key to restore them."},
 		{name: "restore", args: "FILE", short: "Create a cluster from a backup", min: 1, max: 1, flags: restoreFlags, run: clusterRestore},
 		{name: "recover", args: "--lost NODE…", short: "Recover the cluster after a majority of its nodes is permanently lost", flags: recoverFlags, run: clusterRecover,
 			example: "crm cluster recover --lost b --lost c"},
@@ -247,7 +247,7 @@ func optionCommands() []*command {
 	for _, o := range []struct{ name, short string }{
 		{"sort-elements", "Choose whether configure show sorts the objects"},
 		{"wait", "Choose whether commands wait until the cluster is idle, as with crm -w"},
-		{"force", "Choose whether commands proceed despite safety checks, as with crm -F"},
+		{"force", "Choose whether commands override safety checks, as with crm -F"},
 	} {
 		list = append(list, &command{name: o.name, args: "yes|no", short: o.short, max: 1, harmless: true, run: func(ctx context.Context, c *call) error {
 			c.args = append([]string{o.name}, c.args...)

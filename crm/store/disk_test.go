@@ -130,7 +130,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		{"cut short", broken(func(dir string) { os.Truncate(filepath.Join(dir, logFile), 8192) }), "a", ErrCorrupt, "join it again"},
 		{"empty", broken(func(dir string) { os.WriteFile(filepath.Join(dir, logFile), []byte("hello"), 0o600) }), "a", ErrCorrupt, "join it again"},
 		{"every page is garbage but the first two", broken(overwrite(8192, 32768)), "a", ErrCorrupt, "join it again"},
-		{"the log is gone", broken(func(dir string) { os.Remove(filepath.Join(dir, logFile)) }), "a", ErrMissing, "restore the file"},
+		{"the log is gone", broken(func(dir string) { os.Remove(filepath.Join(dir, logFile)) }), "a", ErrMissing, "restore the log file"},
 		{"of another node", used, "b", nil, "belongs to node a, not b"},
 		{"a bad name", used, "a/b", nil, "slash"},
 		{"in use", held, "a", ErrLocked, "another systoled"},

@@ -92,7 +92,7 @@ func checkDir(dir string) error {
 		return nil
 	}
 	if old, _ := os.ReadDir(filepath.Join(dir, snapshotDir)); len(old) > 0 {
-		return fmt.Errorf("%s: %w, but there are snapshots in %s: restore the file, or move the whole directory out of the way and join this node again",
+		return fmt.Errorf("%s: %w, but there are snapshots in %s: restore the log file, or move the store's whole directory out of the way and join this node to the cluster again",
 			log, ErrMissing, filepath.Join(dir, snapshotDir))
 	}
 	return nil

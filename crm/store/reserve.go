@@ -96,7 +96,7 @@ func leads(log raft.LogStore, from, to uint64) error {
 	var entry raft.Log
 	for i := from + 1; i <= to; i++ {
 		if err := log.GetLog(i, &entry); err != nil {
-			return fmt.Errorf("the snapshot cannot be read, and the log does not have entry %d: %w", i, err)
+			return fmt.Errorf("the snapshot cannot be read, and the state cannot be rebuilt because the log does not have entry %d: %w", i, err)
 		}
 	}
 	return nil

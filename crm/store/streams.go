@@ -108,7 +108,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 		return 0, err
 	}
 	if string(id) != string(s.self) {
-		return 0, fmt.Errorf("the peer expected server %q, but this node's store was recreated and is now server %q; remove the old server from the cluster", id, s.self)
+		return 0, fmt.Errorf("the peer expected the member ID %q, but this node's store was recreated and now has the ID %q; remove the old member from the cluster", id, s.self)
 	}
 	theirs := time.Duration(binary.BigEndian.Uint64(b[2:]))
 	if theirs <= 0 || theirs > lease.LongestDCLease() {

@@ -101,7 +101,7 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "bmc-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
 		{Name: "bmc-options", Meaning: "additional parameters for fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
 		{Name: "watchdog", Meaning: "the watchdog device; if a machine does not have this device, the kernel module softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
-		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway; a machine does not take over if it can reach neither this host nor the other machine", Default: "none",
+		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other machine takes over only if it can still reach this host", Default: "none",
 			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
 		{Name: "notify", Meaning: "the mail address to notify of problems", Default: "none", kind: mailOrNone, asked: never},
 		{Name: "mail-server", Meaning: "the mail server for these notifications", Default: "localhost", kind: mailServer, asked: never},

@@ -233,7 +233,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 		network, nic := netOf(m, a).Address, p.values["interface"]
 		switch address := netip.MustParseAddr(a); {
 		case has(a):
-			p.refuse("%s already has the address %s; choose a free address, or remove this one from %[1]s", m.Node, a)
+			p.refuse("%s already has the address %s; choose a free address, or remove the existing address from %[1]s", m.Node, a)
 		case slices.Contains(m.Taken, address):
 			p.refuse("%s found another machine already using %s; choose a free address", m.Node, a)
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
@@ -267,7 +267,7 @@ func (p *planner) units(m inspect.Machine) {
 	}
 	if stop != nil {
 		list := strings.Join(stop, " ")
-		p.add(m, Step{What: "stop and disable " + list + " (anything served there now will go offline); the cluster will start the site's own servers instead", Script: "systemctl --quiet disable --now " + list})
+		p.add(m, Step{What: "stop and disable " + list + " (whatever is being served now will go offline); the cluster will start the site's own servers instead", Script: "systemctl --quiet disable --now " + list})
 	}
 	for _, name := range p.needs.disabled {
 		if m.Units[name].Enabled {

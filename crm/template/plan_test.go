@@ -185,7 +185,7 @@ func TestDataIsCreatedOnce(t *testing.T) {
 		want   string
 	}{
 		{0, func(c *Cluster) { c.Machines[1].Disks[2].Size-- }, "smaller than the disk on a, which has the data"},
-		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up earlier as an empty mirror"},
+		{1, func(c *Cluster) { c.Machines[0].Disks[2].Size++ }, "was set up earlier as the empty half of the mirror"},
 		{0, func(c *Cluster) { delete(c.Machines[0].Files, storageMark) }, "on a has data (drbd)"},
 		{0, func(c *Cluster) { c.Machines[0].Answers = "" }, "<nil>"},
 	} {
@@ -320,7 +320,7 @@ func TestRefusals(t *testing.T) {
 		{lamp + " storage=/dev/vda14", nil, "/dev/vda14 on a has only 3 MiB"},
 		{lamp + " storage=/dev/sdx", nil, "a has no disk /dev/sdx"},
 		{lamp + disks, func(_ *Cluster, b *inspect.Machine) { b.Disks[2].Use = "has data (drbd)" }, "on b has data (drbd); the machine has no blank disk"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files[mirrorDevice] = inspect.File{} }, "b is already using /dev/drbd0"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Files[mirrorDevice] = inspect.File{} }, "b is already using the DRBD device /dev/drbd0"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) {
 			delete(b.Files, "/usr/sbin/drbdadm")
 			delete(b.Files, "/usr/bin/php")

@@ -112,7 +112,7 @@ func (s *settings) misplaced(v Variable, val value) (wrong []error) {
 	for i := 0; i < len(val.addresses); i += each {
 		switch a := val.addresses[i]; {
 		case !network.Contains(a):
-			wrong = append(wrong, fmt.Errorf("%s: %s is not in %s (%s)", v.Name, a, network, v.in))
+			wrong = append(wrong, fmt.Errorf("%s: %s is not in the network %s (set by the variable %s)", v.Name, a, network, v.in))
 		case a == network.Addr() || !network.Contains(a.Next()):
 			wrong = append(wrong, fmt.Errorf("%s: %s is the first or last address of %s, and cannot be assigned to a machine", v.Name, a, network))
 		}

@@ -72,7 +72,7 @@ func (p *planner) storage(i int) {
 	case s.disk.Path == "":
 		p.refuse("%s has no disk %s; %s", s.Node, s.name, remedy)
 	case s.marked && creates:
-		p.refuse("%s on %s was set up earlier as an empty mirror, but it must hold the initial data because it is the smaller disk; erase the disk with wipefs --all", s.name, s.Node)
+		p.refuse("%s on %s was set up earlier as the empty half of the mirror, but the initial data must be created on this disk because it is the smaller of the two; erase the disk with wipefs --all", s.name, s.Node)
 	case s.made || s.marked:
 	case s.disk.Use != "":
 		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)
@@ -81,7 +81,7 @@ func (p *planner) storage(i int) {
 	case other.made && s.disk.Size < other.disk.Size:
 		p.refuse("%s on %s is smaller than the disk on %s, which has the data; %s", s.name, s.Node, other.Node, remedy)
 	case mirrors && !p.plan.Loaded:
-		p.refuse("%s is already using %s, which the site needs; take that DRBD resource down", s.Node, mirrorDevice)
+		p.refuse("%s is already using the DRBD device %s, which the site needs; take down the DRBD resource that uses this device", s.Node, mirrorDevice)
 	case creates:
 		step("format the blank disk "+s.name+" as a mirror, and create the database and WordPress's content on it", "create.sh")
 	default:

@@ -183,7 +183,7 @@ func TestWrongValues(t *testing.T) {
 		{"address", "", `address: "" is not a valid address`},
 		{"address", "2001:db8::1", "address: 2001:db8::1 is in the wrong address family"},
 		{"address", "127.0.0.1", "address: 127.0.0.1 cannot be used as a host address"},
-		{"address", "10.77.1.1", "address: 10.77.1.1 is not in 10.77.0.0/24 (network)"},
+		{"address", "10.77.1.1", "address: 10.77.1.1 is not in the network 10.77.0.0/24 (set by the variable network)"},
 		{"address", "10.77.0.255", "address: 10.77.0.255 is the first or last address of 10.77.0.0/24"},
 		{"address", "10.77.0.0", "address: 10.77.0.0 is the first or last address of 10.77.0.0/24"},
 		{"storage", "10.77.0.100", "storage: 10.77.0.100 is already used by the variable address"},

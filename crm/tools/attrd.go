@@ -22,7 +22,7 @@ var AttrdUpdater = call.Tool{
 	Commands: []call.Command{
 		{Name: "update", Short: "U", Help: "set the attribute to `value`; the CIB is updated after the attribute's delay (see -d)", Takes: "pattern node"},
 		{Name: "update-both", Short: "B", Help: "set the attribute to `value`, and also set its delay if -d is given", Takes: "pattern node"},
-		{Name: "update-delay", Short: "Y", Help: "change only the attribute's delay; the new delay is `time`, or else the value of -d", Bare: " ", Takes: "pattern node"},
+		{Name: "update-delay", Short: "Y", Help: "change only the attribute's delay; the new delay is `time`, or the value of -d if no time is given", Bare: " ", Takes: "pattern node"},
 		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all"},
 		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node"},
 		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node"},

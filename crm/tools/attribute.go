@@ -156,7 +156,7 @@ func (a *attribute) place(p *program) error {
 	case a.pattern != "" && changes && a.typ != "status":
 		return exit.Errorf(exit.Usage, "--pattern can change only transient attributes (--lifetime reboot); change other attributes one at a time with --name")
 	case a.pattern != "" && changes && a.set != "":
-		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets: omit --set-name, or change the attributes one at a time with --name")
+		return exit.Errorf(exit.Usage, "--pattern changes attributes in all sets, so it cannot be limited to one set: omit --set-name, or change the attributes one at a time with --name")
 	case a.name == "" && a.id == "" && a.pattern == "" && changes:
 		return exit.Errorf(exit.Usage, "specify the attribute with -n")
 	}

@@ -183,7 +183,7 @@ func (c *secretCall) set(args []string) error {
 			return err
 		}
 		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
-			return exit.Errorf(exit.Exists, "the CIB already has a value for %s of %s: use \"cibsecret stash\", or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
+			return exit.Errorf(exit.Exists, "the CIB already has a value for %s of %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
 		}
 	}
 	value, err := c.value(args)
@@ -255,7 +255,7 @@ func (c *secretCall) stash([]string) error {
 	if err := c.keep(values[0], []byte(values[0])); err != nil {
 		return err
 	}
-	c.IO.Errorf("the plain-text value remains in the configuration history, and in any template, group or shared set from which it was inherited; if other users can read it there, change the secret")
+	c.IO.Errorf("the plain-text value remains in the configuration history, and in any template, group or shared set from which it was inherited; if other users can read any of these, set a new value for the secret")
 	return nil
 }
 

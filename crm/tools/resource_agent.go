@@ -21,7 +21,7 @@ import (
 func (a *resourceCall) request(action, level string) (api.ForceRequest, error) {
 	n, err := strconv.Atoi(cmp.Or(strings.TrimSpace(level), "0"))
 	if err != nil || n < 0 {
-		return api.ForceRequest{}, exit.Errorf(exit.Usage, "%q is not a check level; use a number such as 10, and specify the resource with -r", level)
+		return api.ForceRequest{}, exit.Errorf(exit.Usage, "%q is not a check level; use a number such as 10 (if you meant a resource, specify it with -r)", level)
 	}
 	return api.ForceRequest{Resource: a.resource, Action: action, Params: a.overrides, Level: n, Timeout: api.FromDuration(a.timeout)}, nil
 }

@@ -48,7 +48,7 @@ func (a *resourceCall) owners(p *program, root *cib.Element, id, name string) ([
 	}
 	if _, own := v.Origin(e, a.tag(), name, nil); !alone && own == nil && in != nil && (in.Name() == "clone" || in.Name() == "master") {
 		if !a.quiet {
-			p.Printf("%s applies to the whole clone %s; use --force to apply it only to %s\n", name, in.ID(), id)
+			p.Printf("%s applies to the whole clone %s; use --force to apply the setting only to %s\n", name, in.ID(), id)
 		}
 		e = in
 	}

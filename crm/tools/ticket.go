@@ -113,7 +113,7 @@ func (a *ticketCall) refuse(command string) error {
 	if command == "grant" {
 		return exit.Errorf(exit.InsufficientPriv, "%s was not granted: if another site holds the ticket, both sites would run the same resources; check the other sites, then repeat the command with --force", a.ticket)
 	}
-	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked, because the resources that depend on this ticket would be subject to their loss-policy; stop those resources cleanly (crm_ticket --standby --ticket %[1]s), "+
+	return exit.Errorf(exit.InsufficientPriv, "%s was not revoked, because revoking it would trigger the loss-policy of the resources that depend on it; stop those resources cleanly (crm_ticket --standby --ticket %[1]s), "+
 		"then repeat the command with --force", a.ticket)
 }
 

@@ -91,7 +91,7 @@ func Expiry(cert *x509.Certificate, now time.Time) string {
 	case now.After(cert.NotAfter):
 		return fmt.Sprintf("certificate of %s expired on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
 	case now.Before(cert.NotBefore):
-		return fmt.Sprintf("certificate of %s is not valid before %s: the clock is wrong either on this machine or on that node", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("certificate of %s is not valid before %s: either this node's clock or that node's clock is wrong", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return ""
 }

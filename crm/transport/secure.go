@@ -143,7 +143,7 @@ func listenError(bind netip.AddrPort, err error) error {
 	case errors.Is(err, syscall.EADDRINUSE):
 		remedy = ": another systoled may be running; stop it, or choose another port in the bind setting"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		remedy = ": this machine does not have this address yet; change the bind setting to one of its addresses"
+		remedy = ": this machine does not have this address yet; change the bind setting to one of the machine's addresses"
 	case errors.Is(err, syscall.EACCES):
 		remedy = ": ports below 1024 need root"
 	}

@@ -106,7 +106,7 @@ func service(v director.Virtual, where string) []Line {
 		text += ", requests go to the sorry server " + v.Sorry
 	}
 	if v.Panic {
-		style, text = Alert, text+", too many servers are down: health checks are ignored"
+		style, text = Alert, text+", health checks are ignored because too many servers are down"
 	}
 	out := []Line{line(style, text)}
 	for _, s := range v.Servers {

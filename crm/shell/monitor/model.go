@@ -362,7 +362,7 @@ func (m Model) forgotten() []string {
 	if len(lines) == 0 {
 		return []string{"There are no failures to clear."}
 	}
-	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it where it failed")...)
+	return append([]string{"The cluster would:"}, append(lines, "  * probe the resource again, and possibly start it on a node where it failed")...)
 }
 
 // below are a resource and all that is in it, as instances are called too.

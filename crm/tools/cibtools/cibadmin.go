@@ -284,7 +284,7 @@ func (a *admin) confined(ctx context.Context, src *source.Source) error {
 	}
 	found, _ := cib.Select(c.Root(), a.xpath) // the operation itself reports a wrong XPath
 	if i := slices.IndexFunc(found, func(e *cib.Element) bool { return !inside[e] }); i >= 0 {
-		return exit.Errorf(exit.Usage, "the XPath matches a <%s> outside %s, so nothing was done; narrow the XPath, or omit --scope", found[i].Name(), a.scope)
+		return exit.Errorf(exit.Usage, "the XPath matches a <%s> element outside the section %s, so nothing was done; narrow the XPath, or omit --scope", found[i].Name(), a.scope)
 	}
 	return nil
 }

@@ -212,7 +212,7 @@ func (s *shadow) change(r *call.Call) error {
 		}
 	case "commit", "delete":
 		if !s.force {
-			return call.Plain(exit.Usage, "--commit overwrites the cluster's configuration and --delete removes the shadow, so both need --force as confirmation")
+			return call.Plain(exit.Usage, "repeat the command with --force to confirm: --commit overwrites the cluster's configuration, and --delete removes the shadow")
 		}
 	}
 	if !exists && (s.command == "commit" || s.command == "switch" || s.command == "reset") {
