@@ -228,7 +228,7 @@ func describe(line []Instance) string {
 type DivergedError struct{ Node, Primary, What string }
 
 func (e DivergedError) Error() string {
-	return fmt.Sprintf("cannot rejoin as a replica (fenced out): the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
+	return fmt.Sprintf("cannot rejoin as a replica: the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
 }
 
 // Joins tells whether an instance may follow a primary: its history must be a

@@ -505,7 +505,7 @@ func testFailover(t *testing.T) {
 	a.do(resources.ActionPromote, resources.OK)
 	a.probe(resources.RunningPromoted)
 	if c.note("a").At.String() == "" {
-		t.Error("the first term begins before its tables: a replica that stops between them and the row would be fenced out")
+		t.Error("the first term begins before its tables: a replica that stops between them and the row could not rejoin")
 	}
 	a.shop()
 	a.exec("INSERT INTO shop.t VALUES (1)")
@@ -618,7 +618,7 @@ func testDivergedPrimaryIsKeptOut(t *testing.T) {
 
 	c.running("a", "b")
 	res := a.do(resources.ActionStart, resources.ErrPerm)
-	if !strings.Contains(res.Reason, "fenced out") || !strings.Contains(res.Reason, "rebuild") {
+	if !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "rebuild") {
 		t.Errorf("reason %q", res.Reason)
 	}
 	a.probe(resources.NotRunning)

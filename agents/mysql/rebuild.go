@@ -11,10 +11,10 @@ import (
 	"systole/resources"
 )
 
-// How an instance that is fenced out is rebuilt from a copy of the primary.
+// How an instance that cannot rejoin is rebuilt from a copy of the primary.
 
-// fencedOut says why this instance is kept out, and which commands rebuild it.
-func (r *replica) fencedOut(why error, primary string) error {
+// needsRebuild says why this instance cannot rejoin, and which commands rebuild it.
+func (r *replica) needsRebuild(why error, primary string) error {
 	return ocferr.Errorf(resources.ErrPerm, "%w; %s", why, r.rebuilding(primary))
 }
 

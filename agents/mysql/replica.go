@@ -116,7 +116,7 @@ func (r *replica) begin(ctx context.Context) error {
 	}
 	err = r.follow(ctx)
 	if d, diverged := errors.AsType[DivergedError](err); diverged {
-		return errors.Join(r.fencedOut(d, d.Primary), r.stop(context.WithoutCancel(ctx), stopGrace(r.op)))
+		return errors.Join(r.needsRebuild(d, d.Primary), r.stop(context.WithoutCancel(ctx), stopGrace(r.op)))
 	}
 	if err != nil {
 		r.log.Info("this replica is not following a primary yet", "reason", err.Error())

@@ -125,7 +125,7 @@ func TestFormerPrimaryWithAnotherTableIsKeptOut(t *testing.T) {
 	c.running("b")
 	b.do(resources.ActionPromote, resources.OK)
 	c.running("a", "b")
-	if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "fenced out") || !strings.Contains(res.Reason, "ssh b mariadb-backup") {
+	if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "ssh b mariadb-backup") {
 		t.Errorf("reason %q", res.Reason)
 	}
 	a.probe(resources.NotRunning)
@@ -189,7 +189,7 @@ func testFormerPrimaryKeepsWhatItConfirmedAlone(t *testing.T) {
 				b.params["accept_data_loss"] = "true"
 				b.do(resources.ActionPromote, resources.OK)
 				c.running("a", "b")
-				if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "fenced out") {
+				if res := a.do(resources.ActionStart, resources.ErrPerm); !strings.Contains(res.Reason, "cannot rejoin") {
 					t.Errorf("reason %q", res.Reason)
 				}
 				delete(c.kept["b"], "db-lineage") // so that it runs, and can be asked

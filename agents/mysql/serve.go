@@ -40,7 +40,7 @@ const backlogWithin = 2 * time.Second
 func (r *replica) serve(ctx context.Context, c *session) error {
 	notFollowing := r.follow(ctx) // the primary may be dead: that is not a fault of this one
 	if d, diverged := errors.AsType[DivergedError](notFollowing); diverged {
-		return errors.Join(r.fencedOut(d, d.Primary), r.cluster.Score(ctx, r.op, -1))
+		return errors.Join(r.needsRebuild(d, d.Primary), r.cluster.Score(ctx, r.op, -1))
 	}
 	notes, kept, err := r.notes(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return err
 	}
 	if now.refused {
-		return errors.Join(r.fencedOut(fmt.Errorf("cannot rejoin as a replica (fenced out): the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
+		return errors.Join(r.needsRebuild(fmt.Errorf("cannot rejoin as a replica: the primary does not have the transactions that %s needs next (%s)", r, now.fetchError), node),
 			r.cluster.Score(ctx, r.op, -1))
 	}
 	if now.applyError != "" && led {

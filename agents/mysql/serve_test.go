@@ -118,7 +118,7 @@ func testReplicaThatLostItsPlaceIsKeptOut(t *testing.T) {
 			return now.refused, err
 		})
 		res := b.do(resources.ActionMonitor, resources.ErrPerm)
-		if !strings.Contains(res.Reason, "fenced out") || !strings.Contains(res.Reason, "rebuild") {
+		if !strings.Contains(res.Reason, "cannot rejoin") || !strings.Contains(res.Reason, "rebuild") {
 			t.Errorf("reason %q", res.Reason)
 		}
 		if got := c.transient["b"]["master-db"]; got != "-1" {
