@@ -19,6 +19,8 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/effective"
+	"systole/crm/fencing"
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/crm/pair"
@@ -103,6 +105,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.devices = append(s.devices, r.BaseID)
 		}
 	}
+	var members []string
 	for _, id := range plan.Status.NodesByName {
 		n := &plan.Status.Nodes[id]
 		if n.Kind == status.Remote {
@@ -114,7 +117,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		if n.Kind != status.Member {
 			continue
 		}
-		s.members++
+		members = append(members, n.Name)
 		if n.Online && !n.Unclean {
 			s.nodes = append(s.nodes, n.Name)
 		}
@@ -124,11 +127,9 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.leftOut = append(s.leftOut, "failures of the resources inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
 		}
 	}
-	if s.members == 2 && !o.KeepQuorum {
+	if s.members = len(members); s.members == 2 && !o.KeepQuorum {
 		s.pair = new(pair.Read(options.Read(root.Child("configuration"), now)))
-		if plan.Status.LacksFencing() {
-			s.means = pair.NoDevice
-		}
+		s.means = fencing.PairMeans(plan.Status, effective.Read(root, now), members)
 		if s.pair.Takeover != pair.Everything { // time proves nothing
 			s.waits = nil
 		}

@@ -23,9 +23,10 @@ func TestPairSaysWhatAFailureWouldDo(t *testing.T) {
 		disk:              "At least one node has no fence device that can cut its power. If such a node fails, the other keeps its own",
 		disk + addresses:  "At least one node has no fence device that can cut its power. If such a node fails, the other takes over the virtual IPs",
 
-		"property have-watchdog=true":            "At least one node has no fence device",
-		power + "location l power -inf: a":       "At least one node has no fence device",
-		power + "property maintenance-mode=true": "The cluster is in maintenance, so nothing fails over.",
+		"primitive power stonith:fence_ipmilan params pcmk_host_list=a": "At least one node has no fence device",
+		"property have-watchdog=true":                                   "At least one node has no fence device",
+		power + "location l power -inf: a":                              "At least one node has no fence device",
+		power + "property maintenance-mode=true":                        "The cluster is in maintenance, so nothing fails over.",
 	} {
 		root := cib.Empty().Root()
 		d := clitext.NewDraft(root.Child("configuration"))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -94,6 +93,7 @@ func (n *Node) Pair() (pair.Report, bool) { return n.partner.Report() }
 func (o *overview) describePair(s *api.Status) {
 	if r, paired := o.partner.Report(); paired {
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
+		s.Warnings = append(s.Warnings, r.Warnings()...)
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}
@@ -109,18 +109,8 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 		return r.Sentence()
 	}
 	now := time.Now()
-	st, v, nodes := status.Unpack(c.Root(), now), effective.Read(c.Root(), now), []string{r.Node, r.Peer}
-	r.Maintenance = st.Options.Maintenance
-	unfenceable := func(node string) bool {
-		s := fencing.Read(v, node, nodes)
-		return !s.CutsPower() || !slices.ContainsFunc(s.ByPower().Devices, func(d fencing.Device) bool { return len(d.Nodes) > 0 })
-	}
-	switch {
-	case st.LacksFencing():
-		r.Means = pair.NoDevice
-	case slices.ContainsFunc(nodes, unfenceable):
-		r.Means = pair.NoProof
-	}
+	st := status.Unpack(c.Root(), now)
+	r.Maintenance, r.Means = st.Options.Maintenance, fencing.PairMeans(st, effective.Read(c.Root(), now), []string{r.Node, r.Peer})
 	return r.Sentence()
 }
 

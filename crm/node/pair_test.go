@@ -17,6 +17,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/lease"
 	"systole/crm/pair"
+	"systole/crm/problem"
 	"systole/integration/sim/fabric"
 	"systole/resources"
 )
@@ -412,6 +413,54 @@ func TestPairTieBreaker(t *testing.T) {
 		}
 		c.neverTwice()
 	})
+}
+
+// A mistyped tie-breaker turns failover off. The administrator must hear of that before the failure, and be shown a way out after it.
+func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
+	for _, wayOut := range []string{"confirm", "reboot"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, b := couple(t, "two-node-tiebreaker", "192.0.2.1")
+			c.switches()
+			warned := func() bool {
+				all, _ := a.Backend().Problems(t.Context())
+				return slices.ContainsFunc(all, func(p problem.Problem) bool { return p.SeenBy == "b" && strings.Contains(p.Cause, "192.0.2.1") })
+			}
+			b.unplugged.Store(true)
+			for range 40 {
+				if time.Sleep(100 * time.Millisecond); warned() {
+					t.Fatal("a short silence is reported")
+				}
+			}
+			b.unplugged.Store(false)
+			c.stays("db", "a")
+
+			b.unplugged.Store(true)
+			c.until("the warning", warned)
+			b.unplugged.Store(false)
+			c.until("the end of the warning", func() bool { return !warned() })
+
+			b.unplugged.Store(true)
+			c.until("the second warning", warned)
+			if r, _ := b.Pair(); strings.Contains(r.Sentence(), "fences it and takes over") {
+				t.Errorf("b promises: %s", r.Sentence())
+			}
+			a.powerOff()
+			b.reaches(pair.Isolated)
+			if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "192.0.2.1") || !strings.Contains(r.Sentence(), "stonith_admin --confirm a") {
+				t.Errorf("b says: %s", r.Sentence())
+			}
+			var err error
+			if wayOut == "confirm" {
+				err = b.confirm("a")
+			} else {
+				_, err = b.Backend().Fence(api.WithPeer(t.Context(), api.Peer{User: "root"}), api.FenceRequest{Target: "a"})
+			}
+			if err != nil {
+				t.Fatal(wayOut, err)
+			}
+			c.runsOn("db", "b")
+		})
+	}
 }
 
 func TestPairRestartsItsDaemons(t *testing.T) {

@@ -57,7 +57,7 @@ func (l *lookout) shown(found []problem.Problem) []problem.Problem {
 func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it: %v.", mistake))
+			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", mistake))
 		}
 	}()
 	v := l.view
@@ -83,6 +83,9 @@ func (l *lookout) own() []problem.Problem {
 	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
 		l.fault("disk", "The disk of node "+v.name+" is full or hung", v.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
+	if r, paired := v.partner.Report(); paired {
+		all = append(all, l.fault("tie-breaker", "Node "+v.name+" cannot reach a tie-breaker", r.Warnings()...)...)
+	}
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}
 		if v.heart.describe(&n); n.Trouble != "" {

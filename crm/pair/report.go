@@ -12,6 +12,9 @@ type Report struct {
 	Facts      Facts
 	// Failure is why the last attempt to fence the peer failed; "" if none has.
 	Failure string
+	// TieBreakers are the configured ones, as one text. Unanswered says that none of them answered when the two were last together.
+	TieBreakers string
+	Unanswered  bool
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
@@ -23,6 +26,7 @@ type Means uint8
 // The means.
 const (
 	PowerDevices Means = iota // each machine has a device that cuts its power
+	FailedDevice              // those of a machine have failed, and are not running
 	NoProof                   // a machine has none: a watchdog or a device that blocks storage proves nothing in a pair
 	NoDevice                  // there is no device at all, so the scheduler starts nothing
 )
@@ -93,6 +97,8 @@ func (r Report) Sentence() string {
 	switch s := r.State; {
 	case r.Shown() == ShownTogether && r.Maintenance:
 		text = "%[1]s and %[2]s are in contact with each other. The cluster is in maintenance, so nothing fails over."
+	case r.Shown() == ShownTogether && r.Unanswered:
+		text = "%[1]s and %[2]s are in contact with each other. If %[2]s fails, %[1]s will not take over, because %[1]s cannot reach a tie-breaker."
 	case r.Shown() == ShownTogether:
 		text = "%[1]s and %[2]s are in contact with each other. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
 	case s.Sole():
@@ -106,10 +112,11 @@ func (r Report) Sentence() string {
 	case s == Overruled:
 		text = "%[1]s and %[2]s have each been running without the other. %[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s."
 	case s == Isolated:
-		text = "%[1]s can reach neither %[2]s nor a tie-breaker, so it will not fence %[2]s or take over any resources; check the network of %[1]s."
+		text = "%[1]s can reach neither %[2]s nor a tie-breaker (%[4]s), so it will not fence %[2]s, take over resources or accept configuration changes. "
 		if f.Takeover > Nothing {
-			text += " %[1]s stops " + takes[f.Takeover] + "."
+			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
+		text += `Check the network of %[1]s. If that network is working, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	case s == Yielded && f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has stopped " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:
@@ -122,7 +129,16 @@ func (r Report) Sentence() string {
 	default:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
-	return fmt.Sprintf(text+"%.0[3]s", r.Node, r.Peer, r.Failure)
+	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers)
+}
+
+// Warnings are sentences about what would keep this machine from taking over, although nothing has failed yet.
+func (r Report) Warnings() []string {
+	if !r.Unanswered {
+		return nil
+	}
+	return []string{fmt.Sprintf("Node %[1]s gets no answer when it pings the tie-breaker (%[3]s), so it will not take over automatically if %[2]s fails. "+
+		"Check the network and the firewall, or correct the cluster option two-node-tiebreaker.", r.Node, r.Peer, r.TieBreakers)}
 }
 
 var takes = [...]string{Nothing: "nothing", Addresses: "the virtual IPs and the resources that hold no shared data", Everything: "everything"}
@@ -134,6 +150,8 @@ func (s Settings) Outlook(m Means) string {
 		s.Fencing, fails = false, "At least one node has no fence device that can cut its power. If such a node fails, "
 	}
 	switch {
+	case s.Fencing && m == FailedDevice:
+		return `A fence device has failed. Until it is repaired, a node that fails may not get fenced, and the other node would then wait for "stonith_admin --confirm".`
 	case s.Fencing && m == NoDevice && s.Takeover == Nothing:
 		return "No fence device is configured, so nothing starts or fails over until you add one. To run without fencing, set stonith-enabled=false and choose a value for two-node-takeover."
 	case s.Fencing && m == NoDevice:

@@ -8,6 +8,8 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -70,6 +72,8 @@ type Partner struct {
 	scope  *pair.Scope   // nil without a branch
 	news                 // from jobs and callers
 	pause  time.Duration // of a restart without a grant
+	// tieBreakers are the configured ones, silent those that have not answered while the two were together.
+	tieBreakers, silent []string
 
 	loop
 }
@@ -302,7 +306,8 @@ func (p *Partner) Report() (pair.Report, bool) {
 
 // report needs the lock.
 func (p *Partner) report() pair.Report {
-	return pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.state, Facts: p.facts, Failure: p.failure}
+	return pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.state, Facts: p.facts, Failure: p.failure,
+		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: len(p.silent) > 0 && slices.Equal(p.silent, p.tieBreakers)}
 }
 
 // entry makes a log entry in the name of the daemon.

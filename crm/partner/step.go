@@ -71,7 +71,7 @@ func (p *Partner) step() time.Duration {
 	p.mu.Lock()
 	before, waited := p.duties, p.facts.Forsaken()
 	p.state, p.facts, p.duties, p.wanted = state, f, duties, duties.Arm
-	p.marks.Armed = p.marks.Armed || duties.Arm
+	p.marks.Armed, p.tieBreakers = p.marks.Armed || duties.Arm, p.settings.TieBreakers
 	if state != was {
 		p.talk = pair.Untried
 	}
@@ -203,6 +203,7 @@ func (p *Partner) carryOut(now time.Duration, s pair.State, f pair.Facts, d pair
 	carried, proven, tieBreakers := p.carried, p.proven, p.settings.TieBreakers
 	p.jobs.keep("marks", marks.Armed || d.Arm, p.keepArmed)
 	p.jobs.keep("look", d.Look, func(ctx context.Context) { p.look(ctx, peer, tieBreakers) })
+	p.jobs.keep("rehearse", s == pair.Together && len(tieBreakers) > 0, p.rehearse)
 	p.jobs.keep("fence", d.Fence, func(ctx context.Context) { p.fence(ctx, peer) })
 	p.jobs.keep("knock", d.Meet && s.Apart(), func(ctx context.Context) { p.meet(ctx, peer) })
 	p.jobs.keep("meet", d.Meet && s == pair.Meeting, func(ctx context.Context) { p.meet(ctx, peer) })

@@ -16,6 +16,7 @@ import (
 )
 
 // This file asks the network while the peer is silent (rule P7): does a tie-breaker answer, and who has the cluster's addresses?
+// While the two are together it asks only the tie-breakers, and only to warn people.
 
 // Wire is this machine's view of its networks. params are those of an IPaddr2 resource.
 type Wire interface {
@@ -80,6 +81,33 @@ func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 			}
 		})
 		if !wake.Sleep(ctx, pause) {
+			return
+		}
+	}
+}
+
+// rehearseEvery is the pause between two checks of the tie-breakers while the two are together.
+const rehearseEvery = 5 * time.Second
+
+// rehearse finds out before a failure whether a tie-breaker answers. It reports one that is silent twice in a row.
+func (p *Partner) rehearse(ctx context.Context) {
+	var missed []string // those that were silent at the last check
+	for {
+		p.mu.Lock()
+		hosts := p.tieBreakers
+		p.mu.Unlock()
+		answer := p.ping(ctx, hosts)
+		p.mu.Lock()
+		switch {
+		case answer == pair.Answered:
+			missed, p.silent = nil, nil
+		case !slices.Equal(missed, hosts):
+			missed = hosts
+		case ctx.Err() == nil:
+			p.silent = hosts
+		}
+		p.mu.Unlock()
+		if !wake.Sleep(ctx, rehearseEvery) {
 			return
 		}
 	}

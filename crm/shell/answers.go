@@ -98,8 +98,8 @@ func resourceOperations(ctx context.Context, c *call) ([]display.Operation, erro
 	return v.Operations(), nil
 }
 
-// pair is the name and value of the requested attribute, parameter or fail count.
-type pair struct {
+// namedValue is the name and value of the requested attribute, parameter or fail count.
+type namedValue struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
@@ -217,15 +217,15 @@ func scoresAnswer(ctx context.Context, c *call) ([]allocation, error) {
 // attributes are ITEM {set|delete|show} NAME, of which only show has an answer: the value that
 // a Pacemaker-named program prints.
 func attributes(text func(context.Context, *call) error) *showing {
-	return showsBeside(text, func(ctx context.Context, c *call) (pair, error) {
+	return showsBeside(text, func(ctx context.Context, c *call) (namedValue, error) {
 		if c.args[1] != "show" {
-			return pair{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
+			return namedValue{}, exit.Errorf(exit.Usage, "only the show command supports JSON output; omit -o json")
 		}
 		value, err := c.captured(ctx, text)
 		if _, after, ok := strings.Cut(value, " value="); ok && strings.HasPrefix(value, "scope=") { // crm_attribute's line
 			value = after
 		}
-		return pair{c.args[2], value}, err
+		return namedValue{c.args[2], value}, err
 	})
 }
 

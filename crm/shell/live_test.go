@@ -163,6 +163,17 @@ func TestExplainNamesAPairThatWaits(t *testing.T) {
 	}
 }
 
+// The request would have no effect now, and might be carried out long after the peer has returned.
+func TestFencingByHandIsRefusedWhileAPairWaits(t *testing.T) {
+	for state, refused := range map[string]bool{"waiting": true, "alone without proof": true, "together": false} {
+		r := &running{doc: fenced, status: api.Status{Pair: &api.PairStatus{State: state, Sentence: "A sentence."}}}
+		code, errs := crmAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}}, "-F node fence b")
+		if (code != 0) != refused || (r.commits == 0) != refused || strings.Contains(errs, "A sentence.") != refused {
+			t.Errorf("%s: status %d, %d commits\n%s", state, code, r.commits, errs)
+		}
+	}
+}
+
 func TestFencingByHandKeepsTheQuorum(t *testing.T) {
 	for _, c := range []struct{ command, voters, online, says string }{
 		{"node fence b", "abc", "abc", ""},

@@ -18,6 +18,7 @@ import (
 	record "systole/crm/command"
 	"systole/crm/display"
 	"systole/crm/exit"
+	"systole/crm/pair"
 	"systole/crm/quorum"
 	"systole/crm/status"
 	"systole/crm/tools"
@@ -303,8 +304,8 @@ func nodeFence(ctx context.Context, c *call) error {
 	case !s.HaveFencing:
 		return exit.Errorf(exit.Config, "there is no fence device; configure one (crm ra list stonith shows the agents)")
 	}
-	if !c.set.force && c.src.Live() {
-		if err := c.refuseQuorumLoss(ctx, c.args[0]); err != nil {
+	if c.src.Live() {
+		if err := c.refuseFencing(ctx, c.args[0]); err != nil {
 			return err
 		}
 	}
@@ -320,11 +321,17 @@ func nodeFence(ctx context.Context, c *call) error {
 	return err
 }
 
-// refuseQuorumLoss returns an error if the cluster has a quorum, and has none without the node.
-func (c *call) refuseQuorumLoss(ctx context.Context, node string) error {
+// refuseFencing returns an error if a pair is apart, because nothing would carry the request out. Without -F it also returns one if
+// the cluster has a quorum, and has none without the node.
+func (c *call) refuseFencing(ctx context.Context, node string) error {
 	st, err := c.daemonStatus(ctx)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case st.Pair != nil && pair.Waits(st.Pair.State):
+		return exit.Errorf(exit.Quorum, "this command cannot fence %s while the two nodes are apart. %s", node, st.Pair.Sentence)
+	case c.set.force:
+		return nil
 	}
 	var voters quorum.Voters
 	up := map[string]bool{}

@@ -133,7 +133,7 @@ func (t tracing) operations(v *effective.View, r effective.Resource, p, root *ci
 // traced gives the operations that are meant the parameters for tracing.
 func (t tracing) traced(v *effective.View, ops *cib.Element) *cib.Element {
 	for i, op := range ops.Children() {
-		for _, p := range []pair{{"trace_ra", "1"}, {"trace_dir", t.dir}} {
+		for _, p := range []namedValue{{"trace_ra", "1"}, {"trace_dir", t.dir}} {
 			if t.covers(op) && p.Value != "" {
 				at := change.Attr{Tag: "instance_attributes", Name: p.Name, Default: op.ID() + "-instance_attributes"}
 				op, _, _ = change.Set(op, at.Aim(v, op, nil), p.Value)

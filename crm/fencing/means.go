@@ -1,0 +1,40 @@
+package fencing
+
+import (
+	"slices"
+
+	"systole/crm/effective"
+	"systole/crm/pair"
+	"systole/crm/status"
+)
+
+// PairMeans says what the two nodes of a pair could fence each other with at present. It serves forecasts for people; no decision
+// depends on it.
+func PairMeans(st *status.Status, v *effective.View, nodes []string) pair.Means {
+	if st.LacksFencing() {
+		return pair.NoDevice
+	}
+	means := pair.PowerDevices
+	for _, node := range nodes {
+		s := Read(v, node, nodes)
+		usable := slices.DeleteFunc(slices.Clone(s.ByPower().Devices), func(d Device) bool { return len(d.Nodes) == 0 || !s.Topology && d.Knows(node) == No })
+		switch {
+		case !s.CutsPower() || len(usable) == 0:
+			return pair.NoProof
+		case !slices.ContainsFunc(usable, func(d Device) bool { return !down(st, d.ID) }):
+			means = pair.FailedDevice
+		}
+	}
+	return means
+}
+
+// down says whether a device has failed, and works on no node.
+func down(st *status.Status, device string) bool {
+	failed := slices.ContainsFunc(st.Failures, func(f status.Failure) bool { return f.Res != status.NoRes && st.Resources[f.Res].BaseID == device })
+	for i := range st.Resources {
+		if r := &st.Resources[i]; r.BaseID == device && r.IsActive() && !r.Failed {
+			return false
+		}
+	}
+	return failed
+}

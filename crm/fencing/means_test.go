@@ -1,0 +1,33 @@
+package fencing
+
+import (
+	"testing"
+
+	"systole/crm/effective"
+	"systole/crm/pair"
+	"systole/crm/status"
+	"systole/integration/scheduler/world"
+)
+
+func TestPairMeans(t *testing.T) {
+	const one, two = "primitive f1 stonith:fence_x params pcmk_host_list=n1\n", "primitive f2 stonith:fence_x params pcmk_host_list=n2\n"
+	const failed = "@op n1 f2 start 1 remembered\n"
+	for text, want := range map[string]pair.Means{
+		"":                 pair.NoDevice,
+		one:                pair.NoProof,
+		one + two:          pair.PowerDevices,
+		one + two + failed: pair.FailedDevice,
+		one + two + failed + "@op n1 f2 stop 0\n":                    pair.FailedDevice,
+		one + two + failed + "@op n1 f2 stop 0\n@op n2 f2 start 0\n": pair.PowerDevices,
+		one + two + "primitive spare stonith:fence_x\n" + failed:     pair.PowerDevices,
+		"primitive disk stonith:fence_scsi\n":                        pair.NoProof,
+	} {
+		root, err := world.Parse("node n1\nnode n2\n" + text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := PairMeans(status.Unpack(root, world.Now), effective.Read(root, world.Now), []string{"n1", "n2"}); got != want {
+			t.Errorf("got %d, want %d for\n%s", got, want, text)
+		}
+	}
+}
