@@ -6,8 +6,8 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "apache", Version: "1.0", API: "1.0",
 	Short: "Manages an Apache web server",
-	Long: "Starts Apache 2.4 (with mod_php or in front of php-fpm) and waits until the server responds. The agent monitors the master process and reloads the server without dropping requests. " +
-		"A stop lets requests in progress finish. The agent identifies its server by the configuration file, and never stops a server that uses a different configuration file.",
+	Long: "Starts Apache 2.4 (with mod_php or in front of php-fpm) and waits until the server responds. The agent monitors the master process. " +
+		"A reload does not drop requests, and a stop lets requests in progress finish. The agent identifies its server by the configuration file, and never stops a server that uses a different configuration file.",
 	Parameters: []resources.Parameter{
 		{Name: "configfile", Type: resources.ParamString, Unique: true, Short: "Configuration file",
 			Long: "The default is the distribution's file: /etc/apache2/apache2.conf or /etc/httpd/conf/httpd.conf."},

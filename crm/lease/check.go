@@ -33,17 +33,17 @@ var Rules = []Rule{
 	{"I1", "a voter must not elect another DC until the DC lease has expired on every node's clock"},
 	{"I2", "an election must not begin while voters are still bound by their promise not to elect another DC"},
 	{"I3", "a node must not be declared lost before its lease has expired on every node's clock"},
-	{"I4", "the DC lease must outlast three heartbeats"},
-	{"I5", "a node's lease must outlast four heartbeats"},
-	{"I6", "the heartbeat timeout must outlast four writes to the disk"},
+	{"I4", "the DC lease must last longer than three heartbeats"},
+	{"I5", "a node's lease must last longer than four heartbeats"},
+	{"I6", "the heartbeat timeout must last longer than four writes to the disk"},
 	{"I7", "replacing a lost DC should not take much longer than detect-within"},
 	{"I8", "the wait before a failover (the give-up bound) must be longer than the time that a lost node needs to stop its resources"},
 	{"I9", "a disk write must take much less time than the timeout for a hung disk"},
 	{"I10", "applying changes or restoring a snapshot must not hold up the heartbeats"},
 	{"I11", "a cluster of more than two voters should have an odd number of voters"},
-	{"I12", "a node's lease should outlast the election of a new DC"},
+	{"I12", "a node's lease should last longer than the election of a new DC"},
 	{"I13", "a new DC must wait until the previous DC's lease to run services has expired"},
-	{"I14", "the DC lease must outlast the longest pause of this machine"},
+	{"I14", "the DC lease must be longer than the longest time for which this machine has stalled"},
 }
 
 func rule(name string) string {
@@ -57,7 +57,7 @@ type Violation struct {
 	Warning bool   // the cluster is safe, but slower or weaker than it should be
 }
 
-// String gives "I4: the DC lease must outlast three heartbeats (L ≥ 3·h + r + w): 320ms is less than 353ms".
+// String gives "I4: the DC lease must last longer than three heartbeats (L ≥ 3·h + r + w): 320ms is less than 353ms".
 func (v Violation) String() string { return v.Name + ": " + v.Text }
 
 // Check returns every broken rule, in order. Only those without Warning make the setting unsafe.
