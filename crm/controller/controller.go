@@ -210,11 +210,7 @@ func (c *Controller) elected(e Elected) {
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}
-	for r := range command.Records(e.CIB) { // a DC that is about to leave hands over first
-		if r.Online && r.Attribute("shutdown") != "" {
-			c.origins.add(departure(r.Name))
-		}
-	}
+	c.inheritOrigins()
 	c.propose(NewDC{Node: c.node, NodeID: command.NodeID(e.CIB, c.node)}, nil)
 	c.logEvent(Info, "elected DC", "term", e.Term)
 }

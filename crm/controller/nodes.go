@@ -60,6 +60,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	if m.life.unproven() || m.life == proven || m.life == fenced {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
+	c.noteReboot(e)
 	m.turn(joins)
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)

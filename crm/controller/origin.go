@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/command"
 	"systole/crm/status"
@@ -65,6 +66,30 @@ func (all *origins) completed(followed bool) {
 func (c *Controller) because(o origin) {
 	c.origins.add(o)
 	c.want(o.text)
+}
+
+// justFenced is how long a new DC takes a fencing for the cause of its first plan. An election takes a few seconds at most.
+const justFenced = 30 * time.Second
+
+// inheritOrigins notes what has happened before this term and has led to the election.
+func (c *Controller) inheritOrigins() {
+	for r := range command.Records(c.cib) {
+		switch {
+		case r.Online && r.Attribute("shutdown") != "": // a DC that is about to leave hands over first
+			c.origins.add(departure(r.Name))
+		case r.Gone() && c.now.Sub(r.Fenced.At).Abs() < justFenced: // the survivor of a pair fences first, and is elected afterwards
+			c.origins.add(loss(r.Name))
+		}
+	}
+}
+
+// noteReboot notes the loss of a node that is back with a new boot while the CIB still shows it online. That is the only
+// trace of the loss if a pair meets again before the fence device has answered.
+func (c *Controller) noteReboot(e NodeReady) {
+	r := c.record(e.Node)
+	if r.Online && r.Expected && r.Incarnation != 0 && Boot(r.Incarnation) != Boot(e.Incarnation) && !slices.Contains(c.origins.list, loss(e.Node)) {
+		c.origins.add(origin{text: loss(e.Node).text + " (it has since rebooted)", node: e.Node})
+	}
 }
 
 // why is the cause of a plan, with the nodes that it names. The trigger is told only if nothing better is known.

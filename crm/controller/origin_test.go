@@ -34,6 +34,33 @@ func TestFirstCause(t *testing.T) {
 			s.elect("a")
 			s.step(NodeLost{Node: "b"})
 		}, "node b lost"},
+		{"a node that was fenced just before the election", func(s *script) {
+			s.step(FenceDone{Target: "b", OK: true})
+			s.commit()
+			s.step(Deposed{Cause: "test"})
+			s.next(chain("start r a"))
+			s.elect("a")
+		}, "node b lost"},
+		{"a node that was fenced long before the election", func(s *script) {
+			s.step(FenceDone{Target: "b", OK: true})
+			s.commit()
+			s.step(Deposed{Cause: "test"})
+			s.now = s.now.Add(time.Minute)
+			s.next(chain("start r a"))
+			s.elect("a")
+		}, "a became the DC"},
+		{"a node that has rebooted before the election", func(s *script) {
+			s.next(chain("start r a"))
+			s.step(Elected{Term: 8, UUID: "u8", CIB: s.cib, Index: s.index})
+			s.ready("a")
+			s.step(NodeReady{Node: "b", Incarnation: 2 << RestartBits})
+		}, "node b lost (it has since rebooted)"},
+		{"a daemon that has restarted before the election", func(s *script) {
+			s.next(chain("start r a"))
+			s.step(Elected{Term: 8, UUID: "u8", CIB: s.cib, Index: s.index})
+			s.ready("a")
+			s.step(NodeReady{Node: "b", Incarnation: 1<<RestartBits + 1})
+		}, "a became the DC"},
 		{"the proof of a loss", func(s *script) {
 			s.step(NodeLost{Node: "b", Proof: time.Second})
 			s.commit()
