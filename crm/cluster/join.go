@@ -69,6 +69,9 @@ const (
 // certificates' dates become confusing.
 const maxClockSkew = 5 * time.Minute
 
+// textUnresolved leaves out the resolver's error, which describes the name server even if the name is only misspelt.
+const textUnresolved = "cannot resolve the host name %q: check the spelling, add the name to /etc/hosts, or use the node's IP address"
+
 // Join gets this node's certificate and the cluster's trust with a token.
 // Nothing is started; systoled enters the cluster when it finds the files.
 func Join(ctx context.Context, o JoinOptions) (Report, error) {
@@ -162,7 +165,9 @@ func askOne(ctx context.Context, host string, ca transport.Fingerprint, r joinRe
 		return reply, fmt.Errorf("cannot create the join request: %w", err)
 	}
 	resp, err := client.Do(req)
-	switch {
+	switch dns, unresolved := errors.AsType[*net.DNSError](err); {
+	case unresolved:
+		return reply, refuse(api.CodeNotConnected, textUnresolved, dns.Name)
 	case errors.Is(err, transport.ErrWrongCA):
 		return reply, refuse(api.CodeConfig, "%s: %v", host, transport.ErrWrongCA)
 	case err != nil:
@@ -198,6 +203,9 @@ func OwnAddr(ctx context.Context) (string, error) {
 func towards(ctx context.Context, host string) (string, error) {
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "udp", host)
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return "", refuse(api.CodeUnavailable, textUnresolved, dns.Name)
+	}
 	if err != nil {
 		return "", refuse(api.CodeUnavailable, "no route to %s: %v", host, err)
 	}

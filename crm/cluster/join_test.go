@@ -45,6 +45,18 @@ func TestThreeNodesForm(t *testing.T) {
 	}
 }
 
+func TestJoinThroughAnUnknownName(t *testing.T) {
+	w := newWorld(t)
+	a := w.begin()
+	for _, addr := range []string{"", "127.0.0.1:7737"} {
+		// No name server is asked about a name with an empty label.
+		_, err := w.tryJoin("n2", a, a.token(), func(o *JoinOptions) { o.Host, o.Addr = "n..1", addr })
+		if err == nil || !strings.Contains(err.Error(), `cannot resolve the host name "n..1"`) {
+			t.Errorf("with the own address %q: %v", addr, err)
+		}
+	}
+}
+
 // A token of n1 presented to n2 is sent on to n1, which alone can spend it.
 func TestTokenIsSpentWhereItWasMade(t *testing.T) {
 	w := newWorld(t)
