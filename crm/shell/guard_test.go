@@ -120,6 +120,7 @@ func TestWaitingTellsTheOutcome(t *testing.T) {
 		{"resource promote k", "db:n1:promote:0", "db:n1:start:0", "k is not promoted"},
 		{"resource demote db", "db:n1:start:0", "db:n1:promote:0", "db is still promoted"},
 		{"resource move up n2", "up:n2:start:0", "up:n1:start:0", "up is not running on n2"},
+		{"resource move up n2", "up:n2:start:0", "up:n1:start:0", "the constraint stays in place until you run crm resource clear up"},
 		{"resource move up", "up:n2:start:0", "", "up is not running;"},
 		{"resource ban up n1", "", "up:n1:start:0", "up is still running on n1"},
 		{"node standby n1", "up:n2:start:0", "up:n1:start:0", "up is still running on n1"},

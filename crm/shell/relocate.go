@@ -2,6 +2,7 @@ package shell
 
 import (
 	"context"
+	"fmt"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
@@ -36,6 +37,7 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		}
 	}
 	var done change.Relocated
+	stored := false // aims are checked only after the constraint has been committed
 	err := c.update(ctx, "resource move", func(root *cib.Element) (*cib.Element, error) {
 		if _, err := mustExist(root, r.Resource); err != nil {
 			return nil, err
@@ -49,17 +51,21 @@ func relocate(ctx context.Context, c *call, ban bool) error {
 		}
 		return next, err
 	}, func(s *status.Status) []string {
+		stored = true
 		if missed := keptOff(r.Resource, done.Banned)(s); missed != nil || ban {
 			return missed
 		}
 		return movedTo(r.Resource, r.Node)(s)
 	})
-	if err != nil || c.set.dryRun {
-		return err
-	}
 	until := "until you run crm resource clear " + r.Resource
 	if !done.Until.IsZero() {
 		until = "until " + done.Until.UTC().Format(change.UntilFormat)
+	}
+	if err != nil && stored {
+		return fmt.Errorf("%w\nthe constraint stays in place %s", err, until)
+	}
+	if err != nil || c.set.dryRun {
+		return err
 	}
 	if done.Banned != "" {
 		c.info("%s is banned from %s %s", r.Resource, done.Banned, until)
