@@ -63,6 +63,7 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "node", &f.Node)
 	d.MaybeScanArgs(t, "silent", &f.Silent)
 	d.MaybeScanArgs(t, "departed", &f.Departed)
+	f.Starting = d.HasArg("starting")
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
 	if d.MaybeScanArgs(t, "pair", &state) {
 		f.Pair = &pair.Report{Node: f.Node, Peer: "a", State: map[string]pair.State{"waiting": pair.Waiting, "alone": pair.Alone}[state], Facts: pair.Facts{Armed: true}}

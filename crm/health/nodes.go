@@ -20,7 +20,7 @@ func (c *cluster) noQuorum() {
 		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
 		Remedy: "Bring back a majority of the nodes, or repair the network between them. If the nodes are permanently lost, %s shows what to do."}
 	if c.Starting {
-		p.Handling = problem.Recovering
+		p.Handling, p.Remedy = problem.Recovering, "Wait a few seconds, then check again with %s."
 	}
 	if c.Node == "" {
 		c.add(p)
@@ -44,6 +44,9 @@ func (c *cluster) noQuorum() {
 	}
 	p.Summary, p.Nodes = "Node "+c.Node+" has no quorum", append([]string{c.Node}, c.Silent...)
 	p.Cause = sentences(why, here, "Resources on other nodes are shown in their last known state")
+	if c.Starting {
+		p.Cause = "The daemon has only just started, and is still establishing quorum"
+	}
 	c.add(p)
 }
 

@@ -40,12 +40,18 @@ func clusterStatus(ctx context.Context, c *call) (a clusterAnswer, err error) {
 	return a, nil
 }
 
+// justStarted is how long a new daemon may take to find the other nodes and catch up with them.
+const justStarted = 30 * time.Second
+
 func tellClusterStatus(ctx context.Context, c *call) error {
 	a, err := clusterStatus(ctx, c)
 	if err != nil {
 		return err
 	}
 	c.printClusterStatus(a.Status)
+	if !a.Quorum && a.Uptime > 0 && a.Uptime.Duration() < justStarted {
+		c.info("systoled has only just started, so this status may be incomplete; check again in a few seconds")
+	}
 	for _, w := range a.Warnings {
 		if a.Pair == nil || w != a.Pair.Sentence {
 			c.warn("%s", w)

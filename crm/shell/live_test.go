@@ -154,6 +154,18 @@ func TestStatusSaysOnceHowThePairStands(t *testing.T) {
 	}
 }
 
+func TestClusterStatusJustAfterAStart(t *testing.T) {
+	for _, c := range []struct {
+		status api.Status
+		want   bool
+	}{{api.Status{Uptime: 900}, true}, {api.Status{Uptime: 900, Quorum: true}, false}, {api.Status{Uptime: 60_000}, false}} {
+		h := api.Handler{Backend: &running{doc: fenced, status: c.status}, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}
+		if _, errs := crmAgainst(t, h, "cluster status"); strings.Contains(errs, "only just started") != c.want {
+			t.Errorf("after %v ms, quorum %v: %q", c.status.Uptime, c.status.Quorum, errs)
+		}
+	}
+}
+
 func TestExplainNamesAPairThatWaits(t *testing.T) {
 	for state, want := range map[string]bool{"waiting": true, "alone": false} {
 		r := &running{doc: strings.Replace(fenced, `<node id="3" uname="c"/>`, "", 1), status: api.Status{Pair: &api.PairStatus{State: state, Sentence: "A sentence.", Trouble: true}}}
