@@ -102,7 +102,7 @@ func (a *Agent) metadata(ctx context.Context) (*resources.Metadata, []byte, erro
 	}
 	exit, err := a.exec(ctx, "action=metadata\n", false)
 	if err == nil && exit.Code != 0 {
-		err = fmt.Errorf("exit %d: %s", exit.Code, lastLine(exit))
+		err = fmt.Errorf("exit %d: %s", exit.Code, reason(exit.Text()))
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot get the metadata of %s: %w", a.typ, err)
@@ -167,12 +167,15 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 		return resources.Result{Status: resources.StatusDone, Code: resources.ErrConfigured, Reason: err.Error()}
 	}
 	exit, err := a.exec(ctx, input, c.Target != "") // a recovery waits for it
+	login := loginSettings(meta, c.Params)
 	if err != nil {
 		res := failure(ctx, err)
-		if res.Output = exit.Text(); strings.Contains(res.Output, errorMark) {
-			res.Reason += ": " + lastLine(exit)
-		} else if res.Status == resources.StatusTimeout { // anything else that it has printed, such as Python's warnings, is not the cause
-			res.Reason += "; check that the device has power and can be reached"
+		res.Output = exit.Text()
+		if said := lastError(res.Output); said != "" { // anything else that it has printed, such as Python's warnings, is not the cause
+			res.Reason += ": " + said
+		}
+		if res.Status == resources.StatusTimeout {
+			res.Reason += advice(login)
 		}
 		return res
 	}
@@ -182,7 +185,11 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 	case exit.Code == statusOff && c.Action == word(c.Params, "status"):
 		res.Code = statusOff
 	default:
-		res.Code, res.Reason = resources.ErrGeneric, fmt.Sprintf("%s %s: exit %d: %s", a.typ, c.Action, exit.Code, lastLine(exit))
+		res.Code, res.Reason = resources.ErrGeneric, fmt.Sprintf("%s %s: exit %d: %s", a.typ, c.Action, exit.Code, reason(res.Output))
+		// A monitor only logs in. After a hint on usage, the agent has not even tried that.
+		if c.Action == word(c.Params, "monitor") && login != nil && !usageHint.MatchString(res.Output) {
+			res.Reason += advice(login)
+		}
 	}
 	return res
 }
@@ -196,19 +203,6 @@ func failure(ctx context.Context, err error) resources.Result {
 		res.Status, res.Code = resources.StatusNotInstalled, resources.ErrInstalled
 	}
 	return res
-}
-
-// errorMark precedes the errors of fence agents.
-const errorMark = "ERROR: "
-
-// lastLine is the agent's last error, without the time, or else the last thing it said.
-func lastLine(exit process.Exit) string {
-	text := exit.Text()
-	if at := strings.LastIndex(text, errorMark); at >= 0 { // advice on usage may follow it
-		line, _, _ := strings.Cut(text[at+len(errorMark):], "\n")
-		return strings.TrimSpace(line)
-	}
-	return cmp.Or(exit.LastLine(), "it printed no message")
 }
 
 // Input is what the agent reads: one "name=value" a line. Names the cluster

@@ -97,7 +97,7 @@ func TestResults(t *testing.T) {
 	}{
 		{"exit 0", "off", resources.OK, resources.StatusDone, ""},
 		{"exit 2", "status", 2, resources.StatusDone, ""},
-		{"exit 2", "off", resources.ErrGeneric, resources.StatusDone, "exit 2: it printed no message"},
+		{"exit 2", "off", resources.ErrGeneric, resources.StatusDone, "exit 2: it printed no error message"},
 		{"echo '2026-01-01 00:00:00,000 ERROR: Failed: Unable to obtain plug status' >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone,
 			"fence_test off: exit 1: Failed: Unable to obtain plug status"},
 		{"echo 'ERROR: Failed: no plug' >&2; echo \"Please use '-h' for usage\" >&2; exit 1", "off", resources.ErrGeneric, resources.StatusDone, "exit 1: Failed: no plug"},
