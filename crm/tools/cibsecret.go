@@ -180,7 +180,7 @@ func (c *secretCall) set(args []string) error {
 		}
 		values, err := c.values(doc.Root())
 		if err != nil {
-			return err
+			return fmt.Errorf("%w; to store the secret before you configure the resource, add -C", err)
 		}
 		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
 			return exit.Errorf(exit.Exists, "the CIB already has a value for %s of %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)

@@ -92,7 +92,7 @@ func TestSecretStory(t *testing.T) {
 		step{"tell web p", 64, "not a command"},
 		step{"set web", 64, "usage: set RESOURCE PARAMETER"},
 		step{"get web passwd", 105, `no secret "passwd"`},
-		step{"set nobody passwd x", 105, "'nobody' not found"},
+		step{"set nobody passwd x", 105, "'nobody' not found; to store the secret before you configure the resource, add -C"},
 		step{"set web passwd", 64, "no value"}, // standard input is empty
 		step{"set web passwd swordfish", 0, ""},
 		step{"check web passwd", 0, ""},
