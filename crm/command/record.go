@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strconv"
@@ -176,6 +177,14 @@ func (r NodeRecord) Gone() bool { return r.Silent() || r.Behind && !r.Expected }
 // Attribute returns the value of one transient attribute, "" if it is not set.
 func (r NodeRecord) Attribute(name string) string {
 	return cib.Written(r.state.Child("transient_attributes"), "instance_attributes", name)
+}
+
+// FenceRequest says why the node is to be fenced on request, "" if nobody has asked for that.
+func (r NodeRecord) FenceRequest() string {
+	if !cib.True(r.Attribute("terminate")) {
+		return ""
+	}
+	return cmp.Or(r.Attribute(AttrTerminateFor), "an administrator asked for it")
 }
 
 // Attributes yields the names and values of the transient attributes.

@@ -3,7 +3,6 @@ package controller
 import (
 	"fmt"
 
-	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/resources"
 )
@@ -14,14 +13,12 @@ import (
 func (c *Controller) fenceCause(node string) string {
 	r := c.record(node)
 	switch m := c.member(node); {
-	case cib.True(r.Attribute("terminate")) && r.Attribute(command.AttrTerminateFor) != "": // a DC that fences itself is lost for the next one
-		return r.Attribute(command.AttrTerminateFor)
+	case r.FenceRequest() != "": // the fencing itself can make the node fall silent before the device has answered
+		return r.FenceRequest()
 	case m.life.unproven() || m.life == proven:
 		return m.lossCause
 	case !r.Exists():
 		return "it has not joined since the cluster was started"
-	case cib.True(r.Attribute("terminate")):
-		return "an administrator asked for it"
 	}
 	if resource, op := lastFailure(r); op.Exists() {
 		what := fmt.Sprintf("%s of %s failed there", op.Action(), resource)

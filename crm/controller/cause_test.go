@@ -23,6 +23,10 @@ func TestFencingHasACause(t *testing.T) {
 			s.step(CIBChanged{CIB: s.cib, Index: s.index})
 			s.commit()
 		}, "an administrator asked for it"},
+		{"a wish, and then silence", func(s *script) {
+			s.apply(command.Entry{Kind: command.KindAttrs, Time: s.now, Attrs: &command.Attrs{Node: "b", Changes: []command.AttrChange{{Name: "terminate", Value: "true"}}}})
+			s.step(NodeLost{Node: "b"})
+		}, "an administrator asked for it"},
 		{"its own wish, and then silence", func(s *script) {
 			s.apply(command.Entry{Kind: command.KindAttrs, Time: s.now, Attrs: &command.Attrs{Node: "b",
 				Changes: []command.AttrChange{{Name: "terminate", Value: "true"}, {Name: command.AttrTerminateFor, Value: "GFS2 has withdrawn"}}}})

@@ -59,6 +59,9 @@ func (f *fences) lastRun(node string) uint64 {
 // fenceNode fences a node, notes the result in the history and returns it for the controller. The target is down only if
 // it is OK. Then late beats from before the fencing are ignored.
 func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reason string) (done controller.FenceDone, delegate string) {
+	if client == ownClient && r.Action != "on" { // a pair fences a silent peer, even one that is silent because it is being fenced on request
+		reason = cmp.Or(command.RecordOf(f.cib(), r.Target).FenceRequest(), reason)
+	}
 	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
 	end := f.history.Begin(e)
 	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}

@@ -8,6 +8,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/lease"
+	"systole/crm/pair"
 	"systole/crm/transport"
 	"systole/integration/sim/fabric"
 	"systole/resources"
@@ -219,4 +220,25 @@ func TestPlansDoNotWaitForAFenceDevice(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The peer falls silent because it is being fenced on request, and the survivor of the pair then fences it for its silence.
+func TestRequestedFencingKeepsItsCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t)
+		c.world.mute.Store(true)
+		yes := "true"
+		if err := a.Backend().UpdateAttr(t.Context(), api.AttrUpdate{Node: "b", Name: "terminate", Value: &yes}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+		b.powerOff()
+		a.reaches(pair.Waiting)
+		c.world.mute.Store(false)
+		cause := func() string { return command.RecordOf(a.CIB(), "b").Fenced.Cause }
+		c.until("b is fenced", func() bool { return cause() != "" })
+		if got := cause(); got != "an administrator asked for it" {
+			t.Errorf("b was fenced because %q", got)
+		}
+	})
 }
