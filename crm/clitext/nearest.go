@@ -22,7 +22,11 @@ func Nearest(word string, known []string) string {
 	}
 	best, bestDistance := "", limit+1
 	for _, k := range slices.Sorted(slices.Values(known)) {
-		if d := distance(word, k, bestDistance); d < bestDistance {
+		d := distance(word, k, limit+1)
+		if d <= limit && len(word) > 3 && strings.HasPrefix(k, word) {
+			d -= limit // a word that was cut short is likelier than a slip
+		}
+		if d < bestDistance {
 			best, bestDistance = k, d
 		}
 	}
