@@ -19,8 +19,6 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
-	"systole/crm/effective"
-	"systole/crm/fencing"
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/crm/pair"
@@ -42,6 +40,8 @@ type Options struct {
 	KeepQuorum bool
 	// Targets has, for each fence device that can fence only one node, that node.
 	Targets map[string]string
+	// Means is what the nodes can fence each other with, if they are a pair.
+	Means pair.Means
 }
 
 // Study is a cluster at rest, and what it runs.
@@ -58,8 +58,7 @@ type Study struct {
 	waits   []Wait
 	leftOut []string
 	pair    *pair.Settings // nil unless there are two members
-	means   pair.Means
-	devices []string // the fence devices
+	devices []string       // the fence devices
 }
 
 // Wait is a failover delay in a cluster without fencing. The listed resources start elsewhere only after the lost node
@@ -105,7 +104,6 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.devices = append(s.devices, r.BaseID)
 		}
 	}
-	var members []string
 	for _, id := range plan.Status.NodesByName {
 		n := &plan.Status.Nodes[id]
 		if n.Kind == status.Remote {
@@ -117,7 +115,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		if n.Kind != status.Member {
 			continue
 		}
-		members = append(members, n.Name)
+		s.members++
 		if n.Online && !n.Unclean {
 			s.nodes = append(s.nodes, n.Name)
 		}
@@ -127,9 +125,8 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.leftOut = append(s.leftOut, "failures of the resources inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
 		}
 	}
-	if s.members = len(members); s.members == 2 && !o.KeepQuorum {
+	if s.members == 2 && !o.KeepQuorum {
 		s.pair = new(pair.Read(options.Read(root.Child("configuration"), now)))
-		s.means = fencing.PairMeans(plan.Status, effective.Read(root, now), members)
 		if s.pair.Takeover != pair.Everything { // time proves nothing
 			s.waits = nil
 		}

@@ -41,7 +41,7 @@ type Report struct {
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
 	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
 	if s.pair != nil {
-		r.Pair = s.pair.Outlook(s.means)
+		r.Pair = s.pair.Outlook(s.options.Means)
 	}
 	for _, o := range outcomes {
 		if len(o.Lost) == 1 && o.Failed == "" {

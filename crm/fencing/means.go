@@ -10,9 +10,15 @@ import (
 
 // PairMeans says what the two nodes of a pair could fence each other with at present. It serves forecasts for people; no decision
 // depends on it.
-func PairMeans(st *status.Status, v *effective.View, nodes []string) pair.Means {
+func PairMeans(st *status.Status, v *effective.View) pair.Means {
 	if st.LacksFencing() {
 		return pair.NoDevice
+	}
+	var nodes []string
+	for i := range st.Nodes {
+		if n := &st.Nodes[i]; n.Kind == status.Member {
+			nodes = append(nodes, n.Name)
+		}
 	}
 	means := pair.PowerDevices
 	for _, node := range nodes {

@@ -26,7 +26,7 @@ func TestPairMeans(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := PairMeans(status.Unpack(root, world.Now), effective.Read(root, world.Now), []string{"n1", "n2"}); got != want {
+		if got := PairMeans(status.Unpack(root, world.Now), effective.Read(root, world.Now)); got != want {
 			t.Errorf("got %d, want %d for\n%s", got, want, text)
 		}
 	}

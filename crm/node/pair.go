@@ -110,7 +110,7 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 	}
 	now := time.Now()
 	st := status.Unpack(c.Root(), now)
-	r.Maintenance, r.Means = st.Options.Maintenance, fencing.PairMeans(st, effective.Read(c.Root(), now), []string{r.Node, r.Peer})
+	r.Maintenance, r.Means = st.Options.Maintenance, fencing.PairMeans(st, effective.Read(c.Root(), now))
 	return r.Sentence()
 }
 

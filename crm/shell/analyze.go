@@ -11,6 +11,7 @@ import (
 	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/fencing"
+	"systole/crm/status"
 )
 
 // analyzeFlags are the options of crm analyze failures.
@@ -35,7 +36,8 @@ func analyzeFailures(ctx context.Context, c *call) (report analyze.Report, err e
 	if apart := c.apart(ctx, root); apart != "" { // what the peer had is not studied
 		c.warn("%s", apart)
 	}
-	o := analyze.Options{Targets: soleTargets(effective.Read(root, now))}
+	v := effective.Read(root, now)
+	o := analyze.Options{Targets: soleTargets(v), Means: fencing.PairMeans(status.Unpack(root, now), v)}
 	o.Depth, _ = c.flags.GetInt("depth")
 	o.KeepQuorum, _ = c.flags.GetBool("keep-quorum")
 	study, err := analyze.New(root, now, o)
