@@ -369,7 +369,7 @@ func (m *maker) moves(node string) {
 			id := model.MovePrefix + name
 			clear, add := cleared(name, n.Name), withConstraint(cib.New("rsc_location", "id", id, "rsc", name, "role", "Started", "node", n.Name, "score", "INFINITY"))
 			m.add(prefer, func(root *cib.Element) *cib.Element { return add(clear(root)) }, // as the command takes back a ban from there
-				"move "+name+" there (to undo this later, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
+				"move "+name+" there (to undo this, run crm resource clear "+name+")", "crm resource move "+name+" "+n.Name)
 		}
 	}
 }
