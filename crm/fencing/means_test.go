@@ -22,7 +22,7 @@ func TestPairMeans(t *testing.T) {
 		one + two + "primitive spare stonith:fence_x\n" + failed:     pair.PowerDevices,
 		"primitive disk stonith:fence_scsi\n":                        pair.NoProof,
 	} {
-		root, err := world.Parse("node n1\nnode n2\n" + text)
+		root, err := world.Parse("@node n1\n@node n2\n" + text)
 		if err != nil {
 			t.Fatal(err)
 		}
