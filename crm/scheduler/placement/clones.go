@@ -151,13 +151,19 @@ func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 	for n := range m.s.Nodes {
 		n := status.NodeID(n)
 		if m.s.Resources[i].Orphan || !m.open(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(passed, n) ||
-			slices.Contains(m.occupied, n) && !m.blocked(i) {
+			slices.Contains(m.occupied, n) && !m.blocked(i) && !m.keeps(i, n) {
 			for _, r := range m.parts(i) {
 				m.add(r, n, banned, "the node cannot take another instance")
 			}
 		}
 	}
 	m.settle(i)
+}
+
+// keeps tells whether an instance of a unique clone is on a node already. Unlike an anonymous one, it is not the same thing as a
+// blocked instance there.
+func (m *matcher) keeps(i status.ResID, n status.NodeID) bool {
+	return m.numbered(i) && m.s.Resources[i].ActiveOn(n)
 }
 
 // leaveOut places an instance nowhere, since there are enough. One that is not managed stays all the same.
