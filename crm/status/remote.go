@@ -25,7 +25,8 @@ func (h *historian) reached(n *Node) bool {
 		n.Online = false
 		return false
 	}
-	if guest.Failed || up && !slices.ContainsFunc(guest.Active, func(host NodeID) bool { return h.Nodes[host].Online }) {
+	online := func(host NodeID) bool { return h.Nodes[host].Online }
+	if guest.Failed || up && !(slices.ContainsFunc(guest.Active, online) && slices.ContainsFunc(conn.Active, online)) {
 		n.Online, n.RemoteReset = false, true
 	}
 	return up
