@@ -53,8 +53,8 @@ func (p *planner) bundle(r *status.Resource) {
 		if c.IP != status.NoRes && p.at(c.Container, start) != none {
 			p.missing(c.IP, start, false) // an address without a place keeps its container down
 		}
-		p.inside(c.IP, c.Container, waits|pulls|gates)
-		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), sticks)
+		p.relateAll(p.all(c.IP, start), p.all(c.Container, start), waits|gates) // an address that restarts leaves its container running
+		p.relateAll(p.all(c.Container, stop), p.all(c.IP, stop), waits|sticks)
 		e := waits
 		if !p.s.Resources[c.Container].IsActive() {
 			e |= gates

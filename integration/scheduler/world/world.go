@@ -93,6 +93,9 @@ func (w *world) index(e *cib.Element) {
 			w.params[c.ID()] = params
 		}
 		if c.Name() == "bundle" {
+			for network := range c.Each("network") {
+				w.agents[c.ID()+"-ip-"+network.Get("ip-range-start")] = cib.New("primitive", "class", "ocf", "provider", "heartbeat", "type", "IPaddr2")
+			}
 			for i := range 3 {
 				w.agents[fmt.Sprintf("%s-docker-%d", c.ID(), i)] = cib.New("primitive", "class", "ocf", "provider", "heartbeat", "type", "docker")
 				w.agents[fmt.Sprintf("%s-%d", c.ID(), i)] = cib.New("primitive", "class", "ocf", "provider", "pacemaker", "type", "remote")
