@@ -19,7 +19,10 @@ func (p *planner) settlePartners() {
 			if !many(one) || !many(other) || !interleaves(other) {
 				continue
 			}
-			partners := slices.DeleteFunc(p.copies(one, o.first.verb, true), func(c copied) bool { return p.anyBlocked(&p.s.Resources[c.res]) })
+			partners := slices.DeleteFunc(p.copies(one, o.first.verb, true), func(c copied) bool {
+				r := &p.s.Resources[c.res]
+				return p.anyBlocked(r) && (one.Bundle == nil || r.ReplicaContainer) // a blocked service leaves its replica a partner
+			})
 			for _, i := range p.copies(other, o.second.verb, false) {
 				if p.where(i.res, start) == status.NoNode || p.partner(i.at, partners) != status.NoRes {
 					continue
