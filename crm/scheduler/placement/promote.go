@@ -270,12 +270,14 @@ func (p *run) blocked(i status.ResID) bool {
 }
 
 // findPartner takes an instance's place away if it has to be with an instance of another clone, and none is there. One that
-// nobody may demote keeps its place, so that it still counts as promoted.
+// nobody may demote keeps its place, so that it still counts as promoted. One whose container has no place cannot start anyway;
+// for it, a partner on any node in its table will do.
 func (p *run) findPartner(i status.ResID, b *Bond) {
 	if p.inRole(b) && p.s.Resources[b.Primary].Kind == model.Clone || b.Score < infinity || !p.pairs(b) || p.stuckPromoted(i) {
 		return
 	}
-	if n := p.ground(p.nodeOf(i)); n != status.NoNode && p.partnered(b, n) {
+	partnered := func(n status.NodeID) bool { return p.ground(n) != status.NoNode && p.partnered(b, p.ground(n)) }
+	if n := p.nodeOf(i); partnered(n) || p.ground(n) == status.NoNode && len(p.candidates(i, partnered)) > 0 {
 		return
 	}
 	for _, r := range p.parts(i) {
