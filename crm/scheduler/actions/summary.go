@@ -83,6 +83,8 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		case place == status.NoNode:
 		case role == status.RolePromoted:
 			add("Promote", "Stopped -> Promoted "+p.s.Nodes[place].Name, raise, raise.cause.text)
+		case len(r.Dangling) > 0 && !up.impossible: // it stops first on the node that it has migrated from
+			add("Restart", p.s.Nodes[place].Name, up, up.cause.text)
 		default:
 			add("Start", p.s.Nodes[place].Name, up, up.cause.text)
 			if up.awaits != status.NoRes {
@@ -123,7 +125,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	switch {
 	case from != place && live:
 		add("Migrate", detail, up, up.cause.text)
-	case down.needed && r.Failed && r.StopIfFailed:
+	case down.needed && r.Failed && (r.StopIfFailed || role == status.RolePromoted):
 		add("Recover", detail, up, "")
 	case down.needed && from != place:
 		add("Move", detail, up, down.cause.text)
