@@ -200,6 +200,9 @@ func (p *planner) where(r status.ResID, v verb) status.NodeID {
 			return n
 		}
 	}
+	if v == promote { // also where an order denies it the place: the promotion is impossible there
+		return p.in.Node[r]
+	}
 	if v.up() {
 		return p.node[r]
 	}

@@ -24,7 +24,7 @@ func (p *planner) settlePartners() {
 				return p.anyBlocked(r) && (one.Bundle == nil || r.ReplicaContainer) // a blocked service leaves its replica a partner
 			})
 			for _, i := range p.copies(other, o.second.verb, false) {
-				if p.where(i.res, start) == status.NoNode || p.partner(i.at, partners) != status.NoRes {
+				if p.where(i.res, start) == status.NoNode || p.content(i.res, p.partner(i.at, partners)) {
 					continue
 				}
 				for _, r := range p.primitives(&p.s.Resources[i.res]) {
@@ -34,4 +34,11 @@ func (p *planner) settlePartners() {
 			}
 		}
 	}
+}
+
+// content tells whether an instance keeps its place beside a partner. A partner that is asked for its promotion counts even if it has
+// lost its own place, because the order then prevents what follows. That would not end a promotion which exists already.
+func (p *planner) content(instance, partner status.ResID) bool {
+	isPromoted := func(r status.ResID) bool { return p.s.Resources[r].Role == status.RolePromoted }
+	return partner != status.NoRes && (p.where(partner, start) != status.NoNode || !slices.ContainsFunc(p.primitives(&p.s.Resources[instance]), isPromoted))
 }
