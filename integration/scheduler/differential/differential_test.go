@@ -69,7 +69,9 @@ func TestEachDisputeClaimsItsOwnCluster(t *testing.T) {
 		"clone as a\nclone bs b meta interleave=true\ncolocation c -inf: bs as\n",
 		"primitive c ocf:pacemaker:Dummy op migrate_from interval=0 on-fail=ignore\n@op n1 c migrate_to 0 to=n2\n@op n2 c migrate_from 1 from=n1\n",
 		"property no-quorum-policy=freeze\n@no-quorum\n@op n1 a start 0 changed\n",
+		"clone as a meta promotable=true\norder o Mandatory: as b\n@attr n1 master-a 5\n@op n1 a promote 1\n",
 		// No dispute claims these.
+		"clone as a meta promotable=true\norder o Mandatory: as b\n@op n1 a promote 0\n",
 		"clone as a\nclone bs b meta interleave=true\ncolocation c inf: bs as\n",
 		"clone as a\nclone bs b\ncolocation c -inf: bs as\n",
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,7 @@ var disputes = []dispute{
 	{"interleaved clones kept apart", withoutRestlessClones},
 	{"an ignored failure of a migration", withoutIgnoredArrivals},
 	{"a change while the cluster is frozen", withoutFrozenChanges},
+	{"a promoted instance that starts again unpromoted", withoutOrdersOnDemoted},
 }
 
 // overruled names the dispute that explains the difference that was just found, "" if none does.
@@ -131,6 +133,22 @@ func withoutFrozenChanges(root *cib.Element, r *scheduler.Result) *cib.Element {
 		return root
 	}
 	return root.With("have-quorum", "1")
+}
+
+// withoutOrdersOnDemoted makes the orders optional that wait for the start of a clone whose promoted instance starts again unpromoted.
+func withoutOrdersOnDemoted(root *cib.Element, r *scheduler.Result) *cib.Element {
+	for _, c := range r.Plan.Changes {
+		if c.Verb == "Demote" || !strings.HasPrefix(c.Detail, "Promoted ") || !strings.Contains(c.Detail, "-> Unpromoted") {
+			continue
+		}
+		clone := r.Status.Resources[r.Status.Top(c.Resource)].ID
+		for _, e := range elements(root, "rsc_order") {
+			if e.Get("first") == clone && cmp.Or(e.Get("first-action"), "start") == "start" {
+				root = replaced(root, e, e.Without("score").With("kind", "Optional"))
+			}
+		}
+	}
+	return root
 }
 
 // succeeded turns a failed operation into a success, which leaves no entry for the last failure.
