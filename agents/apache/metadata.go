@@ -16,7 +16,7 @@ var Metadata = resources.Metadata{
 		{Name: "port", Type: resources.ParamInteger, Short: "Port to check",
 			Long: "The port that start and monitor operations check; by default, the first Listen port in the configuration."},
 		{Name: "statusurl", Type: resources.ParamString, Short: "URL to check",
-			Long: "If set, start and monitor operations request this URL (or path on the server), and the request must succeed. " +
+			Long: "If this parameter is set, the start and monitor operations request this URL (or path on the server), and the request must succeed. " +
 				"If neither statusurl nor testregex is set, these operations send \"OPTIONS *\", which needs neither mod_status nor a working application."},
 		{Name: "testregex", Type: resources.ParamString, Short: "Pattern that the response must match",
 			Long: "A case-insensitive regular expression that the response from statusurl must match. If statusurl is not set, the expression is matched against the mod_status page named in the configuration."},

@@ -119,7 +119,7 @@ func (v *durationValue) set(s string) error {
 		d, err = time.Duration(math.Round(min(max(seconds, 0), 1e9)*1e6))*time.Microsecond, nil
 	}
 	if err != nil || d < v.min || d > v.max {
-		return fmt.Errorf("%q is not a duration from %s to %s, such as 500ms, 2s or 1m30s", s, v.min, v.max)
+		return fmt.Errorf("%q is not a valid duration; use a value between %s and %s, such as 500ms, 2s or 1m30s", s, v.min, v.max)
 	}
 	*v.at = d
 	return nil
@@ -334,7 +334,7 @@ func (v *bytesValue) set(s string) error {
 	}
 	raw, err := hex.DecodeString(digits)
 	if err != nil {
-		return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits", s)
+		return fmt.Errorf("%q is not hexadecimal; expected the prefix \"hex:\" followed by pairs of digits", s)
 	}
 	*v = raw
 	return nil
@@ -386,7 +386,7 @@ func (v *patternValue) set(s string) error {
 	if isHex {
 		digits = strings.ToLower(digits)
 		if len(digits)%2 != 0 || digits == "" || strings.Trim(digits, "0123456789abcdefx") != "" {
-			return fmt.Errorf("%q is not hexadecimal; expected hex: followed by pairs of digits (x matches any digit)", s)
+			return fmt.Errorf("%q is not hexadecimal; expected the prefix \"hex:\" followed by pairs of digits (x matches any digit)", s)
 		}
 		*v = patternValue{text: hexPrefix + digits}
 		return nil

@@ -90,7 +90,7 @@ func validate(params map[string]string) error {
 		err = Metadata.Wrong("args", "%q contains options for dlm_controld, but this agent does not run dlm_controld; remove those options", args)
 	}
 	if daemon := v.String("daemon"); !strings.HasPrefix(path.Base(daemon), foreignDaemon) {
-		err = errors.Join(err, Metadata.Wrong("daemon", "this agent can replace only dlm_controld, not %q; GFS2 does not need that daemon, so delete this resource", daemon))
+		err = errors.Join(err, Metadata.Wrong("daemon", "GFS2 does not need %q, and this agent can replace only dlm_controld; delete this resource", daemon))
 	}
 	if v.Bool("allow_stonith_disabled") {
 		err = errors.Join(err, Metadata.Wrong("allow_stonith_disabled", "GFS2 cannot recover from the loss of a node without fencing: remove this parameter and configure a fence device"))

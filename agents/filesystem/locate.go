@@ -71,7 +71,7 @@ func (a *Agent) judge(ctx context.Context, c config, t mounts.Table, m mounts.Mo
 	case err != nil, is == stranger && m.ID != top.ID:
 		return place{}, err
 	case is == stranger:
-		return place{m, stranger, fmt.Sprintf("%s (%s) is mounted on %s, where %s should be mounted", m.Source, m.Type, c.dir, c.device)}, nil
+		return place{m, stranger, fmt.Sprintf("%s (%s) is mounted on %s, but this resource expects %s there", m.Source, m.Type, c.dir, c.device)}, nil
 	case covered:
 		return place{m, buried, fmt.Sprintf("%s is mounted on %s, but is hidden by a later mount of %s on %s", c.device, c.dir, cover.Source, cover.Point)}, nil
 	case m.ID != top.ID:

@@ -29,7 +29,7 @@ var Metadata = resources.Metadata{
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
 			Long: "By default, the agent refuses to run a local file system as a clone, because mounting a local file system on two nodes at once destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because this agent always uses the safe way of finding such processes, which cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
+			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because this agent always finds such processes by the safe method, which cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

@@ -105,7 +105,7 @@ func (a *Agent) read(op resources.Op) (instance, error) {
 		return i, err
 	}
 	if i.setup.Services == "" && i.setup.File == "" && i.setup.Sync == nil {
-		return i, errors.New("the ipvs resource has no virtual services or connection synchronisation configured: set one of the parameters services, config or sync_interface")
+		return i, errors.New("the ipvs resource has neither virtual services nor connection synchronisation configured: set one of the parameters services, config or sync_interface")
 	}
 	return i, nil
 }
@@ -131,7 +131,7 @@ func readSync(v resources.Values) (*table.Daemon, error) {
 	if g := v.String("sync_group"); g != "" {
 		addr, err := netip.ParseAddr(g)
 		if err != nil || !addr.IsMulticast() {
-			return nil, Metadata.Wrong("sync_group", "%q is not a multicast address such as 224.0.0.81", g)
+			return nil, Metadata.Wrong("sync_group", "%q is not a multicast address; expected an address such as 224.0.0.81", g)
 		}
 		d.Group = addr
 	}

@@ -14,7 +14,7 @@ var Metadata = resources.Metadata{
 	Long: "Manages virtual services in the kernel's IPVS table. The agent checks the real servers, sets their weights, and drains or removes them as needed. " +
 		"If another program changes or deletes one of the agent's virtual services, the agent undoes the change. Virtual services that the agent did not create are left alone.\n\n" +
 		"In a promotable clone, the promoted instance forwards traffic. If sync_interface is set, the other instances keep a copy of the promoted instance's connection table. Colocate the " +
-		"virtual IP with the promoted instance. You can also run the agent as a plain resource, placed before the virtual IP in a group. The node that runs the resource then forwards traffic.\n\n" + manual(),
+		"virtual IP with the promoted instance. You can also run the agent as a plain resource, placed before the virtual IP in a group. In that case, the node that runs the resource forwards traffic.\n\n" + manual(),
 	Parameters: []resources.Parameter{
 		{Name: "services", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "Virtual services", Long: "The configuration statements (see the agent's description), separated by newlines or semicolons. Set either this parameter or the config parameter. If neither is set, the agent creates no virtual services and only synchronises the connection table."},
 		{Name: "config", Type: resources.ParamString, Unique: true, Reloadable: true, Short: "File with the virtual services", Long: "The file must be the same on every director. It is read again when the resource is reloaded or you run `crm lvs reload`."},

@@ -94,7 +94,7 @@ func (r *replica) awaitHeir(ctx context.Context, p Position, kept map[string]map
 	defer cancel()
 	peers, err := r.peersOf(ctx)
 	if err != nil {
-		r.log.Warn("cannot list the other instances to check whether a replica has all the data", "err", err)
+		r.log.Warn("cannot check whether a replica has all the data, because the other instances cannot be listed", "err", err)
 	}
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()

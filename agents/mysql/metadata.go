@@ -42,7 +42,7 @@ var Metadata = resources.Metadata{
 		{Name: "replication_master_ssl_cert", Type: resources.ParamString, Short: "Certificate of the replica", Long: "The client certificate that the replica presents."},
 		{Name: "replication_master_ssl_key", Type: resources.ParamString, Short: "Key of the replica", Long: "The private key of the replica's certificate."},
 		{Name: "semi_sync", Type: resources.ParamBoolean, Default: "true", Short: "Use semi-synchronous replication",
-			Long: "If true, the primary acknowledges a transaction only after a replica has received it. If no replica is available, the primary stops waiting for replicas and is reported as degraded. " +
+			Long: "If true, the primary acknowledges a transaction only after a replica has received it. If no replica is available, the primary continues without waiting for one, and is reported as degraded. " +
 				"If the primary fails in that state, a replica takes over only if accept_data_loss=true. With semi_sync=false, a replica never takes over from a failed primary unless accept_data_loss=true."},
 		{Name: "accept_data_loss", Type: resources.ParamBoolean, Default: "false", Short: "Promote even if data may be lost",
 			Long: "If true, an instance can be promoted even though it may lack transactions that were acknowledged to clients."},

@@ -129,7 +129,7 @@ func read(op resources.Op) (server, error) {
 		s.log += ".err" // as the server does
 	}
 	if !tableName.MatchString(s.table) {
-		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test_table", "%q is not a table name, such as mysql.user", s.table))
+		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test_table", "%q is not a valid table name; expected a name such as mysql.user", s.table))
 	}
 	s.program, err = program(v.String("binary"))
 	return s, err

@@ -98,7 +98,7 @@ func (s server) overruled(ctx context.Context, op resources.Op) error {
 	}
 	set, _ := s.settings(ctx) // what cannot be read is for a start to report
 	if dir := set["datadir"]; dir != "" && filepath.Clean(dir) != filepath.Clean(s.datadir) && !same(dir, s.datadir) {
-		return fmt.Errorf("%s has datadir=%s, but the agent starts the server with the directory %s instead, because the resource's datadir parameter is not set; set that parameter to the correct directory", s.config, dir, s.datadir)
+		return fmt.Errorf("%s has datadir=%s, but the resource's datadir parameter is not set, so the agent starts the server with the default, %s; set the parameter to the correct directory", s.config, dir, s.datadir)
 	}
 	return nil
 }

@@ -104,7 +104,7 @@ func (a *Server) running(s server) (bool, error) {
 	case threads == 0:
 		return false, nil
 	case other != "":
-		return false, fmt.Errorf("%w (%s is mounted on %s, where %s should be mounted); stop the running NFS server first", errAnother, other, a.paths.lib, s.infodir)
+		return false, fmt.Errorf("%w (%s is mounted on %s, but this resource expects %s there); stop the running NFS server first", errAnother, other, a.paths.lib, s.infodir)
 	case !ours:
 		return false, fmt.Errorf("the server is running without the recovery directory %s, so it has no record of clients from before a failover", s.infodir)
 	}

@@ -14,7 +14,7 @@ var Metadata = resources.Metadata{
 		{Name: "config", Type: resources.ParamString, Unique: true, Short: "Configuration file",
 			Long: "The default is the distribution's file: /etc/php/X.Y/fpm/php-fpm.conf or /etc/php-fpm.conf."},
 		{Name: "pid", Type: resources.ParamString, Unique: true, Short: "Pid file",
-			Long: "The default is the PID file named in the configuration, or /run/php-fpm.pid if it names none."},
+			Long: "The default is the PID file named in the configuration, or /run/php-fpm.pid if the configuration does not name one."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options", Long: "Command-line options for php-fpm, separated by spaces, for example \"-c /etc/php/site.ini\"."},
 		{Name: "pools", Type: resources.ParamString, Short: "Pools to check",
 			Long: "Space-separated pool addresses. If set, every monitor checks these pools. If not set, all configured pools are checked, but only " +

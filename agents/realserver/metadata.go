@@ -19,9 +19,9 @@ var Metadata = resources.Metadata{
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address. Use a virtual IP that moves with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "Separate the port numbers with spaces or commas. A stop waits for TCP connections to these ports to close. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If you give no ports, a stop waits for all connections to the virtual addresses, except with mode=nat, where it does not wait. If you give no ports but set a gateway, all traffic that leaves the node's own networks is routed through the gateway."},
+			Long: "Separate the port numbers with spaces or commas. A stop waits until the TCP connections on these ports have closed. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If you give no ports, a stop waits for all connections to the virtual addresses, except with mode=nat, where it does not wait. If you give no ports but set a gateway, all traffic that leaves the node's own networks is routed through the gateway."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
-			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than this value."},
+			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than drain_timeout."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"}, {Name: "stop", Timeout: "60s"}, {Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},

@@ -185,7 +185,7 @@ func (s source) monitor() error {
 	prefers := slices.ContainsFunc(f.routes, func(r netlink.Route) bool { return sameIP(r.Src, s.ip) })
 	switch {
 	case !prefers:
-		return ocferr.Errorf(resources.NotRunning, "no route to %v has the source address %v", s.to, s.ip)
+		return ocferr.Errorf(resources.NotRunning, "none of the routes to %v has the source address %v", s.to, s.ip)
 	case !f.here:
 		return fmt.Errorf("the route to %v has the source address %v, which is not on this node", s.to, s.ip)
 	case f.subnet != nil && !sameIP(f.subnet.Src, s.ip):

@@ -19,7 +19,7 @@ var NotifyMetadata = resources.Metadata{
 	Short: "Runs programs when this node becomes MASTER, BACKUP or FAULT",
 	Long: "Runs a program whenever the state of a node changes, like keepalived's notify scripts. Configure it as a promotable clone with notify=true, and colocate the promoted instance with the virtual IPs. " +
 		"A promoted instance is in the state MASTER. An unpromoted instance is in the state BACKUP or FAULT, as set by the parameter \"unpromoted\". A stopping instance is in the state STOP. A node always becomes BACKUP before it becomes MASTER. " +
-		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. Before the agent runs the programs for a state change, it gives the programs for the previous change up to 3 seconds to finish. " +
+		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. If programs from the previous state change are still running, the agent waits up to 3 seconds for them before it runs the next ones. " +
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
 	Parameters: []resources.Parameter{
 		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes MASTER", Long: "Runs when the instance is promoted."},

@@ -25,7 +25,7 @@ import (
 // TrackMetadata describes the agent.
 var TrackMetadata = resources.Metadata{
 	Name: "track", Version: "1.0", API: "1.1",
-	Short: "Tracks a network link or a file in a node attribute",
+	Short: "Sets a node attribute to track a network link or a file",
 	Long: "Stores a number in a node attribute that location rules can use, for example \"location web-by-uplink web rule -inf: not_defined uplink or uplink eq 0\". " +
 		"The number comes from a network interface, a file or the value parameter. Configure the resource as a clone with a monitor operation. Changes are detected immediately, regardless of the monitor interval. A lost link or a missing file changes the number, but does not make the resource fail.",
 	Parameters: []resources.Parameter{
@@ -36,8 +36,8 @@ var TrackMetadata = resources.Metadata{
 		{Name: "overwrite", Type: resources.ParamBoolean, Default: "false", Short: "Write the initial content at every start", Long: "If true, every start writes the value of the content parameter to the file, even if the file already exists."},
 		{Name: "value", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Number to store", Long: "This number is stored in the attribute if neither the nic parameter nor the file parameter is set. You can set this parameter with rules, so that the number depends on other node attributes."},
 		{Name: "factor", Type: resources.ParamInteger, Default: "1", Short: "Multiplier for the number", Long: "The tracked number is multiplied by this factor, which is useful if a rule takes its score from the attribute. The result is limited to the range -500000 to 500000."},
-		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "The attribute is raised only after the tracked number has stayed above the attribute's value for this long."},
-		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "The attribute is lowered only after the tracked number has stayed below the attribute's value for this long."},
+		{Name: "rise", Type: resources.ParamTime, Default: "0s", Short: "Delay before an increase takes effect", Long: "How long the tracked number must stay above the attribute's current value before the attribute is raised."},
+		{Name: "fall", Type: resources.ParamTime, Default: "0s", Short: "Delay before a decrease takes effect", Long: "How long the tracked number must stay below the attribute's current value before the attribute is lowered."},
 		{Name: "initial", Type: resources.ParamInteger, Short: "Value of the attribute when the resource starts", Long: "The attribute starts at this value, and even the first change waits for the rise or fall delay. If this parameter is not set, the attribute is immediately set to the tracked number."},
 	},
 	Actions: []resources.ActionSpec{

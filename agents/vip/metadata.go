@@ -8,7 +8,7 @@ var Metadata = resources.Metadata{
 	Name: "IPaddr2", Version: "1.0", API: "1.0",
 	Short: "Manages a virtual IPv4 or IPv6 address",
 	Long: "Adds an address to a network device, announces it to the local network (gratuitous ARP or IPv6 neighbour advertisements), and removes it when stopping. " +
-		"If this node loses contact with the cluster, the node's lease (its time-limited permission to run resources) expires. The kernel then blocks the address automatically, provided that it supports this feature.",
+		"If this node loses contact with the cluster, the node's lease (its time-limited permission to run resources) expires. The address is then blocked automatically, provided that the kernel supports this feature.",
 	Parameters: []resources.Parameter{
 		{Name: "ip", Type: resources.ParamString, Required: true, Unique: true, Short: "IPv4 or IPv6 address",
 			Long: "Use dotted quad or colon notation, without a prefix length."},
@@ -25,7 +25,7 @@ var Metadata = resources.Metadata{
 		{Name: "arp_interval", Type: resources.ParamInteger, Default: "200", Short: "Time between announcements, in milliseconds",
 			Long: "The interval between the announcements that are sent after a start (see arp_count)."},
 		{Name: "arp_count", Type: resources.ParamInteger, Default: "5", Short: "Number of announcements after a start",
-			Long: "The first announcement is sent before the start completes, and the rest are sent in the background. A value of 0 disables both the announcements after a start and the periodic announcements (see announce_refresh). Neighbours then keep sending to the old node until their caches expire."},
+			Long: "The first announcement is sent before the start completes, and the rest are sent in the background. A value of 0 disables the announcements after a start, and also the periodic announcements (see announce_refresh). Neighbours then keep sending to the old node until their caches expire."},
 		{Name: "arp_count_refresh", Type: resources.ParamInteger, Default: "0", Short: "Announcements in each monitor",
 			Long: "How many announcements each recurring monitor sends."},
 		{Name: "announce_refresh", Type: resources.ParamTime, Default: "60s", Short: "Time between periodic announcements",

@@ -112,7 +112,7 @@ func read(params map[string]string) (config, error) {
 		return !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return ip.Is6() != v6 })
 	}
 	source := list("source")
-	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the parameter named excluded")
+	require(alike(c.addresses), "addresses", "IPv4 and IPv6 cannot be mixed; move the addresses of one family to the \"excluded\" parameter")
 	require(alike(c.peers), "peers", "must be in the same family (IPv4 or IPv6) as the advertised addresses")
 	require(alike(source) && len(source) <= 1, "source", "must be a single address in the same family (IPv4 or IPv6) as the advertised addresses")
 	if len(source) > 0 {

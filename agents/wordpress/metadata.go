@@ -7,7 +7,7 @@ var Metadata = resources.Metadata{
 	Name: "wordpress", Version: "1.0", API: "1.0",
 	Short: "Prepares a node to serve a WordPress site",
 	Long: "Prepares a node to serve a WordPress site. Run it as a clone on the site's web nodes. A start checks the site's files, writes the configuration with the database password, and waits for the database. " +
-		"With install=true, it then installs the site if the database does not have it yet. Finally, it verifies that pages render. Monitor operations repeat these checks. " +
+		"With install=true, the agent then installs the site if the database does not have it yet. Finally, the agent verifies that pages render. Monitor operations repeat these checks. " +
 		"If the database does not respond, the WordPress resource is reported as degraded but not restarted; recovery is left to the database resource.",
 	Parameters: []resources.Parameter{
 		{Name: "docroot", Type: resources.ParamString, Default: "/usr/share/wordpress", Short: "Site files", Long: "The directory with WordPress's files."},

@@ -27,7 +27,7 @@ func (d *daemon) reachable() error {
 		return fmt.Errorf("this node's address %s is not on any interface of this machine; if the address has changed, set \"advertise\" in systole.conf to the new address", addr.Addr())
 	}
 	if !transport.Covers(d.conf.Bind, addr) {
-		return fmt.Errorf("this node's address is %s, but the daemon listens on %s; make the bind and advertise settings in systole.conf match", addr, d.conf.Bind)
+		return fmt.Errorf("this node's address is %s, but the daemon listens on %s; change the bind or advertise setting in systole.conf so that the two match", addr, d.conf.Bind)
 	}
 	return nil
 }

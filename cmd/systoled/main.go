@@ -44,7 +44,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	path := flags.String("config", envOr("SYSTOLE_CONF", conf.Path), "configuration `file`; a missing file is treated as empty")
 	witness := flags.Bool("witness", false, "vote, but run no resources (same as witness = yes in the configuration)")
 	format := flags.String("log-format", "", "log format, text or json; overrides the configuration file (default: text on a terminal and in the journal, json elsewhere)")
-	again := flags.Int("reload", 0, "restart the daemon with this `PID` from the installed binary, and wait until the node is back in the cluster")
+	again := flags.Int("reload", 0, "restart the daemon that has this `PID`, using the installed binary, and wait until the node is back in the cluster")
 	trial := flags.Bool(rehearseFlag, false, "check whether this binary could replace the running daemon (used by the daemon before a reload)")
 	version := flags.Bool("version", false, "print the version and exit")
 	switch err := flags.Parse(args); {

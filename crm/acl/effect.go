@@ -25,7 +25,7 @@ func (s *Sight) mayCause(next *Sight) error {
 	was, is := s.orders(), next.orders()
 	for _, key := range slices.SortedFunc(maps.Keys(differing(was.attributes, is.attributes)), nodeAttribute.compare) {
 		if !slices.Contains(modes, key.name) {
-			return s.needsAll(fmt.Sprintf("change attribute %s of node %s, which acts as a command to the cluster", key.name, key.node))
+			return s.needsAll(fmt.Sprintf("change attribute %s of node %s (this attribute acts as a command to the cluster)", key.name, key.node))
 		}
 		if !s.writesPermanent(key) {
 			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with the permission write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))

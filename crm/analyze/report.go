@@ -156,14 +156,14 @@ func (r Report) String() string {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
 	}
 	for _, w := range r.Waits {
-		fmt.Fprintf(&b, "\nWithout fencing, these resources cannot start elsewhere until %s after the loss of %s: %s.\n", w.Bound, w.Node, some(w.Resources))
+		fmt.Fprintf(&b, "\nWithout fencing, some resources cannot start elsewhere until %s after the loss of %s. This affects %s.\n", w.Bound, w.Node, some(w.Resources))
 	}
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(&b, "\nNot analyzed: %s.\n", what)
 	}
 	switch {
 	case r.Stopping == 0 && slices.ContainsFunc(r.Outcomes, Outcome.stopping):
-		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops only when the last node that could run it is the node that it fences. This is expected.\n")
+		fmt.Fprintf(&b, "\nNo service stops in any of these scenarios. A fence device stops only when its own target is the last node left to run it. This is expected.\n")
 	case r.Stopping == 0:
 		fmt.Fprintf(&b, "\nNothing stops in any of these scenarios.\n")
 	case r.Devices != nil && !slices.ContainsFunc(r.Outcomes, func(o Outcome) bool { return len(without(o.Stops, r.Devices))+len(o.Demotes) > 0 }):

@@ -213,7 +213,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return err
 	}
 	if err := json.NewDecoder(body).Decode(out); err != nil {
-		return fmt.Errorf("cannot read the response from %s to %s %s: %w", c.name, method, path, err)
+		return fmt.Errorf("cannot read the response from %s (request: %s %s): %w", c.name, method, path, err)
 	}
 	return nil
 }

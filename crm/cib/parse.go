@@ -251,7 +251,7 @@ func (p *parser) endTag(name string) error {
 	}
 	f := p.open[len(p.open)-1]
 	if f.e.name != name {
-		return p.errorf("end tag </%s> inside <%s> opened on line %d", name, f.e.name, f.e.line)
+		return p.errorf("end tag </%s> does not match <%s>, which was opened on line %d", name, f.e.name, f.e.line)
 	}
 	p.close()
 	return nil

@@ -36,7 +36,7 @@ func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                   "line 1: document has no root element",
 		"<a>":                "line 1: document ends inside <a>",
-		"<a>\n</b>":          "line 2: end tag </b> inside <a> opened on line 1",
+		"<a>\n</b>":          "line 2: end tag </b> does not match <a>, which was opened on line 1",
 		"<a/><b/>":           "second root element",
 		"<a b='1' b='2'/>":   "duplicate attribute b",
 		"<a b='1'c='2'/>":    "no white space before attribute c",

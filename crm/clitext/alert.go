@@ -32,7 +32,7 @@ func (b *builder) alert(s *scan) (*cib.Element, error) {
 		case fits(w, "to"):
 			part, err = b.recipient(s, id)
 		default:
-			err = errorAt(w, "not expected here; use attributes, meta, select or to")
+			err = errorAt(w, "not expected here; use \"attributes\", \"meta\", \"select\" or \"to\"")
 		}
 		if err != nil {
 			return nil, err

@@ -47,7 +47,7 @@ func (b *builder) node(s *scan) (*cib.Element, error) {
 	for s.more() {
 		w := s.next()
 		if w.quoted || !slices.Contains(keywords, w.text) {
-			return nil, errorAt(w, "not expected here; put the keyword attributes or utilization before the values")
+			return nil, errorAt(w, "not expected here; put the keyword \"attributes\" or \"utilization\" before the values")
 		}
 		set, err := b.nvset(s, setTags[w.text], uname, keywords...)
 		if err != nil {

@@ -157,7 +157,7 @@ func (b *builder) dateExpression(s *scan, id string) (*cib.Element, error) {
 		return cib.New("date_expression", "operation", "date_spec", "id", id).
 			WithChildren(spec.With("id", b.fresh(id+"-date_spec"))), nil
 	}
-	return nil, errorAt(op, "unknown date operation; use lt, gt, in or spec")
+	return nil, errorAt(op, "unknown date operation; use \"lt\", \"gt\", \"in\" or \"spec\"")
 }
 
 // inRange reads start=… and end=…, or a start and a duration.

@@ -124,7 +124,7 @@ func makeDir(path string) (*Dir, error) {
 	d := &Dir{path: path}
 	switch _, err := os.Lstat(d.file(fileIdentity)); {
 	case err == nil:
-		return nil, refuse(api.CodeExists, "%s already contains a cluster: run \"crm cluster leave\" to take this node out of that cluster. If this node never finished joining, or is the cluster's last node, stop systoled and delete %s instead", path, path)
+		return nil, refuse(api.CodeExists, "%s already contains a cluster. If this node never finished joining, or is the cluster's last node, stop systoled and delete %s. Otherwise, run \"crm cluster leave\" to take this node out of that cluster", path, path)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}

@@ -157,7 +157,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	api.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
 	return Report{Done: []string{
 		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys are deleted.",
-		"systoled now exits; run systemctl disable systoled to keep it from starting again.",
+		"systoled will now exit; run systemctl disable systoled to keep it from starting again.",
 	}}, nil
 }
 

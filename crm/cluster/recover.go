@@ -103,7 +103,7 @@ func namedLost(others []Member, lost []string) error {
 	}
 	for _, n := range lost {
 		if !slices.Contains(names, n) {
-			return refuse(api.CodeNoSuch, "%s is not one of the other voters of this cluster, which are: %s", n, cmp.Or(strings.Join(names, ", "), "none"))
+			return refuse(api.CodeNoSuch, "%s is not one of the other voters of this cluster (other voters: %s)", n, cmp.Or(strings.Join(names, ", "), "none"))
 		}
 	}
 	if len(missing) > 0 {

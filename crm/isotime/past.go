@@ -53,7 +53,7 @@ func ParsePast(text string, now time.Time) (time.Time, error) {
 		return midnight, nil
 	}
 	if len(clock) < 3 || clock[2] != ':' {
-		return time.Time{}, &SyntaxError{text, "time", "expected a time such as 3:00 after the day"}
+		return time.Time{}, &SyntaxError{text, "time", "the day must be followed by a time, such as 3:00"}
 	}
 	t, err := Parse(clock, midnight)
 	return t, pastError(err, text)

@@ -32,7 +32,7 @@ func lossWarnings(c *cib.CIB, now time.Time) []string {
 
 func waitSentence(node, resources string, proofBy time.Time) string {
 	if proofBy.IsZero() {
-		return fmt.Sprintf("Node %s is lost and may still be running %s. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and confirm that with \"stonith_admin --confirm %s\".", node, resources, node)
+		return fmt.Sprintf("Node %s is lost and may still be running %s. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and then run \"stonith_admin --confirm %s\".", node, resources, node)
 	}
 	return fmt.Sprintf("Node %s is lost and was not fenced. It may still be stopping %s, so the cluster cannot start those resources elsewhere until %s.",
 		node, resources, proofBy.Format("15:04:05 UTC"))

@@ -20,7 +20,7 @@ func TestLossWarnings(t *testing.T) {
 	want := []string{
 		"Node a was fenced at 2026-01-02 03:04:05 UTC: stop of db failed there. This notice disappears automatically 24 hours after the fencing.",
 		"Node b is lost and was not fenced. It may still be stopping db, so the cluster cannot start those resources elsewhere until 03:04:25 UTC.",
-		`Node c is lost and may still be running fs. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and confirm that with "stonith_admin --confirm c".`,
+		`Node c is lost and may still be running fs. The cluster therefore cannot start those resources elsewhere. Bring the node back, or power it off and then run "stonith_admin --confirm c".`,
 	}
 	if got := lossWarnings(c, time.Unix(1767323100, 0)); !slices.Equal(got, want) {
 		t.Errorf("got %q\nwant %q", got, want)

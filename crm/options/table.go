@@ -50,7 +50,7 @@ var watchdogTimeout = func() resources.Parameter {
 	return p
 }()
 
-var shutdownLock = truth("shutdown-lock", "false", "Whether, after a node is shut down cleanly, its resources stay stopped until the node comes back")
+var shutdownLock = truth("shutdown-lock", "false", "Whether a node's resources stay stopped after a clean shutdown of the node, until the node comes back")
 
 const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how many scheduler inputs each DC keeps."
 
@@ -64,7 +64,7 @@ var (
 		text("cluster-name", "", "Name of the cluster, for display and for rules that use #cluster-name"),
 		span("dc-deadtime", "20s", "How long the cluster waits for missing nodes at startup before it may fence them"),
 		span("cluster-recheck-interval", "15min", "Maximum time between rechecks of the cluster state; date rules and failure-timeout take effect on time regardless of this setting"),
-		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. As long as none of these actions finishes, the node is allowed one more action each second. When the DC's own load is above the threshold, all nodes run fewer concurrent actions."),
+		long(text("load-threshold", "80%", "CPU load above which the cluster runs fewer concurrent actions on a node"), "A node whose load is above this threshold runs at most eight concurrent actions per CPU. This limit rises by one action per second for as long as no action finishes. When the DC's own load is above the threshold, all nodes run fewer concurrent actions."),
 		long(number("node-action-limit", "0", "Maximum number of concurrent actions on one node"), "0 lets the cluster decide: up to 32, and fewer when the node is busier than load-threshold."),
 		kept(choice("fence-reaction", "stop", "What a node does when it learns that it has been fenced", "stop", "panic"), "a fenced node has lost its lease (its permission to run resources), so no-quorum-policy determines what it does."),
 		kept(span("election-timeout", "2min", "Timeout for electing a DC"), "the DC is the Raft leader, and the election timeout is derived from detect-within in systole.conf."),
@@ -78,7 +78,7 @@ var (
 		long(choice("two-node-takeover", "fenced", "Which resources a node in a two-node cluster may take over without proof that its peer is powered off", "fenced", "addresses", "everything"),
 			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. If the nodes cannot reach each other even on the network that an IP address belongs to, that address may be active on both nodes. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
 		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) that a node in a two-node cluster pings when its peer stops responding"),
-			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
+			"Separate the addresses with spaces. If a node can reach none of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,
 		shutdownLock,
 	}
@@ -95,14 +95,14 @@ var (
 		span("stonith-timeout", "60s", "Timeout of a fence device action"),
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; the cluster sets this property itself"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
-		long(truth("startup-fencing", "true", "Whether nodes that have not been seen since the cluster started are fenced"), "If false, such a node is not fenced even though it may still be running resources, so data can be corrupted."),
+		long(truth("startup-fencing", "true", "Whether to fence nodes that have not been seen since the cluster started"), "If false, such a node is not fenced even though it may still be running resources, so data can be corrupted."),
 		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when at most half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, one node waits this long (5s if this option is 0) before it fences its peer. The node that waits is the one with fewer promoted resources or, in a tie, with fewer resources overall."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
 		truth("stop-all-resources", "false", "Whether all resources are kept stopped"),
 		truth("stop-orphan-resources", "true", "Whether resources removed from the configuration are stopped"),
-		truth("stop-orphan-actions", "true", "Whether recurring operations removed from the configuration are cancelled"),
+		truth("stop-orphan-actions", "true", "Whether the cluster cancels recurring operations that have been removed from the configuration"),
 		kept(truth("remove-after-stop", "false", "Whether the history of a stopped resource is deleted"), "the history stays until crm resource cleanup or refresh deletes it."),
 		kept(number("pe-error-series-max", "-1", "How many scheduler inputs with errors are kept; -1 keeps all"), inputsElsewhere),
 		kept(number("pe-warn-series-max", "5000", "How many scheduler inputs with warnings are kept"), inputsElsewhere),
@@ -113,13 +113,13 @@ var (
 		number("node-health-yellow", "0", "The score of a health attribute that is yellow"),
 		text("node-health-red", "-INFINITY", "The score of a health attribute that is red"),
 		long(text("accept-unfenced-data", "", "The date on which an administrator accepted the risk of writing shared data without fencing"),
-			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys the data. While fencing is disabled, crm configure therefore refuses resources with shared data unless this property is set, for example to 2026-12-18. The status output continues to warn about the risk."),
+			"With stonith-enabled=false, two nodes may write to a file system or a database at the same time after a failure, which destroys the data. While fencing is disabled, crm configure therefore refuses resources with shared data unless this property is set to a date, such as 2026-12-18. The status output continues to warn about the risk."),
 		long(choice("placement-strategy", "default", "How utilization affects resource placement", "default", "utilization", "minimal", "balanced"),
 			"\"default\" ignores utilization. \"utilization\" excludes nodes that are full. \"minimal\" also packs resources onto as few nodes as possible, and \"balanced\" spreads them evenly."),
 	}
 	manager = []resources.Parameter{
 		long(truth("enable-acl", "false", "Whether access control lists limit what users may see and change"),
-			"Root and hacluster always have full access. If true, every other user needs a role in the acls section."),
+			"If true, every user except root and hacluster needs a role in the acls section. Root and hacluster always have full access."),
 		kept(number("cluster-ipc-limit", "500", "Maximum number of messages queued for a slow client"), "a slow client skips events, but always receives the latest one."),
 	}
 	fencer = []resources.Parameter{

@@ -170,7 +170,7 @@ func (s Settings) Outlook(m Means) string {
 func (r Reach) Price() string {
 	return [...]string{
 		Nothing:    "without a fence device, an administrator must confirm each failure",
-		Addresses:  "a virtual IP may be active on both nodes if they lose all contact, even over the network that the virtual IP is on",
+		Addresses:  "a virtual IP may be active on both nodes if they lose contact on every network, including the one that the virtual IP is on",
 		Everything: "if all links between the two nodes fail, both may run everything, which destroys shared data",
 	}[r]
 }

@@ -108,7 +108,7 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 		}
 		stops := controller.Entries(taken, p.entry(""))[0]
 		for i := range stops.Results {
-			stops.Results[i].Reason = "assumed to be stopped without proof, as two-node-takeover allows"
+			stops.Results[i].Reason = "assumed to be stopped; two-node-takeover allows this without proof"
 		}
 		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, stops)
 		return err

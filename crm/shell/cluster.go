@@ -240,7 +240,7 @@ func (c *call) printToken(ctx context.Context, valid time.Duration, quiet bool) 
 }
 
 func joinFlags(fs *pflag.FlagSet) {
-	fs.String("token-file", "", "read the token from `FILE`, - for standard input")
+	fs.String("token-file", "", "read the token from `FILE` (- for standard input)")
 	bindFlag(fs)
 	fs.String("node", "", "name of this node")
 	fs.Bool("witness", false, "join as a witness, which votes but runs no resources")

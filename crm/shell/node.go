@@ -329,7 +329,7 @@ func (c *call) refuseFencing(ctx context.Context, node string) error {
 	case err != nil:
 		return err
 	case st.Pair != nil && pair.Waits(st.Pair.State):
-		return exit.Errorf(exit.Quorum, "this command cannot fence %s while the two nodes are apart. %s", node, st.Pair.Sentence)
+		return exit.Errorf(exit.Quorum, "this command cannot fence %s while the two nodes are out of contact. %s", node, st.Pair.Sentence)
 	case c.set.force:
 		return nil
 	}

@@ -26,7 +26,7 @@ func tree() *command {
 				{name: "failures", args: "[--depth 2] [--except RESOURCE,…] [--file FILE]", short: "Show which resources would stop, move or be left unprotected if a node or resource failed", flags: analyzeFlags, shows: shows(analyzeFailures, printed),
 					long: "The command simulates the loss of each node, and the permanent failure of each resource on its node. With --depth 2, it also simulates the loss of each pair of nodes. A resource is unprotected if losing one more node would stop it. " +
 						"Quorum requires more than half of the configured nodes. The exit status is 0 if nothing stops in any scenario and 113 otherwise, so the command can be used as an automated check. " +
-						"There is one exception: a fence device does not count as stopped if its only target is the only node left to run it, because a node never fences itself.",
+						"There is one exception: a fence device does not count as stopped if the only node left to run it is also the device's only target. A node never fences itself, so it does not need the device.",
 					example: "crm analyze failures --file cib.xml --except backup"},
 			}},
 			{name: "simulate", args: "[option…]", short: "Show what the cluster would do now (accepts crm_simulate options)", max: -1, raw: true, shows: showsBeside(simulateLive, simulateAnswer), example: "crm simulate -S -d a"},

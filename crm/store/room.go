@@ -64,7 +64,7 @@ func keepRoom(ctx context.Context, dir string, log *slog.Logger) {
 	for warned := false; ; {
 		if r, _ := roomIn(dir); r.spare < spareRoom {
 			if err := allocateSpare(dir); err != nil {
-				log.Debug("the store's disk space reserve could not be fully allocated", "err", err)
+				log.Debug("could not allocate all of the spare disk space for the store", "err", err)
 			}
 		}
 		warning := roomWarning(dir)

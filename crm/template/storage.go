@@ -72,7 +72,7 @@ func (p *planner) storage(i int) {
 	case s.disk.Path == "":
 		p.refuse("%s has no disk %s; %s", s.Node, s.name, remedy)
 	case s.marked && creates:
-		p.refuse("%s on %s was set up earlier as the empty half of the mirror, but the initial data must be created on this disk because it is the smaller of the two; erase the disk with wipefs --all", s.name, s.Node)
+		p.refuse("%s on %s was set up earlier as the empty half of the mirror. However, it is the smaller of the two disks, so the initial data must be created on it. Erase the disk with wipefs --all", s.name, s.Node)
 	case s.made || s.marked:
 	case s.disk.Use != "":
 		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)

@@ -53,11 +53,11 @@ var StonithAdmin = call.Tool{
 		options := fs.StringArrayP("option", "o", nil, "pass the option `NAME=VALUE` to the agent")
 		fromEnv := fs.StringArrayP("env-option", "e", nil, "pass an option to the agent, taking its value from the environment variable OCF_RESKEY_`NAME`")
 		timeout := fs.StringP("timeout", "t", "", "timeout of the operation")
-		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was already fenced within this time")
+		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was fenced less than this long ago")
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
 		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, clear the fencing history")
 		fs.BoolP("broadcast", "b", false, "accepted with -H, but ignored, because all nodes have the same history")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "omit the number of entries from lists; with -H, print only the time of the last fencing")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without the count of entries; with -H, print only the time of the last fencing")
 		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")
 		return onCluster(func(p *program, _ []string) error {
 			for _, name := range *fromEnv {

@@ -144,7 +144,7 @@ var realOptions = []option{
 		r.Upper, err = threshold(s)
 		return err
 	})},
-	{"lower", false, "connection count below which a server that has reached its upper limit gets new connections again", on(func(r *Real, s string) (err error) {
+	{"lower", false, "after the server reaches its upper limit, it gets no new connections until its connection count falls below this number", on(func(r *Real, s string) (err error) {
 		r.Lower, err = threshold(s)
 		return err
 	})},

@@ -208,5 +208,5 @@ func (p *pack) drbd(disk string) {
 	clone := p.config.Define(importer.Object{Kind: "clone", ID: "ms_" + prim, Words: []string{prim,
 		"meta", "promotable=true", "notify=true", "clone-max=2", "clone-node-max=1", "promoted-max=1"}})
 	p.clones = append(p.clones, clone)
-	p.changed("drbddisk::%s becomes the promotable clone %s; the other resources on the line run where it is promoted", disk, clone)
+	p.changed("drbddisk::%s becomes the promotable clone %s; the other resources on the line run where that clone is promoted", disk, clone)
 }

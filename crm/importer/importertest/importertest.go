@@ -99,7 +99,7 @@ func Check(t *testing.T, r importer.Result, sources ...importer.File) {
 		for i, text := range clean.Lines() {
 			l, ok := lines[importer.Place{File: f.Name, Line: i + 1}]
 			if !ok || l.Text != text && utf8.ValidString(text) && !strings.Contains(l.Text, "******") {
-				t.Errorf("line %d of %s is not in the report: %q, there %q", i+1, f.Name, text, l.Text)
+				t.Errorf("line %d of %s is not in the report: the file has %q, but the report has %q", i+1, f.Name, text, l.Text)
 			}
 		}
 	}

@@ -215,7 +215,7 @@ func (t *translator) serviceKey(at importer.Place, c command) (key string, addr 
 	}
 	mark, ok := c.opt["fwmark-service"]
 	if n, err := strconv.ParseUint(mark, 0, 32); !ok || err != nil || n == 0 {
-		return "", addr, fmt.Errorf("the line names no service: expected -t, -u, --sctp-service or -f")
+		return "", addr, fmt.Errorf("this line does not specify a service: expected -t, -u, --sctp-service or -f")
 	}
 	key = "fwmark " + mark
 	if _, six := c.opt["ipv6"]; six {

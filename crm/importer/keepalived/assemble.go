@@ -179,8 +179,8 @@ func (p *plan) device(m *member, on map[string]string) []string {
 	same := true
 	for _, i := range m.of {
 		if i.device.text != m.of[0].device.text && p.nodes == nil {
-			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on that address's subnet", m.of[0].at)
-			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither name. The agent will add each address to the interface that is on that address's subnet", i.at)
+			p.report.Changed(i.device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", m.of[0].at)
+			p.report.Changed(m.of[0].device.at, "%s names a different interface, so the import uses neither of the two interface names. The agent will add each address to the interface that is on that address's subnet", i.at)
 			return nil
 		}
 	}

@@ -221,7 +221,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 		v.peers = []string{take(cmp.Or(own.last("mcast_dst_ip"), global.last(group))).text}
 	}
 	if s := own.last("old_unicast_checksum"); s != nil && s.arg(0) != "never" {
-		p.report.Unsupported(s.at, "the cluster does not support this checksum variant: first remove this line on all routers")
+		p.report.Unsupported(s.at, "the cluster does not support this checksum variant: remove this line on all routers before you migrate")
 	}
 	if s := own.last("vrf"); s != nil {
 		p.report.Unsupported(s.at, "the VRF setting is not imported: the cluster sends its advertisements on the instance's interface, using that interface's routes")

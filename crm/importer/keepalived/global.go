@@ -51,7 +51,7 @@ func init() { // the handlers refer to root through translator.each
 		"track_file":         collected,
 		"vrrp_track_file":    collected,
 		"track_group":        idle("a track_group affects only static addresses, which the cluster does not manage"),
-		"bfd_instance":       drop("BFD is not supported; instead, detect-within in systole.conf sets how quickly a dead node is detected"),
+		"bfd_instance":       drop("BFD is not supported; the detect-within setting in systole.conf determines how quickly a dead node is detected"),
 		"garp_group":         idle("the IPaddr2 agent sends gratuitous ARP separately for each address"),
 		"virtual_server":     func(t *translator, s *statement) { t.virtual(s) },
 		"virtual_server_group": func(t *translator, s *statement) {
@@ -173,7 +173,7 @@ func (t *translator) timeouts(s *statement) {
 		out = append(out, importer.Word{At: s.at, Text: words[0] + "=" + words[1]})
 	}
 	if len(words) > 0 {
-		t.lost(s, "%q is not a timeout: use tcp, tcpfin or udp, followed by seconds", strings.Join(words, " "))
+		t.lost(s, "%q is not a timeout: use tcp, tcpfin or udp, followed by a number of seconds", strings.Join(words, " "))
 	}
 	if len(out) > 1 {
 		t.site.timeouts = out

@@ -279,7 +279,7 @@ func (p *plan) sync(u *unit) importer.Sync {
 		case !same:
 			p.report.Unsupported(d.At, "this setting differs from the one at %s, which is used instead", found.At)
 		case p.nodes == nil && d.Interface != found.Interface:
-			p.report.Unsupported(d.At, "the line at %s names the interface %s, and that interface is used instead of this one; pass the files as NODE=FILE to keep both", found.At, found.Interface)
+			p.report.Unsupported(d.At, "this line's interface is not used, because the line at %s names a different one (%s); pass the files as NODE=FILE to keep both", found.At, found.Interface)
 		default:
 			p.report.Changed(d.At, "the director runs the IPVS connection sync daemons: master on the active node, backup on the others")
 		}

@@ -132,7 +132,7 @@ func (t *translator) connect(v *section, q question) importer.Statement {
 		return words(q.at, "ping")
 	}
 	if q.real.Port() == 0 && t.get(v, "checkport", "").value == "" {
-		t.report.Changed(q.at, "the server has no port to connect to, so it is pinged; consider setting checkport")
+		t.report.Changed(q.at, "no port is given for this server, so the check pings the server instead of connecting to it; consider setting checkport")
 		return words(q.at, "ping")
 	}
 	return words(q.at, "tcp")

@@ -85,7 +85,7 @@ func (t *translator) execute(s setting) {
 	}
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
-			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole adds the file's services to the same director as the others")
+			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole uses one director for this file's services and all other services")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}

@@ -204,7 +204,7 @@ func (t *translator) server(v *virtual, b *block, protocol string) error {
 	port := checked
 	if port != v.port && (v.marked || !v.nat) {
 		port = v.port
-		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because the port can be changed only with NAT and without a firewall mark. Health checks go to port %d", checked)
+		t.report.Changed(get["port"].at, "connections are forwarded to their original port, because only a NAT service that has no firewall mark can change the port. Health checks go to port %d", checked)
 	}
 	weight := t.number(get["weight"], 1, 0, math.MaxUint16)
 	v.Lines = append(v.Lines, importer.Statement{

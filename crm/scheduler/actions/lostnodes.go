@@ -28,7 +28,7 @@ func (p *planner) awaitProof(r *status.Resource, s *step) {
 			s.impossible, s.cause.text = true, r.ID+" may be active on lost node "+p.s.Nodes[n].Name
 			return
 		case s.verb == promote && c != nil && r.Role != status.RolePromoted && p.mayBePromoted(c, n):
-			s.impossible, s.cause.text = true, "an instance may be promoted on lost node "+p.s.Nodes[n].Name
+			s.impossible, s.cause.text = true, "an instance might already be promoted on lost node "+p.s.Nodes[n].Name
 			return
 		}
 	}

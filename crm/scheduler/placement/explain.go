@@ -80,7 +80,7 @@ func chosen(name string, nodes []NodeExplanation) string {
 	why := name + " has the highest score, " + score.Score(best).String()
 	for _, n := range nodes {
 		if n.Node != name && n.Considered && n.Score == best && len(n.Refusals) == 0 {
-			return why + "; ties go to the node with the fewest resources, the node where the resource is active, or the node whose name sorts first"
+			return why + "; ties go to the node with the fewest resources, then to the node where the resource is active, then to the node whose name sorts first"
 		}
 	}
 	return why

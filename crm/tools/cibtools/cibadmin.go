@@ -81,7 +81,7 @@ var Cibadmin = call.Tool{
 		fs.StringVarP(&a.scope, "scope", "o", "", "section to work on: "+fmt.Sprint(cib.Sections()))
 		fs.StringVarP(&a.xpath, "xpath", "A", "", "act on the elements that match this XPath, instead of on a section")
 		fs.BoolVarP(&a.paths, "node-path", "e", false, "with --xpath: print the paths of the matches")
-		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark the parts that the user may read or write; the marks are `text` or color")
+		fs.StringVarP(&a.access, "show-access", "S", "", "with --query and --user: mark the parts that the user may read or write, using `text` or color")
 		fs.Lookup("show-access").NoOptDefVal = "auto"
 		fs.StringP("node", "N", "", "ignored; all nodes have the same CIB")
 		call.Alias(fs, "host", "h", "node")
