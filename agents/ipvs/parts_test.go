@@ -122,7 +122,7 @@ func TestParameters(t *testing.T) {
 	}{
 		{"services", map[string]string{"services": some}, ""},
 		{"sync alone", map[string]string{"sync_interface": "eth1"}, ""},
-		{"nothing", nil, "has no virtual services"},
+		{"nothing", nil, "has neither virtual services"},
 		{"both", map[string]string{"services": some, "config": "/x"}, "set config or services, not both"},
 		{"no file", map[string]string{"config": "/no/such/file"}, "parameter config: stat /no/such/file"},
 		{"fault", map[string]string{"services": "real 10.0.0.1"}, "parameter services: line 1:"},

@@ -49,7 +49,7 @@ func TestRehearsal(t *testing.T) {
 		{"console with a bad certificate", func(t *testing.T, c *conf.Config) { c.Console = free; spoil(t, "console/key.pem") }, "console certificate"},
 		{"bind to a port in use", func(_ *testing.T, c *conf.Config) { c.Bind = busy }, "address already in use"},
 		{"bind to an absent address", func(_ *testing.T, c *conf.Config) { c.Bind = absent }, "does not have this address"},
-		{"bind where nobody dials", func(_ *testing.T, c *conf.Config) { c.Bind = free }, "make the bind and advertise settings"},
+		{"bind where nobody dials", func(_ *testing.T, c *conf.Config) { c.Bind = free }, "change the bind or advertise setting"},
 		{"advertise an absent address", func(_ *testing.T, c *conf.Config) { c.Advertise = absent }, "not on any interface"},
 		{"no watchdog device", func(_ *testing.T, c *conf.Config) { c.Watchdog = c.RunDir + "/none" }, "modprobe softdog"},
 		{"a device that is no watchdog", func(_ *testing.T, c *conf.Config) { c.Witness, c.Watchdog = false, os.DevNull }, "its timeout cannot be read"},

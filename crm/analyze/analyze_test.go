@@ -199,7 +199,7 @@ func TestWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := Report{Waits: waits(root, time.Now())}
-	if want := "Without fencing, these resources cannot start elsewhere until 24.03s after the loss of a: db."; !strings.Contains(r.String(), want) {
+	if want := "Without fencing, some resources cannot start elsewhere until 24.03s after the loss of a. This affects db."; !strings.Contains(r.String(), want) {
 		t.Errorf("the report does not say %q:\n%s", want, r)
 	}
 }
