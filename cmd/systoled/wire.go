@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/netip"
+	"slices"
 
 	"systole/agents/check"
 	"systole/agents/check/probe"
@@ -27,4 +29,12 @@ func (wire) Ping(ctx context.Context, host string) bool {
 	addr, _ := netip.ParseAddr(host) // New refuses one that is not valid
 	ask, err := probe.New(check.Check{Target: netip.AddrPortFrom(addr, 0), Spec: check.Spec{Kind: check.Ping}})
 	return err == nil && ask(ctx).OK
+}
+
+func (wire) Has(host string) bool {
+	all, _ := net.InterfaceAddrs() // without them there is only no warning
+	return slices.ContainsFunc(all, func(a net.Addr) bool {
+		subnet, ok := a.(*net.IPNet)
+		return ok && subnet.IP.Equal(net.ParseIP(host))
+	})
 }

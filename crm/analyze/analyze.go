@@ -40,8 +40,9 @@ type Options struct {
 	KeepQuorum bool
 	// Targets has, for each fence device that can fence only one node, that node.
 	Targets map[string]string
-	// Means is what the nodes can fence each other with, if they are a pair.
-	Means pair.Means
+	// Means is what the nodes can fence each other with, if they are a pair. Unfenceable are those that no working device can switch off.
+	Means       pair.Means
+	Unfenceable []string
 }
 
 // Study is a cluster at rest, and what it runs.

@@ -9,11 +9,12 @@ import (
 	"systole/crm/pair"
 )
 
-// This file keeps the survivor of a pair without fencing to what two-node-takeover allows.
+// This file keeps the survivor of a pair that cannot fence to what two-node-takeover allows.
 
 // lacksProof says whether a scenario leaves one machine of a pair, which must leave something to a person.
 func (s *Study) lacksProof(sc Scenario) bool {
-	return s.pair != nil && !s.pair.Fencing && s.pair.Takeover != pair.Everything && len(s.nodes) == 2 && len(sc.Lost) == 1
+	return s.pair != nil && s.pair.Takeover != pair.Everything && len(s.nodes) == 2 && len(sc.Lost) == 1 &&
+		(!s.pair.Fencing || slices.Contains(s.options.Unfenceable, sc.Lost[0]))
 }
 
 // withinReach bans from the survivor what it neither has nor may take. The scheduler then finds what depends on that.

@@ -1,6 +1,7 @@
 package analyze
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -28,6 +29,20 @@ location l3 own 100: b
 		if !strings.Contains(r.String(), "The two nodes are a pair. If one fails") {
 			t.Errorf("%q:\n%s", options, r)
 		}
+	}
+}
+
+func TestPairTakesNothingFromANodeThatItCannotFence(t *testing.T) {
+	const site = `primitive one mysql
+primitive two mysql
+primitive s stonith:fence_x
+location l1 one 100: a
+location l2 two 100: b
+property stonith-enabled=true
+`
+	_, r := study(t, cluster(t, []string{"a", "b"}, site), Options{Depth: 1, Unfenceable: []string{"a"}})
+	if !slices.Contains(r.of(t, "loss of a").Stops, "one") || len(r.of(t, "loss of b").Stops) > 0 {
+		t.Errorf("only the loss of a should stop a service:\n%s", r)
 	}
 }
 

@@ -8,11 +8,11 @@ import (
 	"systole/crm/status"
 )
 
-// PairMeans says what the two nodes of a pair could fence each other with at present. It serves forecasts for people; no decision
-// depends on it.
-func PairMeans(st *status.Status, v *effective.View) pair.Means {
+// PairMeans says what the two nodes of a pair could fence each other with at present, and which of them has no working device that
+// cuts its power. It serves forecasts for people; no decision depends on it.
+func PairMeans(st *status.Status, v *effective.View) (means pair.Means, unfenceable []string) {
 	if st.LacksFencing() {
-		return pair.NoDevice
+		return pair.NoDevice, nil
 	}
 	var nodes []string
 	for i := range st.Nodes {
@@ -20,18 +20,17 @@ func PairMeans(st *status.Status, v *effective.View) pair.Means {
 			nodes = append(nodes, n.Name)
 		}
 	}
-	means := pair.PowerDevices
 	for _, node := range nodes {
 		s := Read(v, node, nodes)
 		usable := slices.DeleteFunc(slices.Clone(s.ByPower().Devices), func(d Device) bool { return len(d.Nodes) == 0 || !s.Topology && d.Knows(node) == No })
 		switch {
 		case !s.CutsPower() || len(usable) == 0:
-			return pair.NoProof
+			means, unfenceable = pair.NoProof, append(unfenceable, node)
 		case !slices.ContainsFunc(usable, func(d Device) bool { return !down(st, d.ID) }):
-			means = pair.FailedDevice
+			means, unfenceable = max(means, pair.FailedDevice), append(unfenceable, node)
 		}
 	}
-	return means
+	return means, unfenceable
 }
 
 // down says whether a device has failed, and works on no node.

@@ -1,6 +1,8 @@
 package fencing
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"systole/crm/effective"
@@ -26,8 +28,9 @@ func TestPairMeans(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := PairMeans(status.Unpack(root, world.Now), effective.Read(root, world.Now)); got != want {
-			t.Errorf("got %d, want %d for\n%s", got, want, text)
+		got, unfenceable := PairMeans(status.Unpack(root, world.Now), effective.Read(root, world.Now))
+		if got != want || slices.Contains(unfenceable, "n2") != (want == pair.NoProof || want == pair.FailedDevice) || strings.HasPrefix(text, one) && slices.Contains(unfenceable, "n1") {
+			t.Errorf("got %d and %v, want %d for\n%s", got, unfenceable, want, text)
 		}
 	}
 }

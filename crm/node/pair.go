@@ -110,7 +110,8 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 	}
 	now := time.Now()
 	st := status.Unpack(c.Root(), now)
-	r.Maintenance, r.Means = st.Options.Maintenance, fencing.PairMeans(st, effective.Read(c.Root(), now))
+	r.Maintenance = st.Options.Maintenance
+	r.Means, _ = fencing.PairMeans(st, effective.Read(c.Root(), now))
 	return r.Sentence()
 }
 
@@ -145,5 +146,6 @@ type noWire struct{}
 func (noWire) Claimed(context.Context, map[string]string) (bool, error) {
 	return false, errors.ErrUnsupported
 }
+func (noWire) Has(string) bool                   { return false }
 func (noWire) Announce(map[string]string)        {}
 func (noWire) Ping(context.Context, string) bool { return false }

@@ -99,6 +99,8 @@ func (n *testNode) confirm(peer string) error {
 	return n.Backend().ConfirmFence(api.WithPeer(n.c.t.Context(), api.Peer{User: "root"}), peer)
 }
 
+const addressOfA = "192.0.2.11"
+
 // testWire answers from the world.
 type testWire struct{ n *testNode }
 
@@ -106,6 +108,7 @@ func (w testWire) Claimed(_ context.Context, params map[string]string) (bool, er
 	others := slices.DeleteFunc(w.n.c.world.where(params["ip"]), func(node string) bool { return node == w.n.name || w.n.c.nodes[node].unplugged.Load() })
 	return len(others) > 0 && !w.n.unplugged.Load(), nil
 }
+func (w testWire) Has(host string) bool              { return w.n.name == "a" && host == addressOfA }
 func (w testWire) Announce(map[string]string)        { w.n.announced.Add(1) }
 func (w testWire) Ping(context.Context, string) bool { return !w.n.unplugged.Load() }
 
@@ -446,7 +449,7 @@ func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 			}
 			a.powerOff()
 			b.reaches(pair.Isolated)
-			if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "192.0.2.1") || !strings.Contains(r.Sentence(), "stonith_admin --confirm a") {
+			if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "192.0.2.1") || !strings.Contains(r.Sentence(), "stonith_admin --"+wayOut+" a") {
 				t.Errorf("b says: %s", r.Sentence())
 			}
 			var err error
@@ -461,6 +464,19 @@ func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 			c.runsOn("db", "b")
 		})
 	}
+}
+
+func TestPairWarnsOfATieBreakerOnOneOfItsMachines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := couple(t, "two-node-tiebreaker", addressOfA)
+		warned := func() bool {
+			all, _ := b.Backend().Problems(t.Context())
+			return slices.ContainsFunc(all, func(p problem.Problem) bool { return strings.Contains(p.Cause, addressOfA+" is an address of node a") })
+		}
+		c.until("the warning", warned)
+		setOption(t, a, "two-node-tiebreaker", "192.0.2.1")
+		c.until("the end of the warning", func() bool { return !warned() })
+	})
 }
 
 func TestPairRestartsItsDaemons(t *testing.T) {

@@ -84,7 +84,7 @@ func (l *lookout) own() []problem.Problem {
 		l.fault("disk", "The disk of node "+v.name+" is full or hung", v.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
 	if r, paired := v.partner.Report(); paired {
-		all = append(all, l.fault("tie-breaker", "Node "+v.name+" cannot reach a tie-breaker", r.Warnings()...)...)
+		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Warnings()...)...)
 	}
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}

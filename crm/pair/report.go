@@ -15,6 +15,8 @@ type Report struct {
 	// TieBreakers are the configured ones, as one text. Unanswered says that none of them answered when the two were last together.
 	TieBreakers string
 	Unanswered  bool
+	// Own is a tie-breaker that is an address of this machine; "" if none is.
+	Own string
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
@@ -23,7 +25,7 @@ type Report struct {
 // Means is what a pair that has fencing enabled can fence with.
 type Means uint8
 
-// The means.
+// The means, the best first.
 const (
 	PowerDevices Means = iota // each machine has a device that cuts its power
 	FailedDevice              // those of a machine have failed, and are not running
@@ -116,7 +118,11 @@ func (r Report) Sentence() string {
 		if f.Takeover > Nothing {
 			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
-		text += `Check the network of %[1]s. If that network is working, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
+		text += "Check the network of %[1]s. If that network is working, "
+		if f.Fencing && f.Armed {
+			text += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
+		}
+		text += `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	case s == Yielded && f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has stopped " + takes[f.Takeover] + ", because %[2]s may have taken over. Check the links between the two nodes first. " + next
 	case !f.Armed:
@@ -132,13 +138,17 @@ func (r Report) Sentence() string {
 	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers)
 }
 
-// Warnings are sentences about what would keep this machine from taking over, although nothing has failed yet.
+// Warnings are sentences about tie-breakers that would prevent a takeover, although nothing has failed yet.
 func (r Report) Warnings() []string {
-	if !r.Unanswered {
-		return nil
+	switch {
+	case r.Own != "":
+		return []string{fmt.Sprintf("The tie-breaker %[3]s is an address of node %[1]s, so it does not test the network of %[1]s, and %[2]s cannot reach it when %[1]s fails. "+
+			"Set the cluster option two-node-tiebreaker to the address of a third host, such as the gateway.", r.Node, r.Peer, r.Own)}
+	case r.Unanswered:
+		return []string{fmt.Sprintf("Node %[1]s gets no answer when it pings the tie-breaker (%[3]s), so it will not take over automatically if %[2]s fails. "+
+			"Check the network and the firewall, or correct the cluster option two-node-tiebreaker.", r.Node, r.Peer, r.TieBreakers)}
 	}
-	return []string{fmt.Sprintf("Node %[1]s gets no answer when it pings the tie-breaker (%[3]s), so it will not take over automatically if %[2]s fails. "+
-		"Check the network and the firewall, or correct the cluster option two-node-tiebreaker.", r.Node, r.Peer, r.TieBreakers)}
+	return nil
 }
 
 var takes = [...]string{Nothing: "nothing", Addresses: "the virtual IPs and the resources that hold no shared data", Everything: "everything"}

@@ -74,6 +74,7 @@ type Partner struct {
 	pause  time.Duration // of a restart without a grant
 	// tieBreakers are the configured ones, silent those that have not answered while the two were together.
 	tieBreakers, silent []string
+	own                 string // a tie-breaker that is an address of this machine
 
 	loop
 }
@@ -306,8 +307,12 @@ func (p *Partner) Report() (pair.Report, bool) {
 
 // report needs the lock.
 func (p *Partner) report() pair.Report {
-	return pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.state, Facts: p.facts, Failure: p.failure,
+	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.state, Facts: p.facts, Failure: p.failure,
 		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: len(p.silent) > 0 && slices.Equal(p.silent, p.tieBreakers)}
+	if slices.Contains(p.tieBreakers, p.own) { // the option may have been corrected since the last check
+		r.Own = p.own
+	}
+	return r
 }
 
 // entry makes a log entry in the name of the daemon.

@@ -26,6 +26,8 @@ type Wire interface {
 	Announce(params map[string]string)
 	// Ping says whether a host answers before ctx ends.
 	Ping(ctx context.Context, host string) bool
+	// Has says whether a host's address is on this machine.
+	Has(host string) bool
 }
 
 // sight is what the network has answered.
@@ -89,15 +91,19 @@ func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 // rehearseEvery is the pause between two checks of the tie-breakers while the two are together.
 const rehearseEvery = 5 * time.Second
 
-// rehearse finds out before a failure whether a tie-breaker answers. It reports one that is silent twice in a row.
+// rehearse finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
 func (p *Partner) rehearse(ctx context.Context) {
 	var missed []string // those that were silent at the last check
 	for {
 		p.mu.Lock()
 		hosts := p.tieBreakers
 		p.mu.Unlock()
-		answer := p.ping(ctx, hosts)
+		answer, own := p.ping(ctx, hosts), ""
+		if i := slices.IndexFunc(hosts, p.cfg.Wire.Has); i >= 0 {
+			own = hosts[i]
+		}
 		p.mu.Lock()
+		p.own = own
 		switch {
 		case answer == pair.Answered:
 			missed, p.silent = nil, nil

@@ -95,6 +95,8 @@ func (x wire) Claimed(ctx context.Context, params map[string]string) (bool, erro
 
 func (wire) Announce(map[string]string) {}
 
+func (wire) Has(string) bool { return false }
+
 func (x wire) Ping(ctx context.Context, _ string) bool {
 	w := x.m.c.world
 	w.mu.Lock()

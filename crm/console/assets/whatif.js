@@ -54,6 +54,6 @@ export const whatIf = {
       r.pair && el("p", {}, r.pair),
       scenarios(r.outcomes.filter(harm).sort((a, b) => harm(b) - harm(a))),
       harmless.length > 0 && el("details", {}, el("summary", {}, `${count(harmless.length, "other failure")} would stop nothing`), scenarios(harmless)),
-      r.waits?.map((w) => el("p", {}, `Without fencing, these resources cannot start elsewhere until ${w.bound} after the loss of ${w.node}: ${list(grouped(w.resources))}.`))];
+      r.waits?.map((w) => el("p", {}, `Without fencing, some resources cannot start elsewhere until ${w.bound} after the loss of ${w.node}. This affects ${list(grouped(w.resources))}.`))];
   },
 };
