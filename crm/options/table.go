@@ -40,7 +40,7 @@ func simulated(p resources.Parameter) resources.Parameter {
 
 var noQuorum = long(choice("no-quorum-policy", "stop", "What a partition without quorum does with its resources", "stop", "freeze", "ignore", "demote", "suicide"),
 	"\"stop\" stops them. \"freeze\" keeps them running but recovers nothing. \"ignore\" continues as if there were quorum. \"demote\" demotes promotable resources and stops the others. \"suicide\" fences the whole partition. "+
-		"A node also applies no-quorum-policy, without orders from the DC, when its lease (its permission to run resources) expires. In that case, the node uses the last value of this option that it acknowledged.")
+		"If a node's lease (its permission to run resources) expires, the node applies this policy on its own, without orders from the DC. It uses the last value that it acknowledged.")
 
 // watchdogTimeout has a value that is not a time.
 var watchdogTimeout = func() resources.Parameter {

@@ -111,7 +111,7 @@ func TestMeaning(t *testing.T) {
 		"weight in reverse":               {director("track_interface {\n eth1 weight 150 reverse\n}"), []string{"rule -150: link-eth1 eq 1", "VI_1 151: a"}},
 		"file with a weight":              {"track_file f {\n file /run/f\n weight 2 reverse\n init_file 3 overwrite\n}\n" + director("track_file {\n f\n}"), []string{"factor=-2 content=3 file=/run/f overwrite=true", "rule file-f: defined file-f", "-inf: file-f number:lt -253", "VI_1 254: a", "0 not supported"}},
 		"file without a weight":           {"track_file f {\n file /run/f\n}\n" + director("track_file {\n f weight 0\n}"), []string{"-inf: file-f ne 0", "!factor", "0 not supported"}},
-		"file that is not defined":        {director("track_file {\n f\n}"), []string{"there is no track_file f"}},
+		"file that is not defined":        {director("track_file {\n f\n}"), []string{"track_file f is not defined"}},
 		"delay":                           {director("preempt_delay 4.5"), []string{"initial=0 rise=4500ms", "10000: VI_1-here eq 1 or VI_1-settled eq 1", "group VI_1 VI_1-here VI_1-vip", "taken over +preempt_delay"}},
 		"delay of 0":                      {director("preempt_delay 0"), []string{"!settled", "0 not supported"}},
 		"delay of a master":               {director("state MASTER\n preempt_delay 9"), []string{"!settled", "0 not supported"}},

@@ -70,7 +70,7 @@ func (t *translator) tracks(s *statement, i *instance, kind subject) {
 		case kind == aScript:
 			tr.weight, tr.weightAt, tr.reverse = p.weight, p.weightAt, p.reverse
 		case kind == aFile && (f.path.text == "" || f.path.text[0] != '/'):
-			t.lost(line, "there is no track_file %s with an absolute file path", tr.name)
+			t.lost(line, "track_file %s is not defined, or its file path is not absolute", tr.name)
 			continue
 		case kind == aFile:
 			tr.weight, _ = strconv.Atoi(cmp.Or(f.weight.text, "1"))
