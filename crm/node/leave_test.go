@@ -99,7 +99,7 @@ func TestLeaveSaysWhatItWaitsFor(t *testing.T) {
 		for _, step := range []struct {
 			pause time.Duration
 			want  string
-		}{{firstReminder, "In 19m50s"}, {nextReminder, "In 18m50s"}} {
+		}{{firstReminder, "in 19m50s"}, {nextReminder, "in 18m50s"}} {
 			time.Sleep(step.pause)
 			if text, _ := n.waiting.Load().(string); !strings.Contains(text, "to stop r1.") || !strings.Contains(text, step.want) {
 				t.Errorf("it says %q, want r1 and %q", text, step.want)
