@@ -87,7 +87,7 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 			add("Restart", p.s.Nodes[place].Name, up, up.cause.text)
 		default:
 			add("Start", p.s.Nodes[place].Name, up, up.cause.text)
-			if up.awaits != status.NoRes {
+			if up.awaits != status.NoRes && !p.containerDown(r, place) {
 				out[len(out)-1].Awaits = p.s.Resources[up.awaits].ID
 			}
 		}
@@ -145,6 +145,20 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		add("Restart", detail, up, "")
 	}
 	return out
+}
+
+// containerDown tells whether a resource's container, or the machine of the guest that it is placed on, has failed or cannot start. A
+// start in it is listed as blocked like any other, as in the reference.
+func (p *planner) containerDown(r *status.Resource, place status.NodeID) bool {
+	c := r.Container
+	if node := &p.s.Nodes[place]; node.Kind == status.Guest {
+		c = p.s.Resources[node.Connection].Container
+	}
+	if c == status.NoRes {
+		return false
+	}
+	up := p.at(c, start)
+	return p.s.Resources[c].Failed || up != none && p.steps[up].impossible
 }
 
 // onlyStarted tells of a member that is not called unpromoted, because another member of its group has been promoted or demoted, or has failed to start.

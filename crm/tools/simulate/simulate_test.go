@@ -184,3 +184,16 @@ func TestSavedFiles(t *testing.T) {
 		}
 	}
 }
+
+// A start in a container or guest that cannot come up is listed as blocked, even if it also follows a failed resource that is not managed.
+func TestStartInContainerIsBlocked(t *testing.T) {
+	out, code := run(t, "", "-x", filepath.Join("testdata", "contained.xml"), "-S")
+	for _, name := range []string{"web", "app"} {
+		if !regexp.MustCompile(`Start +` + name + ` .*\(blocked\)`).MatchString(out) {
+			t.Errorf("the start of %s is not listed as blocked", name)
+		}
+	}
+	if t.Failed() || code != 0 {
+		t.Errorf("exit status %d, want 0; output:\n%s", code, out)
+	}
+}
