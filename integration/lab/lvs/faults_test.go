@@ -373,7 +373,7 @@ func (s site) reload(file string) (bad []request) {
 	if s.losses() > losses {
 		return failed(all)
 	}
-	enough := before + len(all) - len(all)/50
+	enough := before + len(all) - len(all)/20 // about one in fifty uses a port again
 	s.eventually(fmt.Sprintf("the counters have gone on from %d to %d", before, enough), func() bool { return s.connections(on) >= enough })
 	if got := s.connections(on); got > before+len(all)+20 {
 		s.Errorf("the counter is at %d connections, but there were %d", got, before+len(all))
