@@ -699,7 +699,7 @@ func testCutOffReplicaResigns(t *testing.T) {
 	if got := a.word("SELECT @@global." + waits[a.dialect]); got != "1" {
 		t.Error("a does not wait any more, and b has not resigned")
 	}
-	b.do(resources.ActionMonitor, resources.OK)
+	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
 	if n := c.note("b"); n.State != StateOut {
 		t.Errorf("note of b: %v", n)
 	}

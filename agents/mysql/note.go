@@ -87,6 +87,12 @@ func (n Note) stateOf(m Member, notes map[string]Note) State {
 	return ""
 }
 
+// relies tells whether a node's replica is a member of this primary that lacks nothing.
+func (n Note) relies(node string, notes map[string]Note) bool {
+	m, is := n.Member(node)
+	return is && n.stateOf(m, notes) == StateIn
+}
+
 // String is the note as the CIB keeps it.
 func (n Note) String() string {
 	var b strings.Builder

@@ -151,13 +151,31 @@ func TestReplicaConfirmsOnlyWhenItKeepsUp(t *testing.T) {
 			a.exec("INSERT INTO shop.t VALUES ('" + strings.Repeat("x", 100_000) + "')")
 		}
 		a.do(resources.ActionMonitor, resources.DegradedPromoted)
-		b.do(resources.ActionMonitor, resources.OK)
+		b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
 		if _, is := c.note("a").Member("b"); !is || c.note("b").State != StateOut {
 			t.Errorf("notes %v", c.kept)
 		}
 		lock.Close()
 		c.settle("b holds everything", c.protected("b"), "a", "b")
 	})
+}
+
+// The last word of the primary's monitor may be older than the restart, so the replica has to say it.
+func TestRestartedReplicaIsDegradedUntilItCanTakeOver(t *testing.T) {
+	c, _, b := newPair(t)
+	b.do(resources.ActionMonitor, resources.OK)
+	b.do(resources.ActionStop, resources.OK)
+	b.do(resources.ActionStart, resources.OK)
+	b.await("connected", func(ctx context.Context, s *session) (bool, error) {
+		now, err := s.replication(ctx)
+		return now.connected, err
+	})
+	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
+	if got := c.transient["b"]["readable"]; got != "1" {
+		t.Errorf("readable is %q on a replica that follows its primary", got)
+	}
+	c.settle("b holds everything", c.protected("b"), "a", "b")
+	b.do(resources.ActionMonitor, resources.OK)
 }
 
 // As with Debian's bind-address=127.0.0.1.

@@ -250,7 +250,7 @@ func testReplicaResignsBeforeItFetchesAnew(t *testing.T) {
 	b.stopReplica("SQL_THREAD")
 	a.exec("CREATE DATABASE shop") // confirmed by b
 	b.stopReplica("IO_THREAD")
-	b.do(resources.ActionMonitor, resources.OK)
+	b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
 	if n := c.note("b"); n.State != StateOut {
 		t.Errorf("note of b: %v", n)
 	}

@@ -106,12 +106,23 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	case unfit != nil:
 		err = r.withdraw(ctx, c, notes, self.Filter != "")
 	default:
-		err = r.duty(ctx, c, now, notes, kept)
+		if err = r.duty(ctx, c, now, notes, kept); err == nil && r.semiSync && !last.relies(r.op.Node, notes) {
+			err = r.unproven(ctx)
+		}
 	}
 	if trouble = cmp.Or(trouble, err, untold); trouble != nil { // a duty mostly fails for the primary's sake, and a restart would not help
 		return ocferr.With(resources.Degraded, trouble)
 	}
 	return nil
+}
+
+// unproven says so if the record, as this monitor has left it, would not let this replica take over.
+func (r *replica) unproven(ctx context.Context) error {
+	notes, _, err := r.notes(ctx)
+	if node, primary, _ := Latest(notes); err == nil && !primary.relies(r.op.Node, notes) {
+		return fmt.Errorf("this replica cannot take over yet, because it may still lack writes that the primary %s has acknowledged", node)
+	}
+	return err
 }
 
 // withdraw ends the membership of an unfit replica. One that it never took up is declined only if the primary waits for that,
