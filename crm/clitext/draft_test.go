@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"systole/crm/cib"
 )
 
 // load makes a draft of a text.
@@ -57,6 +59,18 @@ func TestEdits(t *testing.T) {
 		{"the order of two in a colocation set turns round", "colocation k inf: a b c\n", remove("b"), "colocation k inf: c a\n"},
 		{"two that remain of sets keep their order", "colocation k inf: ( c d ) ( a b )\n", remove("d", "b"), "colocation k inf: c a\n"},
 		{"two that do not depend on each other stay a set", "colocation k inf: d ( a b c )\n", remove("d", "b"), "colocation k inf: ( a c )\n"},
+		{"the second of two sets still starts", "order o a:promote b c\n", remove("c"), "order o a:promote b:start\n"},
+		{"a set keeps its own score", `xml <rsc_colocation id="k" score="INFINITY"><resource_set id="s" score="-INFINITY"><resource_ref id="a"/><resource_ref id="b"/><resource_ref id="c"/></resource_set></rsc_colocation>` + "\n",
+			func(d *Draft) error {
+				_, err := d.Delete("c")
+				if set := cib.FindID(d.Configuration(), "s"); err == nil && (set.Get("score") != "-INFINITY" || len(set.Children()) != 2) {
+					return fmt.Errorf("the set is %v", set)
+				}
+				return remove("k")(d)
+			}, ""},
+		{"a tag follows out of a group", "group g a b\ntag t g b c\n", remove("g"), "tag t a b c\n"},
+		{"permissions follow a new name", "role r deny ref:a deny meta:a:x write location:a read ref:b\n", func(d *Draft) error { return d.Rename("a", "z") },
+			"role r \\\n\tdeny ref:z \\\n\tdeny meta:z:x \\\n\twrite location:z \\\n\tread ref:b\n"},
 		{"a group loses a member", "group g a b\n", remove("a"), "group g b\n"},
 		{"an empty group goes, and what is about it", "group g a\nlocation l g 5: n\n", remove("a"), ""},
 		{"constraints follow into a clone", "location l a 5: n\ncolocation k inf: b a\norder o ( a c ) b\n", define("clone x a"),

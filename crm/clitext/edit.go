@@ -143,7 +143,7 @@ func standsAt(group *cib.Element, id, where, other string) bool {
 	return where == "" || at >= 0 && slices.Index(ids, id)-at == map[string]int{"after": 1, "before": -1}[where]
 }
 
-// RemoveFromGroup removes a primitive from a group. The primitive itself stays.
+// RemoveFromGroup removes a primitive from a group. The primitive itself stays; the notes say what no longer applies to it.
 func (d *Draft) RemoveFromGroup(group, id string) error {
 	g, ok := d.findResource(group)
 	if !ok || g.elem.Name() != "group" {
@@ -162,5 +162,13 @@ func (d *Draft) RemoveFromGroup(group, id string) error {
 		return fmt.Errorf("%s is the only resource in group %s; delete the group instead", id, group)
 	}
 	d.put(g.kind, g.at, g.elem.WithChildren(children...))
+	for _, container := range slices.DeleteFunc([]*cib.Element{g.elem, g.in}, func(e *cib.Element) bool { return e == nil }) {
+		d.Notes = append(d.Notes, disinherited(container, []string{id})...)
+		for _, o := range d.objects() {
+			if o.kind.section != "resources" && refersTo(o.elem, container.ID()) && !refersTo(o.elem, id) {
+				d.Notes = append(d.Notes, fmt.Sprintf("%s %s no longer applies to %s", o.kind.keyword, o.id(), id))
+			}
+		}
+	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (d *Draft) followIntoContainer(before *cib.Element, written []string) (note
 	return notes
 }
 
-// followOutOfContainer changes the constraints on a container that is deleted: they now apply to its members.
+// followOutOfContainer changes the constraints and tags on a container that is deleted: they now apply to its members.
 func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (notes []string) {
 	id := container.ID()
 	for _, o := range d.constraints() {
@@ -79,6 +79,30 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 			}
 		}
 		notes = append(notes, d.replaceConstraint(o, members, next...)...)
+	}
+	for _, o := range d.objects() {
+		if o.elem.Name() == "tag" && refersTo(o.elem, id) {
+			others := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return refersTo(o.elem, m) })
+			d.put(o.kind, o.at, listing(o.elem, id, others))
+			notes = append(notes, fmt.Sprintf("tag %s now applies to %s", o.id(), strings.Join(members, ", ")))
+		}
+	}
+	return notes
+}
+
+// disinherited names the settings with which a container held back resources that have left it.
+func disinherited(container *cib.Element, members []string) (notes []string) {
+	verb := "inherit"
+	if len(members) == 1 {
+		verb = "inherits"
+	}
+	for set := range container.Each("meta_attributes") {
+		for pair := range set.Each("nvpair") {
+			name, value := pair.Get("name"), pair.Get("value")
+			if name == "target-role" && strings.EqualFold(value, "Stopped") || name == "maintenance" && cib.True(value) || name == "is-managed" && !cib.True(value) {
+				notes = append(notes, fmt.Sprintf("%s no longer %s %s=%s from %s %s", strings.Join(members, ", "), verb, name, value, container.Name(), container.ID()))
+			}
+		}
 	}
 	return notes
 }
@@ -120,21 +144,26 @@ func mentions(e *cib.Element) (ids []string) {
 // withMembers replaces a container in the constraint's resource sets with its members.
 func withMembers(e *cib.Element, id string, members []string) *cib.Element {
 	for i, set := range e.Children() {
-		var refs []*cib.Element
-		for _, ref := range set.Children() {
-			if ref.Name() != "resource_ref" || ref.ID() != id {
-				refs = append(refs, ref)
-				continue
-			}
-			for _, m := range members {
-				refs = append(refs, ref.With("id", m))
-			}
-		}
-		if len(refs) > len(set.Children()) {
-			e = e.ReplaceChild(i, set.WithChildren(refs...))
+		if set.Name() == "resource_set" && len(members) > 1 && refersTo(set, id) {
+			e = e.ReplaceChild(i, listing(set, id, members))
 		}
 	}
 	return e
+}
+
+// listing returns a resource set or a tag that lists members in place of their container.
+func listing(e *cib.Element, id string, members []string) *cib.Element {
+	var refs []*cib.Element
+	for _, ref := range e.Children() {
+		if ref.ID() != id {
+			refs = append(refs, ref)
+			continue
+		}
+		for _, m := range members {
+			refs = append(refs, ref.With("id", m))
+		}
+	}
+	return e.WithChildren(refs...)
 }
 
 // withoutCloneRoles removes roles such as Promoted from a constraint on a clone, because a single resource has no such roles.

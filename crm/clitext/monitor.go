@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -32,6 +33,9 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 	if !found || rsc.Name() != "primitive" {
 		return &missingError{SyntaxError{w.line, w.text, "there is no such primitive; define it first"}}
 	}
+	if err := OwnsOperations(rsc); err != nil {
+		return errorAt(w, "%v", err)
+	}
 	for op := range rsc.Child("operations").Each("op") {
 		if op.Get("name") != "monitor" || op.Get("role") != roleName(role) || !sameInterval(op.Get("interval"), interval) {
 			continue
@@ -62,6 +66,14 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 	}
 	children[i] = children[i].Append(op)
 	d.put(o.kind, o.at, rsc.WithChildren(children...))
+	return nil
+}
+
+// OwnsOperations returns an error if a primitive refers to the operations of another. An operation added there would be ignored.
+func OwnsOperations(primitive *cib.Element) error {
+	if ops := primitive.Child("operations"); ops != nil && ops.Get("id-ref") != "" {
+		return fmt.Errorf("%s shares the operations %q of another resource; change them there, or give %[1]s its own operations with crm configure edit", primitive.ID(), ops.Get("id-ref"))
+	}
 	return nil
 }
 

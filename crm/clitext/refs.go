@@ -1,6 +1,7 @@
 package clitext
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,7 +9,7 @@ import (
 	"systole/crm/cib"
 )
 
-// This file deletes and renames objects together with everything that refers to them. Afterwards nothing may refer to
+// This file deletes objects together with everything that refers to them. Afterwards nothing may refer to
 // an object that does not exist.
 
 // refAttrs has the attributes that refer to a resource or another object, by tag.
@@ -95,12 +96,9 @@ func (d *Draft) remove(o object, heirs ...string) (notes []string) {
 		}
 	}
 	if len(heirs) > 0 {
-		notes = d.followOutOfContainer(o.elem, heirs)
+		notes = append(d.followOutOfContainer(o.elem, heirs), disinherited(o.elem, heirs)...)
 	}
-	if o.kind.section == "resources" {
-		notes = append(notes, d.forget(o.id())...)
-	}
-	if o.kind.section == "acls" {
+	if o.kind.section == "resources" || o.kind.section == "acls" {
 		notes = append(notes, d.forget(o.id())...)
 	}
 	if o.in == nil {
@@ -198,14 +196,20 @@ func simplify(e *cib.Element) *cib.Element {
 	attr := map[string]string{"rsc_order": "action", "rsc_colocation": "role"}[e.Name()]
 	strict := true
 	for set := range e.Each("resource_set") {
+		if set.Get("id-ref") != "" { // its members are listed elsewhere
+			return e
+		}
 		sets++
 		n := 0
 		for r := range set.Each("resource_ref") {
 			names, roles = append(names, r.ID()), append(roles, set.Get(attr))
 			n++
 		}
-		if n > 1 && (set.Get("sequential") == "false" || set.Get("require-all") == "false") {
-			strict = false
+		for _, a := range set.Attrs() {
+			on, isTruth := cib.ParseBool(a.Value)
+			if a.Name != "id" && a.Name != attr && !(isTruth && (a.Name == "sequential" || a.Name == "require-all") && (on || n == 1)) {
+				strict = false // the simple form cannot say this
+			}
 		}
 	}
 	switch {
@@ -222,86 +226,12 @@ func simplify(e *cib.Element) *cib.Element {
 	}
 	e = e.WithChildren(slices.DeleteFunc(slices.Clone(e.Children()), func(c *cib.Element) bool { return c.Name() == "resource_set" })...)
 	if e.Name() == "rsc_order" {
+		if roles[first] != "" { // a set without an action starts, but the simple form would repeat the first action
+			roles[second] = cmp.Or(roles[second], "start")
+		}
 		e = withRef(e, "first", "first-action", ref{names[first], roles[first]})
 		return withRef(e, "then", "then-action", ref{names[second], roles[second]})
 	}
 	e = withRef(e, "rsc", "rsc-role", ref{names[first], roles[first]})
 	return withRef(e, "with-rsc", "with-rsc-role", ref{names[second], roles[second]})
-}
-
-// Rename changes the id of an object and every reference to it. It also changes the ids of its parts, which begin with
-// the old id (old-instance_attributes…).
-func (d *Draft) Rename(oldID, newID string) error {
-	o, ok := d.find(oldID)
-	switch {
-	case !ok:
-		return fmt.Errorf("there is no object %q; crm configure show lists all objects", oldID)
-	case !validID(newID):
-		return fmt.Errorf("%q is not a valid id; begin with a letter or _ and use only letters, digits, dots, - and _", newID)
-	case o.kind.keyword == "node" || o.kind.section == "":
-		return fmt.Errorf("a %s cannot be renamed", o.kind.keyword)
-	case d.ids[newID] > 0:
-		return fmt.Errorf("the id %q is already in use; choose another", newID)
-	}
-	shared := map[string]bool{}
-	for e := range cib.All(d.Configuration()) {
-		shared[e.Get("id-ref")] = true
-	}
-	renamed := d.renameIn(o.elem, oldID, newID, shared).With("id", newID)
-	if isContainer(o.elem.Name()) { // the members are not part of the name
-		d.swap(o, renamed)
-	} else {
-		d.put(o.kind, o.at, renamed)
-	}
-	for _, other := range d.objects() {
-		if other.elem != renamed && refersTo(other.elem, oldID) && !isContainer(other.elem.Name()) {
-			d.put(other.kind, other.at, redirect(other.elem, oldID, newID))
-		}
-	}
-	return nil
-}
-
-// swap replaces a container with one that has the same members.
-func (d *Draft) swap(o object, e *cib.Element) {
-	d.ids.add(o.elem, -1)
-	d.ids.add(e, 1)
-	d.tree.set(o.at, e)
-}
-
-// renameIn changes the ids that begin with the old id of an object. An id stays if the new one is in use, or if it is shared:
-// something refers to it.
-func (d *Draft) renameIn(e *cib.Element, oldID, newID string, shared map[string]bool) *cib.Element {
-	if rest, found := strings.CutPrefix(e.ID(), oldID+"-"); found && !isReference(e.Name()) && !shared[e.ID()] && d.ids[newID+"-"+rest] == 0 {
-		e = e.With("id", newID+"-"+rest)
-	}
-	children := slices.Clone(e.Children())
-	for i, c := range children {
-		if !cib.IsResource(c.Name()) {
-			children[i] = d.renameIn(c, oldID, newID, shared)
-		}
-	}
-	return e.WithChildren(children...)
-}
-
-// redirect changes references to oldID into references to newID.
-func redirect(e *cib.Element, oldID, newID string) *cib.Element {
-	for _, name := range refAttrs[e.Name()] {
-		if e.Get(name) == oldID {
-			e = e.With(name, newID)
-		}
-	}
-	if e.Name() == "fencing-level" {
-		devices := strings.Split(e.Get("devices"), ",")
-		for i, dev := range devices {
-			if dev == oldID {
-				devices[i] = newID
-			}
-		}
-		e = e.With("devices", strings.Join(devices, ","))
-	}
-	children := slices.Clone(e.Children())
-	for i, c := range children {
-		children[i] = redirect(c, oldID, newID)
-	}
-	return e.WithChildren(children...)
 }

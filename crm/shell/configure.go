@@ -445,6 +445,9 @@ func configureTimeouts(ctx context.Context, c *call) error {
 		if !ok || prim == nil || prim.Name() != "primitive" {
 			return exit.Errorf(exit.NoSuch, "there is no primitive %q", id)
 		}
+		if err := clitext.OwnsOperations(prim); err != nil {
+			return exit.With(exit.Usage, err)
+		}
 		agent, err := c.agents.ParseID(ctx, r.Agent().String())
 		if err != nil {
 			return err
