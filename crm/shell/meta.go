@@ -111,10 +111,11 @@ func withMeta(root *cib.Element, id, name, value string, spare func(value string
 	return root, nil
 }
 
-// putMeta sets a meta attribute of a resource, if possible in a set that it has.
+// putMeta sets a meta attribute of a resource, if possible in a set that it has and does not share.
 func putMeta(root *cib.Element, id, name, value string, now time.Time) *cib.Element {
 	e, _ := change.Resource(root, id)
 	at := change.ResourceAttr("meta_attributes", id, name)
+	at.Private = true
 	for set := range e.Each("meta_attributes") {
 		if set.Child("rule") == nil && set.ID() != "" {
 			at.Default = set.ID()

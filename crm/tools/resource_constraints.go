@@ -3,10 +3,14 @@ package tools
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
 	"systole/crm/model"
+	"systole/crm/scheduler"
+	"systole/crm/score"
+	"systole/crm/status"
 )
 
 // constraints prints the location and colocation constraints of a resource: with
@@ -25,13 +29,35 @@ func (a *resourceCall) constraints(p *program, recursive bool) error {
 			}
 		}
 	}
-	t := stack{p: p, list: model.Decode(c.Root()).Constraints, deep: recursive}
+	t := stack{p: p, list: pairwise(c.Root(), p.now), deep: recursive}
 	t.locations(id, "", "")
 	for _, dependents := range []bool{true, false} {
 		t.seen = map[string]bool{id: true}
 		t.colocated(id, "", "", dependents)
 	}
 	return nil
+}
+
+// pairwise returns the constraints, with each colocation of sets, tags or templates replaced by the pairs that the scheduler makes of it.
+func pairwise(root *cib.Element, now time.Time) (list model.Constraints) {
+	r := scheduler.Schedule(root, now, scheduler.Options{})
+	role := func(limit status.Role) string {
+		return map[status.Role]string{status.RolePromoted: "Promoted", status.RoleUnpromoted: "Unpromoted"}[limit]
+	}
+	for _, c := range r.Status.Config.Constraints {
+		k, is := c.(*model.Colocation)
+		if !is || change.FindResource(r.Status, k.Dependent) != nil && change.FindResource(r.Status, k.Primary) != nil && k.Sets == nil {
+			list = append(list, c)
+			continue
+		}
+		for _, b := range r.Placement.Bonds {
+			if b.ID == k.ID {
+				list = append(list, &model.Colocation{ID: k.ID, Dependent: r.Status.Resources[b.Dependent].BaseID, Primary: r.Status.Resources[b.Primary].BaseID,
+					PrimaryRole: role(b.PrimaryRole), Score: score.Score(b.Score).String()})
+			}
+		}
+	}
+	return list
 }
 
 // stack walks through colocations and prints as it goes.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
@@ -100,7 +101,7 @@ func (a *resourceCall) editAttribute(p *program, name string, one func(*effectiv
 		on := a.where(status.Unpack(root, p.now))
 		ids := []string{a.resource}
 		if a.recursive && a.meta {
-			ids = dependents(root, a.resource)
+			ids = dependents(root, a.resource, p.now)
 		}
 		for i, id := range ids {
 			owners, err := a.owners(p, root, id, name)
@@ -158,8 +159,8 @@ func (a *resourceCall) deleteParameter(p *program, name string) error {
 }
 
 // dependents are a resource and all that is placed with it, directly or not.
-func dependents(root *cib.Element, id string) []string {
-	out, constraints := []string{id}, model.Decode(root).Constraints
+func dependents(root *cib.Element, id string, now time.Time) []string {
+	out, constraints := []string{id}, pairwise(root, now)
 	for i := 0; i < len(out); i++ {
 		_, in := change.Resource(root, out[i])
 		if in != nil && in.Name() == "group" { // a clone stands for what it copies, and a group does not

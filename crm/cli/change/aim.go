@@ -12,11 +12,24 @@ import (
 // the owner has no such pair of its own, or if the caller has named a set or a pair already.
 func (a Attr) InForce(v *effective.View, owner *cib.Element, on effective.Attributes) (Attr, bool) {
 	set, pair := v.Origin(owner, a.Tag, a.Name, on)
-	if a.Set != "" || a.ID != "" || pair == nil || pair.Get("id-ref") != "" || !slices.Contains(owner.Children(), set) {
+	if a.Set != "" || a.ID != "" || pair == nil || pair.Get("id-ref") != "" || !slices.Contains(owner.Children(), set) || a.avoids(v, set) {
 		return a, false
 	}
 	a.Set, a.ID = set.ID(), pair.ID()
 	return a, true
+}
+
+// avoids says whether a private change must stay out of a set.
+func (a Attr) avoids(v *effective.View, set *cib.Element) bool {
+	if !a.Private {
+		return false
+	}
+	for e := range cib.All(v.Config.Source) {
+		if e.Get("id-ref") == set.ID() {
+			return true
+		}
+	}
+	return false
 }
 
 // Aim narrows an attribute to the place where [Set] takes effect on a node: the owner's pair that is in force, or else a set

@@ -20,6 +20,8 @@ type Attr struct {
 	Name string
 	// Default is the id of a set that has to be made.
 	Default string
+	// Private keeps the change out of a set that other objects refer to.
+	Private bool
 
 	score string       // of a set that has to be made
 	among *cib.Element // the configuration, whose ids a new pair must not take; nil if it is not known

@@ -130,6 +130,9 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 	if rsc.Instance != "" && r.Resource != rsc.BaseID {
 		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, but a constraint can only apply to the whole clone; specify %s instead", r.Resource, rsc.BaseID)
 	}
+	if r.Promoted && !slices.ContainsFunc(s.Resources, func(m status.Resource) bool { return m.Promotable && s.Top(m.Index) == s.Top(rsc.Index) }) {
+		return out, nil, exit.Errorf(exit.Usage, "%s is not promotable, so it has no promoted role; omit --promoted", r.Resource)
+	}
 	if r.Lifetime != "" {
 		until, err := lifetimeEnd(r.Lifetime, now)
 		if err != nil {

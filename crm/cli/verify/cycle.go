@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -76,16 +77,17 @@ func (c *checker) contain(g orders, e *cib.Element) {
 // ordered adds one constraint.
 func (c *checker) ordered(g orders, e *cib.Element) {
 	link := func(first, firstAction, then, thenAction string) {
-		if firstAction == "" {
-			firstAction = "start"
+		if first != then || first == e.Get("first") && then == e.Get("then") { // a tag may include the other side, which then waits only for the rest
+			g.add(step{first, firstAction, true}, step{then, thenAction, false}, e.ID())
 		}
-		if thenAction == "" {
-			thenAction = firstAction
-		}
-		g.add(step{first, firstAction, true}, step{then, thenAction, false}, e.ID())
 	}
 	if e.Child("resource_set") == nil {
-		link(e.Get("first"), e.Get("first-action"), e.Get("then"), e.Get("then-action"))
+		action := cmp.Or(e.Get("first-action"), "start")
+		for _, first := range c.standsFor(e.Get("first")) {
+			for _, then := range c.standsFor(e.Get("then")) {
+				link(first, action, then, cmp.Or(e.Get("then-action"), action))
+			}
+		}
 		return
 	}
 	var before []string
@@ -93,9 +95,9 @@ func (c *checker) ordered(g orders, e *cib.Element) {
 	for set := range e.Each("resource_set") {
 		var members []string
 		for r := range set.Each("resource_ref") {
-			members = append(members, r.ID())
+			members = append(members, c.standsFor(r.ID())...)
 		}
-		action := set.Get("action")
+		action := cmp.Or(set.Get("action"), "start")
 		sequential := set.Get("sequential") != "false"
 		if sequential {
 			for i := 1; i < len(members); i++ {
@@ -117,6 +119,17 @@ func (c *checker) ordered(g orders, e *cib.Element) {
 			before = nil
 		}
 	}
+}
+
+// standsFor returns the resources that a name in a constraint means: itself, or those of a tag or a template.
+func (c *checker) standsFor(name string) (ids []string) {
+	if c.rsc[name] != nil {
+		return []string{name}
+	}
+	for _, r := range c.view.Named(name) {
+		ids = append(ids, r.ID)
+	}
+	return ids
 }
 
 // report finds one cycle for each place one can begin at, and says what it is made of.
