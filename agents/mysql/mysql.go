@@ -63,7 +63,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		return ocferr.Absent(op, err)
 	}
 	if promotable(op) {
-		return a.replica(s, op).execute(ctx)
+		return s.withRoom(op, a.replica(s, op).execute(ctx))
 	}
 	switch op.Action {
 	case resources.ActionStart:
@@ -80,7 +80,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = fmt.Errorf("outside a promotable clone, %w", ocferr.Unsupported("mysql", op.Action))
 	}
-	return ocferr.Result(ctx, err)
+	return s.withRoom(op, ocferr.Result(ctx, err))
 }
 
 // promotable tells whether the instance is of a promotable clone.
