@@ -312,6 +312,9 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 		return err
 	}
 	statements = objectsOnly(statements)
+	if err := d.definedOnce(statements); err != nil {
+		return err
+	}
 	work, keepOrder := d.Clone(), mode != LoadUpdate && d.sortedAsShown(statements)
 	if mode != LoadUpdate {
 		work.clear(mode == LoadPush)

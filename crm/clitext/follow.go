@@ -90,7 +90,7 @@ func (d *Draft) followOutOfContainer(container *cib.Element, members []string) (
 	return notes
 }
 
-// disinherited names the settings with which a container held back resources that have left it.
+// disinherited tells resources that have left a container which of its settings held them back or configured them.
 func disinherited(container *cib.Element, members []string) (notes []string) {
 	verb := "inherit"
 	if len(members) == 1 {
@@ -103,6 +103,9 @@ func disinherited(container *cib.Element, members []string) (notes []string) {
 				notes = append(notes, fmt.Sprintf("%s no longer %s %s=%s from %s %s", strings.Join(members, ", "), verb, name, value, container.Name(), container.ID()))
 			}
 		}
+	}
+	if container.Child("instance_attributes") != nil {
+		notes = append(notes, fmt.Sprintf("%s no longer %s the parameters of %s %s", strings.Join(members, ", "), verb, container.Name(), container.ID()))
 	}
 	return notes
 }

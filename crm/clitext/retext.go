@@ -3,6 +3,7 @@ package clitext
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // Edit replaces objects with a text that the user has edited. Objects in ids that the text no longer defines are deleted; all
-// others are created or changed. The text may be XML, as Show prints it. It returns the notes of Delete.
+// others are created or changed, but an existing object must be in ids. The text may be XML, as Show prints it. It returns the notes of Delete.
 func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 	work := d.Clone()
 	read := work.editText
@@ -20,6 +21,20 @@ func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 	defined, err := read(text)
 	if err != nil {
 		return nil, err
+	}
+	selected := map[string]bool{} // the XML of a container includes its members
+	for _, id := range ids {
+		selected[id] = true
+		if o, ok := d.findResource(id); ok {
+			for e := range cib.All(o.elem) {
+				selected[e.ID()] = true
+			}
+		}
+	}
+	for _, o := range d.objects() {
+		if now, _ := work.find(o.id()); defined[o.id()] && !selected[o.id()] && now.elem != nil && !Equivalent(o.elem, now.elem) {
+			return nil, fmt.Errorf("%s %q already exists and is not one of the objects being edited; choose another id, or edit it too", o.kind.keyword, o.id())
+		}
 	}
 	var gone []string
 	for _, id := range ids {

@@ -109,8 +109,8 @@ func configureLoad(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if len(bytes.TrimSpace(doc)) == 0 {
-		return exit.With(exit.DataErr, named(args[1], errors.New("the input is empty, so nothing was loaded; to delete the configuration, use crm configure erase")))
+	if len(bytes.TrimSpace(doc)) == 0 || mode != clitext.LoadUpdate && clitext.Blank(string(doc)) {
+		return exit.With(exit.DataErr, named(args[1], errors.New("the input defines no objects, so nothing was loaded; to delete the configuration, use crm configure erase")))
 	}
 	e, err := c.editing(ctx)
 	if err != nil {

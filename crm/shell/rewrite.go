@@ -97,7 +97,7 @@ func configureFilter(ctx context.Context, c *call) error {
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("the filter %s failed: %w", c.args[0], err)
 	}
-	if len(c.args) == 1 && strings.TrimSpace(out.String()) == "" {
+	if len(c.args) == 1 && clitext.Blank(out.String()) {
 		return exit.Errorf(exit.DataErr, "filter %s printed nothing, so nothing was changed; to delete the configuration, use crm configure erase", c.args[0])
 	}
 	notes, err := e.draft.Edit(ids, out.String())

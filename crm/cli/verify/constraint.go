@@ -7,6 +7,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/options"
 )
@@ -39,6 +40,16 @@ func (c *checker) constraints() {
 		if k, ok := k.(*model.Colocation); ok && c.view.Config.JoinsTemplates(k) {
 			c.add(cib.Warning, k.ID, "a colocation between two templates has no effect; put each template's resources into a tag, and colocate the two tags")
 		}
+		if o, ok := k.(*model.Order); ok && o.FirstAction == "promote" && o.ThenAction == "" && c.lacksRoles(o.Then) {
+			c.add(cib.Warning, o.ID, "the constraint has no effect, because it orders the promotion of %s, which is not promotable; write %[1]s:start", o.Then)
+		}
+	}
+	for role := range c.conf.Child("acls").Each("acl_role") {
+		for p := range role.Each("acl_permission") {
+			if id := p.Get("reference"); id != "" && cib.FindID(c.conf, id) == nil {
+				c.add(cib.Warning, role.ID(), "the rule \"%s ref:%s\" has no effect, because there is no object %[2]s; change or remove the rule", p.Get("kind"), id)
+			}
+		}
 	}
 	for level := range c.conf.Child("fencing-topology").Each("fencing-level") {
 		for _, dev := range strings.Split(level.Get("devices"), ",") {
@@ -48,6 +59,16 @@ func (c *checker) constraints() {
 			}
 		}
 	}
+}
+
+// lacksRoles says whether a name is that of a resource that can never be promoted.
+func (c *checker) lacksRoles(id string) bool {
+	r, ok := c.view.Resource(id)
+	if !ok || r.Outermost().Bundle != nil {
+		return false
+	}
+	r, _ = c.view.Resource(r.Outermost().ID)
+	return r.Kind != model.Clone || !effective.ReadClone(r.Resource, c.view.Meta(r), 0).Promotable
 }
 
 // names checks one reference of a constraint.

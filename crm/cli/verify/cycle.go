@@ -21,24 +21,33 @@ type edge struct {
 	why string
 }
 
-// orders is the graph of mandatory order.
+// orders is the graph of order constraints.
 type orders map[step][]edge
 
 func (o orders) add(from, to step, why string) { o[from] = append(o[from], edge{to, why}) }
 
-// cycles finds mandatory order constraints that chase each other.
-func (c *checker) cycles() { c.orders().report(c) }
+// cycles finds order constraints that chase each other. An optional order counts only while both of its resources have to start.
+func (c *checker) cycles() {
+	before := len(c.found)
+	c.orders("Mandatory").report(c, cib.Error, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints")
+	if len(c.found) == before {
+		c.orders("Mandatory", "Optional").report(c, cib.Warning, "the order constraints form a cycle through %s (%s), so these resources wait for each other for ever if they all have to start at once; delete one of the constraints")
+	}
+}
 
-func (c *checker) orders() orders {
+func (c *checker) orders(kinds ...string) orders {
 	g := orders{}
 	for _, e := range c.order {
 		c.contain(g, e)
 	}
 	for e := range c.conf.Child("constraints").Each("rsc_order") {
-		if kind := e.Get("kind"); kind != "" && !strings.EqualFold(kind, "Mandatory") || e.Get("score") == "0" {
-			continue
+		kind := cmp.Or(e.Get("kind"), "Mandatory")
+		if e.Get("score") == "0" {
+			kind = "Optional"
 		}
-		c.ordered(g, e)
+		if slices.ContainsFunc(kinds, func(k string) bool { return strings.EqualFold(k, kind) }) {
+			c.ordered(g, e)
+		}
 	}
 	return g
 }
@@ -133,7 +142,7 @@ func (c *checker) standsFor(name string) (ids []string) {
 }
 
 // report finds one cycle for each place one can begin at, and says what it is made of.
-func (g orders) report(c *checker) {
+func (g orders) report(c *checker, severity cib.Severity, format string) {
 	const (
 		open = iota + 1
 		done
@@ -146,7 +155,7 @@ func (g orders) report(c *checker) {
 		for _, e := range g[s] {
 			switch state[e.to] {
 			case open:
-				c.cycle(append(slices.Clone(path), e))
+				c.cycle(append(slices.Clone(path), e), severity, format)
 			case 0:
 				path = append(path, e)
 				visit(e.to)
@@ -166,7 +175,7 @@ func (g orders) report(c *checker) {
 }
 
 // cycle reports a path whose last edge leads back into it.
-func (c *checker) cycle(path []edge) {
+func (c *checker) cycle(path []edge, severity cib.Severity, format string) {
 	last := path[len(path)-1].to
 	begin := len(path) - 1
 	for begin > 0 && path[begin-1].to != last {
@@ -188,7 +197,7 @@ func (c *checker) cycle(path []edge) {
 	for _, w := range why {
 		if !strings.Contains(w, " ") {
 			constraints = append(constraints, w)
-			c.told[w] = true
+			c.told[w] = c.told[w] || severity == cib.Error
 		}
 	}
 	object := "order"
@@ -196,6 +205,5 @@ func (c *checker) cycle(path []edge) {
 		object = constraints[0]
 	}
 	slices.Sort(why)
-	c.add(cib.Error, object, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints or make it Optional",
-		strings.Join(names, ", "), strings.Join(why, ", "))
+	c.add(severity, object, format, strings.Join(names, ", "), strings.Join(why, ", "))
 }

@@ -11,6 +11,7 @@ import (
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/options"
+	"systole/crm/redact"
 )
 
 // This file names what works with Pacemaker and Corosync and not here. docs/limits.md has the same list.
@@ -97,10 +98,16 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 }
 
 // Moving is what has to be done if the configuration comes from Pacemaker, and cannot be told from one of our own.
-func Moving(root *cib.Element) []Finding {
+func Moving(root *cib.Element) (found []Finding) {
 	conf := root.Child("configuration")
 	if conf == nil {
 		return nil
+	}
+	for e := range cib.All(conf) {
+		if e.Name() == "nvpair" && e.Get("value") == redact.Reference {
+			found = append(found, Finding{Severity: cib.Warning, Object: e.ID(), Foreign: true,
+				Msg: "the secret value of " + e.Get("name") + " is not part of this file: store it with crm resource secret set, if you have not already done so"})
+		}
 	}
 	var sign string
 	switch o := options.Read(conf, time.Now()); {
@@ -109,8 +116,8 @@ func Moving(root *cib.Element) []Finding {
 	case o.Truth("have-watchdog"):
 		sign = "have-watchdog=true"
 	default:
-		return nil
+		return found
 	}
-	return []Finding{{Severity: cib.Warning, Object: "property", Foreign: true,
-		Msg: sign + " relies on a watchdog, but sbd is not supported: set watchdog in systole.conf on every node, if you have not already done so"}}
+	return append(found, Finding{Severity: cib.Warning, Object: "property", Foreign: true,
+		Msg: sign + " relies on a watchdog, but sbd is not supported: set watchdog in systole.conf on every node, if you have not already done so"})
 }

@@ -27,7 +27,7 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	if !slices.Contains(fstypes, "gfs2") {
 		return
 	}
-	after, g := map[step]bool{}, c.orders()
+	after, g := map[step]bool{}, c.orders("Mandatory")
 	for _, other := range c.view.Resources() {
 		if isControld(other) {
 			g.reach(step{other.ID, "start", true}, after)

@@ -151,6 +151,9 @@ func deviceGets(id resources.AgentID, name string) bool {
 
 // operations checks what can be told without the agent.
 func (c *checker) operations(r effective.Resource) {
+	if clitext.OwnsOperations(r.Source) != nil && r.Source.Child("operations").Child("op") != nil {
+		c.add(cib.Warning, r.ID, "the operations listed here are ignored, because the resource uses the operations of another resource ($id-ref); remove either the operations or the $id-ref")
+	}
 	for _, op := range r.Ops {
 		for _, attr := range []string{"interval", "timeout"} {
 			value := op.Source.Get(attr)

@@ -80,7 +80,7 @@ func TestCheck(t *testing.T) {
 		{"circle of two", "order o1 d e\norder o2 e d", []string{"error: o1: the mandatory order constraints form a cycle through"}},
 		{"circle through a group", "group g d e\norder o e d", []string{"error: o: the mandatory order constraints form a cycle through"}},
 		{"circle of sets", "order o1 ( d e ) f\norder o2 f d", []string{"error: o1: the mandatory order constraints form a cycle through"}},
-		{"optional orders make no circle", "order o1 Optional: d e\norder o2 Mandatory: e d", nil},
+		{"circle with an optional order", "order o1 Optional: d e\norder o2 Mandatory: e d", []string{"warning: o1: the order constraints form a cycle through"}},
 		{"together and apart", "colocation c1 -inf: d e\ncolocation c2 inf: e d", []string{"warning: c1: d must not run with e, but other colocations or a group keep them together"}},
 		{"apart in a group", "group g d e\ncolocation c1 -inf: d e", []string{"warning: c1: d must not run with e", "warning: c1: the constraint refers to d, which is a member of the group g", "warning: c1: the constraint refers to e, which is a member of the group g"}},
 		{"apart on a clone", "clone k f\ncolocation c1 inf: d k\ncolocation c2 inf: e k\ncolocation c3 -inf: d e", nil},
