@@ -14,26 +14,27 @@ import (
 // others are created or changed, but an existing object must be in ids. The text may be XML, as Show prints it. It returns the notes of Delete.
 func (d *Draft) Edit(ids []string, text string) (notes []string, err error) {
 	work := d.Clone()
-	read := work.editText
+	read, selected := work.editText, map[string]bool{}
+	for _, id := range ids {
+		selected[id] = true
+	}
 	if strings.HasPrefix(strings.TrimSpace(text), "<") {
 		read = work.editXML
+		for _, top := range d.section("resources") { // the XML of a resource shows all of the container that it is in
+			if all := slices.Collect(cib.All(top)); slices.ContainsFunc(all, func(e *cib.Element) bool { return selected[e.ID()] }) {
+				for _, e := range all {
+					selected[e.ID()] = e.ID() != ""
+				}
+			}
+		}
 	}
 	defined, err := read(text)
 	if err != nil {
 		return nil, err
 	}
-	selected := map[string]bool{} // the XML of a container includes its members
-	for _, id := range ids {
-		selected[id] = true
-		if o, ok := d.findResource(id); ok {
-			for e := range cib.All(o.elem) {
-				selected[e.ID()] = true
-			}
-		}
-	}
 	for _, o := range d.objects() {
 		if now, _ := work.find(o.id()); defined[o.id()] && !selected[o.id()] && now.elem != nil && !Equivalent(o.elem, now.elem) {
-			return nil, fmt.Errorf("%s %q already exists and is not one of the objects being edited; choose another id, or edit it too", o.kind.keyword, o.id())
+			return nil, fmt.Errorf("%s %q already exists and is not one of the objects being edited; select it as well, or choose another id", o.kind.keyword, o.id())
 		}
 	}
 	var gone []string

@@ -130,7 +130,7 @@ func (r Relocation) begin(s *status.Status, now time.Time) (Relocated, *status.R
 	if rsc.Instance != "" && r.Resource != rsc.BaseID {
 		return out, nil, exit.Errorf(exit.InvalidParam, "%s is one instance of a clone, but a constraint can only apply to the whole clone; specify %s instead", r.Resource, rsc.BaseID)
 	}
-	if r.Promoted && !slices.ContainsFunc(s.Resources, func(m status.Resource) bool { return m.Promotable && s.Top(m.Index) == s.Top(rsc.Index) }) {
+	if top := &s.Resources[s.Top(rsc.Index)]; r.Promoted && !top.Promotable && top.Kind != model.Bundle {
 		return out, nil, exit.Errorf(exit.Usage, "%s is not promotable, so it has no promoted role; omit --promoted", r.Resource)
 	}
 	if r.Lifetime != "" {
