@@ -91,7 +91,7 @@ func TestOutsiderThatConfirms(t *testing.T) {
 		attach(true, 2)
 		for range 3 {
 			a.says(resources.ActionMonitor, resources.DegradedPromoted, "a replica outside the cluster")
-			b.do(resources.ActionMonitor, resources.OK)
+			b.says(resources.ActionMonitor, resources.Degraded, "cannot take over yet")
 		}
 		a.kill()
 		c.running("b")
