@@ -153,7 +153,7 @@ func (c *Config) assign(key, value string, line int, first map[string]int) error
 		return unknown(key)
 	}
 	if before := first[key]; before != 0 {
-		return fmt.Errorf("%s is already set in line %d: remove one of the two", key, before)
+		return fmt.Errorf("%s is already set on line %d: remove one of the two lines", key, before)
 	}
 	first[key] = line
 	if err := o.set(c, value); err != nil {

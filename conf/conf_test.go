@@ -91,7 +91,7 @@ func TestErrorsNamePlaceAndRemedy(t *testing.T) {
 		{"voters", `f:1: "voters" is not of the form key = value`},
 		{"voters = 0", "f:1: voters = 0: not a valid number of voters; use a number from 1 to 9"},
 		{"voters = many", "f:1: voters = many: not a valid number of voters; use a number from 1 to 9"},
-		{"voters = 3\n#\nvoters = 5", "f:3: voters is already set in line 1: remove one of the two"},
+		{"voters = 3\n#\nvoters = 5", "f:3: voters is already set on line 1: remove one of the two lines"},
 		{"detect-within = 500", "f:1: detect-within = 500: not a valid duration; use a number and a unit"},
 		{"detect-within = 1ms", "f:1: detect-within = 1ms: detect-within 1ms is not valid: choose a value from"},
 		{"bind = localhost", "f:1: bind = localhost: not a valid address; use an IP address and a port"},
@@ -101,7 +101,7 @@ func TestErrorsNamePlaceAndRemedy(t *testing.T) {
 		{"witness = maybe", "f:1: witness = maybe: not a valid value; use yes or no"},
 		{"node-name = a b", `f:1: node-name = a b: "a b" is not a valid node name`},
 		{"inputs = -1", "f:1: inputs = -1: not a valid number of inputs; use a number from 0"},
-		{"group = a b", "f:1: group = a b: not a valid group name; use the name of one group"},
+		{"group = a b", "f:1: group = a b: not a valid group name; specify a single group"},
 	}
 	for _, r := range rows {
 		_, err := Parse("f", strings.NewReader(r.text))

@@ -26,7 +26,7 @@ type Option struct {
 // options is the table of all keys, in the order of the sample file.
 var options = []Option{
 	{"node-name", "NAME", "",
-		"The name that \"crm cluster init\" and \"crm cluster join\" give this node. If empty, the host name without its domain is used. A node that is already in a cluster keeps its name.",
+		"The name that \"crm cluster init\" and \"crm cluster join\" assign to this node. If empty, the host name without its domain is used. A node that is already in a cluster keeps its name.",
 		func(c *Config, v string) error {
 			c.NodeName = v
 			if v == "" {
@@ -59,7 +59,7 @@ var options = []Option{
 		"The directory for the local socket, and for state that must survive a daemon restart but not a reboot. It must be on a tmpfs.",
 		func(c *Config, v string) error { c.RunDir = v; return absolute(v) }},
 	{"log-level", "debug|info|warn|error", "info",
-		"How much to log. At the level \"info\", a quiet cluster logs nothing.",
+		"How much to log. At the \"info\" level, an idle cluster logs nothing.",
 		func(c *Config, v string) error { return logLevel(&c.LogLevel, v) }},
 	{"log-format", "auto|text|json", "auto",
 		"The format of log messages. \"text\" is for people. \"json\" is for programs, and adds machine-readable records for some facts that are otherwise logged only as sentences. \"auto\" selects text for the journal or a terminal, and json for a file. In both text and json format, journal entries have a priority, so \"journalctl -u systoled -p 4\" shows only warnings and errors.",
@@ -203,7 +203,7 @@ func logLevel(l *slog.Level, v string) error {
 
 func oneWord(v string) error {
 	if strings.ContainsAny(v, " \t:/") {
-		return errors.New("not a valid group name; use the name of one group")
+		return errors.New("not a valid group name; specify a single group")
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func directory(key, path string, mode os.FileMode) error {
 	probe, err := os.CreateTemp(path, ".probe-*")
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("%s %s: no permission to write: run systoled as root, or change the directory's owner", key, path)
+		return fmt.Errorf("%s %s: no write permission: run systoled as root, or change the directory's owner", key, path)
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%s %s is on a read-only file system: remount it, or set %s to another directory", key, path, key)
 	case errors.Is(err, syscall.ENOSPC):

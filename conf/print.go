@@ -35,7 +35,7 @@ systole.conf \- configuration of the cluster daemon systoled
 Lines of the form
 .IR key " = " value .
 Empty lines are ignored. A comment begins with # at the start of a line or after a space.
-Every setting is optional, each key may appear only once, and the file itself may be missing.
+Every setting is optional, each key may appear only once, and the file itself does not have to exist.
 The file is read when systoled starts. Cluster-wide settings are stored in the CIB, not in this file.
 .SH KEYS
 `)

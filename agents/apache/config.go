@@ -110,7 +110,7 @@ func (p *parser) read(text string, depth int) error {
 		case name == "include" || name == "includeoptional":
 			for _, text := range p.open(p.path(w[1])) {
 				if p.included++; p.included > maxIncluded || depth >= maxDepth {
-					return fmt.Errorf("the directive Include %s is nested too deeply; check whether a file includes itself", w[1])
+					return fmt.Errorf("the Include directive for %s is nested too deeply; check whether a file includes itself", w[1])
 				}
 				if err := p.read(text, depth+1); err != nil {
 					return err

@@ -131,7 +131,7 @@ func fromValues(v resources.Values) (server, error) {
 	s.options = append([]string{"-DSTATUS"}, s.options...) // configurations for the well-known agent may ask for it
 	for _, name := range []string{"statusurl", "testurl"} {
 		page, err := web.OnServer(v.String(name), "", "")
-		refuse(err != nil || page != "" && web.Address(page) == "", name, "expected a URL or a path, such as http://127.0.0.1/server-status")
+		refuse(err != nil || page != "" && web.Address(page) == "", name, "expected a path or a URL, such as http://127.0.0.1/server-status")
 	}
 	refuse(!filepath.IsAbs(s.program) || strings.HasSuffix(s.program, "ctl"), "httpd", "expected the full path of the server binary itself, such as %s", l.program)
 	refuse(v.String("port") != "" && (v.Int("port") < 1 || v.Int("port") > 65535), "port", "%d is not a port", v.Int("port"))

@@ -21,8 +21,8 @@ var kinds = []struct {
 	{DNS, 53, "a DNS query returns NOERROR with at least one record"},
 	{SMTP, 25, "the server greets with code 220 and accepts EHLO (or HELO)"},
 	{FTP, 21, "the server greets with code 220; if `user` is set, the login must succeed"},
-	{IMAP, 143, "the server greets with OK; if `user` is set, the login must succeed"},
-	{POP3, 110, "the server greets with +OK; if `user` is set, the login must succeed"},
+	{IMAP, 143, "the server sends an OK greeting; if `user` is set, the login must succeed"},
+	{POP3, 110, "the server's greeting is +OK; if `user` is set, the login must succeed"},
 	{LDAP, 389, "the server accepts a bind, which is anonymous unless `user` is set; if `base` is set, that entry must exist"},
 	{MySQL, 3306, "the server sends a greeting rather than an error; if `user` is set, a query must return a row"},
 	{PgSQL, 5432, "the server reports that it accepts connections; if `user` is set, a query must return a row"},
@@ -202,7 +202,7 @@ var options = []option{
 	{name: "retry", common: true, doc: "how many times a failed check is retried while the server is up. The failure counts towards `fall` only if all the retries fail too", field: func(s *Spec) value { return &intValue{&s.Retry, 0, maxCount} }},
 	{name: "delay-retry", common: true, doc: "delay before each retry", field: func(s *Spec) value { return &durationValue{&s.DelayRetry, 0, maxInterval} }},
 	{name: "jitter", common: true, doc: "maximum random delay added to each check", field: func(s *Spec) value { return &durationValue{&s.Jitter, 0, maxInterval} }},
-	{name: "warmup", common: true, doc: "period over which the first checks of all servers are spread (0 runs them all at once)", field: func(s *Spec) value { return &durationValue{&s.Warmup, 0, maxInterval} }},
+	{name: "warmup", common: true, doc: "period over which the first checks of all servers are spread (0 runs them all immediately)", field: func(s *Spec) value { return &durationValue{&s.Warmup, 0, maxInterval} }},
 	{name: "slow-start", common: true, doc: "time over which a recovered server ramps up to its full weight", field: func(s *Spec) value { return &durationValue{&s.SlowStart, 0, maxInterval} }},
 	{name: "initial", common: true, doc: "whether a new server counts as `up` or `down` until its first check has finished", field: func(s *Spec) value { return (*verdictValue)(&s.Initial) }},
 	{name: "port", kinds: ported, common: true, doc: "port to check, instead of the real server's own port", field: func(s *Spec) value { return (*portValue)(&s.Port) }},
@@ -235,7 +235,7 @@ func (o option) scope() string {
 // Reference is the manual of kinds and options: two lists in Markdown.
 func Reference() string {
 	var b strings.Builder
-	b.WriteString("The following kinds of check are available. Each entry says when the check passes, and lists the options specific to that kind. A value after an option is its default.\n\n")
+	b.WriteString("The following kinds of check are available. Each entry says when the check passes, and lists the options specific to that kind. Default values are shown after the option names.\n\n")
 	for _, k := range kinds {
 		fmt.Fprintf(&b, "- `%s`: %s.", k.kind, k.doc)
 		var own []string

@@ -113,7 +113,7 @@ func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, er
 		d += time.Duration(n) * unit
 	}
 	if d == 0 {
-		return 0, fmt.Errorf("drbdsetup does not report the ping-int and ping-timeout of %s: %.80q", resource, out)
+		return 0, fmt.Errorf("drbdsetup does not report ping-int and ping-timeout for %s: %.80q", resource, out)
 	}
 	return d, nil
 }

@@ -27,7 +27,7 @@ var dummyMeta = resources.Metadata{
 	Parameters: []resources.Parameter{
 		stateParam, sleepParam,
 		{Name: "fake", Type: resources.ParamString, Default: "dummy", Short: "Any text", Long: "The value has no effect; change it to test how the cluster handles a parameter change."},
-		{Name: "fail_start_on", Type: resources.ParamString, Short: "Node to fail on", Long: "Name of a node on which the start fails."},
+		{Name: "fail_start_on", Type: resources.ParamString, Short: "Node to fail on", Long: "Name of a node on which the start operation will fail."},
 	},
 	Actions: actions("migrate_to", "migrate_from", "reload"),
 }

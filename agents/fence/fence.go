@@ -67,7 +67,7 @@ func (c Config) Find(typ string) (*Agent, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("fence agent %s is not installed: there is no %s", typ, path)
+		return nil, fmt.Errorf("fence agent %s is not installed: %s does not exist", typ, path)
 	case err != nil:
 		return nil, fmt.Errorf("cannot access the fence agent %s: %w", typ, err)
 	case info.IsDir() || info.Mode()&0o111 == 0:

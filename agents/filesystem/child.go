@@ -176,7 +176,7 @@ func writeTest(file string) error {
 		return err
 	}
 	if string(got) != want {
-		return fmt.Errorf("%s: the text read back differs from the text written", file)
+		return fmt.Errorf("%s: the text that was read back does not match what was written", file)
 	}
 	return nil
 }

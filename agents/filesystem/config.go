@@ -156,6 +156,6 @@ func (c config) allowed(op resources.Op) error {
 	if c.kind() != onBlock || !c.sharedByClone(op) {
 		return nil
 	}
-	return fmt.Errorf("a clone would mount %s on several nodes at once, which destroys a file system of type %s: "+
+	return fmt.Errorf("a clone would mount %s on several nodes at the same time, which would destroy this %s file system: "+
 		"do not clone this resource, or set force_clones=true if each node has a device of its own", c.device, c.fstype)
 }

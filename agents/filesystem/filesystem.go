@@ -134,7 +134,7 @@ func (a *Agent) alone(ctx context.Context, c config, d device) (hint string, err
 	ext, err := a.try(ctx, "claim", d.path)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return "", fmt.Errorf("%s is in use: it is either mounted in another mount namespace%s or part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
+		return "", fmt.Errorf("%s is in use: either it is mounted in another mount namespace%s, or it is part of another device, such as a RAID array or an LVM volume", c.device, inNamespaces(d.dev))
 	case err != nil:
 		return "", err
 	case ext == "mmp":

@@ -68,7 +68,7 @@ func (c config) locksWith(op resources.Op, protocol, table, cluster string) erro
 		return ocferr.Errorf(resources.ErrConfigured, "%s uses the lock protocol %s, so mounting it on several nodes would corrupt it: switch to lock_dlm (tunegfs2 -o lockproto=lock_dlm)", c.device, protocol)
 	case protocol != "lock_dlm":
 	case cluster == "":
-		return errors.New("GFS2 needs a clone of ocf:systole:controld, ordered to start before this file system")
+		return errors.New("GFS2 needs a clone of ocf:systole:controld, and an order constraint that starts the clone before this file system")
 	case its != cluster:
 		return ocferr.Errorf(resources.ErrConfigured, "%s belongs to the cluster %q, but this cluster is %q; unmount the file system on all nodes, then run tunegfs2 -o locktable=%[3]s:%[4]s %[1]s", c.device, its, cluster, name)
 	}

@@ -9,7 +9,7 @@ var Metadata = resources.Metadata{
 	Short: "Mounts a file system",
 	Long: "Mounts a local, network, in-memory or bind file system. By default, a monitor only reads the mount table, so it never hangs. " +
 		"With OCF_CHECK_LEVEL=10, the monitor also reads from the device or directory. With OCF_CHECK_LEVEL=20, it also writes a file and reads it back. " +
-		"The monitor fails if another mount hides the file system. A stop also unmounts anything that is mounted inside or on top of the file system. Earlier mounts hidden underneath the file system stay mounted. " +
+		"The monitor fails if another mount hides the file system. The stop operation also unmounts anything that is mounted inside or on top of the file system. Any earlier mounts that are hidden underneath the file system are left in place. " +
 		"Processes that keep the file system busy are logged and killed. The stop succeeds only when the file system is unmounted.",
 	Parameters: []resources.Parameter{
 		{Name: "device", Type: resources.ParamString, Required: true, Short: "What to mount",
@@ -25,11 +25,11 @@ var Metadata = resources.Metadata{
 		{Name: "run_fsck", Type: resources.ParamString, Default: "auto", Short: "When to run fsck before mounting",
 			Long: "With \"auto\", only file systems without a journal (ext2, vfat, exfat, minix) are checked. With \"force\", any file system on a block device is checked. With \"no\", nothing is checked. fsck makes only the repairs that are safe without confirmation."},
 		{Name: "fast_stop", Type: resources.ParamBoolean, Default: "no", Short: "Do not wait for processes that use the file system",
-			Long: "If true, processes that keep the file system busy get one second to exit before they are killed, and the stop fails soon afterwards if the file system is still busy. If false, the processes get up to a third of the stop timeout, and the unmount is retried until the timeout."},
+			Long: "If true, processes that are using the file system get one second to exit before they are killed. If the file system is still busy, the stop operation fails soon afterwards. If false, the processes get up to a third of the stop timeout, and the unmount is retried until the timeout."},
 		{Name: "force_clones", Type: resources.ParamBoolean, Default: "false", Short: "Allow clones of a local file system",
-			Long: "By default, the agent refuses to run a local file system as a clone, because mounting a local file system on two nodes at once destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
+			Long: "By default, the agent refuses to run a local file system as a clone, because mounting a local file system on two nodes at the same time destroys it. Set this to true only if the device parameter refers to a separate device on each node."},
 		{Name: "force_unmount", Type: resources.ParamString, Default: "true", Short: "Kill processes that block the unmount",
-			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because this agent always finds such processes by the safe method, which cannot hang. With \"false\", the processes keep running, and the stop operation fails with a list of them."},
+			Long: "With \"true\" or \"safe\", the agent kills processes that keep the file system busy. The two values are equivalent, because this agent always finds such processes by the safe method, which cannot hang. With \"false\", the processes keep running, and the stop operation fails and lists them."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "60s"},

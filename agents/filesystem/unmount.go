@@ -75,7 +75,7 @@ func (a *Agent) released(ctx context.Context, c config, unmounted bool) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is unmounted from %s, but the kernel is still using the device", c.device, c.dir)
+			return fmt.Errorf("%s has been unmounted from %s, but the kernel is still using the device", c.device, c.dir)
 		case <-tick.C:
 		}
 	}

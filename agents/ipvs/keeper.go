@@ -358,7 +358,7 @@ func hasNodes(c config.Config) bool {
 // setRole makes the director active or standby.
 func (k *keeper) setRole(r control.Role) error {
 	if r != control.Active && r != control.Standby {
-		return fmt.Errorf("role %q is not known: use active or standby", r)
+		return fmt.Errorf("unknown role %q: use active or standby", r)
 	}
 	if !k.configured {
 		return errors.New("the director has no configuration yet: configure it before assigning a role")

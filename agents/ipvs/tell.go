@@ -52,7 +52,7 @@ func (c *crier) add(argv, env []string, changes []director.Change) {
 	c.waiting = append(c.waiting, changes[:room]...)
 	c.mu.Unlock()
 	if over := len(changes) - room; over > 0 {
-		c.say(fmt.Sprintf("alerts for %d state changes of real servers were dropped, because the queue is full (%d changes are waiting)", over, changesWaiting))
+		c.say(fmt.Sprintf("alerts for %d real server state changes were dropped, because the queue is full (%d changes are waiting)", over, changesWaiting))
 	}
 	c.wake()
 }
@@ -75,7 +75,7 @@ func (c *crier) run(ctx context.Context) {
 		}
 		err := c.tell(ctx)
 		if err != nil && wait == tellAgain {
-			c.say(fmt.Sprintf("cannot report state changes of real servers to the cluster, so alerts are delayed; retrying: %v", err))
+			c.say(fmt.Sprintf("cannot report real server state changes to the cluster, so alerts are delayed; retrying: %v", err))
 		}
 		select {
 		case <-ctx.Done():

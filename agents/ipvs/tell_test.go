@@ -57,7 +57,7 @@ func TestCrier(t *testing.T) {
 		if got, want := strings.Join(told, ", "), fmt.Sprintf("/tell 1, /tell 5, /tell %d", changesWaiting); got != want {
 			t.Errorf("told %s, want %s", got, want)
 		}
-		if len(said) != 3 || !strings.Contains(said[0], "alerts for 1 state changes of real servers were dropped") || !strings.Contains(said[1], "no daemon") {
+		if len(said) != 3 || !strings.Contains(said[0], "alerts for 1 real server state changes were dropped") || !strings.Contains(said[1], "no daemon") {
 			t.Errorf("said %q", said)
 		}
 	})

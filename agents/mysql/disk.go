@@ -21,7 +21,7 @@ func (s server) withRoom(op resources.Op, res resources.Result) resources.Result
 		unix.Statfs(s.datadir, &fs) != nil || fs.Blocks == 0 || fs.Bavail*uint64(fs.Bsize) >= leastRoom {
 		return res
 	}
-	full := fmt.Sprintf("the file system of %s is full, so the server cannot write; free some space", s.datadir)
+	full := fmt.Sprintf("the file system containing %s is full, so the server cannot write; free some space", s.datadir)
 	if res.Reason != "" {
 		full += " (" + res.Reason + ")"
 	}

@@ -84,7 +84,7 @@ func (s server) occupies(p proc.Process) bool {
 
 // astray says so if the server that has the data was started with another pid file or socket.
 func (s server) astray(p proc.Process) error {
-	const text = "%w: process %d is running on the data directory %s but does not use the configured %s %s; stop that process, and disable the unit that starts it"
+	const text = "%w: process %d is using the data directory %s but not the configured %s %s; stop that process, and disable the unit that starts it"
 	switch {
 	case !given(p, "pid-file", s.pidfile) && proc.ReadPIDFile(s.pidfile) != p.PID:
 		return fmt.Errorf(text, errOther, p.PID, s.datadir, "pid file", s.pidfile)

@@ -108,7 +108,7 @@ func judge(f Facts) (v Verdict, err error) {
 	}
 	line := lineage(f, last, known)
 	if !slices.ContainsFunc(line, func(i Instance) bool { return i.Node == f.Self }) {
-		lacks := fmt.Sprintf("%s may lack writes that %s accepted as primary", f.Self, node)
+		lacks := fmt.Sprintf("%s may be missing writes that %s accepted while it was the primary", f.Self, node)
 		switch {
 		case len(line) > 0: // accept_data_loss does not apply
 			return Verdict{}, fmt.Errorf("%s; %s has newer data and must be promoted instead", lacks, line[0].Node)
@@ -132,7 +132,7 @@ func judge(f Facts) (v Verdict, err error) {
 		}
 		why, v.Loss = "accept_data_loss=true allows the promotion, although "+err.Error(), true
 	}
-	v.Proof = fmt.Sprintf("%s is at position %q and is the most up to date of the instances %s; %s", best.Node, v.Target, describe(line), why)
+	v.Proof = fmt.Sprintf("%s is at position %q and is the most up-to-date instance (compared: %s); %s", best.Node, v.Target, describe(line), why)
 	if !v.Loss && (last.State == StateIn || !behind(f.Notes, last.Term)) {
 		v.State = StateIn
 	}
@@ -204,7 +204,7 @@ func complete(f Facts, line []Instance, best Instance, node string, last Note, k
 		switch state := last.stateOf(m, f.Notes); {
 		case state == "":
 		case state != StateIn || !present(m.Node):
-			return "", fmt.Errorf("the data of the replica on %s is not available now, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
+			return "", fmt.Errorf("the replica on %s cannot provide its data at the moment, and no other replica is known to have the latest transactions of the last primary, %s", m.Node, node)
 		default:
 			in = append(in, m.Node)
 		}
@@ -228,7 +228,7 @@ func describe(line []Instance) string {
 type DivergedError struct{ Node, Primary, What string }
 
 func (e DivergedError) Error() string {
-	return fmt.Sprintf("cannot rejoin as a replica: the data of %s has diverged from the primary %s: %s", e.Node, e.Primary, e.What)
+	return fmt.Sprintf("cannot rejoin as a replica: the data on %s has diverged from the primary (%s): %s", e.Node, e.Primary, e.What)
 }
 
 // Joins tells whether an instance may follow a primary: its history must be a
@@ -240,7 +240,7 @@ func Joins(self, primary Instance) error {
 	}
 	shared := slices.IndexFunc(primary.History, func(p Promotion) bool { return p.Term == self.Term && p.Nonce == self.Nonce })
 	if shared < 0 && self.Term > 0 {
-		return diverged("this instance records a promotion (number %d) that is not in the primary's history", self.Term)
+		return diverged("this instance has a record of a promotion (number %d) that is not in the primary's history", self.Term)
 	}
 	if shared+1 == len(primary.History) {
 		return nil // both are in the same term, which one server wrote

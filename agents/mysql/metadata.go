@@ -11,7 +11,7 @@ var Metadata = resources.Metadata{
 		"Start and monitor operations verify that the server uses the configured data directory and configuration file. The agent never stops any other server. " +
 		"Disable the distribution's systemd units for the server, including mariadb.socket. " +
 		"In a promotable clone, the agent also manages GTID replication. This requires notify=true, a monitor for each role, and at least MariaDB 10.5.9 or MySQL 8.4. " +
-		"An instance is promoted only if it is proven to have every acknowledged write. If the data of a former primary has diverged, that instance cannot rejoin as a replica. " +
+		"An instance is promoted only if it is proven to have every acknowledged write. If a former primary's data has diverged, that instance cannot rejoin as a replica. " +
 		"An instance is reported as degraded whenever a failover would not work.",
 	Parameters: []resources.Parameter{
 		{Name: "binary", Type: resources.ParamString, Short: "Server program",

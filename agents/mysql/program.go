@@ -158,7 +158,7 @@ func (s server) install(ctx context.Context, owner ids) error {
 		return err
 	}
 	if len(entries) > 0 {
-		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: a new database needs an empty directory, and this directory holds files that are not a database", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "cannot create a database in %s: the directory must be empty, but it contains non-database files", s.datadir)
 	}
 	installer, own, err := s.installer(ctx)
 	if err != nil {

@@ -19,7 +19,7 @@ func (r *replica) needsRebuild(why error, primary string) error {
 }
 
 func (r *replica) rebuilding(primary string) string {
-	return fmt.Sprintf("to rebuild the instance, run on %s: mv -T %[2]s %[2]s.old && %s && chown -R %s:%s %[2]s && crm resource cleanup %[6]s",
+	return fmt.Sprintf("to rebuild the instance, run this on %s: mv -T %[2]s %[2]s.old && %s && chown -R %s:%s %[2]s && crm resource cleanup %[6]s",
 		r.op.Node, r.datadir, fmt.Sprintf(rebuild[r.dialect], r.datadir, primary, r.socket), r.user, r.group, r.name())
 }
 

@@ -86,7 +86,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		score, trouble = -1, fmt.Errorf("no primary is running, and this replica cannot take over now: %w", backlog)
 	case !led, unfit != nil:
 	case notFollowing != nil:
-		trouble = fmt.Errorf("this replica is not following the primary %s: %w", node, notFollowing)
+		trouble = fmt.Errorf("this replica is not following the primary (%s): %w", node, notFollowing)
 	case !now.connected:
 		trouble = fmt.Errorf("this replica cannot replicate from the primary %s at %s (%s): %s", node, now.source, cmp.Or(now.fetchError, "no response"), r.linkAdvice(ctx, c))
 	case !last.Is(self.Term, self.Nonce):
@@ -120,7 +120,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 func (r *replica) unproven(ctx context.Context) error {
 	notes, _, err := r.notes(ctx)
 	if node, primary, _ := Latest(notes); err == nil && !primary.relies(r.op.Node, notes) {
-		return fmt.Errorf("this replica cannot take over yet, because it may still lack writes that the primary %s has acknowledged", node)
+		return fmt.Errorf("this replica cannot take over yet, because it may still lack writes that the primary (%s) has acknowledged", node)
 	}
 	return err
 }

@@ -96,7 +96,7 @@ func (s server) prepare(ctx context.Context) error {
 		return nil
 	}
 	if !s.create {
-		return ocferr.Errorf(resources.ErrInstalled, "%s holds no database: is its file system mounted? Set enable_creation=true to create an empty database", s.datadir)
+		return ocferr.Errorf(resources.ErrInstalled, "%s does not contain a database: is its file system mounted? Set enable_creation=true to create an empty database", s.datadir)
 	}
 	return s.install(ctx, owner)
 }

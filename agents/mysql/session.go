@@ -207,7 +207,7 @@ func timedOut(err error) bool { return refusal(err, 1205) }
 // crowded tells whether a login was refused because the server, or the account, has all the connections it may have.
 func crowded(err error) bool { return refusal(err, 1040, 1203, 1226) }
 
-const noRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections, and do not let applications use an administrator account, because they can then take the connection that is reserved for administrators"
+const noRoom = "the server is running, but has no free connection for the agent (%w): raise max_connections. Also, do not let applications log in as an administrator, or they may take the connection reserved for administrators"
 
 // denied tells whether a login was refused for its user or password. MySQL may tell an unknown user that its plugin is missing.
 func denied(err error) bool { return refusal(err, 1045, 1698, 1524) }

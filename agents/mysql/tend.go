@@ -112,7 +112,7 @@ func (r *replica) unconfirmed(ctx context.Context, c *session, count int) (stall
 		return false, err
 	}
 	if count > 0 {
-		r.log.Warn("commits completed without acknowledgement from a replica", "count", count)
+		r.log.Warn("some commits were completed without acknowledgement from a replica", "count", count)
 		if err := r.probe(ctx, c); err != nil {
 			return true, nil
 		}

@@ -100,7 +100,7 @@ func mounted(fstype, dir string) error {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("cannot create the mount point of %s: %w", fstype, err)
+		return fmt.Errorf("cannot create the mount point for %s: %w", fstype, err)
 	}
 	if err := unix.Mount(fstype, dir, fstype, unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 		return fmt.Errorf("cannot mount %s on %s: %w", fstype, dir, err)

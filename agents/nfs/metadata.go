@@ -58,7 +58,7 @@ var ExportMetadata = resources.Metadata{
 		{Name: "clientspec", Type: resources.ParamString, Required: true, Short: "Clients allowed to mount the directories",
 			Long: "As in exports(5): addresses, networks, names, wildcards or netgroups, separated by spaces."},
 		{Name: "fsid", Type: resources.ParamString, Required: true, Short: "File system ID seen by clients",
-			Long: "A UUID, or a number that no other export in the cluster uses. It must be the same on every node, or file handles go stale in a failover. If you export several directories, use a number: the first directory gets that number, the second gets the next number, and so on. The value fsid=0 or fsid=root marks the root of the NFS 4 tree."},
+			Long: "A UUID, or a number that no other export in the cluster uses. It must be the same on every node, or file handles will go stale after a failover. If you export several directories, use a number: the first directory gets that number, the second gets the next number, and so on. The value fsid=0 or fsid=root marks the root of the NFS 4 tree."},
 		{Name: "options", Type: resources.ParamString, Short: "Export options",
 			Long: "As in exports(5), but without parentheses, for example \"rw,no_root_squash\". The fsid parameter overrides an fsid given here."},
 		{Name: "unlock_on_stop", Type: resources.ParamBoolean, Default: "1", Short: "Release locks when stopping",

@@ -85,7 +85,7 @@ func readAnswer(b []byte, xid uint32) error {
 		return errors.New("the server's reply is truncated")
 	}
 	if status := word(); status != 0 {
-		return fmt.Errorf("the server does not serve this NFS version (RPC status %d)", status)
+		return fmt.Errorf("the server does not offer this NFS version (RPC status %d)", status)
 	}
 	return nil
 }

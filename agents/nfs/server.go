@@ -174,7 +174,7 @@ func (a *Server) up(ctx context.Context, s server) error {
 		return err
 	}
 	if running, err := a.running(s); !running {
-		return errors.Join(errors.New("the NFS server is not running after the attempt to start it"), err)
+		return errors.Join(errors.New("tried to start the NFS server, but it is not running"), err)
 	}
 	if s.v3 && s.notify {
 		return a.notifyV3(ctx, s)

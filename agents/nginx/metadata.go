@@ -6,7 +6,7 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "nginx", Version: "1.0", API: "1.0",
 	Short: "Manages an nginx web or proxy server",
-	Long:  "Tests the configuration, starts nginx, waits until it responds, and monitors its master process. A stop tries a graceful shutdown first.",
+	Long:  "Tests the configuration, starts nginx, waits until it responds, and monitors its master process. The stop operation tries a graceful shutdown first.",
 	Parameters: []resources.Parameter{
 		{Name: "configfile", Type: resources.ParamString, Unique: true, Short: "Configuration file",
 			Long: "The default is the path compiled into nginx."},
@@ -24,7 +24,7 @@ var Metadata = resources.Metadata{
 			Long: "If set, monitor operations at check level 20 or higher also request this page. Give a URL or a path. If you give a path, the server's address is taken from the status10url or port parameter."},
 		{Name: "test20regex", Type: resources.ParamString, Short: "Pattern that the test page must match",
 			Long: "A case-insensitive regular expression that the page at test20url must match."},
-		{Name: "test20conffile", Type: resources.ParamString, Short: "File of tests for check level 20",
+		{Name: "test20conffile", Type: resources.ParamString, Short: "File containing the tests for check level 20",
 			Long: "If set, monitor operations at check level 20 or higher run a test from this file instead of requesting test20url. Each test starts with the line \"test NAME\", ends with \"end\", and has a \"url\" line (a URL, or a path as for test20url). An optional \"match\" line gives a case-insensitive regular expression that the page must match. A test may also have \"user\" and \"password\" lines. Alternatively, a \"client\" line names a program that fetches and prints the page, and a \"client_opts\" line gives that program's options. The file must exist on every node."},
 		{Name: "test20name", Type: resources.ParamString, Short: "Name of the test to run",
 			Long: "The name of a test in test20conffile; by default, the first one."},

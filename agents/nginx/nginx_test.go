@@ -226,7 +226,7 @@ func TestTestFile(t *testing.T) {
 		{"", "test one\nurl /a\nmatch ^-H host: www " + s.url + "a\nclient " + client + "\nclient_opts -H 'Host: www'\nend", resources.OK, ""},
 		{"", "test one\nurl /a\nmatch ^x\nclient " + client + "\nend", resources.ErrGeneric, "does not match"},
 		{"", "test one\nurl /a\nclient " + client + "\nclient_opts 1 2 3\nend", resources.ErrGeneric, "exited with status 1"},
-		{"", "test one\nurl /\nclient " + client + "s\nend", resources.ErrInstalled, `client program of test "one"`},
+		{"", "test one\nurl /\nclient " + client + "s\nend", resources.ErrInstalled, `client program for test "one"`},
 		{"", "test one\nurl /\nclient_opts 'opensesame\nend", resources.ErrConfigured, "quote"},
 		{"", "test one\nurl /\nmatch (\nend", resources.ErrConfigured, `test "one": match`},
 		{"", "test one\nurl http://me:opensesame@[\nend", resources.ErrConfigured, "is not a valid URL or path"},

@@ -7,7 +7,7 @@ var Metadata = resources.Metadata{
 	Name: "php-fpm", Version: "1.0", API: "1.0",
 	Short: "Manages PHP's FastCGI process manager",
 	Long: "Tests the configuration, starts php-fpm and waits until every pool responds. The agent monitors the master process and checks the pools over FastCGI. " +
-		"A stop lets requests in progress finish.",
+		"The stop operation allows active requests to finish.",
 	Parameters: []resources.Parameter{
 		{Name: "phpfpm", Type: resources.ParamString, Short: "Program",
 			Long: "The default is /usr/sbin/php-fpm or the newest /usr/sbin/php-fpmX.Y."},

@@ -107,7 +107,7 @@ func program(configured string) (string, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("cannot find the php-fpm binary: none of %q exists; install php-fpm", candidates)
+	return "", fmt.Errorf("cannot find the php-fpm binary (tried %q); install php-fpm", candidates)
 }
 
 func config(configured, program string) (string, error) {
@@ -294,7 +294,7 @@ func ping(ctx context.Context, pools []pool) error {
 		path := cmp.Or(p.pingPath, "/ping")
 		r, err := fastcgi.Ask(ctx, p.listen, fastcgi.Request{Script: path, URL: path})
 		if err != nil {
-			return fmt.Errorf("the ping of pool %q failed: %w", p.name, err)
+			return fmt.Errorf("cannot ping pool %q: %w", p.name, err)
 		}
 		if p.pingPath != "" && r.Status != http.StatusOK {
 			return fmt.Errorf("pool %q answered the ping with status %d and %q", p.name, r.Status, clip(r.Body))
@@ -322,7 +322,7 @@ func (s server) queues(ctx context.Context) error {
 			return fmt.Errorf("cannot parse the status of pool %q (response %d, %q): %w", p.name, r.Status, clip(r.Body), err)
 		}
 		if status.Queue > s.maxQueue {
-			return fmt.Errorf("%d requests are queued in pool %q, which is more than max_listen_queue allows", status.Queue, p.name)
+			return fmt.Errorf("%d requests are queued in pool %q, exceeding max_listen_queue", status.Queue, p.name)
 		}
 	}
 	return nil

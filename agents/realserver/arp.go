@@ -40,7 +40,7 @@ const (
 var control = netip.AddrFrom4([4]byte{192, 0, 0, 8})
 
 // errNoProbe: this kernel cannot be asked in this way. Its settings are checked anyway.
-var errNoProbe = errors.New("cannot test whether the kernel answers ARP")
+var errNoProbe = errors.New("cannot test whether the kernel answers ARP requests")
 
 // answers asks the kernel for each IPv4 address and returns one it answers for,
 // or an invalid one when it keeps quiet about all.
@@ -87,7 +87,7 @@ func askKernel(ctx context.Context, dir string, vips []netip.Addr) (talker netip
 	case err != nil || talker == control:
 		return netip.Addr{}, err
 	case !talker.IsValid():
-		return netip.Addr{}, errors.New("the kernel did not answer ARP even for the test interface's own address")
+		return netip.Addr{}, errors.New("the kernel did not answer ARP requests, even for the test interface's own address")
 	}
 	return talker, nil
 }

@@ -8,7 +8,7 @@ var Metadata = resources.Metadata{
 	Short: "Makes this node a real server behind an LVS director",
 	Long: "Prepares a node to receive traffic from an LVS director. Run the agent as a clone on the real servers, and order it after the load-balanced service. " +
 		"For direct routing and tunnels, the agent adds the virtual IP to the node but does not advertise the address on the network. For NAT, the agent routes replies back through the director. " +
-		"A stop first sets the node attribute lvs-drain-RESOURCE, which tells the director to send no new connections to this node. The stop then waits for existing connections to close.",
+		"The stop operation first sets the node attribute lvs-drain-RESOURCE, which tells the director to send no new connections to this node. The operation then waits for existing connections to close.",
 	Parameters: []resources.Parameter{
 		{Name: "vip", Type: resources.ParamString, Short: "Virtual addresses",
 			Long: "The IPv4 and IPv6 addresses of the virtual services, separated by spaces. Required unless mode=nat."},
@@ -19,9 +19,9 @@ var Metadata = resources.Metadata{
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address. Use a virtual IP that moves with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "Separate the port numbers with spaces or commas. A stop waits until the TCP connections on these ports have closed. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If you give no ports, a stop waits for all connections to the virtual addresses, except with mode=nat, where it does not wait. If you give no ports but set a gateway, all traffic that leaves the node's own networks is routed through the gateway."},
+			Long: "Separate the port numbers with spaces or commas. The stop operation waits until the TCP connections on these ports have closed. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If no ports are listed, the stop operation waits for all connections to the virtual addresses to close (with mode=nat, it does not wait). If you list no ports but set a gateway, all traffic that leaves the node's own networks is routed through the gateway."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
-			Long: "How long a stop waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the timeout of the stop operation longer than drain_timeout."},
+			Long: "How long the stop operation waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the stop timeout longer than drain_timeout."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"}, {Name: "stop", Timeout: "60s"}, {Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},

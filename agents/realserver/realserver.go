@@ -196,7 +196,7 @@ func (a *Agent) quieten(ctx context.Context, c config, user string) error {
 	}
 	todo := b.enter(user, needs, now, c.things()...)
 	if err := b.save(); err != nil {
-		return fmt.Errorf("cannot save the original kernel settings, which a stop must restore: %w", err)
+		return fmt.Errorf("cannot save the original kernel settings, which must be restored when the resource stops: %w", err)
 	}
 	if err := write(todo); err != nil {
 		return err

@@ -254,7 +254,7 @@ func routes(table, family int) (rs []netlink.Route, err error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the routes of table %d: %w", table, err)
+		return nil, fmt.Errorf("cannot list the routes in table %d: %w", table, err)
 	}
 	for i := range rs { // the kernel does not take a route back with the flags that it has set itself, such as linkdown
 		rs[i].Flags &= unix.RTNH_F_ONLINK

@@ -155,7 +155,7 @@ func (s source) start() error {
 	case len(f.routes) == 0:
 		return fmt.Errorf("there is no route to %v", s.to)
 	case len(f.routes) > 1:
-		return fmt.Errorf("several routes go to %v: choose one with the metric or proto parameter", s.to)
+		return fmt.Errorf("there are several routes to %v: choose one with the metric or proto parameter", s.to)
 	}
 	if f.subnet != nil {
 		if err := prefer(*f.subnet, s.ip.AsSlice()); err != nil {

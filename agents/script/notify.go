@@ -18,18 +18,18 @@ var NotifyMetadata = resources.Metadata{
 	Name: "notify", Version: "1.0", API: "1.1",
 	Short: "Runs programs when this node becomes MASTER, BACKUP or FAULT",
 	Long: "Runs a program whenever the state of a node changes, like keepalived's notify scripts. Configure it as a promotable clone with notify=true, and colocate the promoted instance with the virtual IPs. " +
-		"A promoted instance is in the state MASTER. An unpromoted instance is in the state BACKUP or FAULT, as set by the parameter \"unpromoted\". A stopping instance is in the state STOP. A node always becomes BACKUP before it becomes MASTER. " +
+		"A promoted instance is in the MASTER state. An unpromoted instance is in the BACKUP or FAULT state, depending on the \"unpromoted\" parameter. A stopping instance is in the STOP state. A node always becomes BACKUP before it becomes MASTER. " +
 		"The cluster does not wait for the programs and never kills them. Failures are logged, and output is discarded. If programs from the previous state change are still running, the agent waits up to 3 seconds for them before it runs the next ones. " +
 		"Each command must start with the absolute path of a program. Commands are not run by a shell: arguments are separated by spaces, and can be quoted. No program runs on a node that loses power.",
 	Parameters: []resources.Parameter{
-		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes MASTER", Long: "Runs when the instance is promoted."},
-		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes BACKUP", Long: "The command runs when the node changes from MASTER or FAULT to BACKUP, and when BACKUP is the node's first state after a boot."},
-		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node becomes FAULT", Long: "The command runs when the node changes to FAULT, and when FAULT is the node's first state after a boot."},
+		{Name: "master", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the MASTER state", Long: "Runs when the instance is promoted."},
+		{Name: "backup", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the BACKUP state", Long: "The command runs when the node changes from MASTER or FAULT to BACKUP, and when BACKUP is the node's first state after a boot."},
+		{Name: "fault", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the node enters the FAULT state", Long: "The command runs when the node changes to FAULT, and when FAULT is the node's first state after a boot."},
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the instance stops", Long: "Runs when the node shuts down, goes into standby, or loses contact with the cluster."},
 		{Name: "any", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every state change", Long: "This command is started after the master, backup, fault or stop command, and receives two extra arguments: the new state and the value of the priority parameter."},
 		{Name: "priority", Type: resources.ParamInteger, Default: "0", Reloadable: true, Short: "Last argument for the \"any\" command", Long: "The value is passed as the last argument to the command in the \"any\" parameter, and has no other effect."},
 		{Name: "unpromoted", Type: resources.ParamSelect, Values: []string{string(backup), string(fault), string(unknown)}, Default: string(backup), Reloadable: true, Short: "State of the node while it is not MASTER",
-			Long: "To report FAULT, use a rule to set this parameter on two operations: demote, and the monitor for the unpromoted role. For example, \"op_params 1: rule uplink eq 0 unpromoted=FAULT\" reports FAULT while the node attribute uplink is 0. With unpromoted=unknown, the node keeps its last state, except that a demoted MASTER becomes BACKUP."},
+			Long: "To report FAULT, use a rule to set this parameter on both the demote operation and the unpromoted role's monitor operation. For example, \"op_params 1: rule uplink eq 0 unpromoted=FAULT\" reports FAULT while the node attribute uplink is 0. With unpromoted=unknown, the node keeps its last state, except that a demoted MASTER becomes BACKUP."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

@@ -33,8 +33,8 @@ var Metadata = resources.Metadata{
 		{Name: "stop", Type: resources.ParamString, Reloadable: true, Short: "Command to run when the resource stops", Long: "The stop operation waits for the command to finish, but stops waiting shortly before the operation times out. An unfinished command keeps running in the background. A nonzero exit status is logged but does not fail the stop."},
 		{Name: "check", Type: resources.ParamString, Reloadable: true, Short: "Command to run at every monitor operation", Long: "The check passes if the command exits with status 0. It fails on any other status, or if the command does not finish within the monitor timeout."},
 		{Name: "attribute", Type: resources.ParamString, Short: "Node attribute that holds the check result", Long: "The attribute is 1 while the check passes, 0 while it fails, and undefined until the first result. If this parameter is set, a failed check changes the attribute but does not make the resource fail. Without this parameter, a failed check makes the resource fail."},
-		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive successes needed to become healthy", Long: "After a failure, the check must pass this many times in a row before it counts as passing again."},
-		{Name: "fall", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive failures needed to become unhealthy", Long: "After a success, the check must fail this many times in a row before it counts as failed."},
+		{Name: "rise", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive successes needed to become healthy", Long: "A failing check must pass this many times in a row before it is considered to be passing again."},
+		{Name: "fall", Type: resources.ParamInteger, Default: "1", Reloadable: true, Short: "Consecutive failures needed to become unhealthy", Long: "A passing check must fail this many times in a row before it is considered to be failing."},
 	},
 	Actions: []resources.ActionSpec{
 		{Name: "start", Timeout: "20s"},

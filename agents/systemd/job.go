@@ -57,7 +57,7 @@ func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err
 		}
 	}
 	if len(ahead) > 0 {
-		return st, fmt.Errorf("the %s job of unit %s is waiting for unit %s", verb, a.unit, ahead[0].Unit)
+		return st, fmt.Errorf("the %s job for unit %s is waiting for unit %s", verb, a.unit, ahead[0].Unit)
 	}
 	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
 }

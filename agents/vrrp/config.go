@@ -22,7 +22,7 @@ var Metadata = resources.Metadata{
 		"The node that holds the addresses sends the advertisements, even while systoled is restarting. " +
 		"When VRRP allows the cluster to hold the addresses, the agent sets a node attribute (named vrrp by default) to \"ready\". To keep the group stopped until then, use the attribute in a location rule, such as \"location web-by-vrrp web rule -inf: not_defined vrrp or vrrp ne ready\". " +
 		"The other values of the attribute are \"listening\" (for three advertisement intervals after the start), \"backup\" (another master takes precedence), \"mismatch\" (another master has different settings) and \"fault\" (no link); see the log for details. " +
-		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. The start of an IPaddr2 resource also fails unless VRRP allows the cluster to hold the address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
+		"When a master with a higher priority appears, the addresses are removed immediately and their monitors fail. An IPaddr2 resource also fails to start unless VRRP allows the cluster to hold the address. Set failure-timeout on the group (for example, meta failure-timeout=30s), so that these failures expire and the cluster tries again. The virtual MAC address is not used.",
 	Parameters: []resources.Parameter{
 		{Name: "addresses", Type: resources.ParamString, Required: true, Unique: true, Short: "Addresses to advertise",
 			Long: "Space-separated IPv4 or IPv6 addresses without a prefix length. They must match the addresses that the other routers advertise."},
@@ -37,7 +37,7 @@ var Metadata = resources.Metadata{
 		{Name: "interval", Type: resources.ParamTime, Default: "1s", Short: "Time between advertisements",
 			Long: "With VRRP version 2, the interval must be a whole number of seconds, up to 255s. With version 3, it must be a multiple of 10ms, up to 40.95s."},
 		{Name: "password", Type: resources.ParamString, Private: true, Short: "Password for simple authentication",
-			Long: "A password requires VRRP version 2. Only its first 8 bytes are used, and they are sent in plain text. Use \"crm resource secret set\" to keep the password out of the configuration."},
+			Long: "A password requires VRRP version 2. Only the first 8 bytes of the password are used, and they are sent in plain text. Use \"crm resource secret set\" to keep the password out of the configuration."},
 		{Name: "peers", Type: resources.ParamString, Short: "Destinations of advertisements",
 			Long: "Either a multicast group, or the space-separated addresses of the other routers and of all cluster nodes. The default is 224.0.0.18 or ff02::12."},
 		{Name: "source", Type: resources.ParamString, Short: "Source address of advertisements", Long: "The default is the oldest address on the interface. For IPv6 multicast, the default is a link-local address."},

@@ -6,7 +6,7 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "wordpress", Version: "1.0", API: "1.0",
 	Short: "Prepares a node to serve a WordPress site",
-	Long: "Prepares a node to serve a WordPress site. Run it as a clone on the site's web nodes. A start checks the site's files, writes the configuration with the database password, and waits for the database. " +
+	Long: "Prepares a node to serve a WordPress site. Run it as a clone on the site's web nodes. The start operation checks the site's files, writes the configuration with the database password, and waits for the database. " +
 		"With install=true, the agent then installs the site if the database does not have it yet. Finally, the agent verifies that pages render. Monitor operations repeat these checks. " +
 		"If the database does not respond, the WordPress resource is reported as degraded but not restarted; recovery is left to the database resource.",
 	Parameters: []resources.Parameter{
@@ -35,7 +35,7 @@ var Metadata = resources.Metadata{
 		{Name: "title", Type: resources.ParamString, Default: "WordPress", Short: "Title of a new site", Long: "The site title to use when installing."},
 		{Name: "admin_user", Type: resources.ParamString, Default: "admin", Short: "Administrator of a new site", Long: "The administrator account to create when installing."},
 		{Name: "admin_password", Type: resources.ParamString, Private: true, Short: "The administrator's password", Long: "Required if install=true. Set it with \"crm resource secret set\"."},
-		{Name: "admin_email", Type: resources.ParamString, Default: "root@localhost.localdomain", Short: "Email address of the administrator of a new site", Long: "Email address of the administrator of a new site"},
+		{Name: "admin_email", Type: resources.ParamString, Default: "root@localhost.localdomain", Short: "Administrator's email address for a new site", Long: "Administrator's email address for a new site"},
 		{Name: "php", Type: resources.ParamString, Default: "/usr/bin/php", Short: "PHP program", Long: "The PHP command-line program that the agent uses to install the site."},
 	},
 	Actions: []resources.ActionSpec{

@@ -142,7 +142,7 @@ func (d *daemon) openNetwork() error {
 	known, first := d.dir.Addresses(), d.advertised()
 	more := slices.DeleteFunc(known[d.id.Node][1:], func(addr string) bool { return addr == first })
 	if err := d.wire.ListenAlso(more); err != nil {
-		d.log.Warn("cannot yet listen on the address of an additional cluster link", "err", err)
+		d.log.Warn("cannot listen on an additional cluster link's address yet", "err", err)
 	}
 	d.fabric = transport.OpenMesh(d.wire, transport.MeshOptions{Name: d.id.Node, Own: append([]string{first}, more...), Peers: known})
 	return nil

@@ -36,7 +36,7 @@ func prioritize(realtime bool) string {
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT); err == nil {
 		got = append(got, "memory locked")
 	} else {
-		got = append(got, fmt.Sprintf("memory may be swapped (%v; CAP_IPC_LOCK is needed)", err))
+		got = append(got, fmt.Sprintf("memory may be swapped out (%v; CAP_IPC_LOCK is needed)", err))
 	}
 	if err := os.WriteFile("/proc/self/oom_score_adj", []byte("-900"), 0); err == nil {
 		got = append(got, "last to be chosen by the OOM killer")

@@ -75,7 +75,7 @@ func (d *daemon) auditionSuccessor(ctx context.Context) error {
 		first, _, _ := strings.Cut(said, "\n")
 		return fmt.Errorf("the installed program %s cannot run: %s", installed, strings.TrimSpace(err.Error()+" "+first))
 	case said != rehearsed:
-		return fmt.Errorf("the installed program %s is not systoled: install it again", installed)
+		return fmt.Errorf("the installed program %s is not systoled: reinstall systoled", installed)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func TestRehearsal(t *testing.T) {
 		{"bind where nobody dials", func(_ *testing.T, c *conf.Config) { c.Bind = free }, "change the bind or advertise setting"},
 		{"advertise an absent address", func(_ *testing.T, c *conf.Config) { c.Advertise = absent }, "not on any interface"},
 		{"no watchdog device", func(_ *testing.T, c *conf.Config) { c.Watchdog = c.RunDir + "/none" }, "modprobe softdog"},
-		{"a device that is no watchdog", func(_ *testing.T, c *conf.Config) { c.Witness, c.Watchdog = false, os.DevNull }, "its timeout cannot be read"},
+		{"a device that is no watchdog", func(_ *testing.T, c *conf.Config) { c.Witness, c.Watchdog = false, os.DevNull }, "cannot read the timeout"},
 		{"another cluster-dir", func(t *testing.T, c *conf.Config) { c.ClusterDir = t.TempDir() }, "cluster-dir cannot change"},
 		{"another run-dir", func(t *testing.T, c *conf.Config) { c.RunDir = t.TempDir() }, "run-dir cannot change"},
 		{"a bad certificate", func(t *testing.T, _ *conf.Config) { spoil(t, "node.pem") }, "node.pem is damaged"},

@@ -48,7 +48,7 @@ func (d *daemon) tryWatchdog() error {
 		return watchdog.Try(d.conf.Watchdog, watchdogTimeout)
 	}
 	if armed := strings.TrimSpace(string(note)); !watchdog.Same(armed, d.conf.Watchdog) {
-		return fmt.Errorf("the watchdog cannot change from %s to %s in one step, because the old device would no longer be fed; clear the watchdog setting and reload, then set it to the new device and reload again", armed, d.conf.Watchdog)
+		return fmt.Errorf("cannot switch the watchdog from %s to %s in one step, because the old device would no longer be fed; clear the watchdog setting and reload, then set it to the new device and reload again", armed, d.conf.Watchdog)
 	}
 	return nil
 }

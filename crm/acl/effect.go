@@ -28,7 +28,7 @@ func (s *Sight) mayCause(next *Sight) error {
 			return s.needsAll(fmt.Sprintf("change attribute %s of node %s (this attribute acts as a command to the cluster)", key.name, key.node))
 		}
 		if !s.writesPermanent(key) {
-			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s of node %s: this needs a role with the permission write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
+			return exit.Errorf(exit.InsufficientPriv, "user %s may not change %s on node %s: this requires a role that grants write nodeattr:%[2]s", s.rules.user, key.name, s.Blot(key.node))
 		}
 	}
 	for _, p := range is.powers {

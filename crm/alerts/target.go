@@ -201,7 +201,7 @@ func (c Call) Environment() []string {
 // Check says what is wrong with an alert before anything happens.
 func (t Target) Check() error {
 	if d, err := isotime.ParseInterval(t.timeout); t.timeout != "" && (err != nil || d <= 0) {
-		return fmt.Errorf("timeout=%s is not a duration; use one such as 30s", t.timeout)
+		return fmt.Errorf("timeout=%s is not a duration; use a value such as 30s", t.timeout)
 	}
 	if w, ok := ready[t.Path]; ok {
 		return w.check(t)

@@ -123,7 +123,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 	}
 	for _, id := range plan.Status.Listing {
 		if r := &plan.Status.Resources[id]; r.Bundle != nil && r.Bundle.Member != status.NoRes {
-			s.leftOut = append(s.leftOut, "failures of the resources inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
+			s.leftOut = append(s.leftOut, "resource failures inside the containers of "+r.ID+" (only failures of the containers themselves are analyzed)")
 		}
 	}
 	if s.members == 2 && !o.KeepQuorum {

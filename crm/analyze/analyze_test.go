@@ -144,7 +144,7 @@ location vm-not-c vm -inf: c
 			t.Errorf("%s stops %v and leaves %v unprotected, want %v and %v", what, o.Stops, o.Unprotected, want.Stops, want.Unprotected)
 		}
 	}
-	if !strings.Contains(r.String(), "Not analyzed: failures of the resources inside the containers of web") {
+	if !strings.Contains(r.String(), "Not analyzed: resource failures inside the containers of web") {
 		t.Errorf("the report does not say what it leaves out:\n%s", r)
 	}
 }

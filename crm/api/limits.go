@@ -224,7 +224,7 @@ func permitted(s *acl.Sight, c *cib.CIB, p Proposal) (Proposal, error) {
 	}
 	if bump {
 		if !s.Writes() {
-			return p, exit.Errorf(exit.InsufficientPriv, "you may not increase the CIB version: this needs a role with access to the whole CIB; ask root")
+			return p, exit.Errorf(exit.InsufficientPriv, "you are not allowed to increase the CIB version: that requires a role with access to the whole CIB; ask an administrator with root access")
 		}
 		p.Operations = append(p.Operations, CIBOperation{Op: OpBump})
 	}

@@ -85,7 +85,7 @@ func total(before, after *cib.Element) error {
 			}
 		}
 	}
-	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s with %d bytes: store long values in files and refer to the files", size, MaxConfiguration, name, most)
+	return fmt.Errorf("the configuration would be %d bytes, but the limit is %d; the largest object is %s (%d bytes): store long values in files and refer to them by path", size, MaxConfiguration, name, most)
 }
 
 // scripted tells primitives whose agent is a program: parameters are its environment.
@@ -133,7 +133,7 @@ func (env environment) outgrows(was environment, id string) (errs []error) {
 	}
 	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	if sum := env.size(); sum > MaxEnvironment && sum > was.size() {
-		errs = append(errs, fmt.Errorf("the parameters of %s total %d bytes, but the kernel can pass at most %d bytes to an agent: store long values in files and pass the file names instead", id, sum, MaxEnvironment))
+		errs = append(errs, fmt.Errorf("the parameters of %s add up to %d bytes, but the kernel can pass at most %d bytes to an agent: store long values in files and pass the file names instead", id, sum, MaxEnvironment))
 	}
 	return errs
 }

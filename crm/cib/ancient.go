@@ -103,7 +103,7 @@ func (u *upgrader) ancientResource(e *Element) *Element {
 		}
 		e = e.Without(a.Name)
 		if meta != "" && a.Value != "default" {
-			u.note("%s of %q is now a meta-attribute", a.Name, e.ID())
+			u.note("the %s setting of %q is now a meta-attribute", a.Name, e.ID())
 			e = u.withMeta(e, meta, a.Value)
 		}
 	}
@@ -119,7 +119,7 @@ func (u *upgrader) ancientResource(e *Element) *Element {
 			}
 			at := set.IndexFunc(func(c *Element) bool { return c == pair })
 			set = set.RemoveChild(at)
-			u.note("%s of %q is now a meta-attribute", pair.Get("name"), e.ID())
+			u.note("the %s setting of %q is now a meta-attribute", pair.Get("name"), e.ID())
 			e = u.withMeta(e.ReplaceChild(e.indexOf(set), set), meta, pair.Get("value"))
 		}
 		if len(set.children) == 0 {
@@ -150,7 +150,7 @@ func (u *upgrader) ancientOrder(e *Element) *Element {
 	if e.Get("type") == "before" {
 		first, then = then, first
 	}
-	u.note("order %q now uses the attributes \"first\" and \"then\"", e.ID())
+	u.note("order constraint %q now uses the attributes \"first\" and \"then\"", e.ID())
 	for _, name := range []string{"from", "to", "type", "action", "to-action"} {
 		e = e.Without(name)
 	}

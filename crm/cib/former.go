@@ -233,7 +233,7 @@ func (u *upgrader) patience(conf *Element) *Element {
 			mine = loss
 		}
 		if n := failures(own, mine); (sticks || loses) && n != usual {
-			u.note("%s of %q is now %s=%s: the resource moves after that many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
+			u.note("%s on %q was converted to %s=%s: the resource moves after that many failures", perFailure, e.ID(), threshold, cmp.Or(n, "INFINITY"))
 			e = u.withMeta(e, threshold, cmp.Or(n, "INFINITY"))
 		}
 		return []*Element{rewrite(e, func(pair *Element) []*Element {

@@ -26,7 +26,7 @@ func (u *upgrader) optionSets(conf *Element) *Element {
 				stay = append(stay, pair)
 				continue
 			}
-			u.note("option %s is now %s in %s", pair.Get("name"), to.name, to.section)
+			u.note("option %s is now called %s and is set in %s", pair.Get("name"), to.name, to.section)
 			options[to.section] = append(options[to.section], pair.With("name", to.name))
 		}
 		if len(options) == 0 {
@@ -106,7 +106,7 @@ func (u *upgrader) device(e *Element) []*Element {
 		if name == "pcmk_arg_map" {
 			for _, entry := range strings.FieldsFunc(pair.Get("value"), func(r rune) bool { return r == ',' || r == ';' || r == ' ' }) {
 				if argument, ok := strings.CutPrefix(entry, "port:"); ok {
-					u.note("pcmk_arg_map of %q is now called pcmk_host_argument", e.ID())
+					u.note("the pcmk_arg_map parameter of %q is now called pcmk_host_argument", e.ID())
 					return []*Element{pair.With("name", "pcmk_host_argument").With("value", argument)}
 				}
 			}
@@ -138,7 +138,7 @@ func (u *upgrader) tidied(e *Element) *Element {
 		case e.name == "rsc_colocation" && a.Name == "symmetrical" && slices.Contains([]string{"false", "no", "off", "0"}, a.Value):
 			e = e.Without(a.Name)
 		case (!has || r.old) && !strings.HasPrefix(a.Name, "xml"):
-			u.lose("%s=%q of <%s id=%q> has no equivalent", a.Name, a.Value, e.name, e.ID())
+			u.lose("%s=%q in <%s id=%q> has no equivalent", a.Name, a.Value, e.name, e.ID())
 			e = e.Without(a.Name)
 		case has:
 			if v := r.canonical(a.Value); v != a.Value {
@@ -282,7 +282,7 @@ func (u *upgrader) named(e *Element, in string, resources bool, names map[string
 			names[id] = now
 		}
 		if has {
-			u.note("the id %q is now %q: the old one was invalid or not unique", id, now)
+			u.note("the id %q was changed to %q, because the original was invalid or not unique", id, now)
 		}
 		e, id = e.With("id", now), now
 	}

@@ -260,7 +260,7 @@ func sectionOf(data *Element, tags []string) (*Element, error) {
 		inner = data.Child(tags[1])
 	}
 	if inner == nil {
-		return nil, exit.Errorf(exit.DataErr, "the supplied <%s> has no section %s", data.name, strings.Join(tags, "/"))
+		return nil, exit.Errorf(exit.DataErr, "the supplied <%s> has no %s section", data.name, strings.Join(tags, "/"))
 	}
 	return inner, nil
 }

@@ -165,7 +165,7 @@ func (p *parser) end() error {
 	}
 	if len(p.open) > 0 {
 		e := p.open[len(p.open)-1].e
-		return p.errorf("document ends inside <%s> opened on line %d", e.name, e.line)
+		return p.errorf("document ends inside <%s>, which was opened on line %d", e.name, e.line)
 	}
 	if p.root == nil {
 		return p.errorf("document has no root element")

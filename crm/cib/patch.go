@@ -102,7 +102,7 @@ func ParsePatch(diff *Element) (Patch, error) {
 	for e := range diff.Each("change") {
 		c, err := parseChange(e)
 		if err != nil {
-			return Patch{}, exit.Errorf(exit.DataErr, "patch line %d, change of %s: %w", e.line, e.Get("path"), err)
+			return Patch{}, exit.Errorf(exit.DataErr, "patch line %d, change to %s: %w", e.line, e.Get("path"), err)
 		}
 		p.Changes = append(p.Changes, c)
 	}
@@ -145,7 +145,7 @@ func parseChange(e *Element) (Change, error) {
 			case "unset":
 				c.Unset = append(c.Unset, a.Get("name"))
 			default:
-				return c, fmt.Errorf("change-attr operation %q is neither set nor unset", a.Get("operation"))
+				return c, fmt.Errorf("change-attr operation %q is not valid: use set or unset", a.Get("operation"))
 			}
 		}
 	default:

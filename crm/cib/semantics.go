@@ -174,7 +174,7 @@ func (v *validator) bundle(at Path, e *Element) {
 		}
 	}
 	if containers != 1 {
-		v.add(Error, at, "the bundle must contain exactly one of docker, podman, rkt, but has %d", containers)
+		v.add(Error, at, "the bundle must contain exactly one container element (docker, podman or rkt), but it has %d", containers)
 	}
 	if primitives > 1 {
 		v.add(Error, at, "the bundle may contain only one primitive, but has %d", primitives)

@@ -116,7 +116,7 @@ func (u *upgrader) opMeta(op *Element) *Element {
 	})
 	for _, set := range sets {
 		for pair := range set.Each("nvpair") {
-			u.note("%s of the operation %q is now a meta-attribute", pair.Get("name"), op.ID())
+			u.note("the %s setting of operation %q is now a meta-attribute", pair.Get("name"), op.ID())
 		}
 	}
 	return u.asMeta(op, sets)
@@ -155,7 +155,7 @@ func (u *upgrader) intolerance(e *Element) *Element {
 			case pair.name != "nvpair":
 				return []*Element{pair}
 			case score.ParseOr(pair.Get("value"), 0) != score.MinusInfinity:
-				u.lose("%s=%q of %s has no equivalent: set migration-threshold", pair.Get("name"), pair.Get("value"), describe(e))
+				u.lose("%s=%q in %s has no equivalent: set migration-threshold instead", pair.Get("name"), pair.Get("value"), describe(e))
 				return nil
 			}
 			u.note("%s of %s is now migration-threshold=1", pair.Get("name"), describe(e))

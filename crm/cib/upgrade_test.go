@@ -116,7 +116,7 @@ func TestUpgradeKeepsTheMeaning(t *testing.T) {
 			[]string{`<primitive id="_10.0.0.1" class="lsb" type="x">`, `<op id="_1" `, `<op id="_1-1" `, `class="ocf" type="y" provider="heartbeat"`, `rsc="_10.0.0.1"><rule id="w.r" score="INFINITY"><expression attribute="#uname" operation="eq" value="n" id="w.r-expression"/>`}, ""},
 		{"two rules, of which one is enough", first, p("", `<instance_attributes id="i"><rule id="r" score="0"/><rule id="s" score="0"/><attributes><nvpair id="a" name="x" value="1"/></attributes></instance_attributes>`),
 			[]string{`<rule id="i-rule" boolean-op="or" score="0"><rule id="r" score="0"/><rule id="s" score="0"/></rule>`}, ""},
-		{"an attribute without a counterpart", first, p(` on_stopfail="block"`, ""), []string{`-stopfail`}, `on_stopfail="block" of <primitive id="p"> has no equivalent`},
+		{"an attribute without a counterpart", first, p(` on_stopfail="block"`, ""), []string{`-stopfail`}, `on_stopfail="block" in <primitive id="p"> has no equivalent`},
 		{"defaults under a rule, and what counted before them", second, `<crm_config><cluster_property_set id="cib-bootstrap-options"><nvpair id="a" name="default-resource-stickiness" value="1"/></cluster_property_set>
 			<cluster_property_set id="night" score="7"><rule id="r" score="0"/><nvpair id="b" name="default-resource-stickiness" value="2"/><nvpair id="c" name="batch-limit" value="3"/></cluster_property_set></crm_config>`,
 			[]string{`<rsc_defaults><meta_attributes id="rsc_defaults-options" score="INFINITY"><nvpair id="a" name="resource-stickiness" value="1"/></meta_attributes><meta_attributes id="night-meta" score="7"><rule id="r-1" score="0"/><nvpair id="b" `,

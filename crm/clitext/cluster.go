@@ -296,7 +296,7 @@ func (b *builder) topology(s *scan) (*cib.Element, error) {
 			}
 		}
 		if strings.Contains(","+w.text+",", ",,") {
-			return nil, errorAt(w, "a device is missing next to a comma; list the devices of one level as a,b without spaces")
+			return nil, errorAt(w, "a device name is missing before or after a comma; list each level's devices without spaces, as in a,b")
 		}
 		index++
 		for _, t := range targets {

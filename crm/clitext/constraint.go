@@ -207,7 +207,7 @@ func (b *builder) order(s *scan) (*cib.Element, error) {
 	if w, text, ok := s.label(); ok {
 		kind, known := orderKind(text)
 		if !known {
-			return nil, errorAt(w, "unknown kind of order; use Mandatory, Optional or Serialize")
+			return nil, errorAt(w, "unknown kind of order constraint; use Mandatory, Optional or Serialize")
 		}
 		e = e.With("kind", kind)
 	}

@@ -454,5 +454,5 @@ func nearest(word string, known []string) string {
 	if best := Nearest(word, known); best != "" {
 		return fmt.Sprintf("did you mean %s?", best)
 	}
-	return "see help configure for the valid keywords"
+	return "see \"help configure\" for the valid keywords"
 }

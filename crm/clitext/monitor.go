@@ -72,7 +72,7 @@ func (d *Draft) monitor(s Statement, mode Mode) error {
 // OwnsOperations returns an error if a primitive refers to the operations of another. An operation added there would be ignored.
 func OwnsOperations(primitive *cib.Element) error {
 	if ops := primitive.Child("operations"); ops != nil && ops.Get("id-ref") != "" {
-		return fmt.Errorf("%s shares the operations %q of another resource; change them there, or give %[1]s its own operations with crm configure edit", primitive.ID(), ops.Get("id-ref"))
+		return fmt.Errorf("%s uses another resource's operations (%q); change them there, or give %[1]s its own operations with crm configure edit", primitive.ID(), ops.Get("id-ref"))
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (d *Draft) remove(o object, heirs ...string) (notes []string) {
 	if in.elem == nil || slices.ContainsFunc(in.elem.Children(), func(c *cib.Element) bool { return cib.IsResource(c.Name()) }) || in.elem.Name() == "bundle" {
 		return notes
 	}
-	notes = append(notes, fmt.Sprintf("%s %s removed: it has no resource left", in.kind.keyword, in.id()))
+	notes = append(notes, fmt.Sprintf("%s %s removed: it no longer contains any resources", in.kind.keyword, in.id()))
 	return append(notes, d.remove(in, heirs...)...)
 }
 

@@ -219,7 +219,7 @@ func Restore(ctx context.Context, r io.Reader, o RestoreOptions) (Report, error)
 	}
 	report.Done = append([]string{fmt.Sprintf("Restored the configuration from the backup made at %s on node %s.", m.Made.Format(time.RFC3339), m.Node)}, report.Done...)
 	for _, n := range others {
-		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: empty its cluster directory, then join it with a new token.", n))
+		report.Done = append(report.Done, fmt.Sprintf("Node %s must rejoin the cluster: empty its cluster directory, then join it to the cluster using a new token.", n))
 	}
 	return report, nil
 }

@@ -78,7 +78,7 @@ func (a *authority) issue(request []byte, node string, generation uint64, now ti
 	}
 	der, err = x509.CreateCertificate(rand.Reader, tmpl, a.cert, csr.PublicKey, a.key)
 	if err != nil {
-		return nil, fmt.Errorf("cannot sign the certificate of %s: %w", node, err)
+		return nil, fmt.Errorf("cannot sign the certificate for %s: %w", node, err)
 	}
 	return der, nil
 }

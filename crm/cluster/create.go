@@ -140,7 +140,7 @@ func makeDir(path string) (*Dir, error) {
 		}
 	}
 	if err := os.RemoveAll(d.StorePath()); err != nil {
-		return nil, fmt.Errorf("cannot remove the store of the cluster that this node left: %w", err)
+		return nil, fmt.Errorf("cannot remove the store left over from this node's previous cluster: %w", err)
 	}
 	return d, d.remove(fileFirstEvents, fileFormer, dirSecrets, fileLinks, fileLeft) // also of a restore that was cut short
 }

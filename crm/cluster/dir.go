@@ -39,7 +39,7 @@ const (
 )
 
 // ErrNoCluster is a directory without a cluster.
-var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" to create a cluster, or \"crm cluster join HOST\" to join one (with a token from one of its nodes)")
+var ErrNoCluster = errors.New("this node is not in a cluster yet: run \"crm cluster init\" to create a cluster, or \"crm cluster join HOST\" to join an existing one (you need a token from a node in that cluster)")
 
 // Identity says which node of which cluster this is.
 type Identity struct {

@@ -123,7 +123,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	self := s.o.Dir.Identity()
 	members, err := s.o.Host.Members(ctx)
 	if err != nil {
-		return Report{}, refuse(api.CodeNoDC, "%v. If this node cannot finish joining, stop systoled and delete %s. Before you try to join again, run \"crm cluster remove %s\" on a node of the cluster", err, s.o.Dir.Path(), self.Node)
+		return Report{}, refuse(api.CodeNoDC, "%v. If this node cannot finish joining, stop systoled and delete %s. Before you try to join again, run \"crm cluster remove %s\" on one of the cluster's nodes", err, s.o.Dir.Path(), self.Node)
 	}
 	if len(members) < 2 {
 		return Report{}, refuse(api.CodeUnsafe, "node %s is the last node of cluster %s: to dissolve the cluster, stop systoled and delete %s", self.Node, self.Cluster, s.o.Dir.Path())
@@ -156,7 +156,7 @@ func (s *Server) leave(ctx context.Context, _ struct{}) (_ Report, err error) {
 	}
 	api.AfterAnswer(ctx, func() { s.o.Host.Stop("this node left the cluster") })
 	return Report{Done: []string{
-		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys are deleted.",
+		"Node " + self.Node + " no longer runs any resources and has left cluster " + self.Cluster + "; its keys have been deleted.",
 		"systoled will now exit; run systemctl disable systoled to keep it from starting again.",
 	}}, nil
 }
@@ -216,7 +216,7 @@ func (s *Server) remove(ctx context.Context, r RemoveRequest) (Report, error) {
 		m, ok := find(members, r.Node)
 		switch {
 		case !ok && !r.Force && !slices.Contains(s.outside(members), r.Node):
-			return Report{}, refuse(api.CodeNoSuch, "there is no node %s (\"crm cluster status\" lists the nodes); to revoke a certificate that was issued for this name, repeat with --force", r.Node)
+			return Report{}, refuse(api.CodeNoSuch, "there is no node %s (\"crm cluster status\" lists the nodes); to revoke a certificate that was issued for this name, repeat the command with --force", r.Node)
 		case r.Node == s.o.Dir.Identity().Node:
 			return Report{}, refuse(api.CodeUnsafe, "node %s is the DC: run \"crm cluster leave\" on %[1]s, or stop %[1]s and then run \"crm cluster remove %[1]s\" on another node", r.Node)
 		case m.Online && !r.Force:
@@ -260,7 +260,7 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 		return Report{}, err
 	}
 	s.o.Log.Info("node removed", "node", node)
-	done := []string{"Node " + node + " was removed from the cluster and its certificate is revoked."}
+	done := []string{"Node " + node + " was removed from the cluster, and its certificate was revoked."}
 	for _, l := range late {
 		done = append(done, "Node "+l.node+" is not responding. If it is still a member, it will be informed of the removal when it comes back online.")
 	}

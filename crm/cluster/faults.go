@@ -135,7 +135,7 @@ func (s *Server) LinkProblems() []problem.Problem {
 	}
 	self := s.o.Dir.Identity().Node
 	return []problem.Problem{{Kind: problem.Link, SeenBy: self, Severity: problem.Warning, Handling: problem.NeedsPerson,
-		Summary: "A link of node " + self + " is broken", Cause: strings.Join(w, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
+		Summary: "A cluster link on node " + self + " is broken", Cause: strings.Join(w, " "), Command: "crm cluster link list", Nodes: append(nodes, self)}}
 }
 
 // brokenLinks returns a sentence for each broken link, and the nodes at their far ends.
@@ -167,7 +167,7 @@ func (s *Server) linkWarnings() []string {
 			w = append(w, fmt.Sprintf("Two machines have the name %s: the cluster member at %s, and a copy of it at %s. The cluster ignores the copy. Stop systoled on the copy and delete its cluster directory.", node, p.Addr(), p.Copy))
 		}
 		if p.Disowns {
-			w = append(w, fmt.Sprintf("Node %s ignores this machine, because another machine already uses the same node name (%s). Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
+			w = append(w, fmt.Sprintf("Node %s is ignoring this machine, because another machine already uses the same node name (%s). Stop systoled here and delete %s.", node, self, s.o.Dir.Path()))
 		}
 	}
 	return w

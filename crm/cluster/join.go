@@ -256,7 +256,7 @@ func (s *Server) welcomeHere(ctx context.Context, r joinRequest) (joinReply, err
 		return joinReply{}, refuse(int(exit.Protocol), "node %s (release %s) cannot join: %v", r.Node, r.Version, err)
 	}
 	if skew := r.Now.Sub(now).Abs(); skew > maxClockSkew {
-		return joinReply{}, refuse(api.CodeConfig, "the clocks of %s and of this cluster differ by %v: set the clock on the joining node (chronyc makestep), then join again with the same token", r.Node, skew.Round(time.Second))
+		return joinReply{}, refuse(api.CodeConfig, "the clock on %s differs from this cluster's clock by %v: set the clock on the joining node (chronyc makestep), then join again with the same token", r.Node, skew.Round(time.Second))
 	}
 	if err := checkNode(r.Node, r.Addr); err != nil {
 		return joinReply{}, err

@@ -99,7 +99,7 @@ func TestJoinRefusals(t *testing.T) {
 		{"bad name", good, "-n3", nil, api.CodeUsage, "is not a valid node name"},
 		{"address in use", good, "n3", func(o *JoinOptions) { o.Addr = a.fabric.Addr() }, api.CodeExists, "node n1 already has the address"},
 		{"no address", good, "n3", func(o *JoinOptions) { o.Addr = "0.0.0.0:1" }, api.CodeUsage, "expected the IP:PORT"},
-		{"clock", good, "n3", func(o *JoinOptions) { o.Now = func() time.Time { return w.now().Add(-3 * time.Hour) } }, api.CodeConfig, "differ by 3h0m0s"},
+		{"clock", good, "n3", func(o *JoinOptions) { o.Now = func() time.Time { return w.now().Add(-3 * time.Hour) } }, api.CodeConfig, "clock by 3h0m0s"},
 		{"nobody there", good, "n3", func(o *JoinOptions) { o.Host = freeAddr(t) }, api.CodeNotConnected, "is systoled running there"},
 		{"in a cluster already", good, "n3", func(o *JoinOptions) { o.Dir = a.dir.Path() }, api.CodeExists, "already contains a cluster"},
 	}

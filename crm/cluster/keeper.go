@@ -84,7 +84,7 @@ func (s *Server) renew(ctx context.Context) error {
 		return fmt.Errorf("cannot renew the certificate: %w", err)
 	}
 	if cert, err := x509.ParseCertificate(der); err == nil && now.Before(cert.NotBefore) && s.o.Dir.Certificate().CheckSignatureFrom(issuer) == nil {
-		return errors.New("cannot renew the certificate: the new certificate is not valid yet, so the clock of this node or of the signing node is wrong")
+		return errors.New("cannot renew the certificate: the new certificate is not valid yet, so either this node's clock or the signing node's clock is wrong")
 	}
 	return s.install(der, key)
 }

@@ -102,7 +102,7 @@ func (list LinkList) after(r LinkRequest) (Addresses, error) {
 		}
 	}
 	if r.Remove && len(list.Silent) > 0 {
-		return nil, refuse(api.CodeUnsafe, "refused: some nodes are not responding or run an older release (%s), and removing this link might cut them off; start, upgrade or remove those nodes first", strings.Join(list.Silent, ", "))
+		return nil, refuse(api.CodeUnsafe, "refused: some nodes are not responding or are running an older release (%s), and removing this link might cut them off; start, upgrade or remove those nodes first", strings.Join(list.Silent, ", "))
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.Addrs)) {
 		if all[node] == nil {

@@ -80,7 +80,7 @@ func Recover(ctx context.Context, o RecoverOptions) (Report, error) {
 		return Report{}, err
 	}
 	done := []string{
-		fmt.Sprintf("Node %s is now the only voter. These nodes are no longer voters: %s. This is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
+		fmt.Sprintf("Node %s is now the only voter. These nodes are no longer voters: %s. The change is recorded in %s.", d.Identity().Node, lost, d.file(fileAudit)),
 		"Start the daemon: systemctl start systoled. The resources of a lost node will start here when one of these conditions is met: the node has been fenced, it has had time to stop its resources, or you have confirmed that it is off (stonith_admin --confirm NODE).",
 	}
 	for _, n := range dropped {

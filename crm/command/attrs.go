@@ -15,7 +15,7 @@ func (a *Attrs) apply(c *cib.CIB, status *cib.Element) (*cib.Element, error) {
 	}
 	for _, change := range a.Changes {
 		if change.Name == "" {
-			return status, exit.Errorf(exit.DataErr, "the attribute entry for %s has an attribute without a name", a.Node)
+			return status, exit.Errorf(exit.DataErr, "the attribute entry for %s contains an unnamed attribute", a.Node)
 		}
 	}
 	return editNode(c, status, cib.Clean(a.Node), cib.Clean(a.ID), func(state *cib.Element) *cib.Element {

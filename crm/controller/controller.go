@@ -293,7 +293,7 @@ func (c *Controller) makePlan() {
 	}
 	if node, rsc := c.claim(p.Graph); node != "" {
 		c.log(Warn, "a node left the cluster with an unmanaged resource still running on it; treating the node as lost", "node", node, "rsc", rsc)
-		c.because(origin{text: rsc + " runs on " + node + ", which has left", node: node})
+		c.because(origin{text: rsc + " runs on " + node + ", which has left the cluster", node: node})
 		c.writeNodes()
 		return
 	}

@@ -116,7 +116,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	case s.online || h.NoDoubt || !c.doubtful(s.Target, h):
 		return decided
 	default:
-		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at once, or because this DC was itself stalled", "target", s.Target)
+		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", s.Target)
 		s.until = c.now.Add(h.DetectWithin)
 	}
 	return asking

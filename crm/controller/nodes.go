@@ -259,7 +259,7 @@ func (c *Controller) waitingFor(now time.Time) []string {
 		}
 	}
 	if len(underWay[CancelPending](c)) > 0 {
-		out = append(out, "the pending actions of the previous DC are being cancelled")
+		out = append(out, "the previous DC's pending actions are being cancelled")
 	}
 	slices.Sort(out)
 	return out

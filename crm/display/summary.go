@@ -135,7 +135,7 @@ func (v *View) lastChange() string {
 
 func (v *View) clusterOptions() []string {
 	o := v.Status.Options
-	texts := []string{"Nodes that fail are not fenced", "Resources run only where a constraint allows it", "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
+	texts := []string{"Nodes that fail are not fenced", "Resources run only where a constraint allows them to", "Without quorum: " + quorumPolicyWords[o.NoQuorum]}
 	if o.Fencing {
 		texts[0] = "Nodes that fail are fenced"
 	}

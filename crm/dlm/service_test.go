@@ -14,7 +14,7 @@ import (
 // Only fencing that ends a node's boot lets GFS2 be mounted, and proves that a node is off.
 func TestFencing(t *testing.T) {
 	for _, tt := range []struct{ enabled, device, obstacle string }{
-		{"true", "fence_ipmilan", ""}, {"false", "fence_ipmilan", "needs fencing"}, {"true", "fence_scsi", "does not shut a node down"},
+		{"true", "fence_ipmilan", ""}, {"false", "fence_ipmilan", "needs fencing"}, {"true", "fence_scsi", "leaves a fenced node running"},
 	} {
 		c, err := cib.ParseCIB([]byte(`<cib epoch="1" num_updates="0" admin_epoch="0"><configuration>
 			<crm_config><cluster_property_set id="o"><nvpair id="s" name="stonith-enabled" value="` + tt.enabled + `"/></cluster_property_set></crm_config>

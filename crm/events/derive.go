@@ -96,7 +96,7 @@ func (s *story) dc(before, after *cib.CIB) {
 	}
 	for n := range after.Section("nodes").Each("node") {
 		if n.ID() == id {
-			s.tell(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is the DC now and coordinates the cluster", n.Get("uname"))
+			s.tell(api.HistoryEvent{Kind: api.EventDC, Nodes: []string{n.Get("uname")}}, "Node %s is now the DC and coordinates the cluster", n.Get("uname"))
 		}
 	}
 }

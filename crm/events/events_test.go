@@ -48,7 +48,7 @@ func TestStory(t *testing.T) {
 		entry command.Entry
 		want  string
 	}{
-		{change(cib.OpModify, "", "", `<cib dc-uuid="1"/>`), "dc: Node a is the DC now and coordinates the cluster"},
+		{change(cib.OpModify, "", "", `<cib dc-uuid="1"/>`), "dc: Node a is now the DC and coordinates the cluster"},
 		{change(cib.OpModify, "crm_config", "", `<nvpair id="opt-1" value="true"/>`), `change: alice (crm on a) set stonith-enabled to "true"`},
 		{change(cib.OpModify, "resources", "", `<nvpair id="db-pw" value="val3"/>`), "change: alice (crm on a) changed test_passwd of db"},
 		{change(cib.OpModify, "resources", "", `<primitive id="db"><meta_attributes id="db-m"><nvpair id="db-role" name="target-role" value="Stopped"/></meta_attributes></primitive>`), `change: alice (crm on a) set target-role of db to "Stopped"`},

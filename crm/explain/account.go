@@ -268,7 +268,7 @@ func (t *teller) restraints(id status.ResID) []string {
 				owner = p
 			}
 		}
-		say("The meta attribute target-role of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
+		say("The target-role meta attribute of %s is %s.", s.Resources[owner].BaseID, s.Resources[owner].Meta["target-role"])
 	}
 	switch {
 	case s.Options.Maintenance: // said already

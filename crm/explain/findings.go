@@ -278,7 +278,7 @@ func (t *teller) whyNotPromoted(clone, id status.ResID, n status.NodeID) string 
 	}
 	switch {
 	case !ok:
-		return "the agent of " + t.name(id) + " has not set a promotion score; the agent sets the score when the instance is ready to be promoted"
+		return "the agent for " + t.name(id) + " has not set a promotion score; the agent sets the score when the instance is ready to be promoted"
 	case strings.HasPrefix(said, "-"):
 		return "the agent of " + t.name(id) + " has set the promotion score to " + said
 	}

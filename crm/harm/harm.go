@@ -151,9 +151,9 @@ func (u Unfenced) Sentence() string {
 	case len(u.Data) == 0:
 		return ""
 	case u.Accepted != "":
-		return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once; this risk was accepted on " + u.Accepted
+		return u.Cause() + ", so two nodes could write to the data of " + strings.Join(u.Data, ", ") + " at the same time; this risk was accepted on " + u.Accepted
 	}
-	return u.Cause() + ", so two nodes may write the data of " + strings.Join(u.Data, ", ") + " at once: " + u.Remedy()
+	return u.Cause() + ", so two nodes could write to the data of " + strings.Join(u.Data, ", ") + " at the same time: " + u.Remedy()
 }
 
 // Cause says why two nodes may run a resource at once.

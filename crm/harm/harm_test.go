@@ -62,11 +62,11 @@ func TestCompanionsAreHarmless(t *testing.T) {
 }
 
 func TestEverythingDoesNotWaitForFencing(t *testing.T) {
-	for reach, want := range map[string]string{"addresses": "", "everything": "two-node-takeover=everything lets a node take over without waiting for fencing, so two nodes may write the data of db"} {
+	for reach, want := range map[string]string{"addresses": "", "everything": "two-node-takeover=everything lets a node take over without waiting for fencing, so two nodes could write to the data of db"} {
 		conf := cib.New("configuration").Append(
 			cib.New("crm_config").Append(cib.New("cluster_property_set", "id", "s").Append(cib.New("nvpair", "id", "t", "name", "two-node-takeover", "value", reach))),
 			cib.New("resources").Append(cib.New("primitive", "id", "db", "class", "ocf", "provider", "systole", "type", "mysql")))
-		if got, _, _ := strings.Cut(Look(conf, time.Now()).Sentence(), " at once"); got != want {
+		if got, _, _ := strings.Cut(Look(conf, time.Now()).Sentence(), " at the same time"); got != want {
 			t.Errorf("%s with fencing: %q, want %q", reach, got, want)
 		}
 	}

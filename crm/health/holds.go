@@ -32,7 +32,7 @@ func (c *cluster) holds() {
 			Summary: "The move of " + l.Resource + " has not been cleared", Cause: "The constraint " + l.ID + " moves the resource back to the chosen node whenever that node returns",
 			Command: "crm resource clear " + l.Resource, Remedy: "Run %s to let the cluster choose the node again."}
 		if l.Score == "-INFINITY" {
-			p.Summary, p.Cause = "The ban of "+l.Resource+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
+			p.Summary, p.Cause = "The ban on "+l.Resource+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
 		}
 		if r, ok := c.s.Resource(l.Resource); ok {
 			for _, leaf := range c.leaves(r) {

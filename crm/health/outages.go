@@ -96,7 +96,7 @@ func (o outage) down(v *service) {
 		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
 	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
 		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
-		p.Cause = sentences("The device starts again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
+		p.Cause = sentences("The device will start again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
 		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
 			p.Handling = problem.Retrying
@@ -176,7 +176,7 @@ func (o outage) noPrimary(clone *status.Resource) {
 	p := problem.Problem{Kind: problem.NoPrimary, Subject: clone.ID, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: clone.ID + " has no promoted instance", Resources: []string{name},
 		Cause:   sentences(o.describeAll(o.failuresOf(name)), strings.Join(o.Unpromoted(clone.Index), "; ")),
-		Command: "crm explain " + clone.ID, Remedy: "%s shows what keeps each instance from being promoted."}
+		Command: "crm explain " + clone.ID, Remedy: "%s shows why each instance cannot be promoted."}
 	if slices.ContainsFunc(parts, func(r *status.Resource) bool {
 		fresh := r.IsActive() && o.Now.Sub(command.ReadRecord(o.s.Nodes[r.Active[0]].State).History(r.HistoryName()).Last().Changed()) < scoreWithin
 		return fresh || o.plan.Placement.Role[r.Index] == status.RolePromoted

@@ -51,7 +51,7 @@ func (c *Config) DefineMails(r *Report, all []Mails) {
 			a.as(r, to[i])
 		}
 		if n, err := strconv.Atoi(m.Timeout.Text); err == nil {
-			r.Changed(m.Timeout.At, "this timeout now covers all delivery attempts together: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
+			r.Changed(m.Timeout.At, "this timeout now limits the total time for all delivery attempts: the cluster keeps trying to deliver an email for up to %ds", max(usual, n))
 			timeout = max(timeout, n)
 		}
 	}
@@ -115,7 +115,7 @@ func (m Mails) wanted(r *Report) bool {
 		case w.Text == "yes":
 			r.Taken(w.At)
 		default:
-			r.Changed(w.At, "this line no longer turns email off: Systole's email alert covers all resources at once, and another line turns email on")
+			r.Changed(w.At, "this line no longer turns email off: Systole uses a single email alert for all resources, and another line turns email on")
 		}
 	}
 	return on

@@ -45,7 +45,7 @@ func ParseDuration(text string) (Duration, error) {
 		}
 		n, err := strconv.Atoi(rest[:end])
 		if err != nil || n > maxDurationField || n < -maxDurationField {
-			return fail(fmt.Sprintf("%q is not a number up to %d", rest[:end], maxDurationField))
+			return fail(fmt.Sprintf("%q must be a number no larger than %d", rest[:end], maxDurationField))
 		}
 		field := d.field(rest[end], inTime)
 		if field == nil {

@@ -153,7 +153,7 @@ func parseZone(text string) (clock string, zone *time.Location, err error) {
 		return "", nil, fmt.Errorf("the zone %q is not Z, ±HH, ±HHMM or ±HH:MM", text[i:])
 	}
 	if seconds > 24*3600 {
-		return "", nil, fmt.Errorf("the zone offset %q is more than a day", text[i:])
+		return "", nil, fmt.Errorf("the time zone offset %q exceeds 24 hours", text[i:])
 	}
 	if text[i] == '-' {
 		seconds = -seconds

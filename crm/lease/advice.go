@@ -41,9 +41,9 @@ func Remedy(t Timing, m Measured, rule string) string {
 		return "configure fencing, or find out why timers fire late here; changing detect-within does not help"
 	}
 	if d := firstWithout(t.DetectWithin, m, func(v Violation) bool { return !v.Warning || v.Name == rule }); d > 0 {
-		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what keeps this machine busy", d)
+		return fmt.Sprintf("set detect-within to %v on all nodes, or find out what is keeping this machine busy", d)
 	}
-	return "find out what keeps this machine busy; even the largest allowed detect-within would be too short"
+	return "find out what is keeping this machine busy; even the largest allowed detect-within would be too short"
 }
 
 // Warnings returns sentences about a machine that is too slow, and about the number of voters.
@@ -60,7 +60,7 @@ func Warnings(t Timing, m Measured) []string {
 		case !v.Warning:
 			danger, rule = "Healthy nodes may be declared lost.", v.Name
 		case danger == "":
-			danger, rule = "When the DC is lost, services of healthy nodes may stop for a moment.", v.Name
+			danger, rule = "When the DC is lost, services on healthy nodes may stop briefly.", v.Name
 		}
 	}
 	if danger == "" {

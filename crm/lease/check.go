@@ -35,15 +35,15 @@ var Rules = []Rule{
 	{"I3", "a node must not be declared lost before its lease has expired on every node's clock"},
 	{"I4", "the DC lease must last longer than three heartbeats"},
 	{"I5", "a node's lease must last longer than four heartbeats"},
-	{"I6", "the heartbeat timeout must last longer than four writes to the disk"},
+	{"I6", "the heartbeat timeout must be longer than the time needed for four disk writes"},
 	{"I7", "replacing a lost DC should not take much longer than detect-within"},
-	{"I8", "the wait before a failover (the give-up bound) must be longer than the time that a lost node needs to stop its resources"},
-	{"I9", "a disk write must take much less time than the timeout for a hung disk"},
+	{"I8", "the wait before a failover (the give-up bound) must be longer than it takes a lost node to stop its resources"},
+	{"I9", "a disk write must take much less time than the hung-disk timeout"},
 	{"I10", "applying changes or restoring a snapshot must not hold up the heartbeats"},
 	{"I11", "a cluster of more than two voters should have an odd number of voters"},
 	{"I12", "a node's lease should last longer than the election of a new DC"},
 	{"I13", "a new DC must wait until the previous DC's lease to run services has expired"},
-	{"I14", "the DC lease must be longer than the longest time for which this machine has stalled"},
+	{"I14", "the DC lease must be longer than this machine's longest stall"},
 }
 
 func rule(name string) string {
@@ -91,7 +91,7 @@ func Check(t Timing, m Measured) []Violation {
 		warn("I11", "a cluster of %d voters stops when it loses %d of them, whereas a cluster of %d stops only when it loses %d: add a voter or a witness", m.Voters, m.Voters/2, m.Voters+1, m.Voters/2+1)
 	}
 	if m.Pausable && !m.Waiver {
-		out = append(out, Violation{Name: "I11", Text: "a voter may be suspended or paused, and there is no fencing: configure fencing, or accept the risk with a dated waiver"})
+		out = append(out, Violation{Name: "I11", Text: "a voter could get suspended or paused, and there is no fencing: configure fencing, or accept the risk with a dated waiver"})
 	}
 	atLeast("I13", "F + P ≥ N(1+ρ)/(1−ρ)", t.FormerDC+t.Promise, Stretch(t.NodeLease))
 	atLeast("I14", "L ≥ h + pause", t.DCLease, t.Beat+m.Pause)

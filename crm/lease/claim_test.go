@@ -165,8 +165,8 @@ func ExampleCheck() {
 		fmt.Println(v)
 	}
 	// Output:
-	// I6: the heartbeat timeout must last longer than four writes to the disk (HB ≥ 4·f + h + w): 300ms is less than 530ms
-	// I9: a disk write must take much less time than the timeout for a hung disk (stall bound ≥ 10·f): 250ms is less than 1.2s
+	// I6: the heartbeat timeout must be longer than the time needed for four disk writes (HB ≥ 4·f + h + w): 300ms is less than 530ms
+	// I9: a disk write must take much less time than the hung-disk timeout (stall bound ≥ 10·f): 250ms is less than 1.2s
 	// I11: a cluster of 4 voters stops when it loses 2 of them, whereas a cluster of 5 stops only when it loses 3: add a voter or a witness
 	// I12: when the DC is lost, healthy nodes may stop their services for a moment (required: N ≥ HB + slot + h + r + 2f + w): 400ms is less than 610ms
 }

@@ -50,7 +50,7 @@ func Obstacle(fencing bool, storage string) error {
 	case !fencing:
 		return errors.New("GFS2 needs fencing: configure a fence device and set stonith-enabled=true")
 	case storage != "":
-		return fmt.Errorf("the fence device %s does not shut a node down, so the node would keep its locks: for GFS2, use a device that cuts the power or resets the node", storage)
+		return fmt.Errorf("the fence device %s leaves a fenced node running, so that node would keep its locks: for GFS2, use a device that cuts the power or resets the node", storage)
 	}
 	return nil
 }

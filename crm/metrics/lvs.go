@@ -25,7 +25,7 @@ type RealServer struct {
 var (
 	directorActive = gauge("systole_director_active", "Whether a director on this node is forwarding traffic. A standby director forwards no traffic.", "resource")
 	serviceQuorum  = gauge("systole_virtual_service_quorum", "Whether enough real servers of a virtual service are up.", "resource", "service")
-	serverUp       = gauge("systole_real_server_up", "Whether the health checks of a real server pass.", "resource", "service", "server", "node")
+	serverUp       = gauge("systole_real_server_up", "Whether a real server is passing its health checks.", "resource", "service", "server", "node")
 	serverWeight   = gauge("systole_real_server_weight", "The weight of a real server in the kernel's table; a server with weight 0 gets no new connections.", "resource", "service", "server", "node")
 	connections    = gauge("systole_real_server_connections", "The number of connections to a real server.", "resource", "service", "server", "node", "state")
 )

@@ -7,7 +7,7 @@ import "systole/crm/problem"
 var (
 	problemOpen  = gauge("systole_problem", "One series with the value 1 for each open problem known to this node. The severity label is warning or critical; the handling label is deliberate, recovering, retrying or needs-person.", "id", "kind", "severity", "handling")
 	problemInfo  = gauge("systole_problem_info", "The description of each open problem, as labels; always 1.", "id", "summary", "details")
-	problemSince = gauge("systole_problem_since_timestamp_seconds", "When a problem began, in seconds since 1970.", "id")
+	problemSince = gauge("systole_problem_since_timestamp_seconds", "The time at which a problem began, in seconds since 1970.", "id")
 	problemCount = gauge("systole_problems", "The number of open problems.", "severity")
 )
 

@@ -58,7 +58,7 @@ func watchdogTooShort(before *cib.CIB, e command.Entry) error {
 	for _, node := range command.NodeNames(c) {
 		if own := command.RecordOf(c, node).Watchdog; wait < 2*own {
 			return &api.Error{Code: api.CodeConfig, Message: fmt.Sprintf(
-				"%s=%s is too short: the watchdog of %s requires at least %v. Increase the property's value, or set it to -1 to derive the timeout from the nodes' watchdogs", name, optionsOf(c).Text(name), node, 2*own)}
+				"%s=%s is too short: the watchdog on %s requires at least %v. Increase the property's value, or set it to -1 to derive the timeout from the nodes' watchdogs", name, optionsOf(c).Text(name), node, 2*own)}
 		}
 	}
 	return nil

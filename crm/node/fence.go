@@ -74,7 +74,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 		f.heart.fenced(r.Target, done.Run)
 		succeeded(command.Fencing{At: time.Now(), Cause: cmp.Or(reason, "an administrator asked for it"), By: done.By})
 	case errors.Is(err, fencing.ErrNoDevice) && f.partner.Needs(r.Target):
-		err = fmt.Errorf("%w; in a pair, only a device that cuts the power or resets the machine counts as fencing", err)
+		err = fmt.Errorf("%w; in a two-node cluster, only a device that cuts the power or resets the machine counts as fencing", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
 			err = fmt.Errorf("%w. Watchdog fencing is not possible now: %w", err, failure)
@@ -128,9 +128,9 @@ func (f *fences) tellOfCancelled(ctx context.Context) {
 func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 	if target == f.name {
 		if err := f.store.HandOver(ctx); err != nil {
-			return fmt.Errorf("%s is the DC and cannot fence itself by watchdog; another node must become DC first: %w", target, err)
+			return fmt.Errorf("%s is the DC and cannot use the watchdog to fence itself; another node must become DC first: %w", target, err)
 		}
-		return fmt.Errorf("the next DC will fence %s by its watchdog", target)
+		return fmt.Errorf("the next DC will fence %s by watchdog", target)
 	}
 	if _, err := controller.WatchdogWait(f.cib(), target, time.Now()); err != nil {
 		return err // before the target misses a lease for nothing

@@ -98,12 +98,12 @@ func (h *heart) trouble(node string) (string, time.Duration) {
 
 // troubles are the sentences, with the node, the DC, and the port and address in question.
 var troubles = [...]string{
-	lease.Deaf:        "Node %[1]s is sending heartbeats, but receiving none from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
-	lease.NoDatagrams: "Node %[1]s answers the DC %[2]s over TCP, but not over UDP: is UDP port %[3]s open on both?",
+	lease.Deaf:        "Node %[1]s is sending heartbeats but is not receiving any from the DC %[2]s: is UDP port %[3]s open on %[1]s, and is that node's address still %[4]s?",
+	lease.NoDatagrams: "Node %[1]s responds to the DC (%[2]s) over TCP, but not over UDP: is UDP port %[3]s open on both nodes?",
 	lease.NoStreams:   "Node %[1]s receives heartbeats from the DC %[2]s, but does not accept TCP connections: is TCP port %[3]s open on %[1]s, and do full-sized packets get through (MTU)?",
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
-	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk of %[1]s hung, or is the network dropping full-sized packets (MTU)?",
-	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk of %[1]s full or broken?",
+	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk on %[1]s hung, or is the network dropping full-sized packets (MTU)?",
+	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk on %[1]s full or broken?",
 	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 
@@ -120,5 +120,5 @@ func withTroubles(s api.Status) api.Status {
 
 // unansweredDC is the warning of a node that has its lease from the DC, but gets no status from it.
 func unansweredDC(dc string) string {
-	return "The DC " + dc + " does not answer this node over TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets get through (MTU)?"
+	return "The DC " + dc + " is not responding to this node over TCP, so this status may be out of date: are the cluster's ports open, and do full-sized packets get through (MTU)?"
 }

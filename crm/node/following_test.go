@@ -28,7 +28,7 @@ func (c *testCluster) warns(text string) bool {
 // A machine that boots half broken is not taken in, the status says why, and it is taken in after the repair.
 func TestHalfBrokenNodeStaysOut(t *testing.T) {
 	for defect, says := range map[fabric.Defect]string{
-		fabric.NoDatagramsIn: "receiving none from the DC",
+		fabric.NoDatagramsIn: "not receiving any from the DC",
 		fabric.NoStreamsIn:   "does not accept TCP connections",
 		fabric.NoStreamsOut:  "cannot connect to the DC",
 		fabric.SmallPackets:  "does not accept TCP connections",

@@ -302,7 +302,7 @@ func (g *gateway) write(ctx context.Context, e command.Entry) (proposal, error) 
 	})
 	switch {
 	case err != nil && doubt != nil:
-		return p, &api.Error{Code: api.CodeTemporary, Message: "it is not known whether the change was made; check before you repeat it: " + doubt.Error()}
+		return p, &api.Error{Code: api.CodeTemporary, Message: "cannot tell whether the change was made; check before trying again: " + doubt.Error()}
 	case errors.Is(err, errNoDC):
 		return p, &api.Error{Code: api.CodeQuorum, Message: errNoDC.Error() + lostQuorum}
 	}

@@ -135,7 +135,7 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 			text := ""
 			if len(ids) > 0 {
 				text = fmt.Sprintf(`this node is leaving and is waiting for the cluster to stop %s. "crm explain RESOURCE" shows why a resource is still running. `+
-					`If the resource is unmanaged, run "crm resource manage RESOURCE"; if it is blocked, run "crm resource cleanup RESOURCE". If the resources are still running in %v, this node will stop them itself`,
+					`If the resource is unmanaged, run "crm resource manage RESOURCE"; if it is blocked, run "crm resource cleanup RESOURCE". If the resources have not stopped within %v, this node will stop them itself`,
 					strings.Join(ids, ", "), time.Until(deadline).Round(time.Second))
 				d.log.Log(ctx, events.LevelNotable, text)
 			}

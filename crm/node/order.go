@@ -201,7 +201,7 @@ func (in *intake) Force(ctx context.Context, r api.ForceRequest) (api.ForceReply
 		var ok bool
 		op.Instance = r.Resource
 		if op, ok = in.configured.operation(in.cib(), op); !ok {
-			return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s is not a primitive of this cluster", r.Resource)}
+			return api.ForceReply{}, &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("resource %s is not a primitive in this cluster", r.Resource)}
 		}
 		maps.Copy(op.Params, r.Params)
 		op.Timeout = cmp.Or(r.Timeout.Duration(), op.Timeout)

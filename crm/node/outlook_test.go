@@ -26,7 +26,7 @@ func TestPairSaysWhatAFailureWouldDo(t *testing.T) {
 		"primitive power stonith:fence_ipmilan params pcmk_host_list=a": "At least one node has no fence device",
 		"property have-watchdog=true":                                   "At least one node has no fence device",
 		power + "location l power -inf: a":                              "At least one node has no fence device",
-		power + "property maintenance-mode=true":                        "The cluster is in maintenance, so nothing fails over.",
+		power + "property maintenance-mode=true":                        "The cluster is in maintenance mode, so nothing fails over.",
 	} {
 		root := cib.Empty().Root()
 		d := clitext.NewDraft(root.Child("configuration"))

@@ -81,7 +81,7 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 func (l *lookout) own() []problem.Problem {
 	v := l.view
 	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
-		l.fault("disk", "The disk of node "+v.name+" is full or hung", v.store.DiskWarnings()...),
+		l.fault("disk", "The disk on node "+v.name+" is full or hung", v.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
 	if r, paired := v.partner.Report(); paired {
 		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Warnings()...)...)

@@ -49,7 +49,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		// The connection can be used again only if the answer was read to its end.
 		_, _ = io.CopyN(io.Discard, resp.Body, 1<<10)
 	} else if err := json.NewDecoder(io.LimitReader(resp.Body, maxMessage)).Decode(out); err != nil {
-		return fmt.Errorf("cannot read the response from %s to request %s: %w", node, path, err)
+		return fmt.Errorf("cannot read the response from %s (request %s): %w", node, path, err)
 	}
 	return refused
 }

@@ -40,7 +40,7 @@ func (s strays) run(ctx context.Context) {
 			}
 			s.log.Warn("a resource is running here but is not recorded in the CIB; probing and recording it again", "rsc", a.ID)
 			if err := s.exec.Execute(ctx, executor.Order{Op: once(a.Op, resources.ActionMonitor)}); err != nil {
-				s.log.Debug("the probe could not be started yet", "rsc", a.ID, "err", err)
+				s.log.Debug("cannot start the probe yet", "rsc", a.ID, "err", err)
 			}
 		}
 		if missing = again; len(missing) == 0 {

@@ -50,7 +50,7 @@ var watchdogTimeout = func() resources.Parameter {
 	return p
 }()
 
-var shutdownLock = truth("shutdown-lock", "false", "Whether a node's resources stay stopped after a clean shutdown of the node, until the node comes back")
+var shutdownLock = truth("shutdown-lock", "false", "Whether the resources of a node that was shut down cleanly stay stopped until that node comes back")
 
 const inputsElsewhere = "the \"inputs\" setting in systole.conf determines how many scheduler inputs each DC keeps."
 
@@ -76,9 +76,9 @@ var (
 		watchdogTimeout,
 		number("stonith-max-attempts", "10", "How many times in a row the cluster tries to fence a node. After that many failures, the cluster does not try again until the configuration changes or the next recheck is due"),
 		long(choice("two-node-takeover", "fenced", "Which resources a node in a two-node cluster may take over without proof that its peer is powered off", "fenced", "addresses", "everything"),
-			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. If the nodes cannot reach each other even on the network that an IP address belongs to, that address may be active on both nodes. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
-		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) that a node in a two-node cluster pings when its peer stops responding"),
-			"Separate the addresses with spaces. If a node can reach none of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
+			"With \"fenced\", the node takes over nothing until a fence device or stonith_admin --confirm provides that proof. With \"addresses\", the node takes over IP addresses, directors and any resource without shared data. An IP address may be active on both nodes if they cannot reach each other even over that address's network. With \"everything\", the node also takes over resources with shared data; if all links between the nodes fail, that data can be destroyed."),
+		long(text("two-node-tiebreaker", "", "IP addresses (usually the gateway's) to ping when the other node in a two-node cluster stops responding"),
+			"Separate the addresses with spaces. If a node cannot reach any of these addresses, it neither fences its peer nor takes over resources. If two-node-takeover is \"addresses\" or \"everything\", such a node also stops the resources that its peer may take over."),
 		noQuorum,
 		shutdownLock,
 	}
@@ -96,7 +96,7 @@ var (
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; the cluster sets this property itself"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
 		long(truth("startup-fencing", "true", "Whether to fence nodes that have not been seen since the cluster started"), "If false, such a node is not fenced even though it may still be running resources, so data can be corrupted."),
-		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node that runs the resources with the highest priority"), "The delay applies only when at most half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, one node waits this long (5s if this option is 0) before it fences its peer. The node that waits is the one with fewer promoted resources or, in a tie, with fewer resources overall."),
+		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node running the highest-priority resources"), "The delay applies only when no more than half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, one node waits this long (5s if this option is 0) before it fences its peer. The node that waits is the one with fewer promoted resources or, in a tie, with fewer resources overall."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
@@ -104,9 +104,9 @@ var (
 		truth("stop-orphan-resources", "true", "Whether resources removed from the configuration are stopped"),
 		truth("stop-orphan-actions", "true", "Whether the cluster cancels recurring operations that have been removed from the configuration"),
 		kept(truth("remove-after-stop", "false", "Whether the history of a stopped resource is deleted"), "the history stays until crm resource cleanup or refresh deletes it."),
-		kept(number("pe-error-series-max", "-1", "How many scheduler inputs with errors are kept; -1 keeps all"), inputsElsewhere),
-		kept(number("pe-warn-series-max", "5000", "How many scheduler inputs with warnings are kept"), inputsElsewhere),
-		kept(number("pe-input-series-max", "4000", "How many ordinary scheduler inputs are kept"), inputsElsewhere),
+		kept(number("pe-error-series-max", "-1", "Number of scheduler inputs with errors to keep; -1 keeps all"), inputsElsewhere),
+		kept(number("pe-warn-series-max", "5000", "Number of scheduler inputs with warnings to keep"), inputsElsewhere),
+		kept(number("pe-input-series-max", "4000", "Number of ordinary scheduler inputs to keep"), inputsElsewhere),
 		choice("node-health-strategy", "none", "How node attributes whose names begin with #health affect placement", "none", "migrate-on-red", "only-green", "progressive", "custom"),
 		number("node-health-base", "0", "The base health score of every node"),
 		number("node-health-green", "0", "The score of a health attribute that is green"),
@@ -139,7 +139,7 @@ var (
 func deviceActions() []resources.Parameter {
 	var out []resources.Parameter
 	for _, action := range []string{"reboot", "off", "on", "list", "monitor", "status"} {
-		timeout, tries := "Timeout of the "+action+" action, overriding stonith-timeout", " within its timeout"
+		timeout, tries := "Timeout for the "+action+" action, overriding stonith-timeout", " within its timeout"
 		switch action {
 		case "reboot", "off", "on":
 			tries = ", each time with the full timeout"

@@ -98,7 +98,7 @@ func (r Report) Sentence() string {
 	var text string
 	switch s := r.State; {
 	case r.Shown() == ShownTogether && r.Maintenance:
-		text = "%[1]s and %[2]s are in contact with each other. The cluster is in maintenance, so nothing fails over."
+		text = "%[1]s and %[2]s are in contact with each other. The cluster is in maintenance mode, so nothing fails over."
 	case r.Shown() == ShownTogether && r.Unanswered:
 		text = "%[1]s and %[2]s are in contact with each other. If %[2]s fails, %[1]s will not take over, because %[1]s cannot reach a tie-breaker."
 	case r.Shown() == ShownTogether:
@@ -110,7 +110,7 @@ func (r Report) Sentence() string {
 	case s == Resigning || s == Resigned:
 		text = "%[1]s is leaving, and %[2]s will keep running without it."
 	case s == Meeting:
-		text = "%[1]s is in contact with %[2]s again. Before normal operation resumes, any resource that is running on both nodes is stopped on one of them."
+		text = "%[1]s is in contact with %[2]s again. Before normal operation resumes, any resource that is running on both nodes will be stopped on one of them."
 	case s == Overruled:
 		text = "%[1]s and %[2]s have each been running without the other. %[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s."
 	case s == Isolated:
@@ -118,7 +118,7 @@ func (r Report) Sentence() string {
 		if f.Takeover > Nothing {
 			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
-		text += "Check the network of %[1]s. If that network is working, "
+		text += "Check the network on %[1]s. If that network is working, "
 		if f.Fencing && f.Armed {
 			text += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
 		}
@@ -131,7 +131,7 @@ func (r Report) Sentence() string {
 		text = "%[1]s receives heartbeats from %[2]s, but the two nodes cannot replicate the CIB: check the TCP connection between them, and the disks of both nodes. %[1]s keeps its resources running, and refuses configuration changes."
 	case f.Takeover > Nothing:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, and takes over " + takes[f.Takeover] +
-			" unless %[2]s is heard from or answers on a virtual IP. %[1]s refuses configuration changes. " + next
+			" unless %[2]s makes contact or answers on a virtual IP. %[1]s refuses configuration changes. " + next
 	default:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
@@ -142,7 +142,7 @@ func (r Report) Sentence() string {
 func (r Report) Warnings() []string {
 	switch {
 	case r.Own != "":
-		return []string{fmt.Sprintf("The tie-breaker %[3]s is an address of node %[1]s, so it does not test the network of %[1]s, and %[2]s cannot reach it when %[1]s fails. "+
+		return []string{fmt.Sprintf("The tie-breaker %[3]s is an address of node %[1]s, so pinging it does not test %[1]s's network, and %[2]s cannot reach the address when %[1]s fails. "+
 			"Set the cluster option two-node-tiebreaker to the address of a third host, such as the gateway.", r.Node, r.Peer, r.Own)}
 	case r.Unanswered:
 		return []string{fmt.Sprintf("Node %[1]s gets no answer when it pings the tie-breaker (%[3]s), so it will not take over automatically if %[2]s fails. "+

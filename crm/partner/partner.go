@@ -172,7 +172,7 @@ func (p *Partner) change(set func()) {
 func (p *Partner) Hear(from string, payload []byte) {
 	pulse, err := pair.Decode(payload)
 	if err != nil {
-		p.cfg.Log.Debug("a pair heartbeat could not be read", "from", from, "err", err)
+		p.cfg.Log.Debug("cannot decode a heartbeat from the other node of the pair", "from", from, "err", err)
 		return
 	}
 	p.hear(from, pulse, (*pair.Ear).Hear)

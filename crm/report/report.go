@@ -94,7 +94,7 @@ func (l Local) inputs(ctx context.Context, s Span, hide hider, p *packer) {
 	room := maxInputBytes
 	for i, f := range files {
 		if i == maxInputs || room < 0 {
-			p.add("inputs", nil, errors.New("there are too many scheduler inputs, so the report has only the newest; specify a shorter period"))
+			p.add("inputs", nil, errors.New("there are too many scheduler inputs, so the report includes only the most recent ones; specify a shorter period"))
 			return
 		}
 		doc, err := l.Backend.Input(ctx, f.Name)

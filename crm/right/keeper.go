@@ -150,7 +150,7 @@ func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error
 	force := time.AfterFunc(k.limit-k.cfg.Clock(), func() {
 		defer close(killed)
 		if err := k.exec.Kill(ctx, demote); err != nil {
-			k.cfg.Log.Error("some resources could not be stopped by force", "err", err)
+			k.cfg.Log.Error("some resources could not be forcibly stopped", "err", err)
 		}
 	})
 	err := all(ctx, LeaseEnded)

@@ -47,7 +47,7 @@ const (
 )
 
 // errSealed: none of the keys opens the file.
-var errSealed = errors.New("it was not encrypted with a key of this cluster")
+var errSealed = errors.New("it was not encrypted with any of this cluster's keys")
 
 // Open reads the vault in a directory of its own, with the cluster's keys. A file
 // that cannot be used is put aside; spoilt says why, and the others must be asked.

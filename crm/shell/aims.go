@@ -123,7 +123,7 @@ func vacated(node string) aim {
 func fenced(node string) aim {
 	return func(s *status.Status) []string {
 		if n, ok := s.Node(node); ok && n.Unclean {
-			return []string{node + " is not fenced; run stonith_admin --history " + node + " to see why"}
+			return []string{node + " has not been fenced; run stonith_admin --history " + node + " to see why"}
 		}
 		return nil
 	}

@@ -77,7 +77,7 @@ func (c *call) address(ctx context.Context, cfg conf.Config, bind string) (strin
 	}
 	ip, _, _ := net.SplitHostPort(bind)
 	if notHere(ip) {
-		c.warn("this machine does not have the address %s, so other nodes will not be able to reach this machine at that address (unless you use NAT); set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
+		c.warn("this machine does not have the address %s, so other nodes will not be able to reach it there (unless you use NAT); set the correct address in systole.conf (advertise = IP) before systoled starts", ip)
 	}
 	return bind, nil
 }

@@ -250,7 +250,7 @@ func configureCommit(ctx context.Context, c *call) error {
 			force = true
 		case "replace": // a patch under a version check does what replace was for
 		default:
-			return exit.Errorf(exit.Usage, "%q is not an option of commit; usage: %s", a, "commit [force] [replace]")
+			return exit.Errorf(exit.Usage, "%q is not a valid option for commit; usage: %s", a, "commit [force] [replace]")
 		}
 	}
 	return c.commit(ctx, force)

@@ -25,8 +25,8 @@ import (
 // consoleCommands are those of the level console: accounts of the web console.
 func consoleCommands() []*command {
 	return []*command{
-		{name: "accounts", short: "List the accounts of the web console", shows: shows(consoleAccounts, tellAccounts),
-			long: "For each account, the list shows when the password was set and which roles the account's acl_target assigns."},
+		{name: "accounts", short: "List the web console accounts", shows: shows(consoleAccounts, tellAccounts),
+			long: "For each account, the list shows when the password was set and which roles are assigned in the account's acl_target."},
 		{name: "passwd", args: "NAME [--delete]", short: "Create a web console account, or change its password", min: 1, max: 1, run: consolePasswd,
 			flags: func(fs *pflag.FlagSet) { fs.Bool("delete", false, "delete the account") },
 			long: "The command prompts for the password or reads it from standard input. The password is valid on all nodes. To control what the user may do, assign roles with crm configure acl_target NAME. Unless the cluster property enable-acl is true, all accounts are read-only. " +

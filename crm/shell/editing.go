@@ -177,7 +177,7 @@ func (sh *Shell) write(ctx context.Context, e *editing, force bool) (*cib.CIB, e
 		patch := cib.Diff(e.from.Configuration(), e.draft.Configuration())
 		merged, err := patch.Apply(now.Configuration())
 		if err != nil {
-			return nil, exit.With(exit.Old, fmt.Errorf("the configuration changed in the cluster while you were editing, and your changes no longer apply: %w; run \"refresh\" and edit again", err))
+			return nil, exit.With(exit.Old, fmt.Errorf("the cluster's configuration was changed while you were editing, and your changes no longer apply: %w; run \"refresh\" and edit again", err))
 		}
 		return withConfiguration(root, merged), nil
 	}

@@ -28,7 +28,7 @@ func explainFlags(fs *pflag.FlagSet) {
 // inputFlags choose a past decision instead of the present state.
 func inputFlags(fs *pflag.FlagSet) {
 	fs.String("input", "", "use the saved scheduler input in `FILE`")
-	fs.Int("transition", 0, "use the saved input of transition `N`")
+	fs.Int("transition", 0, "use the saved input for transition `N`")
 }
 
 // explainResource says why a resource is where it is, why not elsewhere, and what would change that.

@@ -68,7 +68,7 @@ var substitutes = []substitute{
 	{"options", "user skill-level", "access is controlled by roles: `crm configure role` and `crm configure acl_target`"},
 	{"options", "check-frequency check-mode", "every commit is checked; `crm -F` commits despite errors"},
 	{"options", "add-quotes manage-children save reset", "the only preferences are force, sort-elements and wait, and they last for one session"},
-	{"report", "-u -X", "the daemons collect the report, without ssh: omit the option"},
+	{"report", "-u -X", "the daemons collect the report and do not use ssh: omit the option"},
 	{"report", "-l -E -M -L", "the report includes the systoled journal: add other logs by hand"},
 	{"report", "-p -s", "secret values are always masked: omit the option"},
 	{"report", "-d -Z", "the report is always a new archive: unpack or delete it yourself"},

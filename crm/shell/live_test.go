@@ -85,7 +85,7 @@ func TestCommitToARunningCluster(t *testing.T) {
 		{"configure primitive p ocf:systole:Delay params startdelay=1", "", false, 1, ""},
 		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 0, `ERROR: p: ocf:systole:IPaddr2 cannot run with these parameters: parameter "ip" of IPaddr2: "192.0.2.300" is not an IP address`},
 		{"-F configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", false, 1, "commit forced"},
-		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: the resource agents could not be asked to validate the parameters: the running daemon is from an older release"},
+		{"configure primitive p ocf:systole:IPaddr2 params ip=192.0.2.300", "", true, 1, "WARNING: could not ask the resource agents to validate the parameters: the running daemon is from an older release"},
 		{"configure primitive db ocf:systole:mysql", "", false, 0, "ERROR: db: fencing is not in use, so two nodes may write this resource's shared data"},
 		{"configure delete up", "", false, 0, "up is running on n1; stop it first"},
 		{"-F configure primitive db ocf:systole:mysql", "", false, 1, "commit forced"},

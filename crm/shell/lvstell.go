@@ -30,7 +30,7 @@ func lvsTell(ctx context.Context, c *call) error {
 			err = errors.New("the key \"time\" or \"service\" is missing")
 		}
 		if err != nil {
-			return exit.Errorf(exit.DataErr, "change %d on standard input is not in the format described in crm help lvs tell: %v", len(r.Changes)+1, err)
+			return exit.Errorf(exit.DataErr, "entry %d on standard input is not in the expected format (see crm help lvs tell): %v", len(r.Changes)+1, err)
 		}
 		r.Changes = append(r.Changes, change)
 	}

@@ -180,7 +180,7 @@ func (c *call) releaseNow(ctx context.Context, base *cib.CIB, node, name string)
 		if err := c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-N", node, "-l", "reboot", "-n", name, "--delete"); err != nil {
 			return err
 		}
-		c.info("%s: the temporary %s setting was removed too; otherwise it would have lasted until the node restarts", node, name)
+		c.info("%s: the temporary %s setting was removed too; otherwise it would have stayed in effect until the node's next restart", node, name)
 	}
 	for _, n := range status.Unpack(base.Root(), c.now()).Nodes {
 		if n.Name == node && n.StandbyOnFail && name == "standby" {

@@ -47,7 +47,7 @@ func raList(ctx context.Context, c *call) ([]string, error) {
 	provider := ""
 	if len(c.args) > 1 {
 		if provider = c.args[1]; c.args[0] != "ocf" {
-			return nil, exit.Errorf(exit.Usage, "only the class ocf has providers; leave out %q", provider)
+			return nil, exit.Errorf(exit.Usage, "only the ocf class has providers; omit %q", provider)
 		}
 	}
 	names, err := c.agents.List(ctx, c.args[0], provider)
@@ -59,11 +59,11 @@ func raList(ctx context.Context, c *call) ([]string, error) {
 
 func raProviders(ctx context.Context, c *call) ([]string, error) {
 	if len(c.args) > 1 && c.args[1] != "ocf" {
-		return nil, exit.Errorf(exit.Usage, "only the class ocf has providers; leave out %q", c.args[1])
+		return nil, exit.Errorf(exit.Usage, "only the ocf class has providers; omit %q", c.args[1])
 	}
 	list := c.agents.Providers(ctx, c.args[0])
 	if len(list) == 0 {
-		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent %q; crm ra list ocf shows the available agents", c.args[0])
+		return nil, exit.Errorf(exit.NoSuch, "no provider has an OCF agent named %q; crm ra list ocf shows the available agents", c.args[0])
 	}
 	return list, nil
 }

@@ -125,7 +125,7 @@ func configureSimulate(ctx context.Context, c *call) error {
 			args = append(args, "-U")
 		case a == "actions", a == "nograph", strings.Trim(a, "v") == "":
 		default:
-			return exit.Errorf(exit.Usage, "%q is not an option of simulate; use scores, utilization or actions", a)
+			return exit.Errorf(exit.Usage, "%q is not a valid option for simulate; use scores, utilization or actions", a)
 		}
 	}
 	return c.simulate(ctx, e.root().String(), args)

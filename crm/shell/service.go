@@ -106,7 +106,7 @@ func waitForStartup(ctx context.Context, c *call) error {
 	if len(c.args) > 0 {
 		ms, ok := effective.Millis(c.args[0])
 		if !ok {
-			return exit.Errorf(exit.Usage, "%q is not a duration; use 30s or a number of seconds", c.args[0])
+			return exit.Errorf(exit.Usage, "%q is not a duration; use a value such as 30s, or a number of seconds", c.args[0])
 		}
 		within = time.Duration(ms) * time.Millisecond
 	}

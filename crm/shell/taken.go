@@ -49,7 +49,7 @@ func (sh *Shell) taken(ctx context.Context, before, after *cib.Element) error {
 	}
 	answers, err := validate.Cluster(ctx, client, ask)
 	if err != nil {
-		sh.warn("the resource agents could not be asked to validate the parameters: %v", err)
+		sh.warn("could not ask the resource agents to validate the parameters: %v", err)
 		return nil
 	}
 	var refused []error

@@ -52,7 +52,7 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
 		return nil, source.Coded(err)
 	case err != nil && apply:
-		return nil, fmt.Errorf("%w\n--apply needs a running cluster of two machines: run crm cluster init --start on one, and crm cluster join --start on the other", source.Coded(err))
+		return nil, fmt.Errorf("%w\n--apply needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
 	case err != nil:
 		c.info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
 		return &setup{}, nil

@@ -14,8 +14,8 @@ func tree() *command {
 		sub: []*command{
 			{name: "status", aliases: []string{"st"}, args: "[full|bynode|inactive|ops|timing|failcounts|tickets|detail|brief|simple|xml…]", short: "Show the state of the cluster", max: -1, raw: true, shows: showsBeside(showStatus, statusBoard),
 				complete: words("full", "bynode", "inactive", "ops", "timing", "failcounts", "tickets", "detail", "brief", "simple", "xml", "noheaders")},
-			{name: "monitor", short: "Watch and control the cluster on a live screen", run: runMonitor,
-				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. If a key would change anything in the cluster, the screen first shows what will happen and asks for confirmation."},
+			{name: "monitor", short: "Watch and control the cluster in a live view", run: runMonitor,
+				long: "The screen shows problems, nodes, resources, pending actions, load balancing and recent events. Press ? for a list of keys. If you press a key that changes anything in the cluster, the screen first shows what will happen and asks for confirmation."},
 			{name: "health", short: "Report problems, their causes and how to fix them", shows: shows(clusterHealth, tellHealth),
 				long: "The exit status follows the Nagios plugin convention: 0 if there are no problems, 1 for a warning, 2 if a service is down or systoled does not answer, and 3 if the state cannot be read."},
 			{name: "verify", args: "[scores]", short: "Check the cluster's configuration", max: 1, shows: showsBeside(verifyCluster, verifyFindings)},
@@ -144,7 +144,7 @@ func resourceCommands() []*command {
 		{name: "ban", args: "RESOURCE [NODE] [LIFETIME]", short: "Keep a resource off a node", min: 1, max: 4, changes: true, run: resourceBan, complete: inTurn(theResources, theNodes)},
 		{name: "clear", aliases: []string{"unmove", "unmigrate", "unban"}, args: "RESOURCE [NODE]", short: "Remove the constraints created by move and ban", min: 1, max: 2, changes: true, run: resourceClear, complete: inTurn(theResources, theNodes)},
 		{name: "cleanup", args: "[RESOURCE] [NODE] [force]", short: "Clear resource failures", max: 3, run: resourceForget("--cleanup"), complete: inTurn(theResources, theNodes)},
-		{name: "refresh", aliases: []string{"reprobe"}, args: "[RESOURCE] [NODE] [force]", short: "Clear the operation history and probe resources again", max: 3, run: resourceForget("--refresh"), complete: inTurn(theResources, theNodes)},
+		{name: "refresh", aliases: []string{"reprobe"}, args: "[RESOURCE] [NODE] [force]", short: "Clear the operation history and re-probe resources", max: 3, run: resourceForget("--refresh"), complete: inTurn(theResources, theNodes)},
 		{name: "manage", args: "RESOURCE…", short: "Let the cluster manage resources", min: 1, max: -1, changes: true, run: resourceManage, complete: theResources},
 		{name: "unmanage", args: "RESOURCE…", short: "Stop managing resources, leaving them as they are", min: 1, max: -1, changes: true, run: resourceUnmanage, complete: theResources},
 		{name: "maintenance", args: "RESOURCE [on|off]", short: "Put a resource into maintenance mode, in which it is neither managed nor monitored", min: 1, max: 2, changes: true, run: resourceMaintenance, complete: inTurn(theResources, words("on", "off"))},
@@ -159,7 +159,7 @@ func resourceCommands() []*command {
 		{name: "operations", args: "[RESOURCE] [NODE]", short: "Show the operation history of resources", max: 2, shows: showsBeside(resourceTool("--list-operations"), resourceOperations), complete: inTurn(theResources, theNodes)},
 		{name: "scores", short: "Show the scores of all resources", shows: showsBeside(resourceScores, scoresAnswer)},
 		{name: "trace", args: "RESOURCE [OP [INTERVAL] [DIR]]", short: "Enable tracing of a resource's operations", min: 1, max: 4,
-			long:    "Only agents that are shell scripts write traces. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, start, stop, promote, demote and all configured operations are traced.",
+			long:    "Tracing works only for shell script agents. The traces are stored on the node where the agent runs, under /var/lib/heartbeat/trace_ra or DIR. If OP is omitted, start, stop, promote, demote and all configured operations are traced.",
 			changes: true, run: resourceTrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 		{name: "untrace", args: "RESOURCE [OP [INTERVAL]]", short: "Disable tracing", min: 1, max: 3, changes: true, run: resourceUntrace, complete: inTurn(theResources, words("start", "stop", "monitor", "probe"))},
 	}

@@ -26,7 +26,7 @@ func Configuration(cfg Config) ([]Server, error) {
 	d := newDisk(f.log, f.stable, cfg.Clock, func(error) {})
 	c, err := raft.GetConfiguration(raftConfig(&cfg, id, nil), newMachine(func(error) {}), d, d, f.snaps, trans)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the configuration of the store in %s: %w", cfg.Dir, err)
+		return nil, fmt.Errorf("cannot read the store's configuration in %s: %w", cfg.Dir, err)
 	}
 	return servers(c), nil
 }

@@ -40,7 +40,7 @@ type NotLeaderError struct{ Leader, Addr string }
 
 func (e *NotLeaderError) Error() string {
 	if e.Leader == "" {
-		return "there is no DC now: the voters have not elected one yet"
+		return "there is currently no DC: the voters have not elected one yet"
 	}
 	return fmt.Sprintf("this node is not the DC; the DC is %s at %s", e.Leader, e.Addr)
 }

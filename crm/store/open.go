@@ -84,7 +84,7 @@ func checkDir(dir string) error {
 		return fmt.Errorf("cannot create the store's directory: %w", err)
 	}
 	if r, known := roomIn(dir); known && r.short() {
-		return fmt.Errorf("%s: %w: %d MiB are free, %d MiB are needed; free some space there",
+		return fmt.Errorf("%s: %w: only %d MiB available, %d MiB needed; free up some space there",
 			dir, ErrFull, r.free>>20, (minFree-r.spare)>>20)
 	}
 	log := filepath.Join(dir, logFile)

@@ -182,7 +182,7 @@ func (s *Store) WaitIndex(ctx context.Context, index uint64) (Snapshot, error) {
 		select {
 		case <-snap.Next:
 		case <-ctx.Done():
-			return Snapshot{}, fmt.Errorf("this node has applied the replicated log only up to entry %[2]d, and entry %[1]d is needed: %[3]w", index, snap.Index, context.Cause(ctx))
+			return Snapshot{}, fmt.Errorf("this node has applied the replicated log only up to entry %[2]d, but needs entry %[1]d: %[3]w", index, snap.Index, context.Cause(ctx))
 		case <-s.done:
 			return Snapshot{}, ErrClosed
 		}

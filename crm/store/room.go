@@ -96,6 +96,6 @@ func roomWarning(dir string) string {
 	if !known || !r.short() {
 		return ""
 	}
-	return fmt.Sprintf("The file system of %s on this node is nearly full (%d MiB free, plus %d MiB reserved by the store). Free some space. The daemon keeps running only until the reserved space is used up, and it cannot be restarted until you have freed space.",
+	return fmt.Sprintf("The file system containing %s on this node is nearly full (%d MiB free, plus %d MiB reserved by the store). Free some space. The daemon keeps running only until the reserved space is used up, and it cannot be restarted until you have freed space.",
 		dir, r.free>>20, r.spare>>20)
 }

@@ -112,7 +112,7 @@ func (s *streams) readPrelude(c net.Conn) (purpose byte, err error) {
 	}
 	theirs := time.Duration(binary.BigEndian.Uint64(b[2:]))
 	if theirs <= 0 || theirs > lease.LongestDCLease() {
-		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range that detect-within allows", theirs)
+		return 0, fmt.Errorf("the peer uses a DC lease of %v, which is outside the range allowed by detect-within", theirs)
 	}
 	if err := s.cover(lease.PromiseFor(theirs)); err != nil {
 		return 0, fmt.Errorf("cannot record the DC lease (%v) on disk: %w", theirs, err)

@@ -10,7 +10,7 @@ var fromExamples = []*Template{
 		Name: "ha-lamp", Short: "WordPress on six machines: two directors, two web servers and two storage machines; includes configuration files and instructions",
 		dir: "ha-lamp", files: []string{"fencing.crm", "site.crm", "README.md", "files"},
 		Variables: []Variable{
-			{Name: "network", Meaning: "the network that contains all machines and the site's addresses; the uploads directory is exported to this network over NFS", Default: "10.77.0.0/24", kind: network4,
+			{Name: "network", Meaning: "the network that contains the site's addresses and all the machines; the uploads directory is exported to this network over NFS", Default: "10.77.0.0/24", kind: network4,
 				forms: []string{"{}", "cidr_netmask={bits}", "{base}/{mask}"}},
 			{Name: "address", Meaning: "the virtual IP of the site; it moves with the active director", Default: "10.77.0.100", kind: ipv4, in: "network"},
 			{Name: "url", Meaning: "the URL of the WordPress site", Default: "http://{address}", kind: webSite},
@@ -38,7 +38,7 @@ var fromExamples = []*Template{
 			{Name: "buffer-pool", Meaning: "the size of MariaDB's buffer pool; use half of a storage machine's memory", Default: "64M", kind: size, forms: []string{"innodb_buffer_pool_size = {}"}},
 		},
 	},
-	lvs("lvs-dr", "Load balancing by direct routing: two directors and their web servers in one network", "lvs-dr", "site.crm",
+	lvs("lvs-dr", "Load balancing by direct routing: two directors and their web servers on the same network", "lvs-dr", "site.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.77.0.13,web-2/10.77.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4)}),
@@ -46,19 +46,19 @@ var fromExamples = []*Template{
 		Variable{Name: "address", Meaning: meansAddress, Default: "fd77::100", kind: ipv6},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/fd77::13,web-2/fd77::14", kind: nodes(0, "NODE/ADDRESS", ipv6)}),
-	lvs("lvs-nat", "Load balancing by NAT: the clients are in one network, and the web servers are in another network behind the directors", "lvs-nat", "site.crm",
+	lvs("lvs-nat", "Load balancing with NAT: the clients are on one network, and the web servers are on another network behind the directors", "lvs-nat", "site.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' client-facing NIC", Default: "eth0", kind: device},
 		Variable{Name: "web-interface", Meaning: "the NIC that connects each director to the web servers' network", Default: "eth1", kind: device},
 		Variable{Name: "web-network", Meaning: "the network of the web servers", Default: "10.78.0.0/24", kind: network4, forms: []string{"cidr_netmask={bits}"}},
 		Variable{Name: "gateway", Meaning: "the web servers' default gateway; it moves with the virtual IP", Default: "10.78.0.254", kind: ipv4, in: "web-network"},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.78.0.13,web-2/10.78.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4), in: "web-network"}),
-	lvs("lvs-nat-one-network", "Load balancing by NAT, with all machines in one network", "lvs-nat", "one-network.crm",
+	lvs("lvs-nat-one-network", "Load balancing by NAT, with all machines on one network", "lvs-nat", "one-network.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
 		Variable{Name: "gateway", Meaning: "the gateway address through which the web servers send their replies to the active director", Default: "10.77.0.254", kind: ipv4},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.77.0.13,web-2/10.77.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4)}),
-	lvs("lvs-tun", "Load balancing by IP tunnels: web servers in any network", "lvs-tun", "site.crm",
+	lvs("lvs-tun", "Load balancing over IP tunnels: web servers on any network", "lvs-tun", "site.crm",
 		Variable{Name: "address", Meaning: meansAddress, Default: "10.77.0.100", kind: ipv4},
 		Variable{Name: "interface", Meaning: "the directors' NIC", Default: "eth0", kind: device},
 		Variable{Name: "webs", Meaning: meansWebs, Default: "web-1/10.77.0.13,web-2/10.77.0.14", kind: nodes(0, "NODE/ADDRESS", ipv4)}),
@@ -66,7 +66,7 @@ var fromExamples = []*Template{
 
 const (
 	meansAddress = "the virtual IP that clients connect to; it moves with the active director"
-	meansWebs    = "the web servers, as many as you like: name and address"
+	meansWebs    = "the name and address of each web server; list as many as you like"
 )
 
 // lvs is a template of load balancing; what all of them have in common is added.
@@ -77,8 +77,8 @@ func lvs(name, short, dir, script string, own ...Variable) *Template {
 	}
 	return &Template{Name: name, Short: short, dir: dir, files: []string{script}, Variables: slices.Concat(own, []Variable{
 		{Name: "directors", Meaning: "the directors", Default: "director-a,director-b", kind: nodes(2, "NODE", ipv4)},
-		{Name: "port", Meaning: "the port to which clients connect, and on which nginx listens", Default: "80", kind: port, forms: ports},
-		{Name: "check", Meaning: "the health check page; a healthy web server answers it with status 200", Default: "/", kind: webPath, forms: []string{"http path={}"}},
+		{Name: "port", Meaning: "the port that clients connect to and nginx listens on", Default: "80", kind: port, forms: ports},
+		{Name: "check", Meaning: "the health check page; a healthy web server returns status 200 for this page", Default: "/", kind: webPath, forms: []string{"http path={}"}},
 		{Name: "scheduler", Meaning: "the scheduling algorithm that selects a web server", Default: "wrr", kind: scheduler, forms: []string{"scheduler={}"}},
 	})}
 }

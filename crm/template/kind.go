@@ -187,11 +187,11 @@ func parseNetwork(s string) (value, error) {
 	p, err := netip.ParsePrefix(s)
 	switch {
 	case err != nil || !p.Addr().Is4():
-		return value{}, fmt.Errorf("%q is not an IPv4 network, such as 192.0.2.0/24", s)
+		return value{}, fmt.Errorf("%q is not an IPv4 network; expected a value such as 192.0.2.0/24", s)
 	case p != p.Masked():
 		return value{}, fmt.Errorf("%s is a host address, not a network: the network is %s", p, p.Masked())
 	case p.Bits() < 8 || p.Bits() > 30:
-		return value{}, fmt.Errorf("a /%d network is not usable for a site: use /8 to /30", p.Bits())
+		return value{}, fmt.Errorf("a /%d network cannot be used for a site: use a prefix length from /8 to /30", p.Bits())
 	}
 	mask := ^uint32(0) << (32 - p.Bits())
 	return value{text: p.String(), network: p, parts: map[string]string{

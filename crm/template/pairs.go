@@ -61,7 +61,7 @@ var pairs = []*Template{
 			Variable{Name: "servers", Meaning: "the real servers", Default: "10.77.0.13,10.77.0.14", kind: addresses(0), asked: always},
 			Variable{Name: "port", Meaning: "the port to which clients connect, and on which the real servers listen", Default: "80", kind: port},
 			Variable{Name: "forward", Meaning: "how packets reach the real servers: by direct routing, NAT or a tunnel", Default: "dr", kind: oneOf("dr", "masq", "tun"), asked: always, find: findForward, follows: "servers"},
-			Variable{Name: "gateway", Meaning: "the real servers' default gateway: a free address in their network, which moves with the virtual IP", Default: "10.78.0.254",
+			Variable{Name: "gateway", Meaning: "the real servers' default gateway: a free address in their network; this address moves with the virtual IP", Default: "10.78.0.254",
 				kind: anyAddress, asked: always, when: "forward=masq"},
 			Variable{Name: "check", Meaning: "the health check page, which must return status 200; use \"tcp\" to test only the connection", Default: "tcp", kind: healthCheck, asked: never, find: findCheck, follows: "port"},
 			Variable{Name: "scheduler", Meaning: "the scheduling algorithm that selects a real server", Default: "wlc", kind: scheduler, asked: never}),
@@ -83,7 +83,7 @@ var pairs = []*Template{
 			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail},
 			Variable{Name: "web", Meaning: "the web server: Apache with mod_php, or nginx with php-fpm", Default: "apache", kind: oneOf("apache", "nginx"), asked: always, find: findWeb},
 			Variable{Name: "web-user", Meaning: "the user that PHP runs as", Default: "www-data", kind: user, asked: never, find: findWebUser},
-			Variable{Name: "database", Meaning: "the database server's program: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
+			Variable{Name: "database", Meaning: "the database server binary: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
 			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never}),
 	},
 }
@@ -91,19 +91,19 @@ var pairs = []*Template{
 // pairVariables adds the variables that all sites for two machines have.
 func pairVariables(own ...Variable) []Variable {
 	return slices.Concat([]Variable{
-		{Name: "address", Meaning: "the virtual IP, a free address to which clients connect", Default: "10.77.0.100", kind: anyAddress, asked: always},
+		{Name: "address", Meaning: "the virtual IP that clients connect to; choose an unused address", Default: "10.77.0.100", kind: anyAddress, asked: always},
 		{Name: "nodes", Meaning: "the two machines", Default: "a,b", kind: nodes(2, "NODE", ipv4), asked: always, find: findNodes},
-		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC that is in the virtual IP's network", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
+		{Name: "interface", Meaning: "the NIC for the virtual IP; \"auto\" selects the NIC on the same network as that address", Default: "eth0", kind: device, asked: always, find: findInterface, follows: "address"},
 	}, own, []Variable{
 		{Name: "fencing", Meaning: "how to fence an unresponsive machine: with its BMC, with the cluster's existing fence devices, with a watchdog (needs a third voter), or not at all",
 			Default: "none", kind: oneOf("ipmi", "configured", "watchdog", "none"), find: findFencing},
 		{Name: "bmc", Meaning: "the BMCs of the two machines", Default: "10.77.9.11,10.77.9.12", kind: addresses(2), asked: always, when: "fencing=ipmi"},
 		{Name: "bmc-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, when: "fencing=ipmi"},
 		{Name: "bmc-options", Meaning: "additional parameters for fence_ipmilan", Default: "lanplus=1", kind: parameters, asked: never, when: "fencing=ipmi"},
-		{Name: "watchdog", Meaning: "the watchdog device; if a machine does not have this device, the kernel module softdog is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
+		{Name: "watchdog", Meaning: "the watchdog device; if a machine does not have this device, the softdog kernel module is loaded", Default: "/dev/watchdog", kind: file, asked: never, when: "fencing=watchdog"},
 		{Name: "tiebreaker", Meaning: "a host that answers pings, usually the gateway; a machine that has lost contact with the other machine takes over only if it can still reach this host", Default: "none",
 			kind: addressOrNone, asked: never, find: findTiebreaker, follows: "address"},
-		{Name: "notify", Meaning: "the mail address to notify of problems", Default: "none", kind: mailOrNone, asked: never},
+		{Name: "notify", Meaning: "the email address that receives problem notifications", Default: "none", kind: mailOrNone, asked: never},
 		{Name: "mail-server", Meaning: "the mail server for these notifications", Default: "localhost", kind: mailServer, asked: never},
 	})
 }

@@ -203,7 +203,7 @@ func (p *planner) software(m inspect.Machine) {
 	}
 	for _, name := range p.needs.modules {
 		if !m.Modules[name] {
-			p.refuse("the kernel of %s has no module %s; install a kernel that has it (Debian's cloud kernels have fewer modules)", m.Node, name)
+			p.refuse("the kernel on %s does not have the %s module; install a kernel that has it (Debian's cloud kernels have fewer modules)", m.Node, name)
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
@@ -239,7 +239,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 		case a == p.values["address"] && nic != "auto" && !slices.ContainsFunc(m.Nets, func(n inspect.Net) bool { return n.Device == nic }):
 			p.refuse("%s has no NIC %s with an address; specify another NIC with interface=NAME", m.Node, nic)
 		case a == p.values["address"] && nic != "auto" && network.IsValid() && netOf(m, a).Device != nic:
-			p.refuse("on %[3]s, the network of %[1]s is on NIC %[2]s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
+			p.refuse("on %[3]s, the NIC for %[1]s's network is %[2]s; specify interface=%[2]s", a, netOf(m, a).Device, m.Node)
 		case !network.IsValid() && (a != p.values["address"] || nic == "auto"):
 			p.refuse("%s is not in any network that %s is connected to", a, m.Node)
 		case network.IsValid() && address.Is4() && (address == network.Masked().Addr() || !network.Contains(address.Next())):
@@ -249,7 +249,7 @@ func (p *planner) network(m inspect.Machine, side int) {
 	for _, port := range slices.Sorted(maps.Keys(p.needs.ports)) {
 		for _, program := range m.Ports[port] {
 			if !slices.Contains(p.needs.ports[port], program) || !m.Units[program].Active { // else a step stops it
-				p.refuse("%s is listening on port %d of %s, but the site needs that port; stop and disable that program", program, port, m.Node)
+				p.refuse("%s is using port %d on %s, but the site needs that port; stop and disable the program", program, port, m.Node)
 			}
 		}
 	}
@@ -267,7 +267,7 @@ func (p *planner) units(m inspect.Machine) {
 	}
 	if stop != nil {
 		list := strings.Join(stop, " ")
-		p.add(m, Step{What: "stop and disable " + list + " (whatever is being served now will go offline); the cluster will start the site's own servers instead", Script: "systemctl --quiet disable --now " + list})
+		p.add(m, Step{What: "stop and disable " + list + " (anything currently being served will go offline); the cluster will start the site's own servers instead", Script: "systemctl --quiet disable --now " + list})
 	}
 	for _, name := range p.needs.disabled {
 		if m.Units[name].Enabled {

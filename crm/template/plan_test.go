@@ -325,10 +325,10 @@ func TestRefusals(t *testing.T) {
 			delete(b.Files, "/usr/sbin/drbdadm")
 			delete(b.Files, "/usr/bin/php")
 		}, "b is missing packages; on Debian, run: apt install php-cli drbd-utils"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel of b has no module drbd"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Modules) }, "the kernel on b does not have the drbd module"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Users["mysql"] = "107" }, "mysql has UID 104 on a but 107 on b"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is listening on port 80 of b"},
-		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "apache2 is listening on port 80 of b"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Ports[80] = []string{"haproxy"} }, "haproxy is using port 80 on b"},
+		{lamp, func(_ *Cluster, b *inspect.Machine) { clear(b.Units) }, "apache2 is using port 80 on b"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")} }, "b found another machine already using 192.0.2.10"},
 		{lamp, func(_ *Cluster, b *inspect.Machine) { b.Silent = []string{"192.0.2.1"} }, "b got no response from 192.0.2.1"},
 		{lamp, func(c *Cluster, _ *inspect.Machine) { c.Resources = []string{"db"} }, "the site needs the resource name db"},

@@ -77,7 +77,7 @@ func (p *planner) storage(i int) {
 	case s.disk.Use != "":
 		p.refuse("%s on %s %s; %s", s.name, s.Node, s.disk.Use, remedy)
 	case s.disk.Size < smallestDisk:
-		p.refuse("%s on %s has only %d MiB, but the site needs at least %d; %s", s.name, s.Node, s.disk.Size>>20, smallestDisk>>20, remedy)
+		p.refuse("%s on %s has only %d MiB, but the site needs at least %d MiB; %s", s.name, s.Node, s.disk.Size>>20, smallestDisk>>20, remedy)
 	case other.made && s.disk.Size < other.disk.Size:
 		p.refuse("%s on %s is smaller than the disk on %s, which has the data; %s", s.name, s.Node, other.Node, remedy)
 	case mirrors && !p.plan.Loaded:

@@ -188,7 +188,7 @@ func TestWrongValues(t *testing.T) {
 		{"address", "10.77.0.0", "address: 10.77.0.0 is the first or last address of 10.77.0.0/24"},
 		{"storage", "10.77.0.100", "storage: 10.77.0.100 is already used by the variable address"},
 		{"network", "10.77.0.1/24", "network: 10.77.0.1/24 is a host address, not a network: the network is 10.77.0.0/24"},
-		{"network", "10.77.0.0/31", "network: a /31 network is not usable for a site"},
+		{"network", "10.77.0.0/31", "network: a /31 network cannot be used for a site"},
 		{"network", "10.77.0.0", `network: "10.77.0.0" is not an IPv4 network`},
 		{"url", "http://a/", `url: "http://a/" is not a URL without a trailing slash`},
 		{"url", "http://a');system('x", "url: "},

@@ -183,7 +183,7 @@ func (c *secretCall) set(args []string) error {
 			return fmt.Errorf("%w; to store the secret before you configure the resource, add -C", err)
 		}
 		if e, _ := change.Resource(doc.Root(), c.key.Resource); len(c.own(e)) > 0 && !slices.Contains(values, secret.Reference) {
-			return exit.Errorf(exit.Exists, "the CIB already has a value for %s of %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
+			return exit.Errorf(exit.Exists, "the CIB already has a value for parameter %s of resource %s: use \"cibsecret stash\" to turn that value into a secret, or delete the value from the CIB first", c.key.Parameter, c.key.Resource)
 		}
 	}
 	value, err := c.value(args)
@@ -246,7 +246,7 @@ func (c *secretCall) stash([]string) error {
 	case err != nil:
 		return err
 	case len(values) == 0:
-		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %q of %s", c.key.Parameter, c.key.Resource)
+		return exit.Errorf(exit.NoSuch, "the CIB has no parameter %q for %s", c.key.Parameter, c.key.Resource)
 	case slices.Contains(values, secret.Reference):
 		return exit.Errorf(exit.Exists, "parameter %q of %s is already a secret", c.key.Parameter, c.key.Resource)
 	case len(values) > 1:

@@ -162,7 +162,7 @@ func (a *resourceCall) agents(p *program, command, param string) error {
 	case "list-ocf-alternatives":
 		list := agents.Providers(p.Ctx, param)
 		if len(list) == 0 {
-			return exit.Errorf(exit.NoSuch, "no provider has an OCF agent %s", param)
+			return exit.Errorf(exit.NoSuch, "no provider has an OCF agent named %s", param)
 		}
 		p.lines(cib.New("providers", "for", param), "provider", list)
 		return nil

@@ -57,7 +57,7 @@ var StonithAdmin = call.Tool{
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
 		fs.BoolVarP(&a.cleanup, "cleanup", "c", false, "with -H, clear the fencing history")
 		fs.BoolP("broadcast", "b", false, "accepted with -H, but ignored, because all nodes have the same history")
-		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print lists without the count of entries; with -H, print only the time of the last fencing")
+		fs.BoolVarP(&a.quiet, "quiet", "q", false, "omit the entry count from lists; with -H, print only the time of the last fencing")
 		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")
 		return onCluster(func(p *program, _ []string) error {
 			for _, name := range *fromEnv {

@@ -127,7 +127,7 @@ func (s *Secure) handleConn(raw *net.TCPConn) {
 		default:
 		}
 	default:
-		s.log.Warn("a connection was closed because the daemon is too busy to accept it", "peer", c.peer)
+		s.log.Warn("a connection was closed because the daemon was too busy to accept it", "peer", c.peer)
 		c.Close()
 	}
 }

@@ -32,7 +32,7 @@ var (
 	// ErrWrongCluster means that none of this cluster's CAs has signed the certificate.
 	ErrWrongCluster = errors.New("the certificate belongs to another cluster: check the address, or join this node to the right cluster")
 	// ErrRevoked means that the node of the certificate was removed from the cluster.
-	ErrRevoked = errors.New("the node was removed from the cluster; join it again with a new token")
+	ErrRevoked = errors.New("the node was removed from the cluster; use a new token to rejoin")
 	// ErrDisowned is the [ErrRevoked] of a peer, about this node.
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
@@ -89,9 +89,9 @@ func (c *Credentials) revoked(name string, generation uint64) bool {
 func Expiry(cert *x509.Certificate, now time.Time) string {
 	switch {
 	case now.After(cert.NotAfter):
-		return fmt.Sprintf("certificate of %s expired on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
+		return fmt.Sprintf("certificate for %s expired on %s", cert.Subject.CommonName, cert.NotAfter.UTC().Format(time.DateOnly))
 	case now.Before(cert.NotBefore):
-		return fmt.Sprintf("certificate of %s is not valid before %s: either this node's clock or that node's clock is wrong", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("certificate for %s is not valid before %s: either this node's clock or that node's clock is wrong", cert.Subject.CommonName, cert.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return ""
 }

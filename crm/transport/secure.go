@@ -167,7 +167,7 @@ func (s *Secure) Reload(c Credentials) error {
 		_, generation, _ := NodeOf(c.cert) // no error: it was read before
 		switch _, err := tr.Verify(c.cert); {
 		case tr.revoked(c.peer, generation): // whichever CA has signed it
-			s.log.Warn("the connection of a removed node was closed", "peer", c.peer, "err", ErrRevoked)
+			s.log.Warn("closed the connection to a removed node", "peer", c.peer, "err", ErrRevoked)
 			c.Close()
 		case tr.Apart:
 			c.Close()

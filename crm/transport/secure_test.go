@@ -205,7 +205,7 @@ func TestExpiredCertificateServesOn(t *testing.T) {
 		}
 		c.Close()
 	}
-	if n := strings.Count(log.String(), "certificate of a expired on"); n != 1 {
+	if n := strings.Count(log.String(), "certificate for a expired on"); n != 1 {
 		t.Errorf("%d warnings, want 1 for two connections:\n%s", n, log.String())
 	}
 }

@@ -124,7 +124,7 @@ func Open(path string, timeout time.Duration) (Device, error) {
 	}
 	var seconds int32
 	if err := d.ioctl(unix.WDIOC_GETTIMEOUT, &seconds); err != nil {
-		return nil, errors.Join(fmt.Errorf("watchdog %s: its timeout cannot be read: %w", path, err), d.Disarm())
+		return nil, errors.Join(fmt.Errorf("watchdog %s: cannot read the timeout: %w", path, err), d.Disarm())
 	}
 	d.timeout = time.Duration(seconds) * time.Second
 	return d, nil

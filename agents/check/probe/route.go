@@ -138,7 +138,7 @@ func (q *question) password() (string, error) {
 		}
 	}
 	if strings.ContainsAny(secret, "\r\n\x00") {
-		return "", errors.New("the password must not contain more than one line")
+		return "", errors.New("the password must be a single line")
 	}
 	return secret, nil
 }

@@ -56,7 +56,7 @@ func parseLine(line string) (Mount, error) {
 	f := strings.Split(line, " ")
 	dash := slices.Index(f, "-")
 	if dash < 6 || len(f) < dash+4 {
-		return Mount{}, fmt.Errorf("%q is not a line of mountinfo", line)
+		return Mount{}, fmt.Errorf("%q is not a valid mountinfo line", line)
 	}
 	id, err := strconv.Atoi(f[0])
 	if err != nil {

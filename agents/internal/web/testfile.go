@@ -96,11 +96,11 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 	}
 	page, err := OnServer(k["url"], f.Base, f.Port)
 	if err != nil {
-		return t, errors.New("the url line of the test is not a valid URL or path")
+		return t, errors.New("the test's url line is not a valid URL or path")
 	}
 	u, err := url.Parse(page)
 	if err != nil {
-		return t, errors.New("the url line of the test is not a valid URL or path")
+		return t, errors.New("the test's url line is not a valid URL or path")
 	}
 	if k["user"] != "" {
 		u.User = url.UserPassword(k["user"], k["password"])
@@ -119,7 +119,7 @@ func (f TestFile) prepare(k keywords) (t pageTest, err error) {
 		return t, fmt.Errorf("client_opts: %w", err)
 	}
 	if client, err = exec.LookPath(client); err != nil {
-		return t, ocferr.Errorf(resources.ErrInstalled, "cannot use the client program of test %q in %s: %w", k["test"], f.Agent, err)
+		return t, ocferr.Errorf(resources.ErrInstalled, "cannot use the client program for test %q in %s: %w", k["test"], f.Agent, err)
 	}
 	t.client = slices.Concat([]string{client}, toDump, opts)
 	return t, nil

@@ -146,7 +146,7 @@ func TestProblems(t *testing.T) {
 		"sysctl net/ipv4/ip_forward=1":                             "use dots",
 		"sysctl":                                                   "sysctl needs a setting",
 		"virtual tcp 1.2.3.4:80 quorum-up=\"/bin/x":                "not closed",
-		"virtual tcp 1.2.3.4:80 quorum-up='/bin/x\n'":              "line 1: the quote",
+		"virtual tcp 1.2.3.4:80 quorum-up='/bin/x\n'":              "line 1: the closing quote",
 		"virtual tcp 1.2.3.4:80\x00":                               "control character",
 		"a=b":                                                      "a line cannot begin with an option (a=)",
 	} {

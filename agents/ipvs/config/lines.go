@@ -84,7 +84,7 @@ func readWord(text string) (w word, rest string, err error) {
 		c := text[i]
 		switch {
 		case c == '\n' && open != 0:
-			return w, "", fmt.Errorf("the quote %c is not closed on its line", open)
+			return w, "", fmt.Errorf("the closing quote (%c) is missing on this line", open)
 		case open != 0 && c == open:
 			open = 0
 		case open == '"' && c == '\\' && i+1 < len(text) && (text[i+1] == '"' || text[i+1] == '\\'):

@@ -64,7 +64,7 @@ var virtualOptions = []option{
 		v.Persistent, err = duration(s)
 		return err
 	})},
-	{"netmask", false, "netmask for persistence: clients in the same subnet go to the same server. Write a mask (255.255.255.0) or a prefix length (24); IPv6 needs a prefix length", on(func(v *virtual, s string) (err error) {
+	{"netmask", false, "netmask for persistence: clients in the same subnet go to the same server. Specify a mask (255.255.255.0) or a prefix length (24); IPv6 needs a prefix length", on(func(v *virtual, s string) (err error) {
 		v.Mask, err = table.ParseMask(s, v.Family)
 		return err
 	})},
@@ -102,7 +102,7 @@ var virtualOptions = []option{
 		v.Omega, err = resources.ParseBool(s)
 		return err
 	})},
-	{"alerts", true, "whether to send a cluster alert when the service's quorum or a server's state changes (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
+	{"alerts", true, "whether to send a cluster alert when the service gains or loses quorum, or a server changes state (default yes)", on(func(v *virtual, s string) error { return setQuiet(&v.Quiet, s) })},
 	{"panic", false, "when to ignore the health checks and send traffic to all real servers. With panic=N, the checks are ignored when fewer than N percent of the servers are healthy. With panic=last, they are ignored when no server is healthy. With panic=off, they are never ignored. If the service has no sorry server, the default is panic=last", on(func(v *virtual, s string) (err error) {
 		v.panicSet = true
 		switch s {
@@ -225,7 +225,7 @@ func setOnFailure(inhibit *bool, v string) error {
 	case "remove":
 		*inhibit = false
 	default:
-		return fmt.Errorf("%q is not known: use remove or inhibit", v)
+		return fmt.Errorf("%q is not valid: use remove or inhibit", v)
 	}
 	return nil
 }

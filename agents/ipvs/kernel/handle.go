@@ -159,7 +159,7 @@ func explain(err error, op table.Op) error {
 		if engine := op.Service.Engine; engine != "" {
 			return fmt.Errorf("the kernel has no scheduler %s or no persistence engine %s: load the modules ip_vs_%[1]s and ip_vs_pe_%[2]s", op.Service.Scheduler, engine)
 		}
-		return fmt.Errorf("the kernel has no scheduler %s: load the module ip_vs_%[1]s", op.Service.Scheduler)
+		return fmt.Errorf("the kernel has no %s scheduler: load the ip_vs_%[1]s module", op.Service.Scheduler)
 	case errors.Is(err, syscall.ENOENT):
 		return ErrNotFound
 	case errors.Is(err, syscall.EPERM):
@@ -204,7 +204,7 @@ func (h *Handle) services() ([]table.Entry, error) {
 			return nil, fmt.Errorf("cannot read IPVS services: %w", err)
 		}
 		if e.Servers, err = h.servers(e.Key); err != nil {
-			return nil, fmt.Errorf("cannot read IPVS servers of %s: %w", e.Key, err)
+			return nil, fmt.Errorf("cannot read the IPVS servers for %s: %w", e.Key, err)
 		}
 		entries = append(entries, e)
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoIPVS: the kernel has no IPVS, and loading its module did not help.
-var ErrNoIPVS = errors.New("the kernel has no IPVS: load the module ip_vs (modprobe ip_vs), or boot a kernel that has it")
+var ErrNoIPVS = errors.New("the kernel has no IPVS: load the ip_vs module (modprobe ip_vs), or boot a kernel that includes it")
 
 // Open loads the module if need be and connects.
 func Open() (*Handle, error) { return open() }

@@ -62,7 +62,7 @@ const DefaultScheduler Scheduler = "wlc"
 // ParseScheduler reads the name of a scheduler.
 func ParseScheduler(s string) (Scheduler, error) {
 	if !slices.Contains(schedulers, s) {
-		return "", fmt.Errorf("scheduler %q is not known: use one of %s", s, strings.Join(schedulers, " "))
+		return "", fmt.Errorf("unknown scheduler %q: use one of %s", s, strings.Join(schedulers, " "))
 	}
 	return Scheduler(s), nil
 }
@@ -120,7 +120,7 @@ func ParseSchedFlags(s string, sched Scheduler) (Flags, error) {
 			return n.name == word
 		})
 		if i < 0 {
-			return 0, fmt.Errorf("scheduler flag %q is not known: use flag-1, flag-2 or flag-3; the sh scheduler also accepts sh-fallback and sh-port, and the mh scheduler accepts mh-fallback and mh-port", word)
+			return 0, fmt.Errorf("unknown scheduler flag %q: use flag-1, flag-2 or flag-3; the sh scheduler also accepts sh-fallback and sh-port, and the mh scheduler accepts mh-fallback and mh-port", word)
 		}
 		if n := schedFlags[i]; n.scheduler != "" && n.scheduler != sched {
 			return 0, fmt.Errorf("scheduler flag %s is only for scheduler %s, not %s", word, n.scheduler, sched)
@@ -244,5 +244,5 @@ func parse[T ~uint8 | ~uint16](names []name[T], what, s string) (T, error) {
 		known = append(known, n.text)
 	}
 	var none T
-	return none, fmt.Errorf("%s %q is not known: use one of %s", what, s, strings.Join(known, " "))
+	return none, fmt.Errorf("unknown %s %q: use one of %s", what, s, strings.Join(known, " "))
 }

@@ -117,7 +117,7 @@ func (r Server) validateTunnel() error {
 	case t.Type != GUE && t.Port != 0:
 		return fmt.Errorf("a tunnel port applies only to gue tunnels, not to %s: remove the tunnel-port option", t.Type)
 	case t.Type == IPIP && t.Flags != NoChecksum:
-		return errors.New("an ipip tunnel has no checksums: leave tunnel-checksum out")
+		return errors.New("an ipip tunnel has no checksums: remove the tunnel-checksum option")
 	case t.Type == GRE && t.Flags == RemoteChecksum:
 		return errors.New("a gre tunnel does not support remcsum: use csum or nocsum")
 	}

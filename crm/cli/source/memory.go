@@ -35,6 +35,6 @@ func fits(size, used, limit uint64) error {
 	if used+need <= limit {
 		return nil
 	}
-	return exit.Errorf(exit.OSErr, "reading this %d MiB document needs about %d MiB of memory, which exceeds the limit of this process; raise ulimit -v by %d MiB",
+	return exit.Errorf(exit.OSErr, "reading this %d MiB document needs about %d MiB of memory, which exceeds this process's limit; raise ulimit -v by %d MiB",
 		size>>20, need>>20, (used+need-limit)>>20+1)
 }

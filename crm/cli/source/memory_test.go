@@ -9,8 +9,8 @@ func TestMemory(t *testing.T) {
 		want              string
 	}{
 		{38 * mib, 1200 * mib, 2000 * mib, ""},
-		{38 * mib, 1200 * mib, 1500 * mib, "reading this 38 MiB document needs about 760 MiB of memory, which exceeds the limit of this process; raise ulimit -v by 461 MiB"},
-		{10, 1600 * mib, 1500 * mib, "reading this 0 MiB document needs about 0 MiB of memory, which exceeds the limit of this process; raise ulimit -v by 101 MiB"},
+		{38 * mib, 1200 * mib, 1500 * mib, "reading this 38 MiB document needs about 760 MiB of memory, which exceeds this process's limit; raise ulimit -v by 461 MiB"},
+		{10, 1600 * mib, 1500 * mib, "reading this 0 MiB document needs about 0 MiB of memory, which exceeds this process's limit; raise ulimit -v by 101 MiB"},
 	} {
 		got := ""
 		if err := fits(tt.size, tt.used, tt.limit); err != nil {

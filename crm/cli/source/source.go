@@ -273,7 +273,7 @@ func (s *Source) Update(ctx context.Context, c Change, edit func(root *cib.Eleme
 			return before, after, err
 		}
 	}
-	return before, before, exit.Errorf(exit.Old, "the update conflicted with other configuration changes %d times in a row; try again", updateTries)
+	return before, before, exit.Errorf(exit.Old, "the update failed %d times in a row because of conflicting configuration changes; try again", updateTries)
 }
 
 // Coded gives an error of the API, or of the file system, its exit status.

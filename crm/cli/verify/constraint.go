@@ -41,7 +41,7 @@ func (c *checker) constraints() {
 			c.add(cib.Warning, k.ID, "a colocation between two templates has no effect; put each template's resources into a tag, and colocate the two tags")
 		}
 		if o, ok := k.(*model.Order); ok && o.FirstAction == "promote" && o.ThenAction == "" && c.lacksRoles(o.Then) {
-			c.add(cib.Warning, o.ID, "the constraint has no effect, because it orders the promotion of %s, which is not promotable; write %[1]s:start", o.Then)
+			c.add(cib.Warning, o.ID, "the constraint has no effect, because it applies to the promotion of %s, which is not promotable; use %[1]s:start", o.Then)
 		}
 	}
 	for role := range c.conf.Child("acls").Each("acl_role") {
@@ -152,6 +152,6 @@ func (c *checker) fencing() {
 	case byWatchdog:
 		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "no resource will be started: there is no fence device, and no node has the watchdog that stonith-watchdog-timeout relies on; set watchdog = /dev/watchdog in systole.conf on every node and reload systoled")
 	default:
-		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at once")
+		c.note(Finding{Severity: cib.Warning, Object: "property", Fails: true}, "stonith-enabled is true and there is no fence device: no resource will be started; configure a device (crm ra list stonith), or set stonith-enabled=false if every resource can safely run on two nodes at the same time")
 	}
 }

@@ -31,7 +31,7 @@ func (c *checker) cycles() {
 	before := len(c.found)
 	c.orders("Mandatory").report(c, cib.Error, "the mandatory order constraints form a cycle through %s (%s), so none of these resources can start; delete one of the constraints")
 	if len(c.found) == before {
-		c.orders("Mandatory", "Optional").report(c, cib.Warning, "the order constraints form a cycle through %s (%s), so these resources wait for each other for ever if they all have to start at once; delete one of the constraints")
+		c.orders("Mandatory", "Optional").report(c, cib.Warning, "the order constraints form a cycle through %s (%s), so these resources will wait for each other forever if they all have to start at the same time; delete one of the constraints")
 	}
 }
 

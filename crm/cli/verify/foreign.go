@@ -76,7 +76,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 	case r.Class == "upstart" || r.Class == "nagios":
 		c.notHere(r.ID, "the class %s is not supported: choose a systemd unit or an OCF agent (crm ra classes)", r.Class)
 	case r.Class != "ocf" && (strings.HasPrefix(name, "corosync") || strings.HasPrefix(name, "pacemaker")) && name != "corosync-qnetd":
-		c.notHere(r.ID, "%s is part of Corosync or Pacemaker, which do not run alongside Systole: delete the resource", agent)
+		c.notHere(r.ID, "%s is part of Corosync or Pacemaker, neither of which runs alongside Systole: delete the resource", agent)
 	}
 	params := c.view.PossibleParams(r)
 	for _, need := range []struct{ param, value string }{{"fstype", "ocfs2"}, {"vg_access_mode", "lvmlockd"}, {"vg_access_mode", "clvmd"}} {
@@ -92,7 +92,7 @@ func (c *checker) foreignPrimitive(r effective.Resource) {
 		}
 	case "ClusterMon":
 		if option := notifying().FindStringSubmatch(strings.Join(params["extra_options"], " ")); option != nil {
-			c.notHere(r.ID, "extra_options contains %s, but crm_mon sends no mail or SNMP traps and does not report fencing: configure an alert (crm configure alert)", option[1])
+			c.notHere(r.ID, "extra_options contains %s, but crm_mon does not send mail, send SNMP traps or report fencing: configure an alert (crm configure alert)", option[1])
 		}
 	}
 }

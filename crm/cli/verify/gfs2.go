@@ -37,6 +37,6 @@ func (c *checker) needsOfGFS2(r effective.Resource, fstypes []string) {
 	case len(after) == 0:
 		c.notHere(r.ID, "this GFS2 file system has no lock manager (dlm.service needs Corosync and cannot be used): add a clone of ocf:systole:controld, and order the file system after that clone")
 	case !after[step{r.ID, "start", false}] && len(c.tags) == 0: // the graph does not know tags
-		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order and a colocation, or put controld and the file system into one group")
+		c.add(cib.Warning, r.ID, "this GFS2 file system is not ordered after controld: add a mandatory order constraint and a colocation constraint, or put controld and the file system into one group")
 	}
 }

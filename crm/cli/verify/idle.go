@@ -45,7 +45,7 @@ func (c *checker) repeated(object string, list *cib.Element) {
 		case "nvpair":
 			name, text = e.Get("name"), "%s is set twice, and only the first value counts; remove one of the two values"
 		case "obj_ref", "resource_ref":
-			name, text = e.ID(), "%s is listed twice; remove one of them"
+			name, text = e.ID(), "%s is listed twice; remove the duplicate"
 		}
 		if name != "" && seen[name] {
 			c.add(cib.Warning, object, text, name)
@@ -68,7 +68,7 @@ func (c *checker) outweighed() {
 			for nv := range set.Each("nvpair") {
 				winner, pair := c.view.Origin(section, set.Name(), nv.Get("name"), nil)
 				if winner != nil && winner != set && winner.Child("rule") == nil && nv.Get("value") != "" && pair.Get("value") != nv.Get("value") {
-					c.add(cib.Warning, set.ID(), "%s has no effect here, because the set %s takes precedence and gives it another value; define %[1]s in only one of the two sets", nv.Get("name"), winner.ID())
+					c.add(cib.Warning, set.ID(), "%s has no effect here, because the set %s takes precedence and gives it a different value; define %[1]s in only one of the two sets", nv.Get("name"), winner.ID())
 				}
 			}
 		}

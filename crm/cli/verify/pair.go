@@ -61,7 +61,7 @@ func (c *checker) tieBreaker(host string) {
 	}
 	switch {
 	case err != nil || addr.IsUnspecified() || addr.IsMulticast():
-		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; specify addresses such as the gateway's, separated by spaces", host)
+		c.add(cib.Error, "property", "two-node-tiebreaker: %q is not the IP address of a host; specify a space-separated list of addresses (for example, the gateway's address)", host)
 	case addr.IsLoopback() || slices.ContainsFunc(c.view.Resources(), ours):
 		c.add(cib.Warning, "property", "two-node-tiebreaker: %s is a loopback address or one of the cluster's virtual IPs, so pinging it does not test the network; use the gateway's address", host)
 	}

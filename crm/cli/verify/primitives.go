@@ -60,14 +60,14 @@ func (c *checker) unfenced() {
 	for _, id := range u.Data {
 		if u.Accepted == "" {
 			c.found = append(c.found, Finding{Severity: cib.Warning, Object: id, Refused: true,
-				Msg: u.Cause() + ", so two nodes may write this resource's shared data at once; " + u.Remedy()})
+				Msg: u.Cause() + ", so two nodes may write this resource's shared data at the same time; " + u.Remedy()})
 		}
 	}
 	if u.Accepted != "" {
 		c.add(cib.Warning, "property", "%s", u.Sentence())
 	}
 	for _, id := range u.Unknown {
-		c.add(cib.Warning, id, "%s, so two nodes may run this resource at once; that is safe only if it writes no shared data", u.Cause())
+		c.add(cib.Warning, id, "%s, so two nodes may run this resource at the same time; that is safe only if it writes no shared data", u.Cause())
 	}
 	if day, set := options.Read(c.conf, time.Now()).Lookup(harm.Waiver); set && !harm.IsDay(day) {
 		c.add(cib.Error, "property", "%s=%s is not a valid date; expected a date such as 2026-12-18", harm.Waiver, day)

@@ -128,7 +128,7 @@ func (c *checker) parameters(r effective.Resource, m *resources.Metadata) {
 		}
 	}
 	if more := unknown - unknownNamed; more > 0 {
-		c.add(cib.Error, r.ID, "%d more parameters are unknown to %s; crm ra info %s lists the valid ones", more, id, id)
+		c.add(cib.Error, r.ID, "%d more parameters are not recognised by %s; crm ra info %s lists the valid ones", more, id, id)
 	}
 	for _, p := range m.Parameters { // a value under a former name serves the present one, and the other way round
 		_, now := given[p.Name]

@@ -60,7 +60,7 @@ func TestCheck(t *testing.T) {
 		{"guest of a template", "rsc_template T Dummy meta remote-node=guest\nprimitive x @T\nlocation l d 5: guest", []string{"warning: x: remote-node makes guest a guest node"}},
 		{"parameter misspelled", "primitive x Dummy params stat=1", []string{`error: x: ocf:heartbeat:Dummy has no parameter "stat"; did you mean state?`}},
 		{"many unknown parameters", "primitive x Dummy params q1=1 q2=1 q3=1 q4=1 q5=1 q6=1 q7=1 q8=1 q9=1 q10=1 q11=1 q12=1", []string{
-			`error: x: ocf:heartbeat:Dummy has no parameter "q`, "error: x: 2 more parameters are unknown to ocf:heartbeat:Dummy"}},
+			`error: x: ocf:heartbeat:Dummy has no parameter "q`, "error: x: 2 more parameters are not recognised by ocf:heartbeat:Dummy"}},
 		{"parameter of the wrong type", "primitive x Dummy params delay=soon", []string{"warning: x: parameter delay:"}},
 		{"defaults nobody reads", "rsc_defaults nonsense=1 migration-treshold=3\nop_defaults timout=20s", []string{
 			`warning: rsc_defaults: meta attribute "nonsense" is unknown; the cluster ignores it`,

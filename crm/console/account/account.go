@@ -56,7 +56,7 @@ var encoding = base64.RawStdEncoding
 // Hash is what is kept of a password.
 func Hash(password []byte) (cluster.Secret, error) {
 	if len(password) < shortest || len(password) > longest {
-		return nil, exit.Errorf(exit.Usage, "a password must have %d to %d characters; a passphrase of several random words is easy to remember", shortest, longest)
+		return nil, exit.Errorf(exit.Usage, "a password must be %d to %d characters long; a passphrase of several random words is easy to remember", shortest, longest)
 	}
 	salt := make([]byte, saltLen)
 	rand.Read(salt) // never fails

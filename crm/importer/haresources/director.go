@@ -18,7 +18,7 @@ func (p *pack) ldirectord(args []string) {
 	}
 	remedy := "run crm import ldirectord on that file, and add the resulting primitive to this line's group, before the virtual IP"
 	if p.src.Open == nil {
-		p.lost("%s is not read by this import: %s", name, remedy)
+		p.lost("this import does not read %s: %s", name, remedy)
 		return
 	}
 	files, err := p.src.Open(p.src.Resources.Name, name)

@@ -184,7 +184,7 @@ func (p *pack) script(kind string, args []string) {
 			p.lost("Raid1 has no device: specify one, as in Raid1::/etc/mdadm.conf::/dev/md0")
 			return
 		}
-		p.changed("Raid1 is replaced by the agent mdraid")
+		p.changed("Raid1 is replaced by the mdraid agent")
 	}
 	p.members = append(p.members, r)
 }

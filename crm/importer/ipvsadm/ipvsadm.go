@@ -114,10 +114,10 @@ func parse(words []string) (command, error) {
 		}
 		o, ok := find(word)
 		if !ok && !strings.HasPrefix(word, "-") {
-			return c, fmt.Errorf("%q is not an option of ipvsadm: if a script builds the table, import the output of ipvsadm -S -n instead", word)
+			return c, fmt.Errorf("%q is not an ipvsadm option: if a script builds the table, import the output of ipvsadm -S -n instead", word)
 		}
 		if !ok {
-			return c, fmt.Errorf("%q is not an option of ipvsadm", word)
+			return c, fmt.Errorf("%q is not an ipvsadm option", word)
 		}
 		var values []string
 		if attached {
@@ -266,7 +266,7 @@ func (t *translator) change(s *service, at importer.Place, c command) error {
 	case i < 0 && c.verb != "add-server":
 		return fmt.Errorf("no earlier line adds the server %s to the service %s", addr, s.key)
 	case i >= 0 && c.verb == "add-server":
-		return fmt.Errorf("server %s of %s is added twice; the first one is used", addr, s.key)
+		return fmt.Errorf("server %s is added to %s twice; the first definition is used", addr, s.key)
 	}
 	switch c.verb {
 	case "add-server":

@@ -37,7 +37,7 @@ const retry = "failure-timeout=30s"
 func (p *plan) balance(c *importer.Config, d importer.Director) {
 	id, _ := d.Define(c, p.report, "director")
 	c.Extend(id, importer.Break, "meta", retry)
-	where := "the director runs on only one node of the cluster; to run a director on each file's node, pass the files as NODE=FILE"
+	where := "the director runs on only one node of the cluster; to run a director on each node that a file came from, pass the files as NODE=FILE"
 	if p.nodes != nil {
 		names := map[string]bool{}
 		for _, v := range d.Services {
@@ -274,7 +274,7 @@ func (p *plan) prefer(c *importer.Config, u *unit, group string, factor int, tra
 			case first >= 0 && of[first].score == i.score:
 				p.report.Changed(i.priority.at, "the priority becomes the score of a location constraint%s", times(factor))
 			default:
-				p.report.Changed(i.priority.at, "this priority is not used: the whole group uses the priority of the instance %s", u.members[0].name)
+				p.report.Changed(i.priority.at, "this priority is not used: the whole group uses the priority of instance %s", u.members[0].name)
 			}
 		}
 	}

@@ -76,7 +76,7 @@ func (p *plan) speak(c *importer.Config, m *member) {
 		own["nic"][i.node], own["source"][i.node] = i.device.text, v.source.text
 		peers = append(peers, v.peers...)
 		if v.source.text != "" && p.nodes == nil {
-			p.report.Changed(v.source.at, "the source address is left out, because it is not known which node this file is from: pass the files as NODE=FILE")
+			p.report.Changed(v.source.at, "the source address is left out, because the import cannot tell which node this file came from: pass the files as NODE=FILE")
 		}
 	}
 	params["peers"], params["attribute"], params["nic"] = union(peers), importer.SanitizeID("vrrp-"+m.name), m.of[0].device.text
@@ -136,7 +136,7 @@ func (p *plan) rank(m *member, params map[string]string) {
 		case i.score == maxPriority:
 			p.report.Unsupported(at, "with this priority, keepalived takes over the addresses whenever it starts, without waiting for the cluster: set keepalived's priority below %d first", highest)
 		default:
-			p.report.Changed(at, "the cluster advertises priority %d, and so takes over from keepalived", priority)
+			p.report.Changed(at, "the cluster advertises priority %d, so it will take over from keepalived", priority)
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (p *plan) virtualRouter(i *instance) virtualRouter {
 	}
 	for _, line := range own.blocks("virtual_ipaddress") {
 		if !slices.ContainsFunc(i.addresses, func(a address) bool { return a.at == line.at }) {
-			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived still advertises it; first remove the address from keepalived on all routers")
+			p.report.Unsupported(line.at, "this address is not imported, and the cluster cannot take over while keepalived is still advertising the address; first remove it from the keepalived configuration on all routers")
 		}
 	}
 	version, group := said{text: "3"}, "vrrp_mcast_group6"

@@ -33,7 +33,7 @@ func TestBeside(t *testing.T) {
 			`addresses=192.0.2.10 excluded="192.0.2.11 2001:db8::1"`,
 		}},
 		{name: "the files disagree", b: "virtual_router_id 52", want: []string{`a:\d+ uses a different router_id`}},
-		{name: "an address that is lost", a: "virtual_ipaddress {\n192.0.2.12 peer 192.0.2.13\n}", b: "-", want: []string{`cannot take over while keepalived still advertises it`}},
+		{name: "an address that is lost", a: "virtual_ipaddress {\n192.0.2.12 peer 192.0.2.13\n}", b: "-", want: []string{`cannot take over while keepalived is still advertising the address`}},
 		{name: "AH", a: "authentication {\nauth_type AH\nauth_pass x\n}", b: "-", want: []string{`only auth_type PASS`}},
 		{name: "the cluster's priority", a: "priority 254", want: []string{`priorities must be unique`}},
 		{name: "no valid id", a: "virtual_router_id 0", b: "-", want: []string{`cannot run VRRP for this instance.*router_id`, `!ocf:systole:vrrp`}},

@@ -147,7 +147,7 @@ func checkerKeywords(c *checker) keywords {
 				c.weight = said{s.at, strconv.Itoa(n)}
 			}),
 			"alpha":   k["alpha"],
-			"dynamic": idle("Systole always rereads the number in the file at every check"),
+			"dynamic": idle("Systole already rereads the number from the file on every check"),
 		}
 	}
 	return k

@@ -88,8 +88,8 @@ func global() keywords {
 		"lvs_flush_on_stop":  idle("Systole's director always removes its own services when it stops"),
 		"router_id":          idle("Systole identifies each machine by its node name, including in email"),
 		"script_user":        keep(func(*translator, *statement) {}),
-		"startup_script":     drop("Systole does not run a startup script: have systemd run this script before systoled starts"),
-		"shutdown_script":    drop("Systole does not run a shutdown script: have systemd run this script after systoled stops"),
+		"startup_script":     drop("Systole does not run startup scripts: configure systemd to run this one before systoled starts"),
+		"shutdown_script":    drop("Systole does not run shutdown scripts: configure systemd to run this one after systoled stops"),
 		"net_namespace":      drop("Systole cannot switch to another network namespace: systoled always runs in the host's namespace"),
 		"net_namespace_ipvs": drop("Systole cannot switch to another network namespace: it always configures IPVS in the host's namespace"),
 	}
@@ -140,20 +140,20 @@ func (t *translator) syncDaemon(s *statement) {
 			d.MaxLen = n
 		case name == "port" && value == "8848", name == "ttl" && value == "1": // the kernel's own
 		case name == "port", name == "ttl":
-			t.report.Changed(s.at, "%s of the sync daemon cannot be set; the kernel's defaults are used (port 8848, ttl 1)", name)
+			t.report.Changed(s.at, "the sync daemon's %s cannot be set; the kernel's defaults are used (port 8848, ttl 1)", name)
 		case name == "group":
 			if d.Group, err = netip.ParseAddr(value); err != nil {
 				t.report.Unsupported(s.at, "%q is not an address: the kernel's default multicast group is used", value)
 			}
 		case value != "":
-			t.report.Unsupported(s.at, "%q is not a known option of the sync daemon", name+" "+value)
+			t.report.Unsupported(s.at, "%q is not a known sync daemon option", name+" "+value)
 		case isNumber(name) && !d.numbered:
 			d.ID, _ = strconv.Atoi(name)
 			d.numbered = true
 		case d.instance == "":
 			d.instance = name
 		default:
-			t.report.Unsupported(s.at, "%q is not a known option of the sync daemon", name)
+			t.report.Unsupported(s.at, "%q is not a known sync daemon option", name)
 		}
 	}
 	t.site.sync = append(t.site.sync, d)

@@ -21,7 +21,7 @@ func (t *translator) runnable(s *statement, command string) {
 	switch {
 	case name == "":
 	case !found:
-		t.report.Changed(s.at, "the script %s was not found in the directory of the imported file, so it was not inspected. Check that it works on every director when keepalived is not running. Note that %s", name, ignored)
+		t.report.Changed(s.at, "the script %s was not found in the same directory as the imported file, so it was not inspected. Check that it works on every director when keepalived is not running. Note that %s", name, ignored)
 	case f.NotExecutable && strings.HasPrefix(strings.TrimLeft(command, " '"), name):
 		t.report.Changed(s.at, "%s is not executable. Make it executable on every director, or stop tracking it. Note that %s", f.Name, ignored)
 	}

@@ -68,7 +68,7 @@ func (p *preprocessor) file(f importer.File, dir string) {
 	for i := 0; i < len(src) && p.err == nil; i++ {
 		at := importer.Place{File: f.Name, Line: i + 1}
 		if p.read++; p.read > maxRead {
-			p.err = fmt.Errorf("%s: the files of one machine may have at most %d lines in total; import them in several parts", at, maxRead)
+			p.err = fmt.Errorf("%s: each machine's files are limited to %d lines in total; import them in several parts", at, maxRead)
 			return
 		}
 		text := strings.TrimSpace(importer.Uncommented(src[i], comments))
@@ -401,7 +401,7 @@ func (p *preprocessor) include(from importer.File, at importer.Place, pattern st
 		return
 	}
 	if p.matched += len(files); p.matched > maxFiles {
-		p.err = fmt.Errorf("%s: the include lines of one machine may match at most %d files in total; check whether files include each other", at, maxFiles)
+		p.err = fmt.Errorf("%s: each machine's include lines may match at most %d files in total; check whether files include each other", at, maxFiles)
 		return
 	}
 	if len(files) == 0 {

@@ -169,7 +169,7 @@ func (p *plan) lead(u *unit) {
 	for _, m := range u.members[1:] {
 		for _, i := range m.of {
 			if p.nodes != nil && !slices.Contains(u.nodes(), i.node) {
-				p.report.Unsupported(i.at, "this instance fails over together with the instance %s, which is missing from the file of node %s. As a result, neither instance can run on that node. Define the same sync group in all files", u.members[0].name, i.node)
+				p.report.Unsupported(i.at, "this instance fails over together with the instance %s, which is missing from node %s's file. As a result, neither instance can run on that node. Define the same sync group in all files", u.members[0].name, i.node)
 			}
 		}
 	}

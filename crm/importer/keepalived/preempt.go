@@ -71,7 +71,7 @@ func (p *plan) preemption(u *unit, tracks []tracked) (r preemption) {
 			case rival:
 				p.report.Taken(i.noPreempt.at)
 			case preempts(i) == r.stays && slices.ContainsFunc(of, func(j *instance) bool { return j.score < i.score }):
-				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance, at %s", rivals[0].at)
+				p.report.Changed(cmp.Or(i.noPreempt.at, i.at), "this instance's preemption setting is ignored: the whole group uses the setting of its highest-priority instance (defined at %s)", rivals[0].at)
 			}
 			if r.delayed() && r.delays[i.node] == seconds(i.delay.text, 0) {
 				p.report.Taken(i.delay.at)

@@ -49,7 +49,7 @@ func (p *plan) compare(first, other importer.Service) {
 	firsts, others := parts(first), parts(other)
 	for _, l := range first.Lines {
 		if key := partKey(l); l[0].Text != "check" && others[key] == nil {
-			p.report.Changed(l[0].At, "the definition of this service at %s does not list this server, but every director will now use the server", other.At)
+			p.report.Changed(l[0].At, "this server is missing from the service definition at %s, but will now be used by every director", other.At)
 		}
 	}
 	for _, head := range other.Lines {
@@ -89,7 +89,7 @@ func (p *plan) comparePart(first, other []importer.Statement) {
 			if i := sameWord(like, w); i >= 0 {
 				p.alike = append(p.alike, [2]importer.Place{w.At, like[i].At})
 			} else if partKey(l) != noCheck {
-				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: make the files agree", first[0][0].At)
+				p.report.Unsupported(w.At, "these settings differ from those at %s, which are used instead: use the same settings in every file", first[0][0].At)
 			}
 		}
 	}

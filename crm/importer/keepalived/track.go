@@ -65,7 +65,7 @@ func (t *translator) tracks(s *statement, i *instance, kind subject) {
 		tr := track{at: line.at, kind: kind, name: line.keyword()}
 		switch p, f := t.site.scripts[tr.name], t.site.files[tr.name]; {
 		case kind == aScript && p == nil:
-			t.lost(line, "there is no vrrp_script or vrrp_track_process %s", tr.name)
+			t.lost(line, "there is no vrrp_script or vrrp_track_process named %s", tr.name)
 			continue
 		case kind == aScript:
 			tr.weight, tr.weightAt, tr.reverse = p.weight, p.weightAt, p.reverse

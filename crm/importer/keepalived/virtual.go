@@ -67,7 +67,7 @@ func (t *translator) virtual(s *statement) {
 	t.guessProtocol(v)
 	keys := t.keys(s, v)
 	if t.entries += len(keys) * (1 + len(v.reals)); t.entries > maxEntries {
-		t.lost(s, "the import handles at most %d services and real servers per machine; a service and its servers count once for each of the service's virtual addresses. To cover many addresses with one service, use a firewall mark", maxEntries)
+		t.lost(s, "the import handles at most %d services and real servers per machine. A service with several virtual addresses is counted once per address, and so are its servers. To cover many addresses with one service, use a firewall mark", maxEntries)
 		return
 	}
 	for _, key := range keys {
@@ -419,7 +419,7 @@ func (t *translator) quorum(v *virtual) (out importer.Statement) {
 		}
 		n, err := strconv.Atoi(s.text)
 		if err != nil || n < standard {
-			t.report.Unsupported(s.at, "%q is not a number greater than or equal to %d; %d is used instead", s.text, standard, standard)
+			t.report.Unsupported(s.at, "%q is not valid (expected a number, %d or higher); %d is used instead", s.text, standard, standard)
 			return standard
 		}
 		return n

@@ -63,7 +63,7 @@ func (t *translator) instance(s *statement) {
 		i.noPreempt = said{}
 	}
 	if i.delay != (said{}) && strings.EqualFold(i.state.text, "MASTER") {
-		t.report.Needless(i.delay.at, "keepalived ignores preempt_delay with state MASTER, and so does the import")
+		t.report.Needless(i.delay.at, "keepalived ignores preempt_delay when the state is MASTER, and so does the import")
 		i.delay = said{}
 	}
 	if len(i.addresses) == 0 && len(i.routes) == 0 {

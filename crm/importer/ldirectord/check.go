@@ -59,7 +59,7 @@ func (t *translator) check(v *section, q question) (line importer.Statement, off
 		check = t.program(v, q)
 	case kind.value == "negotiate" || numeric == nil && n > 0:
 		if kind.value != "negotiate" {
-			t.report.Changed(kind.at, "with a number as the checktype, ldirectord ran several connect checks between negotiate checks; Systole runs the negotiate check every time")
+			t.report.Changed(kind.at, "because checktype is a number, ldirectord ran several connect checks between negotiate checks; Systole runs the negotiate check every time")
 		}
 		timeout = "negotiatetimeout"
 		check = t.negotiate(v, q)
@@ -110,7 +110,7 @@ func (t *translator) timing(v *section, key, kind string) importer.Statement {
 	}
 	interval := t.get(v, "checkinterval", "10")
 	if global, ok := t.global.values["checkinterval"]; interval.at == v.values["checkinterval"].at && !yes(t.global.values["fork"].value) {
-		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set, and so does the import: the global checkinterval is used")
+		t.report.Needless(interval.at, "ldirectord ignores a per-service checkinterval unless fork=yes is set; the import follows the same rule and uses the global checkinterval")
 		if interval = (setting{value: "10"}); ok {
 			interval = global
 		}
@@ -296,7 +296,7 @@ func (t *translator) login(v *section, check importer.Statement) importer.Statem
 		}
 		t.passwords[key] = file
 	}
-	t.report.Changed(password.at, "secrets are not kept in the CIB: write the password into %s on each director, and make that file readable only by root", file)
+	t.report.Changed(password.at, "secrets are not kept in the CIB: put the password in %s on each director, and make that file readable only by root", file)
 	return append(check, setting{password.at, file}.option("password-file"))
 }
 

@@ -85,7 +85,7 @@ func (t *translator) execute(s setting) {
 	}
 	for _, f := range files {
 		if !slices.Contains(t.seen, f.Name) {
-			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole uses one director for this file's services and all other services")
+			t.report.Changed(s.at, "ldirectord ran a separate process for this file; Systole uses a single director for all services, including those in this file")
 			t.report.Opened(s.at, f)
 			t.found = append(t.found, t.services(f)...)
 		}
@@ -144,13 +144,13 @@ var keys = map[string]struct {
 	"fallback":   {kind: anywhere}, "fallback6": {kind: anywhere}, "fallbackcommand": {kind: anywhere}, "quiescent": {kind: anywhere},
 	"cleanstop":      {kind: anywhere, note: "a Systole director always removes its services when it stops; restarting systoled does not stop the director"},
 	"readdquiescent": {kind: anywhere, note: "Systole always keeps the IPVS table in line with the configuration; to take a server out for maintenance, use crm lvs drain"},
-	"connecttimeout": {kind: globally, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord since version 1.5"},
+	"connecttimeout": {kind: globally, note: "connecttimeout is obsolete: checktimeout is used instead, as in ldirectord 1.5 and later"},
 	"autoreload":     {kind: globally, note: "the configuration is in the CIB: a committed change takes effect immediately on all directors"},
 	"callback":       {kind: globally, note: "the configuration is in the CIB, so you do not need to copy it to other machines"},
 	"logfile":        {kind: globally, note: "Systole logs to the systemd journal"},
 	"supervised":     {kind: globally, note: "the cluster supervises the director"},
 	"fork":           {kind: globally, note: "Systole always runs health checks in parallel, without forking"},
-	"maintenancedir": {kind: globally, note: "Systole does not read maintenance files: take a server out with crm lvs drain NODE, and bring it back with crm lvs undrain NODE"},
+	"maintenancedir": {kind: globally, note: "Systole does not read maintenance files: take a server out of service with crm lvs drain NODE, and bring it back with crm lvs undrain NODE"},
 	"execute":        {kind: globally},
 	"emailalert":     {kind: anywhere}, "emailalertfrom": {kind: anywhere}, "emailalertstatus": {kind: anywhere}, "smtp": {kind: anywhere},
 	"emailalertfreq": {kind: anywhere, note: "Systole sends one email for each event and does not repeat it; crm status shows what is still failing"},
@@ -160,7 +160,7 @@ var keys = map[string]struct {
 	"schedflags": {kind: virtually}, "persistent": {kind: virtually}, "netmask": {kind: virtually}, "protocol": {kind: virtually}, "ops": {kind: virtually},
 	"secret":      {kind: virtually, lost: true, note: "Systole has no RADIUS health check, so this secret is not used"},
 	"load":        {kind: virtually, lost: true, note: "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight"},
-	"monitorfile": {kind: virtually, note: "Systole writes no monitor file: crm lvs status and the journal show each server's last failure and its reason"},
+	"monitorfile": {kind: virtually, note: "Systole writes no monitor file: crm lvs status and the journal show each server's last failure and the reason for it"},
 	"servicename": {kind: virtually, note: "Systole identifies services by address, not by name"},
 	"comment":     {kind: virtually, note: "the comment is not imported: you can put it in the description of the director resource"},
 }
@@ -227,7 +227,7 @@ func (t *translator) key(current *section, key string, s setting) {
 		t.report.Unsupported(s.at, "%s is valid only inside a virtual service: indent the line", key)
 		return
 	case !isGlobal && k.kind == globally:
-		t.report.Unsupported(s.at, "%s belongs before the virtual services, not inside one", key)
+		t.report.Unsupported(s.at, "%s must appear before the virtual services, not inside one", key)
 		return
 	case k.lost:
 		t.report.Unsupported(s.at, "%s", k.note)

@@ -66,7 +66,7 @@ func TestMeaning(t *testing.T) {
 		"colon too many":         {"virtual=192.0.2.1:5060\n\treal=10.0.0.1::5060 gate\n\tchecktype=ping\n", []string{"real 10.0.0.1:5060"}},
 		"interval without fork":  {"checkinterval=3\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n\tcheckinterval=9\n", []string{"interval=3s"}},
 		"interval with fork":     {"fork=yes\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n\tcheckinterval=9\n", []string{"interval=9s"}},
-		"another file":           {"execute=other.cf\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", []string{"virtual tcp 192.0.2.9:80", "virtual tcp 192.0.2.1:80", "uses one director for this file's services"}},
+		"another file":           {"execute=other.cf\nvirtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate\n", []string{"virtual tcp 192.0.2.9:80", "virtual tcp 192.0.2.1:80", "uses a single director for all services"}},
 		"odd option of a server": {"virtual=192.0.2.1:80\n\treal=10.0.0.1:80 gate 1 \"/\" \"ok\" \"more\"\n", []string{"real 10.0.0.1:80"}},
 	} {
 		t.Run(name, func(t *testing.T) {

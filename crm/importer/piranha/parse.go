@@ -138,7 +138,7 @@ func (t *translator) number(v value, standard, least, most int) int {
 	}
 	n, err := strconv.Atoi(v.text)
 	if err != nil || n < least || n > most {
-		t.report.Unsupported(v.at, "%q is not a number from %d to %d: %d is used", v.text, least, most, standard)
+		t.report.Unsupported(v.at, "%q is not a number from %d to %d, so %d is used instead", v.text, least, most, standard)
 		return standard
 	}
 	return n

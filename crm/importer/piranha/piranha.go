@@ -114,7 +114,7 @@ func (t *translator) pulse() {
 	if t.src.Backup != "" {
 		t.report.Changed(at("backup"), "this machine becomes node %s", t.src.Backup)
 		if t.top.values["backup_active"].text == "0" {
-			t.report.Changed(at("backup_active"), "this setting is ignored: %s may become active, because you named it with --backup", t.src.Backup)
+			t.report.Changed(at("backup_active"), "this setting is ignored: %s is allowed to become active because you specified it with --backup", t.src.Backup)
 		}
 	}
 	if t.machines() == nil {
@@ -132,7 +132,7 @@ func (t *translator) pulse() {
 	t.report.Needless(at("debug_level"), "Systole logs to the systemd journal")
 	t.report.Needless(at("reservation_conflict_action"), "Systole does not use SCSI reservations; a site with a shared disk needs a fence device, stonith-enabled=true and two-node-takeover=fenced")
 	t.report.Needless(at("hard_shutdown"), "Systole's director always removes its services from the kernel when it stops")
-	t.report.Changed(at("monitor_links"), "with Systole, an address always fails over when its interface loses the link")
+	t.report.Changed(at("monitor_links"), "with Systole, an address always fails over when the link on its interface goes down")
 }
 
 // hold adds an address of the form "192.0.2.1 eth0:1" to the group, once.

@@ -94,7 +94,7 @@ func (t *translator) sync() importer.Sync {
 		return importer.Sync{}
 	}
 	s := importer.Sync{At: on.at, Interface: cmp.Or(device.text, "eth0"), ID: t.number(id, 0, 0, 255)}
-	t.report.Changed(on.at, "the director runs the IPVS connection sync daemons, on interface %s: master on the active node, backup on the others", s.Interface)
+	t.report.Changed(on.at, "the director runs the IPVS connection sync daemons on interface %s (master on the active node, backup on the others)", s.Interface)
 	t.report.Taken(device.at)
 	t.report.Taken(id.at)
 	return s
@@ -172,7 +172,7 @@ func (t *translator) options(b *block) (words importer.Statement) {
 	}
 	if quiesce := get["quiesce_server"]; t.on(quiesce) {
 		add(quiesce, "on-failure", "inhibit")
-		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a returning server gets too many connections at once")
+		t.report.Changed(quiesce.at, "a failed server stays in the table with weight 0; add slow-start=30s to the check if a recovered server gets flooded with connections")
 	}
 	if load := get["load_monitor"]; load.set() && load.text != "none" {
 		t.report.Unsupported(load.at, "Systole does not measure a server's load: to adjust weights to the load, use \"check script dynamic=yes\" with a program that reports the weight")

@@ -173,7 +173,7 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 		return
 	}
 	if len(n.devices(vip)) == 0 {
-		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server of %v but does not have the address, so it drops the packets that the director forwards", vip),
+		d.find(VIPMissing, n.Node, fmt.Sprintf("this node is a real server for %v but does not have that address configured, so it drops the packets that the director forwards", vip),
 			fmt.Sprintf("run ocf:systole:realserver on this node with vip=%v, or run ip address add %v/%d dev %s", vip, vip, vip.BitLen(), device))
 	}
 	if vip.Is6() {
@@ -185,10 +185,10 @@ func (d *diagnosis) holdsVIP(n *Facts, vip netip.Addr, device string) {
 			continue
 		}
 		if v := n.effective("arp_ignore", l.Name); v != 1 && v != 2 && v != 8 {
-			wrong = append(wrong, fmt.Sprintf("arp_ignore of %s is %d, not 1", l.Name, v))
+			wrong = append(wrong, fmt.Sprintf("arp_ignore on %s is %d, not 1", l.Name, v))
 		}
 		if v := n.effective("arp_announce", l.Name); v < 2 {
-			wrong = append(wrong, fmt.Sprintf("arp_announce of %s is %d, not 2", l.Name, v))
+			wrong = append(wrong, fmt.Sprintf("arp_announce on %s is %d, not 2", l.Name, v))
 		}
 	}
 	if len(wrong) > 0 {
@@ -232,7 +232,7 @@ func (d *diagnosis) tunnel(director, n *Facts, r RealServer, vip netip.Addr) {
 			d.find(ModuleMissing, n.Node, fmt.Sprintf("the device %s, which receives the director's tunneled packets, is down", device), "run ip link set "+device+" up, or run ocf:systole:realserver with mode=tun")
 		}
 		if v := n.effective("rp_filter", device); i >= 0 && vip.Is4() && v == 1 {
-			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter of %s is 1, so packets from the tunnel are dropped (their return route uses another interface)", device),
+			d.find(ReversePath, n.Node, fmt.Sprintf("rp_filter on %s is 1, so packets from the tunnel are dropped (their return route uses another interface)", device),
 				"run ocf:systole:realserver with mode=tun, or run sysctl -w net.ipv4.conf."+device+".rp_filter=2")
 		}
 	}
@@ -256,7 +256,7 @@ func (d *diagnosis) tunnelMTU(director, n *Facts, r RealServer, overhead int) {
 		largest = min(largest, outside.MSS+headers)
 	}
 	if fits := inner.MTU - overhead; largest > fits {
-		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but the tunnel carries at most %d bytes from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
+		d.find(TunnelMTU, n.Node, fmt.Sprintf("clients may send packets of %d bytes, but only %d bytes fit through the tunnel from %s, so uploads will hang if ICMP is filtered", largest, fits, director.Node),
 			fmt.Sprintf("raise the MTU between director and real servers by %d, or run this on %s: ip route change default via … advmss %d", overhead, n.Node, fits-headers))
 	}
 }
@@ -305,7 +305,7 @@ func (d *diagnosis) path(director *Facts, s Service) {
 		}
 		for _, t := range n.Tried {
 			if t.To == s.Addr && t.Failed > 0 {
-				d.find(PathDead, director.Node, fmt.Sprintf("of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
+				d.find(PathDead, director.Node, fmt.Sprintf("out of %d connections from %s to %s, %d failed (%s), even though some real servers are passing their health checks", t.Times, n.Node, s.Service, t.Failed, t.Error),
 					"check the real servers for a firewall, a service that does not listen on the virtual address, or a missing route to the clients (ss -ltn, ip route get); to see which server does not answer, run crm lvs list -c on the director")
 			}
 		}

@@ -61,7 +61,7 @@ func (m Model) balancing() []Line {
 			mute = append(mute, where)
 		}
 		for _, d := range n.Silent {
-			add(Alert, " %s on %s does not answer: %s", d.Resource, where, d.Why)
+			add(Alert, " %s on %s is not responding: %s", d.Resource, where, d.Why)
 		}
 		for _, d := range n.Directors {
 			if d.Problem != "" {

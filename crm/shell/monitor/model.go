@@ -287,8 +287,8 @@ arrows     select a resource and a node; page up and down, home, end; also j, k 
 !          switch between all resources and only those with a problem
 p          show the full text of all problems and of the daemon's notices
 e, enter   explain the resource's placement, and how to change it
-v          events of the cluster
-l          log of the daemon on this node
+v          cluster events
+l          this node's daemon log
 f          all failures and fencing
 b          load balancing
 
@@ -324,7 +324,7 @@ func (m Model) act(k Key) (Model, []Effect) {
 	case k == "m" && m.resource != "" && m.node != "":
 		q = question{text: fmt.Sprintf("Move %s to %s?", m.resource, m.node), command: []string{"resource", "move", m.resource, m.node}}
 	case k == "u" && m.resource != "":
-		q = question{text: "Clear the move and ban constraints of " + m.resource + "?", command: []string{"resource", "clear", m.resource}}
+		q = question{text: "Clear the move and ban constraints for " + m.resource + "?", command: []string{"resource", "clear", m.resource}}
 	case k == "s" && m.node != "":
 		q = question{text: "Move everything off " + m.node + "?", command: []string{"node", "standby", m.node}}
 	case k == "o" && m.node != "":

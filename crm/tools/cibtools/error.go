@@ -25,7 +25,7 @@ var CrmError = call.Tool{
 		names := fs.BoolP("name", "n", false, "print the symbolic name too")
 		list := fs.BoolP("list", "l", false, "list all known codes")
 		statuses := fs.BoolP("exit", "X", false, "treat the numbers as exit statuses, not system errors")
-		fs.BoolP("rc", "r", false, "treat the numbers as system error (errno) codes, which is the default")
+		fs.BoolP("rc", "r", false, "treat the numbers as system error (errno) codes; this is the default")
 		return func(r *call.Call, args []string) error {
 			explain := errno
 			if *statuses {

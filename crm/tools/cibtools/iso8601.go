@@ -58,7 +58,7 @@ var ISO8601 = call.Tool{
 		expected := fs.StringP("expected", "E", "", "exit with status 1 unless the result of -n or -d equals this value")
 		fs.BoolVarP(&f.seconds, "seconds", "s", false, "print seconds since the year 0")
 		fs.BoolVarP(&f.epoch, "epoch", "S", false, "print seconds since 1970")
-		fs.BoolVarP(&f.local, "local", "L", false, "print the time in the time zone it was given in")
+		fs.BoolVarP(&f.local, "local", "L", false, "print the time in its original time zone")
 		fs.BoolVarP(&f.ordinal, "ordinal", "O", false, "print the day of the year")
 		fs.BoolVarP(&f.week, "week", "W", false, "print week and weekday")
 		return func(r *call.Call, _ []string) error {

@@ -26,7 +26,7 @@ var CrmRule = call.Tool{
 		var d document
 		check := fs.BoolP("check", "c", false, "check whether the rules are in effect")
 		fs.StringVarP(&d.text, "xml-text", "X", "", "the CIB as XML, or - for standard input")
-		date := fs.StringP("date", "d", "", "time to evaluate the rules at (default: now)")
+		date := fs.StringP("date", "d", "", "time at which to evaluate the rules (default: now)")
 		ids := fs.StringArrayP("rule", "r", nil, "id of a rule; may be given more than once")
 		return func(r *call.Call, _ []string) error {
 			switch {

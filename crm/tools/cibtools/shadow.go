@@ -71,7 +71,7 @@ func (s *shadow) run(r *call.Call) error {
 		return s.query(r)
 	}
 	if s.name == "" || strings.ContainsAny(s.name, "/\x00") {
-		return exit.Errorf(exit.Usage, "%q is not a valid name for a shadow: it becomes a file name and must not contain a slash", s.name)
+		return exit.Errorf(exit.Usage, "%q is not a valid shadow name: the name is used in a file name, so it must not contain a slash", s.name)
 	}
 	return s.change(r)
 }

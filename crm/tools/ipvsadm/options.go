@@ -109,7 +109,7 @@ var options = []option{
 	{long: "numeric", short: 'n', with: []verb{list, save}, help: "print addresses and ports as numbers instead of names"},
 	{long: "syncid", takes: one, with: starting, help: "sync ID shared by a group of directors, 0 to 255 (default 0: all)"},
 	{long: "sync-maxlen", takes: one, with: starting, help: "maximum length of a sync message"},
-	{long: "mcast-interface", takes: one, with: starting, help: "interface of the sync daemon (default eth0)"},
+	{long: "mcast-interface", takes: one, with: starting, help: "interface for the sync daemon (default eth0)"},
 	{long: "mcast-group", takes: one, with: starting, help: "multicast group for sync messages"},
 	{long: "mcast-port", takes: one, with: starting, help: "UDP port for sync messages"},
 	{long: "mcast-ttl", takes: one, with: starting, help: "TTL of sync messages"},

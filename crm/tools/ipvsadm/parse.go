@@ -373,7 +373,7 @@ func (c *command) fillTunnel(values map[string]string) (err error) {
 	case s.Tunnel.Type == table.GUE && s.Tunnel.Port == 0:
 		return errors.New("a gue tunnel needs --tun-port")
 	case s.Tunnel.Type != table.GUE && s.Tunnel.Port != 0:
-		return errors.New("--tun-port is only for a gue tunnel")
+		return errors.New("--tun-port applies only to gue tunnels")
 	}
 	return nil
 }

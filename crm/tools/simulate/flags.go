@@ -80,7 +80,7 @@ func parse(args []string) (request, error) {
 	f.BoolVarP(&r.pipe, "xml-pipe", "p", false, "use the CIB on standard input")
 	f.BoolVarP(&r.run, "run", "R", false, "show what the cluster would do")
 	f.BoolVarP(&r.execute, "simulate", "S", false, "also simulate the execution and show the resulting state")
-	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, and write the resulting CIB back to the input file or shadow")
+	f.BoolVarP(&r.inPlace, "in-place", "X", false, "like -S, but also write the resulting CIB back to the input file or shadow")
 	f.StringVarP(&r.at, "set-datetime", "t", "", "run the simulation as of this `time` (ISO 8601)")
 	values := make([]*[]string, len(kinds))
 	for i, k := range kinds {
