@@ -19,7 +19,7 @@ var Metadata = resources.Metadata{
 		{Name: "gateway", Type: resources.ParamString, Short: "The director's internal address (mode=nat)",
 			Long: "Replies are routed through this address. Use a virtual IP that moves with the active director. If not set, routing is left unchanged, and the node's default gateway must be the director."},
 		{Name: "ports", Type: resources.ParamString, Short: "Ports of the service",
-			Long: "Separate the port numbers with spaces or commas. The stop operation waits until the TCP connections on these ports have closed. If the gateway parameter is set, only TCP and UDP replies from these ports are routed through the gateway. If no ports are listed, the stop operation waits for all connections to the virtual addresses to close (with mode=nat, it does not wait). If you list no ports but set a gateway, all traffic that leaves the node's own networks is routed through the gateway."},
+			Long: "Separate the port numbers with spaces or commas. The stop operation waits until the TCP connections on these ports have closed. If you list no ports, it waits for all connections to the virtual addresses, or with mode=nat for none. The ports also limit what the gateway parameter applies to: only TCP and UDP replies from these ports are routed through the gateway. If you list no ports, the gateway is used for all traffic to other networks."},
 		{Name: "drain_timeout", Type: resources.ParamTime, Default: "30s", Short: "Drain timeout",
 			Long: "How long the stop operation waits for established connections to close; 0 disables draining. The wait ends at least two seconds before the operation times out, so make the stop timeout longer than drain_timeout."},
 	},
