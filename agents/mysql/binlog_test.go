@@ -85,7 +85,7 @@ func TestMySQLWithCommittedRowsOfItsOwnIsKeptOut(t *testing.T) {
 	b.do(resources.ActionPromote, resources.OK)
 	b.exec("INSERT INTO shop.t VALUES (2)")
 	c.running("a", "b")
-	_, commands, _ := strings.Cut(a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin").Reason, "run on a: ")
+	_, commands, _ := strings.Cut(a.says(resources.ActionStart, resources.ErrPerm, "cannot rejoin").Reason, "run this on a: ")
 
 	// Both machines are this one, and MariaDB's client stands in for MySQL's.
 	here := `ssh() { shift; eval "$*"; }; scp() { cp -r "${2#b:}" "$3"; }; crm() { :; }; mysql() { mariadb --no-defaults -S ` + b.params["socket"] + ` "$3" "$4"; }; `

@@ -179,7 +179,7 @@ func TestJoins(t *testing.T) {
 		if (err == nil) != c.joins {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if err != nil && !strings.Contains(err.Error(), "cannot rejoin as a replica: the data of d") {
+		if err != nil && !strings.Contains(err.Error(), "cannot rejoin as a replica: the data on d") {
 			t.Errorf("%s: %v", c.name, err)
 		}
 	}

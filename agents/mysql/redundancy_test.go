@@ -187,7 +187,7 @@ func TestReplicaThatCannotReachThePrimary(t *testing.T) {
 	b.do(resources.ActionStart, resources.OK)
 	a.do(resources.ActionPromote, resources.OK)
 	c.put(c.kept, "a", "db_mysql_master_IP", "127.0.255.1")
-	b.says(resources.ActionMonitor, resources.Degraded, "is not following the primary a", "connection refused")
+	b.says(resources.ActionMonitor, resources.Degraded, "is not following the primary (a)", "connection refused")
 	a.says(resources.ActionMonitor, resources.DegradedPromoted, "no replica can take over")
 	if got := c.transient["b"]["readable"]; got != "0" {
 		t.Errorf("readable is %q", got)
