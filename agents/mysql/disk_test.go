@@ -37,6 +37,10 @@ func TestFullDiskIsReported(t *testing.T) {
 	}
 	m.says(resources.ActionMonitor, resources.Degraded, "is full")
 	m.probe(resources.OK)
+	monitor := resources.Op{Action: resources.ActionMonitor, Interval: m.op.Interval}
+	if res := (server{datadir: disk}).withRoom(monitor, resources.Result{Code: resources.RunningPromoted}); res.Code != resources.DegradedPromoted {
+		t.Errorf("a primary on a full disk reports %+v", res)
+	}
 	m.hang()
 	m.op.Timeout /= 60
 	m.says(resources.ActionMonitor, resources.ErrGeneric, "is full")

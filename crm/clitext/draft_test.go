@@ -68,6 +68,14 @@ func TestEdits(t *testing.T) {
 				}
 				return remove("k")(d)
 			}, ""},
+		{"a set that is listed elsewhere still counts", `xml <rsc_order id="o"><resource_set id="s"><resource_ref id="a"/></resource_set><resource_set id="u"><resource_ref id="e"/></resource_set></rsc_order>` + "\n" +
+			`xml <rsc_order id="p"><resource_set id-ref="s"/><resource_set id="t"><resource_ref id="b"/><resource_ref id="c"/></resource_set></rsc_order>` + "\n",
+			func(d *Draft) error {
+				if _, err := d.Delete("c"); err != nil {
+					return err
+				}
+				return remove("p", "o")(d)
+			}, ""},
 		{"a tag follows out of a group", "group g a b\ntag t g b c\n", remove("g"), "tag t a b c\n"},
 		{"permissions follow a new name", "role r deny ref:a deny meta:a:x write location:a read ref:b\n", func(d *Draft) error { return d.Rename("a", "z") },
 			"role r \\\n\tdeny ref:z \\\n\tdeny meta:z:x \\\n\twrite location:z \\\n\tread ref:b\n"},
