@@ -62,9 +62,14 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.lives()) {
 		return ocferr.Absent(op, err)
 	}
+	return s.withRoom(op, a.execute(ctx, s, op))
+}
+
+func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources.Result {
 	if promotable(op) {
-		return s.withRoom(op, a.replica(s, op).execute(ctx))
+		return a.replica(s, op).execute(ctx)
 	}
+	var err error
 	switch op.Action {
 	case resources.ActionStart:
 		err = s.start(ctx)
@@ -80,7 +85,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = fmt.Errorf("outside a promotable clone, %w", ocferr.Unsupported("mysql", op.Action))
 	}
-	return s.withRoom(op, ocferr.Result(ctx, err))
+	return ocferr.Result(ctx, err)
 }
 
 // promotable tells whether the instance is of a promotable clone.

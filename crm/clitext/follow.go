@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 )
 
 // This file keeps constraints correct when a resource is put into a group or clone, or when a group or clone is deleted.
@@ -99,7 +100,7 @@ func disinherited(container *cib.Element, members []string) (notes []string) {
 	for set := range container.Each("meta_attributes") {
 		for pair := range set.Each("nvpair") {
 			name, value := pair.Get("name"), pair.Get("value")
-			if name == "target-role" && strings.EqualFold(value, "Stopped") || name == "maintenance" && cib.True(value) || name == "is-managed" && !cib.True(value) {
+			if meta := map[string]string{name: value}; effective.TargetRole(meta) == effective.RoleStopped || !effective.Managed(meta, nil) {
 				notes = append(notes, fmt.Sprintf("%s no longer %s %s=%s from %s %s", strings.Join(members, ", "), verb, name, value, container.Name(), container.ID()))
 			}
 		}

@@ -2,7 +2,6 @@ package clitext
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"systole/crm/cib"
@@ -48,23 +47,6 @@ func objectsOnly(statements []Statement) (out []Statement) {
 func Blank(text string) bool {
 	statements, err := Statements(text)
 	return err == nil && objectsOnly(statements) == nil
-}
-
-// definedOnce refuses a text that defines one object in two ways, as after copying a line. Options and nodes may be given in parts.
-func (d *Draft) definedOnce(statements []Statement) error {
-	seen := map[[2]string]Statement{}
-	for _, s := range statements {
-		k, ok := objects[s.Keyword()]
-		if !ok || k.isOptions() || k.keyword == "node" || k.keyword == "fencing_topology" {
-			continue
-		}
-		key := [2]string{k.keyword, d.subject(k, s)}
-		if first, again := seen[key]; again && !slices.Equal(first.Args(), s.Args()) {
-			return errorAt(s.words[min(1, len(s.words)-1)], "%s %q is already defined on line %d; choose another id, or remove one of the definitions", k.keyword, key[1], first.Line())
-		}
-		seen[key] = s
-	}
-	return nil
 }
 
 // moveOldOptions handles old cluster options that are now defaults of resources or operations. It removes them from a property

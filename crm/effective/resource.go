@@ -124,6 +124,12 @@ func (v *View) Cloned(r Resource) (Clone, bool) {
 	return Clone{}, false
 }
 
+// Promotable tells whether a resource is a promotable clone, or is in one.
+func (v *View) Promotable(r Resource) bool {
+	top := Resource{Resource: r.Outermost()}
+	return top.Kind == model.Clone && ReadClone(top.Resource, v.Meta(top), 0).Promotable
+}
+
 // Any tells whether one of the resources, or of those in them, is such.
 func Any(resources []*model.Resource, such func(*model.Resource) bool) bool {
 	return slices.ContainsFunc(resources, func(r *model.Resource) bool { return such(r) || Any(r.Members, such) })

@@ -62,13 +62,10 @@ func promotable(root *cib.Element, id string, now time.Time) (string, error) {
 	}
 	v := effective.Read(root, now)
 	r, ok := v.Resource(e.ID())
-	if ok {
-		r, _ = v.Resource(r.Outermost().ID)
-	}
-	if !ok || r.Kind != model.Clone || !effective.ReadClone(r.Resource, v.Meta(r), 0).Promotable {
+	if !ok || !v.Promotable(r) {
 		return "", exit.Errorf(exit.Usage, "%s is not promotable; only a clone with promotable=true has roles", id)
 	}
-	return r.ID, nil
+	return r.Outermost().ID, nil
 }
 
 // owner is the resource that takes the meta attributes meant for one: the instances of a clone have no will of their own.

@@ -80,8 +80,7 @@ func (a *resourceCall) withoutHeld(p *program, v *effective.View, members []stri
 
 // holds says whether a meta attribute with this value keeps the cluster from managing a resource.
 func holds(name, value string) bool {
-	on, ok := cib.ParseBool(value)
-	return ok && (name == "maintenance" && on || name == "is-managed" && !on)
+	return !effective.Managed(map[string]string{name: value}, nil)
 }
 
 // attr is the attribute of one of the owners. The ids of a set and a pair are those of the first resource alone.

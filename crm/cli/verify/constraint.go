@@ -7,7 +7,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
-	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/options"
 )
@@ -64,11 +63,7 @@ func (c *checker) constraints() {
 // lacksRoles says whether a name is that of a resource that can never be promoted.
 func (c *checker) lacksRoles(id string) bool {
 	r, ok := c.view.Resource(id)
-	if !ok || r.Outermost().Bundle != nil {
-		return false
-	}
-	r, _ = c.view.Resource(r.Outermost().ID)
-	return r.Kind != model.Clone || !effective.ReadClone(r.Resource, c.view.Meta(r), 0).Promotable
+	return ok && r.Outermost().Bundle == nil && !c.view.Promotable(r)
 }
 
 // names checks one reference of a constraint.
