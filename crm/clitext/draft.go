@@ -364,17 +364,35 @@ func (d *Draft) Load(text string, mode LoadMode) error {
 func (d *Draft) definedOnce(statements []Statement) error {
 	seen := map[[2]string]Statement{}
 	for _, s := range statements {
-		k, ok := objects[s.Keyword()]
+		k, id, ok := d.defines(s)
 		if !ok || k.isOptions() || k.keyword == "node" || k.keyword == "fencing_topology" {
 			continue
 		}
-		key := [2]string{k.keyword, d.subject(k, s)}
+		key := [2]string{k.keyword, id}
 		if first, again := seen[key]; again && !slices.Equal(first.Args(), s.Args()) {
-			return errorAt(s.words[min(1, len(s.words)-1)], "%s %q is already defined on line %d; choose another id, or remove one of the definitions", k.keyword, key[1], first.Line())
+			return errorAt(s.words[min(1, len(s.words)-1)], "%s %q is already defined on line %d; choose another id, or remove one of the definitions", k.keyword, id, first.Line())
 		}
 		seen[key] = s
 	}
 	return nil
+}
+
+// defines returns the object that a statement defines. Of XML, it recognises a single resource or constraint.
+func (d *Draft) defines(s Statement) (k kind, id string, ok bool) {
+	if k, ok = objects[s.Keyword()]; ok {
+		return k, d.subject(k, s), true
+	}
+	if s.Keyword() != "xml" {
+		return k, "", false
+	}
+	e, err := parseXML(s)
+	if err != nil {
+		return k, "", false // Load will return the error
+	}
+	if k, ok = kindOf("resources", e.Name()); !ok {
+		k, ok = kindOf("constraints", e.Name())
+	}
+	return k, e.ID(), ok
 }
 
 // release removes members from containers that the statements define without them. So a text can move members from one
