@@ -9,6 +9,8 @@ import (
 
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
 // them in the user's cache. The first call must come outside the lab, where Go's module cache is.
+//
+// They are built with today's versions of raft and memberlist, because raft v1.8.0, which the releases name, is not approved for use.
 func Released(commit string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -28,10 +30,12 @@ func Released(commit string) (string, error) {
 	}
 	defer os.RemoveAll(source)
 	build := exec.Command("sh", "-ec", `
+		libraries=$(go list -m -f '-require={{.Path}}@{{.Version}}' github.com/hashicorp/raft github.com/hashicorp/memberlist github.com/hashicorp/go-metrics)
 		git -C "$(git rev-parse --show-toplevel)" archive -o "$2/source.tar" "$1"
 		cd "$2"
 		tar xf source.tar
-		CGO_ENABLED=0 go build -buildvcs=false -o built/ ./cmd/systoled ./cmd/crm`, "sh", commit, source)
+		go mod edit -dropreplace=github.com/hashicorp/go-metrics $libraries
+		CGO_ENABLED=0 go build -mod=mod -buildvcs=false -o built/ ./cmd/systoled ./cmd/crm`, "sh", commit, source)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build release %s, which needs the whole history (git fetch --unshallow): %w\n%s", commit, err, out)
 	}
