@@ -34,6 +34,7 @@ var Metadata = resources.Metadata{
 		{Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0"},
 		{Name: "monitor", Timeout: "20s", Interval: "10s", Depth: "0", Role: "Unpromoted"},
 		{Name: "monitor", Timeout: "20s", Interval: "9s", Depth: "0", Role: "Promoted"},
+		{Name: "reload", Timeout: "20s"},
 		{Name: "reload-agent", Timeout: "20s"},
 		{Name: "validate-all", Timeout: "5s"},
 		{Name: "meta-data", Timeout: "5s"},

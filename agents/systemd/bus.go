@@ -82,7 +82,7 @@ func refusal(err error) bool {
 }
 
 func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
-	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit"}[verb]
+	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit", Reload: "ReloadUnit"}[verb]
 	if err := b.call(ctx, pid1.Path, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
 		return fmt.Errorf("cannot %s unit %s: %w", verb, unit, err)
 	}
@@ -128,6 +128,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		File: property[string](p, "UnitFileState"), DropIns: property[[]string](p, "DropInPaths"),
 		Before: property[[]string](p, "Before"), After: property[[]string](p, "After"),
 		Result: property[string](p, "Result"), MainPID: int(property[uint32](p, "MainPID")),
+		CanReload: property[bool](p, "CanReload"), ReloadResult: property[string](p, "ReloadResult"),
 		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
 	}
 	if st.Load == "" || st.Active == "" {

@@ -18,8 +18,9 @@ type Verb string
 
 // The jobs that the agent asks for.
 const (
-	Start Verb = "start"
-	Stop  Verb = "stop"
+	Start  Verb = "start"
+	Stop   Verb = "stop"
+	Reload Verb = "reload"
 )
 
 // Order says whether a job waits for others. The values are job modes of systemctl(1).

@@ -24,6 +24,9 @@ type State struct {
 	Before      []string // the units that start after it
 	After       []string
 	Description string
+
+	CanReload    bool
+	ReloadResult string // of a service's last reload, with the values of Result
 }
 
 const notFound = "not-found"

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
 	"systole/resources"
 )
@@ -149,6 +150,8 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = a.stop(ctx, bus)
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, bus, op)
+	case resources.ActionReload:
+		return ocferr.Result(ctx, a.reload(ctx, bus))
 	case resources.ActionValidateAll:
 		err = a.validate(ctx, bus)
 	default:
@@ -213,6 +216,27 @@ func (a *Agent) stop(ctx context.Context, bus Bus) error {
 		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s failed to stop and is %s", a.unit, st)))
 	}
 	return a.release(ctx, bus)
+}
+
+// reload is systemctl reload. A unit whose reload fails stays active.
+func (a *Agent) reload(ctx context.Context, bus Bus) error {
+	st, err := bus.State(ctx, a.unit)
+	switch {
+	case err != nil:
+		return err
+	case st.phase() != running:
+		return ocferr.Errorf(resources.NotRunning, "unit %s is %s", a.unit, st)
+	case !st.CanReload:
+		return ocferr.Errorf(resources.ErrUnimplemented, "unit %s cannot be reloaded", a.unit)
+	}
+	st, err = a.carryOut(ctx, bus, Reload)
+	if err != nil {
+		return err
+	}
+	if st.phase() != running || cmp.Or(st.ReloadResult, "success") != "success" {
+		return errors.New(st.withLastWords(ctx, fmt.Sprintf("unit %s failed to reload and is %s", a.unit, st)))
+	}
+	return nil
 }
 
 // Kill ends the unit's processes by force; a stop that waits for them then ends.

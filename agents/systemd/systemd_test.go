@@ -331,3 +331,19 @@ func TestWatch(t *testing.T) {
 		t.Error("the end of the main process is not noticed")
 	}
 }
+
+func TestReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, cfg := rig(t)
+		run(t, cfg, "web", resources.ActionReload, resources.NotRunning)
+		f.set("active")
+		run(t, cfg, "web", resources.ActionReload, resources.ErrUnimplemented)
+		f.units["web.service"].CanReload = true
+		run(t, cfg, "web", resources.ActionReload, resources.OK)
+		if want := []string{"reload web.service replace"}; !slices.Equal(f.calls, want) {
+			t.Errorf("systemd was asked %q, want %q", f.calls, want)
+		}
+		f.units["web.service"].ReloadResult = "exit-code"
+		run(t, cfg, "web", resources.ActionReload, resources.ErrGeneric)
+	})
+}

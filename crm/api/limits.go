@@ -356,6 +356,9 @@ func (l limited) Attrs(ctx context.Context, node, name string) ([]Attr, error) {
 }
 
 func (l limited) Resource(ctx context.Context, r ResourceRequest) (ResourceReply, error) {
+	if r.Verb == ResourceReload { // the agent's answer may quote anything
+		return within(ctx, l, needsAll("reload a resource", writesAll), func() (ResourceReply, error) { return l.Backend.Resource(ctx, r) }, untrimmed)
+	}
 	return within(ctx, l, func(s *acl.Sight) error {
 		after, err := tried(s, func(c *cib.CIB) command.Entry {
 			return command.Entry{Kind: command.KindResult, Results: resultsFor(c, r)}

@@ -281,7 +281,7 @@ type Attr struct {
 	Value string `json:"value"`
 }
 
-// ResourceVerb is what to do with a resource's history.
+// ResourceVerb is what to do with a resource or its history.
 type ResourceVerb string
 
 // The verbs of crm_resource that are not plain CIB edits.
@@ -289,7 +289,8 @@ const (
 	ResourceCleanup ResourceVerb = "cleanup" // forget failures
 	ResourceRefresh ResourceVerb = "refresh" // forget all history and probe again
 	ResourceReprobe ResourceVerb = "reprobe"
-	ResourceFail    ResourceVerb = "fail" // record a failure by hand
+	ResourceFail    ResourceVerb = "fail"   // record a failure by hand
+	ResourceReload  ResourceVerb = "reload" // have one primitive read its configuration again, on Node or else the answering node
 )
 
 // ResourceRequest names what to forget. Empty Resource and Node mean all.

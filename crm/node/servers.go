@@ -62,6 +62,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathOrder, handle(n.intake.takeOrder))
 	mux.Handle("POST "+pathOrders, handle(n.intake.takeOrders))
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
+	mux.Handle("POST "+pathReload, handle(n.intake.takeReload))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
 	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
 	mux.Handle("POST "+pathAttribute, handle(func(r *http.Request, w attrWish) (int, any) {

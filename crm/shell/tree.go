@@ -137,6 +137,10 @@ func resourceCommands() []*command {
 		{name: "start", args: "RESOURCE…", short: "Start resources", min: 1, max: -1, changes: true, run: setRole("Started", started), complete: theResources},
 		{name: "stop", args: "RESOURCE…", short: "Stop resources", min: 1, max: -1, changes: true, run: setRole("Stopped", stopped), complete: theResources, example: "crm -w resource stop web"},
 		{name: "restart", args: "RESOURCE…", short: "Restart resources", min: 1, max: -1, run: resourceRestart, complete: theResources},
+		{name: "reload", args: "RESOURCE [NODE]", short: "Have a running service read its configuration files again", min: 1, max: 2,
+			run: resourceReload, complete: inTurn(theResources, theNodes), example: "crm resource reload web",
+			long: "Runs the agent's reload action wherever the resource is running, one instance at a time, and stops at the first error. " +
+				"A refused reload does not count as a failure. Members of a group that have no reload action are skipped."},
 		{name: "promote", args: "RESOURCE", short: "Allow a promotable clone to be promoted", min: 1, max: 1, changes: true, run: setRole("Promoted", promoted), complete: theResources},
 		{name: "demote", args: "RESOURCE", short: "Demote a promotable clone and keep it unpromoted", min: 1, max: 1, changes: true, run: setRole("Unpromoted", demoted), complete: theResources},
 		{name: "move", aliases: []string{"migrate"}, args: "RESOURCE [NODE] [LIFETIME] [force]", short: "Move a resource to a node, or off its current node", min: 1, max: 4, changes: true, run: resourceMove, complete: inTurn(theResources, theNodes, words("force")),

@@ -116,10 +116,17 @@ func (e *Executor) Execute(ctx context.Context, o Order) error {
 // report: the cluster notices the change by its own monitors. Recurring operations go on. When ctx is done, Try stops waiting,
 // and the operation goes on.
 func (e *Executor) Try(ctx context.Context, o Order) (resources.Result, error) {
+	return e.answered(ctx, func(m *machine, now time.Time, answer func(resources.Result)) error {
+		return m.try(o, e.leased(), now, answer)
+	})
+}
+
+// answered has the machine accept an operation that has no report, and waits for its result.
+func (e *Executor) answered(ctx context.Context, accept func(*machine, time.Time, func(resources.Result)) error) (resources.Result, error) {
 	var refused error
 	ended := make(chan resources.Result, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
-		refused = m.try(o, e.leased(), now, func(r resources.Result) { ended <- r })
+		refused = accept(m, now, func(r resources.Result) { ended <- r })
 	}); err != nil {
 		return resources.Result{}, err
 	}

@@ -80,6 +80,7 @@ type job struct {
 	before    standing               // the resource's state before, needed if the operation was not run after all
 	abandoned string                 // why its result is ignored; "" if it counts
 	answer    func(resources.Result) // gets the result of a try, which has no report; must not wait
+	reload    bool                   // a try by Executor.Reload
 }
 
 // standing is what the executor knows about the state of a resource.
@@ -259,6 +260,7 @@ func (m *machine) tick(now time.Time) {
 			}
 		}
 	}
+	var passed []*resource  // their reload was not run
 	var delayed []*resource // what comes after a delayed operation waits for it
 	m.queue = slices.DeleteFunc(m.queue, func(j *job) bool {
 		if j.due.After(now) {
@@ -268,6 +270,10 @@ func (m *machine) tick(now time.Time) {
 		}
 		if j.res.current != nil || slices.Contains(delayed, j.res) || (j.cause == "" && m.flying >= m.parallel) {
 			return false
+		}
+		if j.reload && !j.reloadable() {
+			passed = append(passed, j.res)
+			return true
 		}
 		j.began = now
 		if j.run = j.order.Op; !j.cleared {
@@ -288,6 +294,9 @@ func (m *machine) tick(now time.Time) {
 		m.launch = append(m.launch, j)
 		return true
 	})
+	for _, r := range passed {
+		m.forget(r)
+	}
 }
 
 // next returns when tick or watched will have something to do.
@@ -412,6 +421,10 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 	renews := j.res.unvouched && !unleased
 	mon := j.monitor
 	switch {
+	case j.reload:
+		m.notice(j.res.id, now)
+		j.answer(res)
+		return
 	case j.answer != nil:
 		j.res.last = res
 		j.answer(res)

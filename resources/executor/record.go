@@ -128,7 +128,7 @@ func (j *job) record(jobs []jobRecord) []jobRecord {
 	switch {
 	case j.cut != nil:
 		return append(jobs, *j.cut)
-	case j.monitor != nil || j.adopting:
+	case j.monitor != nil || j.adopting || j.reload:
 		return jobs
 	}
 	return append(jobs, jobRecord{Order: j.order, Queued: j.queued, Began: j.began, Cause: j.cause})

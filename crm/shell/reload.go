@@ -1,0 +1,97 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"systole/crm/api"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file is crm resource reload.
+
+// resourceReload reloads one instance after the other, and ends at the first that fails: a bad configuration must not reach all of a clone.
+func resourceReload(ctx context.Context, c *call) error {
+	name, node := c.args[0], ""
+	if len(c.args) > 1 {
+		node = c.args[1]
+	}
+	targets, err := c.reloadTargets(ctx, name, node)
+	if err != nil {
+		return err
+	}
+	client, err := c.src.Client()
+	if err != nil {
+		return err
+	}
+	var unsupported error
+	reloaded := false
+	for _, t := range targets {
+		_, err := client.Resource(ctx, api.ResourceRequest{Verb: api.ResourceReload, Resource: t.Resource, Node: t.Node})
+		err = source.Coded(err)
+		switch {
+		case err == nil:
+			reloaded = true
+			fmt.Fprintf(c.io.Out, "Reloaded %s on %s\n", t.Resource, t.Node)
+		case exit.Of(err) == exit.Unimplemented:
+			unsupported = err
+		default:
+			return exit.Errorf(exit.Of(err), "cannot reload %s on %s: %v", t.Resource, t.Node, err)
+		}
+	}
+	if !reloaded {
+		return exit.Errorf(exit.Unimplemented, "cannot reload %s: %v; to restart it instead, run: crm resource restart %[1]s", name, unsupported)
+	}
+	return nil
+}
+
+// reloadTargets are the active primitives of a resource or tag, on one node or on all.
+func (c *call) reloadTargets(ctx context.Context, name, node string) ([]api.ResourceOnNode, error) {
+	ids, err := c.resourcesNamed(ctx, []string{name})
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if err := c.known(ctx, id, node); err != nil {
+			return nil, err
+		}
+	}
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return nil, err
+	}
+	targets := activePrimitives(status.Unpack(base.Root(), c.now()), ids)
+	where := ""
+	if node != "" {
+		targets = slices.DeleteFunc(targets, func(t api.ResourceOnNode) bool { return t.Node != node })
+		where = " on " + node
+	}
+	if len(targets) == 0 {
+		return nil, exit.Errorf(exit.NotRunning, "cannot reload %s: it is not running%s", name, where)
+	}
+	return targets, nil
+}
+
+// activePrimitives lists where the primitives are active that have one of the ids or belong to such a resource, under the names that their nodes use.
+func activePrimitives(s *status.Status, ids []string) (found []api.ResourceOnNode) {
+	named := map[status.ResID]bool{}
+	for i := range s.Resources { // parents come first
+		r := &s.Resources[i]
+		named[r.Index] = named[r.Parent] || slices.Contains(ids, r.ID) || slices.Contains(ids, r.BaseID)
+		if !named[r.Index] || r.Kind != model.Primitive {
+			continue
+		}
+		instance := r.BaseID
+		if r.Unique {
+			instance = r.ID
+		}
+		for _, n := range r.Active {
+			found = append(found, api.ResourceOnNode{Resource: instance, Node: s.NameOf(n)})
+		}
+	}
+	return found
+}
