@@ -47,6 +47,7 @@ func TestWrongParametersRunNowhere(t *testing.T) {
 		"realserver": {"vip": "192.0.2.77"},
 		"track":      {"attribute": "x"},
 		"vrrp":       {"addresses": "192.0.2.77", "nic": "none0", "router_id": "1"},
+		"website":    {"url": "http://blog.example.org"},
 		"wordpress":  {"docroot": dir, "url": "http://blog.example.org", "db_host": "192.0.2.1", "db_name": "a", "db_user": "a", "db_password": "a"},
 	}
 	r := New(Config{OCF: ocf.Config{Root: dir, RscTmp: dir}, LSB: lsb.Config{Dir: dir}})

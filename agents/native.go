@@ -28,6 +28,7 @@ import (
 	"systole/agents/script"
 	"systole/agents/vip"
 	"systole/agents/vrrp"
+	"systole/agents/website"
 	"systole/agents/wordpress"
 	"systole/resources"
 )
@@ -61,6 +62,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"script":     script.New(scripts),
 		"track":      script.NewTracker(scripts),
 		"vrrp":       vrrp.New(vrrp.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}),
+		"website":    website.Agent{},
 		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
 	}
 	for name, a := range all {

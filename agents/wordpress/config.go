@@ -2,6 +2,7 @@ package wordpress
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -29,9 +30,6 @@ func (s site) configure() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("cannot read the wordpress configuration: %w", err)
 	}
-	if len(old) > 0 && !bytes.Contains(old, []byte(written)) {
-		return ocferr.Errorf(resources.ErrInstalled, "%s was not written by this agent: remove it, or specify another file in the config parameter", s.config)
-	}
 	_, gid, err := s.ids()
 	if err != nil {
 		return err
@@ -39,7 +37,7 @@ func (s site) configure() error {
 	if err := os.MkdirAll(filepath.Dir(s.secretFile), 0o755); err != nil {
 		return fmt.Errorf("cannot create the directory for the wordpress secret file: %w", err)
 	}
-	if text := s.configText(); text != string(old) {
+	if text := s.configText(); text != string(old) && !s.foreignConfig() {
 		if err := renameio.WriteFile(s.config, []byte(text), 0o644, renameio.IgnoreUmask()); err != nil {
 			return fmt.Errorf("cannot write the wordpress configuration: %w", err)
 		}
@@ -56,15 +54,61 @@ func (s site) configure() error {
 	return nil
 }
 
-// configured tells whether both files are as they should be.
-func (s site) configured() (bool, error) {
-	config, err1 := os.ReadFile(s.config)
-	secret, err2 := os.ReadFile(s.secretFile)
-	return string(config) == s.configText() && string(secret) == s.secretText(), errors.Join(err1, err2)
+// foreignConfig says whether somebody else has written the configuration file. Such a file is never overwritten.
+func (s site) foreignConfig() bool {
+	text, _ := os.ReadFile(s.config) // the callers report a file that cannot be read
+	return len(text) > 0 && !bytes.Contains(text, []byte(written))
 }
 
-// configText has no secrets: it may be read by all.
+// checkConfig returns an error unless both files are as they should be. An edit is only a warning, because a restart would erase it.
+func (s site) checkConfig() error {
+	config, err1 := os.ReadFile(s.config)
+	secret, err2 := os.ReadFile(s.secretFile)
+	switch err := errors.Join(err1, err2); {
+	case err != nil:
+		return err
+	case string(secret) != s.secretText():
+		return fmt.Errorf("%s does not match the resource's parameters", s.secretFile)
+	case string(config) == s.configText(), string(config) == s.configWith(fixedSettings):
+		return nil
+	}
+	fault := "has been edited, and the next start will overwrite it"
+	if s.foreignConfig() {
+		fault = "was not written by this agent, so the resource's parameters have no effect until you remove it"
+	}
+	return ocferr.Errorf(resources.Degraded, "%s %s; put your own settings in %s", s.config, fault, cmp.Or(s.settings, "a file that the settings parameter names"))
+}
+
+// fixedSettings are what releases up to 1.0.0 write. A site that one of them has started keeps them until its next start.
+const fixedSettings = "define('WP_AUTO_UPDATE_CORE', false);\ndefine('AUTOMATIC_UPDATER_DISABLED', true); // all nodes have one version\n"
+
+// closedInstaller keeps visitors from installing the site before the agent has.
+const closedInstaller = "if (basename($_SERVER['SCRIPT_FILENAME']) === 'install.php' && defined('WP_INSTALLING')) " +
+	"{ http_response_code(503); exit('The cluster installs this site.'); }\n"
+
+// configText has no secrets: it may be read by all. The owner's settings take precedence over the defaults.
 func (s site) configText() string {
+	var b strings.Builder
+	if s.install {
+		b.WriteString(closedInstaller)
+	}
+	if s.settings != "" {
+		fmt.Fprintf(&b, "if (is_file(%[1]s)) { require %[1]s; }\n", phpString(s.settings))
+	}
+	byDefault := func(name, value string) {
+		fmt.Fprintf(&b, "if (!defined('%[1]s')) { define('%[1]s', %s); }\n", name, value)
+	}
+	byDefault("FS_METHOD", "'direct'")
+	byDefault("WP_AUTO_UPDATE_CORE", "false") // all nodes have one version
+	byDefault("AUTOMATIC_UPDATER_DISABLED", "true")
+	if !s.visitorCron {
+		byDefault("DISABLE_WP_CRON", "true")
+	}
+	return s.configWith(b.String())
+}
+
+// configWith is the configuration that follows from the parameters, around some lines of PHP.
+func (s site) configWith(settings string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "<?php\n%s\n", written)
 	fmt.Fprintf(&b, "if (!is_readable(%[1]s)) { http_response_code(503); exit('This node does not serve the site.'); }\nrequire %[1]s;\n", phpString(s.secretFile))
@@ -74,10 +118,10 @@ func (s site) configText() string {
 	define("DB_HOST", s.db.host)
 	define("DB_CHARSET", "utf8mb4")
 	define("DB_COLLATE", "")
-	define("WP_HOME", strings.TrimSuffix(s.url.String(), "/"))
-	define("WP_SITEURL", strings.TrimSuffix(s.url.String(), "/"))
+	define("WP_HOME", strings.TrimSuffix(s.pages.URL.String(), "/"))
+	define("WP_SITEURL", strings.TrimSuffix(s.pages.URL.String(), "/"))
 	define("WP_CONTENT_DIR", s.contentDir)
-	b.WriteString("define('WP_AUTO_UPDATE_CORE', false);\ndefine('AUTOMATIC_UPDATER_DISABLED', true); // all nodes have one version\n")
+	b.WriteString(settings)
 	fmt.Fprintf(&b, "$table_prefix = %s;\n", phpString(s.db.prefix))
 	if s.config == filepath.Join(s.docroot, "wp-config.php") {
 		b.WriteString("if (!defined('ABSPATH')) { define('ABSPATH', __DIR__ . '/'); }\nrequire_once ABSPATH . 'wp-settings.php';\n")
@@ -120,7 +164,10 @@ func (s site) writable() error {
 		_, err = f.WriteString("written to see whether it can be\n")
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}); err != nil {
-		return fmt.Errorf("the uploads directory is not writable by user %s: %w", s.user, err)
+		if file, ok := errors.AsType[*fs.PathError](err); ok {
+			err = file.Err // without the random name, which would make each monitor's reason a new one
+		}
+		return fmt.Errorf("the uploads directory %s is not writable by user %s: %w", s.uploads, s.user, err)
 	}
 	return nil
 }

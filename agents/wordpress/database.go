@@ -13,7 +13,9 @@ import (
 
 	driver "github.com/go-sql-driver/mysql"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/process"
+	"systole/resources"
 )
 
 // database is the site's.
@@ -65,17 +67,16 @@ type quiet struct{}
 
 func (quiet) Print(...any) {}
 
-// ask sees whether the database answers.
-func (d database) ask(ctx context.Context) error {
+// ask connects to the database, and looks for the site.
+func (d database) ask(ctx context.Context) (hasSite bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	db, err := d.open()
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer db.Close()
-	var one int
-	return db.QueryRowContext(ctx, "SELECT 1").Scan(&one)
+	return d.hasSite(ctx, db)
 }
 
 // hasSite tells whether the site is installed in it.
@@ -88,9 +89,8 @@ func (d database) hasSite(ctx context.Context, db *sql.DB) (bool, error) {
 	return n > 0, err
 }
 
-// installed sees that the site is in the database, and installs it if that is
-// wished. A lock in the database lets one node do it while the others wait.
-func (s site) installed(ctx context.Context) error {
+// installOnce installs the site unless the database has it. A lock in the database lets one node do it while the others wait.
+func (s site) installOnce(ctx context.Context) error {
 	db, err := s.db.open()
 	if err != nil {
 		return err
@@ -102,8 +102,8 @@ func (s site) installed(ctx context.Context) error {
 		return fmt.Errorf("cannot query the database: %w", err)
 	case has:
 		return nil
-	case !s.install:
-		return fmt.Errorf("database %q has no site: install WordPress in it, or set install=true", s.db.name)
+	case s.adminPassword == "":
+		return ocferr.With(resources.ErrConfigured, Metadata.Wrong("admin_password", "required to install the site; set it with \"crm resource secret set\""))
 	}
 	lock := "systole." + s.db.name + "." + s.db.prefix
 	var got sql.NullInt64
@@ -148,7 +148,7 @@ func (s site) runInstaller(ctx context.Context) error {
 		return err
 	}
 	exit, err := process.Run(ctx, process.Command{Path: s.php, Stdin: []byte(installer), Dir: s.docroot, Env: []string{
-		"PATH=/usr/local/bin:/usr/bin:/bin", "LC_ALL=C", "SITE_ROOT=" + s.docroot, "SITE_HOST=" + s.url.Host, "SITE_TITLE=" + s.title,
+		"PATH=/usr/local/bin:/usr/bin:/bin", "LC_ALL=C", "SITE_ROOT=" + s.docroot, "SITE_HOST=" + s.pages.URL.Host, "SITE_TITLE=" + s.title,
 		"SITE_ADMIN=" + s.adminUser, "SITE_EMAIL=" + s.adminEmail, "SITE_PASSWORD=" + s.adminPassword,
 		"SITE_UID=" + strconv.Itoa(uid), "SITE_GID=" + strconv.Itoa(gid),
 	}})

@@ -52,46 +52,36 @@ func TestBehindApache(t *testing.T) {
 		server(resources.ActionReload)
 		w.do(a, resources.ActionMonitor, 10, resources.OK)
 
-		// Another copy of the files, with the same URL and database, which this Apache does not serve.
-		served := w.params["docroot"]
-		w.params["docroot"] = filepath.Join(w.dir, "copy-"+name)
-		w.files()
-		other, _ := w.agent("b")
-		if res := w.do(other, resources.ActionStart, 0, resources.ErrGeneric); !strings.Contains(res.Reason, "another server") {
-			t.Errorf("reason %q", res.Reason)
-		}
-		w.params["docroot"] = served
-
 		w.do(a, resources.ActionStop, 0, resources.OK)
 		server(resources.ActionMonitor) // the site refuses pages, and Apache is well
 		server(resources.ActionStop)
 	}
 }
 
-func TestWhoseLoginPage(t *testing.T) {
-	uploads, form := t.TempDir(), "http://blog.example/wp-login.php"
-	pages := http.NewServeMux()
-	pages.HandleFunc("/wp-login.php", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `<form name="loginform" id="loginform" action="%s" method="post">`, form)
-	})
-	web := httptest.NewServer(pages)
-	defer web.Close()
-	s, err := New(Config{}).read(resources.Op{Params: map[string]string{
-		"url": "http://blog.example:8080", "address": web.Listener.Addr().String(), "uploads": uploads, "user": "root", "group": "root",
-	}})
-	must(t, err, s.renders(t.Context()))
-	if s.unserved(t.Context()) == nil {
-		t.Error("a site that is served before its start is taken for this one")
-	}
-	pages.Handle("/wp-content/uploads/", http.StripPrefix("/wp-content/uploads/", http.FileServer(http.Dir(uploads))))
-	if err := s.unserved(t.Context()); err != nil {
-		t.Errorf("this site's web server, which asks the PHP of another node: %v", err)
-	}
-	if left, _ := os.ReadDir(uploads); len(left) > 0 {
-		t.Errorf("left in the uploads: %v", left)
-	}
-	form = "http://shop.example/wp-login.php"
-	if err := s.renders(t.Context()); err == nil || !strings.Contains(err.Error(), "another site (shop.example)") {
-		t.Errorf("the login page of another site: %v", err)
+func TestPages(t *testing.T) {
+	const wordpress, form = `<link href="/wp-content/a.css">`, `<form name="loginform" id="loginform" action="http://%s/wp-login.php" method="post">`
+	for name, c := range map[string]struct {
+		front       string
+		loginStatus int
+		login, want string
+	}{
+		"ordinary":        {wordpress, 200, fmt.Sprintf(form, "blog.example"), ""},
+		"login moved":     {wordpress, 404, "", ""},
+		"login protected": {wordpress, 401, "", ""},
+		"login broken":    {wordpress, 500, "There has been a critical error", "critical error"},
+		"another site":    {wordpress, 200, fmt.Sprintf(form, "shop.example"), "another site (shop.example)"},
+		"default host":    {"It works!", 404, "", "add that name"},
+	} {
+		pages := http.NewServeMux()
+		pages.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, c.front) })
+		pages.HandleFunc("/wp-login.php", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, c.login, c.loginStatus) })
+		web := httptest.NewServer(pages)
+		t.Cleanup(web.Close)
+		s, err := New(Config{}).read(resources.Op{Params: map[string]string{"url": "http://blog.example:8080", "address": web.Listener.Addr().String()}})
+		must(t, err)
+		err = s.checkPages(t.Context())
+		if isFailure(err) || (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: got %v, want a warning with %q", name, err, c.want)
+		}
 	}
 }

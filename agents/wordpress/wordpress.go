@@ -4,6 +4,8 @@
 // An instance is active while its secret file below /run is there: without it
 // the configuration cannot reach the database, and no page is served. There is
 // no other state.
+//
+// A start fails only if it cannot write the configuration or install a new site. All that merely looks wrong is a warning of the monitor.
 package wordpress
 
 import (
@@ -12,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -22,8 +23,10 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/internal/durable"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/agents/internal/visitor"
 	"systole/resources"
 )
 
@@ -58,11 +61,12 @@ func (Agent) MetaData(context.Context) ([]byte, error) { return Metadata.XML(), 
 // site is one instance as configured.
 type site struct {
 	docroot, contentDir, uploads, config string
-	url                                  *url.URL
+	settings                             string
+	visitorCron                          bool
+	pages                                visitor.Site
 	db                                   database
 	authSecret                           string
 	user, group                          string
-	fpm, address                         string
 	post                                 string
 	postRegex                            *regexp.Regexp
 	install                              bool
@@ -82,7 +86,9 @@ func (a Agent) read(op resources.Op) (site, error) {
 		return site{name: name, secretFile: secretFile}, ocferr.With(resources.ErrConfigured, err)
 	}
 	s := site{
-		docroot: v.String("docroot"), user: v.String("user"), group: v.String("group"), fpm: v.String("fpm"), address: v.String("address"),
+		docroot: v.String("docroot"), user: v.String("user"), group: v.String("group"),
+		settings: v.String("settings"), visitorCron: v.Bool("visitor_cron"),
+		pages:      visitor.Site{FPM: v.String("fpm"), Address: v.String("address"), Docroot: v.String("docroot")},
 		db:         database{v.String("db_host"), v.String("db_name"), v.String("db_user"), v.String("db_password"), v.String("table_prefix")},
 		authSecret: cmp.Or(v.String("auth_secret"), v.String("db_password")), post: v.String("post"),
 		install: v.Bool("install"), title: v.String("title"), adminUser: v.String("admin_user"),
@@ -96,17 +102,18 @@ func (a Agent) read(op resources.Op) (site, error) {
 	if s.postRegex, err = regexp.Compile(v.String("post_regex")); err != nil {
 		errs = append(errs, Metadata.Wrong("post_regex", "%w", err))
 	}
-	if s.url, err = url.Parse(v.String("url")); err != nil || s.url.Host == "" || (s.url.Scheme != "http" && s.url.Scheme != "https") {
-		errs = append(errs, Metadata.Wrong("url", "%q is not a valid site address; expected a URL such as http://blog.example.org", v.String("url")))
+	s.pages.URL, err = visitor.ParseURL(v.String("url"))
+	if err != nil {
+		errs = append(errs, Metadata.Wrong("url", "%w", err))
+	}
+	if s.settings != "" && !filepath.IsAbs(s.settings) {
+		errs = append(errs, Metadata.Wrong("settings", "%q is not an absolute path", s.settings))
 	}
 	if !tablePrefix.MatchString(s.db.prefix) {
 		errs = append(errs, Metadata.Wrong("table_prefix", "%q is not a valid prefix; use only letters, digits and underscores", s.db.prefix))
 	}
-	if s.fpm != "" && s.address != "" {
+	if s.pages.FPM != "" && s.pages.Address != "" {
 		errs = append(errs, Metadata.Wrong("address", "the fpm parameter is also set; set fpm or address, not both"))
-	}
-	if s.install && s.adminPassword == "" && op.Action == resources.ActionStart {
-		errs = append(errs, Metadata.Wrong("admin_password", "required to install the site; set it with \"crm resource secret set\""))
 	}
 	if len(errs) > 0 {
 		return s, ocferr.With(resources.ErrConfigured, errors.Join(errs...))
@@ -130,15 +137,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	}
 	switch op.Action {
 	case resources.ActionStart:
-		if err = s.start(ctx); err == nil {
-			err = a.announce(ctx, op, s)
-		}
+		err = s.start(ctx)
 	case resources.ActionStop:
 		err = s.stop()
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, op, s)
 	case resources.ActionValidateAll:
-		_, err = s.version()
+		err = s.validate()
 	default:
 		err = ocferr.Unsupported("wordpress", op.Action)
 	}
@@ -150,52 +155,45 @@ func (s site) active() bool {
 	return err == nil
 }
 
-func (s site) start(ctx context.Context) error {
+// validate checks what a start needs of this machine.
+func (s site) validate() error {
 	if _, err := s.version(); err != nil {
 		return err
 	}
-	if !s.active() {
-		if err := s.unserved(ctx); err != nil {
-			return err
-		}
+	_, _, err := s.ids()
+	return err
+}
+
+func (s site) start(ctx context.Context) error {
+	if err := s.validate(); err != nil {
+		return err
 	}
 	if err := s.configure(); err != nil {
 		return err
 	}
-	err := s.ready(ctx)
-	if err != nil {
-		return errors.Join(err, s.stop()) // a site that does not work is not served
+	if !s.install || s.foreignConfig() || !s.awaitDatabase(ctx) {
+		return nil
+	}
+	if err := s.installOnce(ctx); err != nil {
+		return errors.Join(err, s.stop())
 	}
 	return nil
 }
 
-// ready waits until the site works on this node, as long as ctx allows.
-func (s site) ready(ctx context.Context) error {
-	if err := s.writable(); err != nil {
-		return err
-	}
-	if err := await(ctx, s.db.ask); err != nil {
-		return fmt.Errorf("cannot query the database: %w", err)
-	}
-	if err := s.installed(ctx); err != nil {
-		return err
-	}
-	return await(ctx, s.renders)
-}
+const pollInterval = 250 * time.Millisecond
 
-const (
-	pollInterval = 250 * time.Millisecond
-	// margin is left of an operation's time when a wait ends, so that the result is a failure with its reason and not a timeout.
-	margin = 500 * time.Millisecond
-)
-
-func await(ctx context.Context, f func(context.Context) error) error {
-	if end, ok := ctx.Deadline(); ok && time.Until(end) > 2*margin {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-margin))
-		defer cancel()
+// awaitDatabase says whether the database answers within half of the operation's time. The other half is for the installation.
+func (s site) awaitDatabase(ctx context.Context) bool {
+	limit := resources.DefaultTimeout
+	if end, bounded := ctx.Deadline(); bounded {
+		limit = time.Until(end)
 	}
-	return retry.Until(ctx, pollInterval, f)
+	ctx, cancel := context.WithTimeout(ctx, limit/2)
+	defer cancel()
+	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
+		_, err := s.db.ask(ctx)
+		return err
+	}) == nil
 }
 
 func (s site) stop() error {
@@ -205,36 +203,61 @@ func (s site) stop() error {
 	return nil
 }
 
-// monitor fails for what a restart, or another node, could fix. Where the
-// whole site is concerned it says degraded.
+// strictLevel is the check level from which a node that does not serve the pages has failed.
+const strictLevel = 10
+
+// monitor fails if the node lacks the site's files. Otherwise the site is degraded at worst, except at the strict level.
 func (a Agent) monitor(ctx context.Context, op resources.Op, s site) resources.Result {
 	if !s.active() {
 		return resources.Result{Code: resources.NotRunning, Reason: "the site is not started on this node: there is no secret file " + s.secretFile}
 	}
-	if _, err := s.version(); err != nil {
+	if err := s.validate(); err != nil {
 		return ocferr.Result(ctx, ocferr.With(resources.ErrGeneric, err))
 	}
-	if current, err := s.configured(); err != nil || !current {
-		return ocferr.Result(ctx, errors.Join(fmt.Errorf("%s or its secret file does not match the resource's parameters", s.config), err))
-	}
-	if err := s.writable(); err != nil {
-		return ocferr.Result(ctx, err)
+	config := s.checkConfig()
+	if isFailure(config) {
+		return ocferr.Result(ctx, config)
 	}
 	if op.IsProbe() {
 		return resources.Result{}
 	}
-	if err := s.db.ask(ctx); err != nil {
-		return resources.Result{Code: resources.Degraded, Reason: "cannot query the database: " + err.Error()}
+	uploads := s.checkUploads(ctx)
+	serving := s.checkServing(ctx)
+	if isFailure(serving) && op.CheckLevel >= strictLevel {
+		return ocferr.Result(ctx, serving)
 	}
-	if op.CheckLevel >= 10 {
-		if err := s.renders(ctx); err != nil {
-			if dbErr := s.db.ask(ctx); dbErr != nil { // it went away meanwhile
-				return resources.Result{Code: resources.Degraded, Reason: "cannot query the database: " + dbErr.Error()}
-			}
-			return ocferr.Result(ctx, err)
-		}
+	return ocferr.Result(ctx, ocferr.Warnings(serving, uploads, config, a.announce(ctx, op, s)))
+}
+
+func isFailure(err error) bool { return err != nil && !ocferr.Is(err, resources.Degraded) }
+
+func (s site) checkUploads(ctx context.Context) error {
+	if err := s.writable(); err != nil {
+		return err
 	}
-	return ocferr.Result(ctx, a.announce(ctx, op, s))
+	return cmp.Or(durable.Ensure(ctx, s.uploads), durable.Ensure(ctx, s.contentDir))
+}
+
+// checkServing does not blame this node for pages that fail along with the database.
+func (s site) checkServing(ctx context.Context) error {
+	if err := s.checkDatabase(ctx); err != nil {
+		return err
+	}
+	if err := visitor.Check(ctx, s.checkPages); err != nil {
+		return cmp.Or(s.checkDatabase(ctx), err)
+	}
+	return nil
+}
+
+func (s site) checkDatabase(ctx context.Context) error {
+	hasSite, err := s.db.ask(ctx)
+	switch {
+	case err != nil:
+		return ocferr.Errorf(resources.Degraded, "cannot query the database: %w", err)
+	case !hasSite:
+		return ocferr.Errorf(resources.Degraded, "database %q has no site; restore it, or restart this resource with install=true", s.db.name)
+	}
+	return nil
 }
 
 // versionAttr is the node attribute with the version of the site's files.
@@ -265,7 +288,7 @@ func (a Agent) announce(ctx context.Context, op resources.Op, s site) error {
 			others = append(others, node+" has "+v)
 		}
 	}
-	if len(others) > 0 && op.Action == resources.ActionMonitor {
+	if len(others) > 0 {
 		slices.Sort(others)
 		return ocferr.Errorf(resources.Degraded, "this node has WordPress %s, but %s; install the same version on all nodes", here, strings.Join(others, ", "))
 	}

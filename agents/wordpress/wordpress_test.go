@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -64,7 +65,7 @@ func eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	if err := await(ctx, func(context.Context) error { return f() }); err != nil {
+	if err := retry.Until(ctx, pollInterval, func(context.Context) error { return f() }); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }
@@ -103,7 +104,7 @@ func (w *world) files() {
 		b, err := os.ReadFile(s)
 		must(w.t, err, os.WriteFile(filepath.Join(root, filepath.Base(s)), b, 0o644))
 	}
-	must(w.t, os.Symlink(source+"/wp-admin", filepath.Join(root, "wp-admin")), os.Symlink(source+"/wp-content/themes", filepath.Join(root, "wp-content/themes")))
+	must(w.t, exec.Command("cp", "-r", source+"/wp-admin", root).Run(), os.Symlink(source+"/wp-content/themes", filepath.Join(root, "wp-content/themes")))
 	must(w.t, exec.Command("cp", "-rs", source+"/wp-includes", root).Run()) // links, so that one file can differ
 }
 
@@ -195,16 +196,40 @@ func (w *world) agent(node string) (Agent, *cluster) {
 	return New(Config{RunDir: filepath.Join(w.dir, "run-"+node), Cluster: c}), c
 }
 
-// refusedLogin is a start that fails with the database's reason, and not for its timeout.
+// warns demands a degraded site with some words in the reason, and that a restart succeeds all the same.
+func (w *world) warns(a Agent, words string) {
+	w.t.Helper()
+	if res := w.do(a, resources.ActionMonitor, 0, resources.Degraded); !strings.Contains(res.Reason, words) {
+		w.t.Errorf("the reason is %q, want %q in it", res.Reason, words)
+	}
+	w.do(a, resources.ActionStop, 0, resources.OK)
+	w.do(a, resources.ActionStart, 0, resources.OK)
+}
+
+// refusedLogin starts a site that cannot be installed. The monitor says why, and no visitor can install it.
 func (w *world) refusedLogin(a Agent) {
-	params := maps.Clone(w.params)
-	params["db_password"] = "wrong"
-	ctx, cancel := context.WithTimeout(w.t.Context(), glanceWithin+4*margin)
+	op := resources.Op{Resource: "site", Action: resources.ActionStart, Params: maps.Clone(w.params)}
+	op.Params["db_password"] = "wrong"
+	ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
 	defer cancel()
-	res := a.Execute(ctx, resources.Op{Resource: "site", Action: resources.ActionStart, Params: params})
-	if res.Code != resources.ErrGeneric || !strings.Contains(res.Reason, "Access denied") {
+	if res := a.Execute(ctx, op); res.Failed(op) {
 		w.t.Errorf("start with a wrong password: %+v", res)
 	}
+	op.Action, op.Interval = resources.ActionMonitor, time.Second
+	if res := a.Execute(w.t.Context(), op); res.Code != resources.Degraded || !strings.Contains(res.Reason, "Access denied") {
+		w.t.Errorf("monitor with a wrong password: %+v", res)
+	}
+	if got := w.get("/wp-admin/install.php"); got != "The cluster installs this site." {
+		w.t.Errorf("the installer shows %q", got)
+	}
+}
+
+func (w *world) get(path string) string {
+	s, err := New(Config{}).read(resources.Op{Params: w.params})
+	must(w.t, err)
+	page, err := s.pages.Get(w.t.Context(), path)
+	must(w.t, err)
+	return string(page.Body)
 }
 
 func TestSite(t *testing.T) {
@@ -237,7 +262,7 @@ func TestSite(t *testing.T) {
 	// Uploads that PHP cannot write, though root can.
 	uploads := filepath.Join(w.params["docroot"], "wp-content/uploads")
 	must(t, os.Chown(uploads, 0, 0))
-	w.do(a, resources.ActionMonitor, 0, resources.ErrGeneric)
+	w.warns(a, "not writable")
 	must(t, exec.Command("chown", "www-data", uploads).Run())
 
 	// A page that fails, and one that says something else.
@@ -247,7 +272,23 @@ func TestSite(t *testing.T) {
 	if res := w.do(a, resources.ActionMonitor, 10, resources.ErrGeneric); !strings.Contains(res.Reason, "404") {
 		t.Errorf("reason %q", res.Reason)
 	}
+	w.warns(a, "post 4711")
 	w.params["post"] = "1"
+
+	// A site that 1.0.0 has started.
+	s, err := a.read(resources.Op{Resource: "site", Params: w.params})
+	must(t, err, os.WriteFile(config, []byte(s.configWith(fixedSettings)), 0o644))
+	w.do(a, resources.ActionMonitor, 0, resources.OK)
+
+	// The owner's settings, and a new address while PHP still has the old one.
+	w.params["settings"], w.params["url"] = filepath.Join(w.dir, "settings.php"), "http://new.example"
+	must(t, os.WriteFile(w.params["settings"], []byte("<?php define('WP_AUTO_UPDATE_CORE', 'minor');"), 0o644),
+		os.WriteFile(filepath.Join(s.docroot, "show.php"), []byte("<?php require 'wp-load.php'; echo WP_AUTO_UPDATE_CORE, ' ', FS_METHOD;"), 0o644))
+	w.warns(a, "has been edited")
+	w.do(a, resources.ActionMonitor, 10, resources.OK)
+	if got := w.get("/show.php"); got != "minor direct" {
+		t.Errorf("the settings are %q", got)
+	}
 
 	w.stopDatabase()
 	w.do(a, resources.ActionMonitor, 10, resources.Degraded)
@@ -255,13 +296,13 @@ func TestSite(t *testing.T) {
 	w.do(a, resources.ActionMonitor, 10, resources.OK)
 
 	must(t, os.WriteFile(config, []byte("<?php // by hand"), 0o644))
-	w.do(a, resources.ActionMonitor, 0, resources.ErrGeneric)
+	w.warns(a, "not written by this agent")
 	w.do(a, resources.ActionStop, 0, resources.OK)
 	if _, err := os.Stat(secret); !errors.Is(err, fs.ErrNotExist) {
 		t.Error("the secret file is still there:", err)
 	}
-	if res := w.do(a, resources.ActionStart, 0, resources.ErrInstalled); !strings.Contains(res.Reason, "not written by this agent") {
-		t.Errorf("reason %q", res.Reason)
+	if text, _ := os.ReadFile(config); string(text) != "<?php // by hand" {
+		t.Errorf("the owner's configuration has become %q", text)
 	}
 }
 
@@ -285,7 +326,7 @@ func TestInstalledOnce(t *testing.T) {
 	var wait sync.WaitGroup
 	for _, s := range sites {
 		wait.Go(func() {
-			if err := s.ready(ctx); err != nil {
+			if err := s.installOnce(ctx); err != nil {
 				t.Errorf("%s: %v", s.config, err)
 			}
 		})
@@ -305,7 +346,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 	for name, bad := range map[string]map[string]string{
 		"url": {"url": "blog.example"}, "table_prefix": {"table_prefix": "a`b"}, "post_regex": {"post_regex": "("},
-		"fpm": {"fpm": "9000", "address": "127.0.0.1:80"}, "admin_password": {"install": "true"},
+		"fpm": {"fpm": "9000", "address": "127.0.0.1:80"}, "settings": {"settings": "mine.php"},
 	} {
 		params := map[string]string{"url": good["url"]}
 		for k, v := range bad {

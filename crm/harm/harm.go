@@ -35,7 +35,7 @@ var kinds = map[string]Kind{
 	"ping": None, "pingd": None, "ClusterMon": None, "MailTo": None, // they only look and tell
 	"IPaddr2": Address,
 	"IPaddr":  Clients, "IPv6addr": Clients, "SendArp": Clients, "Stateful": Clients,
-	"php-fpm": Clients, "wordpress": Clients, "exportfs": Clients, "haproxy": Clients,
+	"php-fpm": Clients, "website": Clients, "wordpress": Clients, "exportfs": Clients, "haproxy": Clients,
 	"apache2": Clients, "squid": Clients, "keepalived": Clients,
 	"Filesystem": Data, "drbd": Data, "nfsserver": Data, "LVM": Data, "LVM-activate": Data, "ZFS": Data, "Raid1": Data, "mdraid": Data,
 	"iSCSITarget": Data, "iSCSILogicalUnit": Data,

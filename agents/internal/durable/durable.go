@@ -1,0 +1,98 @@
+// Package durable sees to it that what PHP writes is on the disk before a request is acknowledged, since PHP never syncs a file. The
+// agents wordpress and website call it in each monitor.
+//
+// The mount option sync does that for all files. Without it, each directory needs the attribute S of chattr(1), which new files
+// inherit, but which tar, cp and rsync do not restore. This package changes nothing but that attribute.
+package durable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// syncAttribute is FS_SYNC_FL of linux/fs.h.
+	syncAttribute = 0x8
+	// searchDepth reaches uploads/YEAR/MONTH without listing the files of a month.
+	searchDepth = 2
+	// restoreWithin keeps a huge tree from failing a monitor.
+	restoreWithin = 5 * time.Second
+)
+
+// Ensure makes new files below a directory synchronous.
+func Ensure(ctx context.Context, dir string) error {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
+	var mount unix.Statfs_t
+	if err := unix.Statfs(dir, &mount); err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	if !delaysWrites(mount) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreWithin)
+	defer cancel()
+	if err := restore(ctx, dir, searchDepth); err != nil {
+		return fmt.Errorf("a power cut would lose the latest uploads in %s (%w); add sync to the options of its file system", dir, err)
+	}
+	return nil
+}
+
+// delaysWrites is false for NFS, which commits a file when it is closed.
+func delaysWrites(mount unix.Statfs_t) bool {
+	switch uint32(mount.Type) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
+		return mount.Flags&unix.ST_SYNCHRONOUS == 0
+	}
+	return false
+}
+
+// restore looks for directories without the attribute down to a depth, and to any depth below one that lacks it. A parent gets the
+// attribute last, so the next call finishes an interrupted one.
+func restore(ctx context.Context, path string, depth int) error {
+	dir, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	attributes, err := unix.IoctlGetUint32(int(dir.Fd()), unix.FS_IOC_GETFLAGS)
+	if err != nil {
+		return err
+	}
+	lacks := attributes&syncAttribute == 0
+	if lacks || depth > 0 {
+		if err := restoreBelow(ctx, dir, depth-1); err != nil {
+			return err
+		}
+	}
+	if !lacks {
+		return nil
+	}
+	return unix.IoctlSetPointerInt(int(dir.Fd()), unix.FS_IOC_SETFLAGS, int(attributes|syncAttribute))
+}
+
+func restoreBelow(ctx context.Context, dir *os.File, depth int) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	entries, err := dir.ReadDir(-1)
+	for _, entry := range entries {
+		if !entry.IsDir() {
+			continue
+		}
+		err := restore(ctx, filepath.Join(dir.Name(), entry.Name()), depth)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return err
+}

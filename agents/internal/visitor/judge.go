@@ -1,0 +1,87 @@
+package visitor
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// This file says what is wrong with a page.
+
+const (
+	// settleTime outlasts the 2 to 3 s for which PHP's opcache goes on using a file that has changed.
+	settleTime = 3500 * time.Millisecond
+	// checkWithin bounds a whole check, because the cluster's next transition waits for a resource's first monitor.
+	checkWithin = 15 * time.Second
+	// expiryNotice is how long before a certificate's end its owner is warned. certbot renews 30 days before.
+	expiryNotice = 14 * 24 * time.Hour
+)
+
+// Check runs a check of pages, and repeats it for a moment if it fails. It never gives up on a slow page in order to ask again: PHP
+// goes on rendering the abandoned page, so each attempt would be slower than the one before.
+func Check(ctx context.Context, check func(context.Context) error) error {
+	limit := checkWithin
+	if end, bounded := ctx.Deadline(); bounded {
+		limit = min(limit, time.Until(end)*3/4)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	settling, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	for {
+		err := check(ctx)
+		if err == nil || settling.Err() != nil {
+			return err
+		}
+		<-settling.Done()
+		if ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// Front requests the front page. It returns an error unless visitors get that page, a redirect, or a request for a password.
+func (s Site) Front(ctx context.Context) (Page, error) {
+	page, err := s.Get(ctx, "/")
+	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
+	if err == nil && page.Status >= http.StatusBadRequest && !private {
+		err = page.Failure("the front page")
+	}
+	return page, err
+}
+
+// Failure says that a page does not render, with WordPress's own words for its most frequent faults.
+func (p Page) Failure(name string) error {
+	for _, words := range []string{"Error establishing a database connection", "There has been a critical error", "This node does not serve the site"} {
+		if bytes.Contains(p.Body, []byte(words)) {
+			return fmt.Errorf("%s does not render: status %d: %s", name, p.Status, words)
+		}
+	}
+	return fmt.Errorf("%s does not render: status %d; see the web server's error log", name, p.Status)
+}
+
+// Flaw returns what would trouble a visitor of a front page that does render.
+func (s Site) Flaw(front Page, now time.Time) error {
+	host := s.URL.Hostname()
+	if away, err := url.Parse(front.Location); err == nil && front.redirects() {
+		return fmt.Errorf("the front page of %s redirects to %s; correct the address in the site's settings, or in the url parameter", host, away.Host)
+	}
+	c := front.Certificate
+	if c == nil {
+		return nil
+	}
+	end := c.NotAfter.UTC().Format(time.DateOnly)
+	notice := min(expiryNotice, c.NotAfter.Sub(c.NotBefore)/6)
+	switch {
+	case now.After(c.NotAfter):
+		return fmt.Errorf("the certificate of %s expired on %s; renew it, and reload the web server", host, end)
+	case now.Add(notice).After(c.NotAfter):
+		return fmt.Errorf("the certificate of %s expires on %s; renew it, and reload the web server", host, end)
+	case c.VerifyHostname(host) != nil:
+		return fmt.Errorf("the web server's certificate is not valid for %s; get one for that name", host)
+	}
+	return nil
+}
