@@ -44,6 +44,7 @@ import (
 	"systole/crm/node"
 	"systole/crm/recheck"
 	"systole/crm/report"
+	"systole/crm/samefiles"
 	"systole/crm/secret"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -269,6 +270,8 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	}}, Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
+	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB,
+		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
@@ -276,11 +279,12 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
 			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
+			samefiles.AdminPrefix: files.AdminHandler(),
 		}.handler(),
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
 			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
-			dlm.PeerPrefix: members(d.dlm.PeerHandler()),
+			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})

@@ -31,8 +31,6 @@ var substitutes = []substitute{
 	{"", "-H --history", "`crm history events` queries the running cluster; to examine a report, unpack the archive and read its files"},
 	{"", "-o --opt", "use `crm options set` in an interactive session"},
 	{"", "-X --scriptdir", "Systole has no profiles and no cluster scripts: omit the option"},
-	{"cluster", "copy", "use scp or rsync"},
-	{"cluster", "diff", "compare checksums: `crm cluster run 'sha256sum FILE'`"},
 	{"cluster", "health", "use `crm health` and `crm verify`"},
 	{"cluster", "crash_test", tryFailures + ", and test fencing with `crm node fence`"},
 	{"cluster", "add", "run `crm cluster token` here, and `crm cluster join` on the new machine"},

@@ -175,11 +175,11 @@ func (s *setup) prepare(ctx context.Context, site template.Site, steps []templat
 }
 
 // agreed asks before anything is changed.
-func (s *setup) agreed(ctx context.Context, question string) error {
-	if yes, _ := s.flags.GetBool("yes"); yes {
+func (c *call) agreed(ctx context.Context, question string) error {
+	if yes, _ := c.flags.GetBool("yes"); yes {
 		return nil
 	}
-	prompt := s.prompt(ctx)
+	prompt := c.prompt(ctx)
 	if prompt == nil {
 		return exit.Errorf(exit.Unsafe, "nothing was changed: cannot ask for confirmation without a terminal; add --yes")
 	}

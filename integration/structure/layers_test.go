@@ -12,12 +12,14 @@ import (
 var core = []string{
 	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler", "audit",
 	"options", "acl", "redact", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair", "problem", "health", "lockspace",
+	"readiness",
 }
 
 // shell has the packages of the CRM that use goroutines, sockets and files.
 var shell = []string{
 	"transport", "store", "membership", "fencing", "watchdog", "attrs", "alerts", "events", "metrics",
 	"api", "console", "shell", "tools", "cli", "node", "right", "cluster", "secret", "importer", "lvs", "report", "template", "inspect", "validate", "wake", "partner", "dlm",
+	"samefiles", "standby",
 }
 
 // layer is a row of DESIGN.md §1.

@@ -1,0 +1,104 @@
+// Package readiness says what must be checked to know that a node could take a resource over, and what the results mean.
+//
+// It is pure: crm/standby runs the checks, and crm/samefiles reads the files. See DESIGN.md.
+package readiness
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/model"
+	"systole/crm/scheduler/placement"
+	"systole/crm/status"
+)
+
+// Cluster is one version of the CIB. It belongs to one goroutine.
+type Cluster struct {
+	s        *status.Status
+	ev       *status.Evaluator
+	eligible placement.Eligibility
+}
+
+// Read reads a cib element.
+func Read(root *cib.Element, now time.Time) *Cluster {
+	s := status.Unpack(root, now)
+	return &Cluster{s: s, ev: s.Evaluator(), eligible: placement.Eligible(s)}
+}
+
+// sameFiles is the meta attribute that lists files.
+const sameFiles = "same-files"
+
+// FileList is the same-files attribute of one primitive, group or clone.
+type FileList struct {
+	Resource string
+	Patterns []string
+	// Nodes may run the resource. They are in the order of their names.
+	Nodes []string
+	index status.ResID
+}
+
+// FileLists returns all lists. That of a member adds to that of its group or clone.
+func (c *Cluster) FileLists() (lists []FileList) {
+	listed := map[string]bool{}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		patterns := strings.Fields(r.Meta[sameFiles])
+		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[sameFiles] == r.Meta[sameFiles]
+		if len(patterns) == 0 || inherited || r.Orphan || listed[r.BaseID] {
+			continue
+		}
+		listed[r.BaseID] = true
+		lists = append(lists, FileList{Resource: r.BaseID, Patterns: patterns, Nodes: c.nodesFor(r), index: r.Index})
+	}
+	return lists
+}
+
+func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {
+	for _, n := range c.s.NodesByName {
+		if !c.s.Nodes[n].IsRemote() && c.eligible.Allows(r.Index, n) {
+			nodes = append(nodes, c.s.NameOf(n))
+		}
+	}
+	return nodes
+}
+
+// MountPoints returns the directories on which the cluster mounts a file system, on any node.
+func (c *Cluster) MountPoints() (dirs []string) {
+	for i := range c.s.Resources {
+		for _, n := range c.s.NodesByName {
+			dir := c.mountPoint(&c.s.Resources[i], n)
+			if dir != "" && !slices.Contains(dirs, dir) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+// mountPoint is where a resource mounts a file system; "" if it does something else.
+func (c *Cluster) mountPoint(r *status.Resource, n status.NodeID) string {
+	if agentType(r) != "Filesystem" {
+		return ""
+	}
+	dir := c.ev.Params(r.Index, n)["directory"]
+	if !path.IsAbs(dir) {
+		return ""
+	}
+	return path.Clean(dir)
+}
+
+// agentType is the name of a primitive's agent, without class and provider.
+func agentType(r *status.Resource) string {
+	if r.Kind != model.Primitive || r.Config == nil {
+		return ""
+	}
+	return r.Config.Type
+}
+
+// Within says whether a clean path is one of the directories, or is below one.
+func Within(name string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") })
+}

@@ -1,0 +1,126 @@
+package samefiles
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file changes one path, atomically and durably.
+
+// staged is the name of a file until it is complete. Neither "*" nor "*.conf" in a server's configuration matches it, and a
+// comparison takes it for a backup. If a crash leaves it behind, the next copy removes it.
+const staged = ".systole-copy~"
+
+// write makes a path what f says, whatever it is now.
+func write(name string, f file) error {
+	dir, err := os.OpenRoot(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.RemoveAll(staged); err != nil {
+		return err
+	}
+	if err := errors.Join(replace(dir, filepath.Base(name), f), dir.RemoveAll(staged)); err != nil {
+		return fmt.Errorf("cannot write %s: %w", name, err)
+	}
+	return syncDir(dir.Name())
+}
+
+// replace may leave the old version under the name [staged].
+func replace(dir *os.Root, name string, f file) error {
+	old, err := dir.Lstat(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	exists := err == nil
+	switch {
+	case f.Kind == Absent && !exists:
+		return nil
+	case f.Kind == Absent:
+		return dir.Rename(name, staged)
+	case f.Kind == Directory && exists && old.IsDir():
+		return fill(dir, name, syscall.O_DIRECTORY, f)
+	}
+	if err := stage(dir, f); err != nil {
+		return err
+	}
+	if exists && (old.IsDir() || f.Kind == Directory) { // a plain rename refuses that
+		return unix.Renameat2(unix.AT_FDCWD, filepath.Join(dir.Name(), staged), unix.AT_FDCWD, filepath.Join(dir.Name(), name), unix.RENAME_EXCHANGE)
+	}
+	return dir.Rename(staged, name)
+}
+
+func stage(dir *os.Root, f file) error {
+	switch f.Kind {
+	case File:
+		return fill(dir, staged, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f)
+	case Directory:
+		if err := dir.Mkdir(staged, 0o700); err != nil {
+			return err
+		}
+		return fill(dir, staged, syscall.O_DIRECTORY, f)
+	case Link:
+		uid, gid, err := f.ids()
+		if err != nil {
+			return err
+		}
+		if err := dir.Symlink(f.Target, staged); err != nil {
+			return err
+		}
+		return dir.Lchown(staged, uid, gid)
+	}
+	return fmt.Errorf("unknown kind of file %q", f.Kind)
+}
+
+// fill opens a file or directory, gives it its contents, owner, mode and time, and syncs it.
+func fill(dir *os.Root, name string, flags int, f file) error {
+	uid, gid, err := f.ids()
+	if err != nil {
+		return err
+	}
+	out, err := dir.OpenFile(name, flags, 0o600)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	if f.Kind == File {
+		if _, err := out.Write(f.Contents); err != nil {
+			return err
+		}
+	}
+	if err := out.Chown(uid, gid); err != nil { // before the mode, because it clears the set-user-ID bit
+		return err
+	}
+	return errors.Join(unix.Fchmod(int(out.Fd()), f.Mode), dir.Chtimes(name, time.Time{}, f.Modified), out.Sync())
+}
+
+// makePrivate durably makes a directory and its parents, for the daemon's user only.
+func makePrivate(dir string) error {
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	if err := makePrivate(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	return syncDir(filepath.Dir(dir))
+}
+
+func syncDir(name string) error {
+	dir, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}

@@ -1,0 +1,68 @@
+package placement
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file says where the configuration lets resources run, whatever runs or has failed where now.
+
+// Eligibility is what location constraints and mandatory colocations allow.
+type Eligibility struct {
+	// Bonds are the colocations, as in [Placement].
+	Bonds []Bond
+	run   *run
+}
+
+// Eligible reads the constraints of a cluster. Failures, tickets, capacity and the state of the nodes do not count.
+func Eligible(s *status.Status) Eligibility {
+	p := newRun(s, Options{})
+	p.firstScores()
+	p.contained()
+	p.locations()
+	p.translate()
+	e := Eligibility{Bonds: p.Bonds, run: p}
+	for n := range s.Nodes {
+		for e.narrow(status.NodeID(n)) {
+		}
+	}
+	return e
+}
+
+// Allows says whether a resource, or any part of a collective, may run on a node.
+func (e Eligibility) Allows(r status.ResID, n status.NodeID) bool {
+	all := e.run.s.Resources
+	if all[r].Kind != model.Primitive {
+		return slices.ContainsFunc(all[r].Children, func(child status.ResID) bool { return e.Allows(child, n) })
+	}
+	for outer := all[r].Parent; outer != status.NoRes; outer = all[outer].Parent {
+		if e.run.tables[outer][n] == banned {
+			return false
+		}
+	}
+	points := e.run.tables[r][n]
+	return points != absent && points >= 0
+}
+
+// narrow bans from a node the dependents of what may not run there. It says whether it has banned any.
+func (e Eligibility) narrow(n status.NodeID) (changed bool) {
+	for _, b := range e.Bonds {
+		sameNode := b.Attribute == "" || b.Attribute == "#uname"
+		binding := sameNode && b.Score >= infinity && b.DependentRole == status.RoleUnknown
+		if binding && e.Allows(b.Dependent, n) && !e.allowsAs(b.Primary, b.PrimaryRole, n) {
+			e.run.tables[b.Dependent][n] = banned
+			changed = true
+		}
+	}
+	return changed
+}
+
+func (e Eligibility) allowsAs(r status.ResID, role status.Role, n status.NodeID) bool {
+	forbids := func(w Wish) bool { return w.Resource == r && w.Node == n && w.Score <= banned }
+	if role == status.RolePromoted && slices.ContainsFunc(e.run.promotedWishes, forbids) {
+		return false
+	}
+	return e.Allows(r, n)
+}
