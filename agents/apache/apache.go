@@ -1,7 +1,7 @@
 // Package apache is the agent ocf:systole:apache.
 //
 // The master process with the configuration file is the service. A start succeeds when it answers at a socket of its own; a
-// stop asks it to finish its requests, then to end, and then ends what is left of it. The agent keeps no state: everything
+// stop asks it to finish its requests, then to end, and then ends what is left of it. Whether it runs
 // is read from the configuration, the pid file and the process table.
 package apache
 
@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -22,6 +23,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
 	"systole/agents/process"
 	"systole/resources"
@@ -32,6 +34,8 @@ type Agent struct {
 	// Lease is this node's right to serve; nil means always. A stop after its
 	// end does not wait for requests.
 	Lease resources.Lease
+	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	Dir string
 }
 
 // MetaData is the OCF document.
@@ -52,14 +56,22 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case !ocferr.Is(err, resources.ErrInstalled) || !d.Present(ctx):
 		return ocferr.Absent(op, err)
 	case op.Action == resources.ActionMonitor || op.Action == "status": // it runs without its files, and where to ask is not known
-		_, err = d.Monitor(ctx)
-		return ocferr.Result(ctx, err)
+		_, failure := d.Monitor(ctx)
+		return ocferr.Warn(op, ocferr.Result(ctx, failure), ocferr.NextStart(err))
 	case op.Action != resources.ActionStop:
 		return ocferr.Result(ctx, err)
 	}
+	care := upkeep.Server{
+		Dir: a.Dir, Op: op, Test: s.test, Reopen: s.reload, ReopenReloads: true,
+		PID:   func() int { return d.PID(ctx) },
+		Files: func() []string { return s.needs.files },
+	}
+	if s.proxyProtocol {
+		ctx = web.ExpectProxy(ctx)
+	}
 	switch op.Action {
 	case resources.ActionStart:
-		err = d.Start(ctx, s.launch, s.answers)
+		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -68,7 +80,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = d.Reload(ctx, gracefulRestart, s.test, s.answers)
+		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -76,7 +88,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("apache", op.Action)
 	}
-	return ocferr.Result(ctx, err)
+	return care.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // daemon is the server's processes. Workers look like their master.
@@ -113,9 +125,22 @@ func (s server) match(command string) daemon.Match {
 
 func (s server) args() []string { return append(slices.Clone(s.options), "-f", s.configfile) }
 
-// test has Apache check its configuration.
+// test checks the configuration. Ports count only while the server runs: until then, its addresses may be on another node.
 func (s server) test(ctx context.Context) error {
-	return s.run(ctx, process.Command{Args: append(s.args(), "-t")})
+	if err := s.run(ctx, process.Command{Args: append(s.args(), "-t")}); err != nil {
+		return err
+	}
+	if master, running := s.daemon().Running(ctx); running {
+		if err := s.needs.portsFree(master.PID); err != nil {
+			return err
+		}
+	}
+	return s.needs.certified()
+}
+
+// reload is also the only way to have Apache reopen its logs.
+func (s server) reload(ctx context.Context) error {
+	return s.daemon().Reload(ctx, gracefulRestart, s.test, s.answers)
 }
 
 func (s server) launch(ctx context.Context) error {
@@ -158,32 +183,67 @@ func (s server) variable(name string) string {
 	return ""
 }
 
-// answers is what the start and every monitor ask.
-func (s server) answers(ctx context.Context, master proc.Process) error {
-	addr := web.Address(cmp.Or(s.status, s.url))
-	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
-		return err
+// url is where a running server is asked; "" if it listens only at addresses that this node does not have yet.
+func (s server) url(master proc.Process) string {
+	held := daemon.Held(master.PID)
+	if len(held) == 0 { // its descriptors cannot be seen
+		return s.base(s.port, s.ipv6)
 	}
-	if s.status == "" {
-		return web.Alive(ctx, addr)
+	held = slices.DeleteFunc(held, func(a netip.AddrPort) bool { return !web.Reachable(a.Addr()) })
+	if len(held) == 0 {
+		return ""
 	}
-	return web.Get(ctx, s.status, s.regex)
+	return settings{listens: s.listening(held)}.base(s.port, s.ipv6)
 }
+
+// answers is what the start and every monitor ask.
+func (s server) answers(ctx context.Context, master proc.Process) error { return s.ask(ctx, master, 0) }
 
 func (s server) monitor(ctx context.Context, level int) error {
 	master, err := s.daemon().Monitor(ctx)
-	if err == nil {
-		err = s.answers(ctx, master)
-	}
-	switch {
-	case err != nil || level < 10:
+	if err != nil {
 		return err
-	case s.tests.Path != "":
-		return s.tests.Ask(ctx)
-	case s.page != "":
-		return web.Get(ctx, s.page, s.regex10)
 	}
-	return nil
+	return s.ask(ctx, master, level)
+}
+
+// ask makes the requests of a check level.
+func (s server) ask(ctx context.Context, master proc.Process, level int) error {
+	base := s.url(master)
+	switch {
+	case base == "":
+		return nil
+	case level < 10:
+		return s.askStatus(ctx, master, base)
+	}
+	return ocferr.Worst(func() error { return s.askStatus(ctx, master, base) }, func() error { return s.askPage(ctx, base) })
+}
+
+func (s server) askStatus(ctx context.Context, master proc.Process, base string) error {
+	status, err := web.OnServer(s.status, base, "")
+	if err != nil {
+		return err
+	}
+	addr := web.Address(cmp.Or(status, base))
+	if err := daemon.Listens(ctx, master, "tcp", addr); err != nil {
+		return err
+	}
+	if status == "" {
+		return web.Alive(ctx, addr)
+	}
+	return web.Get(ctx, status, s.regex)
+}
+
+func (s server) askPage(ctx context.Context, base string) error {
+	if s.tests.Path != "" {
+		s.tests.Base = base
+		return s.tests.Ask(ctx)
+	}
+	page, err := web.OnServer(s.page, base, "")
+	if err != nil || page == "" {
+		return err
+	}
+	return web.Get(ctx, page, s.regex10)
 }
 
 // Watch notices the end of the master process.

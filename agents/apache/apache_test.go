@@ -90,14 +90,14 @@ func (s *site) write(name, text string) {
 
 func (s *site) run(action resources.Action, want resources.Code, says string) {
 	s.t.Helper()
-	s.execute(resources.Op{Action: action, Params: s.params}, want, says)
+	s.execute(resources.Op{Resource: "web", Action: action, Params: s.params}, want, says)
 }
 
 func (s *site) execute(op resources.Op, want resources.Code, says string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if res := (Agent{}).Execute(ctx, op); res.Code != want || !strings.Contains(res.Reason, says) || res.Status == resources.StatusTimeout {
+	if res := (Agent{Dir: s.dir}).Execute(ctx, op); res.Code != want || !strings.Contains(res.Reason, says) || res.Status == resources.StatusTimeout {
 		s.t.Errorf("%s with %v = %+v, want %d and %q", op.Action, op.Params, res, want, says)
 	}
 }

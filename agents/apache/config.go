@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -15,6 +17,8 @@ type settings struct {
 	root, pidfile, log, runtimeDir string
 	listens                        []listen
 	statusPath                     string // of mod_status
+	proxyProtocol                  bool   // some port expects it
+	needs                          needs
 }
 
 // path is a file of the configuration; relative names begin at ServerRoot.
@@ -40,6 +44,8 @@ type parser struct {
 	modules   map[string]bool                       // status for mod_status.c and status_module
 	sections  []section                             // that are open, the innermost last
 	included  int
+
+	virtualHosts int // begun so far
 }
 
 type section struct {
@@ -105,6 +111,9 @@ func (p *parser) read(text string, depth int) error {
 		case strings.HasPrefix(name, "</"):
 			p.sections = p.sections[:max(0, len(p.sections)-1)]
 		case strings.HasPrefix(name, "<"):
+			if name == "<virtualhost" {
+				p.virtualHosts++
+			}
 			p.sections = append(p.sections, section{name[1:], w[1], p.skipping() || !p.holds(name[1:], w[1])})
 		case p.skipping():
 		case name == "include" || name == "includeoptional":
@@ -118,6 +127,7 @@ func (p *parser) read(text string, depth int) error {
 			}
 		default:
 			p.set(name, w[1], w[2])
+			p.require(name, w[1], w[2])
 		}
 	}
 	return nil
@@ -195,11 +205,42 @@ func (p *parser) set(directive, first, second string) {
 			host, port = "", first
 		}
 		p.listens = append(p.listens, listen{strings.TrimPrefix(host, "*"), port, strings.EqualFold(second, "https") || second == "" && port == "443"})
+	case "remoteipproxyprotocol":
+		p.proxyProtocol = p.proxyProtocol || strings.EqualFold(first, "on")
 	case "sethandler":
 		if path, ok := p.within("location"); ok && strings.EqualFold(first, "server-status") {
 			p.statusPath = cmp.Or(p.statusPath, path)
 		}
 	}
+}
+
+// listening are the sockets that a server really has, those of its Listen directives first. Apache may have skipped a directive,
+// and the files may have been edited since it read them.
+func (s settings) listening(held []netip.AddrPort) (found []listen) {
+	for _, l := range s.listens {
+		if slices.ContainsFunc(held, l.opens) {
+			found = append(found, l)
+		}
+	}
+	for _, addr := range held {
+		l := listen{port: strconv.Itoa(int(addr.Port())), tls: addr.Port() == 443}
+		if !addr.Addr().IsUnspecified() {
+			l.host = addr.Addr().String()
+		}
+		found = append(found, l)
+	}
+	return found
+}
+
+// opens tells whether a socket may be that of this directive.
+func (l listen) opens(addr netip.AddrPort) bool {
+	if l.port != strconv.Itoa(int(addr.Port())) {
+		return false
+	}
+	if ip, err := netip.ParseAddr(l.host); err == nil {
+		return ip == addr.Addr()
+	}
+	return (l.host == "") == addr.Addr().IsUnspecified()
 }
 
 // base is the URL at which the server is asked: the first Listen, or that with a port.

@@ -14,7 +14,7 @@ var Metadata = resources.Metadata{
 		{Name: "httpd", Type: resources.ParamString, Short: "Program",
 			Long: "The server binary (not apachectl); by default, /usr/sbin/apache2 or /usr/sbin/httpd."},
 		{Name: "port", Type: resources.ParamInteger, Short: "Port to check",
-			Long: "The port that start and monitor operations check; by default, the first Listen port in the configuration."},
+			Long: "The port that start and monitor operations check; by default, the first Listen port that the server has opened."},
 		{Name: "statusurl", Type: resources.ParamString, Short: "URL to check",
 			Long: "If this parameter is set, the start and monitor operations request this URL (or path on the server), and the request must succeed. " +
 				"If neither statusurl nor testregex is set, these operations send \"OPTIONS *\", which needs neither mod_status nor a working application."},

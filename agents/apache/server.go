@@ -27,8 +27,9 @@ type server struct {
 	options, env        []string
 	graceful            time.Duration
 
-	url            string // of the server itself
-	status, page   string // of every monitor, and of check level 10; either may be ""
+	port           string // at which to ask; "" for any
+	ipv6           bool
+	status, page   string // of every monitor, and of check level 10; each a URL, a path or ""
 	regex, regex10 *regexp.Regexp
 	tests          web.TestFile // of check level 10, in place of the page
 }
@@ -80,19 +81,12 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	if err := s.readFiles(ctx, envfiles); err != nil {
 		return s, ocferr.With(resources.ErrInstalled, err)
 	}
-	s.url = s.base(v.String("port"), v.Bool("use_ipv6"))
-	s.tests.Base = s.url
+	s.port = v.String("port")
+	s.ipv6 = v.Bool("use_ipv6")
 	if s.status == "" && v.String("testregex") != "" {
 		if s.status = s.statusPath; s.status == "" {
 			return s, ocferr.Errorf(resources.ErrInstalled, "testregex needs a status page to check, but %s has no \"SetHandler server-status\" page; set the statusurl parameter", s.configfile)
 		}
-	}
-	s.status, err = web.OnServer(s.status, s.url, "")
-	if err == nil {
-		s.page, err = web.OnServer(s.page, s.url, "")
-	}
-	if err != nil {
-		return s, ocferr.Errorf(resources.ErrInstalled, "%s: cannot use the Listen directive: %w", s.configfile, err)
 	}
 	return s, nil
 }
@@ -158,11 +152,17 @@ func (s *server) readFiles(ctx context.Context, envfiles []string) error {
 		return fmt.Errorf("parameter \"envfiles\" of apache: %w", err)
 	}
 	l := layoutOf(s.program)
-	found, err := parseConfig(string(text), l.root, s.options, s.env, include)
+	files := append([]string{s.program, s.configfile}, envfiles...)
+	found, err := parseConfig(string(text), l.root, s.options, s.env, func(pattern string) []string {
+		paths, texts := include(pattern)
+		files = append(files, paths...)
+		return texts
+	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.configfile, err)
 	}
 	s.settings = found
+	s.needs.files = append(s.needs.files, files...)
 	s.pidfile = s.path(cmp.Or(s.pidfile, l.pidfile))
 	return nil
 }
@@ -182,8 +182,8 @@ func source(ctx context.Context, files []string, confDir string) ([]string, erro
 	return strings.FieldsFunc(string(exit.Stdout), func(r rune) bool { return r == 0 }), err
 }
 
-// include gives the texts of the files that a pattern names, and of all files below a directory.
-func include(pattern string) (texts []string) {
+// include reads the files that a pattern names, and all files below a directory.
+func include(pattern string) (paths, texts []string) {
 	names, _ := filepath.Glob(pattern)
 	for _, name := range names {
 		if exists(name + "/") {
@@ -192,10 +192,11 @@ func include(pattern string) (texts []string) {
 		_ = filepath.WalkDir(name, func(path string, _ fs.DirEntry, _ error) error {
 			if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 				text, _ := os.ReadFile(path) // Apache says what it cannot read
+				paths = append(paths, path)
 				texts = append(texts, string(text))
 			}
 			return nil
 		})
 	}
-	return texts
+	return paths, texts
 }

@@ -74,6 +74,9 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		err = stop()
 	case resources.ActionMonitor, "status":
 		err = a.monitor()
+		if err == nil && a.Service != nil {
+			return ocferr.Warn(op, resources.Result{}, ocferr.NextStart(a.Service.Obstacle()))
+		}
 	case resources.ActionValidateAll:
 	default:
 		err = ocferr.Unsupported("controld", op.Action)

@@ -17,12 +17,14 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/mounts"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -82,7 +84,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	if err := c.unfinished(); err != nil {
 		return err
 	}
-	if err := a.validate(ctx, c, op); err != nil {
+	if err := a.awaitDevice(ctx, c, op); err != nil {
 		return err
 	}
 	if !c.real { // it does not exist
@@ -117,6 +119,22 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 		return errors.New("the node lease (this node's permission to run resources) has expired, so the file system was not mounted")
 	}
 	return a.mount(ctx, c, source, hint)
+}
+
+// deviceWithin is how long udev may take to name a device that the resource before this one has just made.
+const deviceWithin = 2 * time.Second
+
+// awaitDevice is validate, with patience for a device that is missing.
+func (a *Agent) awaitDevice(ctx context.Context, c config, op resources.Op) error {
+	soon, cancel := context.WithTimeout(ctx, deviceWithin)
+	defer cancel()
+	return retry.Until(soon, 50*time.Millisecond, func(context.Context) error {
+		err := a.validate(ctx, c, op)
+		if err != nil && !errors.Is(err, errNoDevice) {
+			return retry.Final(err)
+		}
+		return err
+	})
 }
 
 // alone refuses a device that something in this kernel uses. Its hint is for a
@@ -260,7 +278,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) error {
 			return fmt.Errorf("the write test failed: %w", err)
 		}
 	}
-	return nil
+	return a.drift(ctx, c, op, p.Mount)
 }
 
 // readTest reads from the device, or from the directory where there is none.

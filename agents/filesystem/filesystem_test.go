@@ -387,3 +387,26 @@ func TestWithoutLease(t *testing.T) {
 		t.Error("the process in the way was asked to end")
 	}
 }
+
+func TestLostSyncIsAWarning(t *testing.T) {
+	if !nstest.IsolatedRoot(t) {
+		return
+	}
+	w := newWorld(t)
+	dir := t.TempDir()
+	op := func(action resources.Action, options string) resources.Op {
+		op := w.op(action, "device=none", "fstype=tmpfs", "directory="+dir, "options="+options)
+		op.Interval = time.Second
+		return op
+	}
+	w.must(resources.OK, op(resources.ActionStart, "noatime"))
+	defer w.must(resources.OK, op(resources.ActionStop, "noatime"))
+	w.must(resources.OK, op(resources.ActionStart, "sync"))
+	w.must(resources.OK, op(resources.ActionMonitor, "sync,async"))
+	w.must(resources.Degraded, op(resources.ActionMonitor, "dirsync"))
+	_, repair, _ := strings.Cut(w.must(resources.Degraded, op(resources.ActionMonitor, "sync")).Reason, "run: ")
+	if out, err := exec.Command("sh", "-c", repair).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", repair, err, out)
+	}
+	w.must(resources.OK, op(resources.ActionMonitor, "sync,dirsync"))
+}

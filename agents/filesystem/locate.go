@@ -39,6 +39,7 @@ func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
 	if _, mounted := t.At(c.dir); mounted {
 		c.real = true // the table of mounts has real paths only
 	}
+	c.real = c.real || knownReal(c.dir)
 	if !c.real {
 		switch real, err := a.try(ctx, "realpath", c.dir); {
 		case err == nil:
@@ -60,6 +61,18 @@ func (a *Agent) locate(ctx context.Context, c *config) (place, error) {
 		}
 	}
 	return found, nil
+}
+
+// resolveCached is RESOLVE_CACHED of openat2(2), since Linux 5.12: the call fails rather than ask a file system, so it cannot hang.
+const resolveCached = 0x20
+
+// knownReal tells whether the kernel has it in memory that a path exists and has no symbolic link. That saves a failover one process.
+func knownReal(path string) bool {
+	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS | resolveCached})
+	if err == nil {
+		unix.Close(fd)
+	}
+	return err == nil
 }
 
 // judge says what one mount with the directory's path is to the resource.

@@ -177,7 +177,11 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		}
 		return res
 	}
-	return resources.Result{Code: code, Output: note}
+	res := resources.Result{Code: code, Output: note}
+	if i.setup.File != "" && ocferr.MayWarn(op, res) { // the file may have been edited since the director read it
+		_, err = i.validate()
+	}
+	return ocferr.Warn(op, res, ocferr.NextStart(err))
 }
 
 func failed(code resources.Code, err error) resources.Result {

@@ -33,6 +33,9 @@ var Metadata = resources.Metadata{
 		{Name: "enable_creation", Type: resources.ParamBoolean, Default: "false", Short: "Initialise an empty data directory",
 			Long: "If true, the agent creates the system tables when the data directory is empty. To create them, the agent uses the server options in the configuration file and in additional_parameters. On MySQL, the new root account has no password."},
 		{Name: "additional_parameters", Type: resources.ParamString, Short: "Additional server options", Long: "Separate the options with spaces, and quote values that contain spaces. These options override the ones that the agent passes to the server. In a promotable clone, the agent refuses any option that could cause acknowledged transactions to be lost."},
+		{Name: "accept_nondurable", Type: resources.ParamString, Short: "Tables and settings that may lose writes",
+			Long: "The monitor warns of tables and settings with which a power failure loses acknowledged writes, except for those listed here. " +
+				"Separate them with spaces, as in \"shop.cache_* sync_binlog\". A single * accepts all of them."},
 		{Name: "replication_user", Type: resources.ParamString, Default: "repl", Short: "Replication user",
 			Long: "The user that replicas connect as. The agent creates this user on every instance and keeps its password up to date."},
 		{Name: "replication_passwd", Type: resources.ParamString, Private: true, Short: "Password of the replication user", Long: "On MySQL, the password can be at most 32 bytes long."},

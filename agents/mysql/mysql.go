@@ -45,12 +45,14 @@ type Cluster interface {
 	Active(ctx context.Context, op resources.Op) ([]string, error)
 }
 
-// Agent keeps no state and is safe for concurrent use.
+// Agent is safe for concurrent use.
 type Agent struct {
 	// Cluster is needed by promotable clones only.
 	Cluster Cluster
 	// Log; nil discards.
 	Log *slog.Logger
+	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	Dir string
 }
 
 // MetaData is the OCF document.
@@ -62,7 +64,12 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.lives()) {
 		return ocferr.Absent(op, err)
 	}
-	return s.withRoom(op, a.execute(ctx, s, op))
+	care := a.upkeep(s, op)
+	care.Unreadable = err
+	if op.Action == resources.ActionStart {
+		care.Forget() // startable costs nothing until a file has changed
+	}
+	return s.withRoom(op, care.Review(ctx, a.execute(ctx, s, op)))
 }
 
 func (a Agent) execute(ctx context.Context, s server, op resources.Op) resources.Result {
@@ -111,6 +118,7 @@ type server struct {
 	create                                         bool
 	account                                        account
 	table                                          string
+	accepted                                       accepted
 }
 
 // account is how to come to a server.
@@ -135,6 +143,9 @@ func read(op resources.Op) (server, error) {
 	}
 	if !tableName.MatchString(s.table) {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test_table", "%q is not a valid table name; expected a name such as mysql.user", s.table))
+	}
+	if s.accepted, err = parseAccepted(v.String("accept_nondurable")); err != nil {
+		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("accept_nondurable", "%w", err))
 	}
 	s.program, err = program(v.String("binary"))
 	return s, err

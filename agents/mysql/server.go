@@ -41,8 +41,13 @@ func (s server) start(ctx context.Context) error {
 		if err := s.tidy(); err != nil {
 			return err
 		}
-		from := size(s.log)
-		pid, err := process.Spawn(ctx, process.Command{Path: s.program, Args: s.arguments(), Env: environment, Dir: s.datadir, Service: true})
+		said, err := process.NewTranscript()
+		if err != nil {
+			return err
+		}
+		defer said.Close()
+		from := output{size(s.log), said}
+		pid, err := process.Spawn(ctx, process.Command{Path: s.program, Args: s.arguments(), Env: environment, Dir: s.datadir, Service: true, Said: said})
 		if err != nil {
 			return ocferr.With(resources.ErrInstalled, err)
 		}
@@ -59,7 +64,7 @@ func (s server) start(ctx context.Context) error {
 	if err := s.astray(p); err != nil {
 		return err
 	}
-	return s.await(ctx, p, size(s.log))
+	return s.await(ctx, p, output{logged: size(s.log)})
 }
 
 func (s server) arguments() []string {
@@ -119,7 +124,7 @@ func (s server) owner() (ids, error) {
 const pollInterval = 20 * time.Millisecond
 
 // await waits until the server answers, as long as it lives and ctx allows.
-func (s server) await(ctx context.Context, p proc.Process, from int64) error {
+func (s server) await(ctx context.Context, p proc.Process, from output) error {
 	h, err := proc.Open(p.PID)
 	if err != nil {
 		return s.died(from)
@@ -130,7 +135,7 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 	err = retry.Until(alive, pollInterval, func(ctx context.Context) error {
 		p, _ := proc.Find(p.PID) // it shows its options only some time after it was started
 		switch _, err := s.identify(ctx, p); {
-		case err == nil:
+		case err == nil, crowded(err) && s.clone == nil: // clients were faster; only a replica needs a connection to go on
 			return nil
 		case errors.Is(err, errOther):
 			return retry.Final(err)
@@ -146,9 +151,19 @@ func (s server) await(ctx context.Context, p proc.Process, from int64) error {
 	return err
 }
 
-// died explains a server that ended by itself, from what it wrote since.
-func (s server) died(from int64) error {
-	return fmt.Errorf("the server exited: %s (see %s)", lastError(tail(s.log, from)), s.log)
+// output is where the messages of a starting server are.
+type output struct {
+	logged int64               // the size of the log before
+	said   *process.Transcript // what it prints before it has opened the log; nil if it was found running
+}
+
+// died explains a server that ended by itself.
+func (s server) died(from output) error {
+	logged := tail(s.log, from.logged)
+	if len(logged) == 0 && from.said != nil && from.said.Text() != "" {
+		return fmt.Errorf("the server exited: %s", from.said.Text())
+	}
+	return fmt.Errorf("the server exited: %s (see %s)", lastError(logged), s.log)
 }
 
 // maxTail bounds what is read of a log.

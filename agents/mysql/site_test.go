@@ -133,6 +133,7 @@ func TestStatementFormatAndCrowd(t *testing.T) {
 		alone := a.but()
 		alone.op.Meta = nil
 		alone.says(resources.ActionMonitor, resources.Degraded, "max_connections")
+		alone.do(resources.ActionStart, resources.OK)
 		c.put(c.kept, "a", "db-lineage", fmt.Sprint(c.note("a"), "b:1")) // a member that does not run
 		a.says(resources.ActionMonitor, resources.ErrGeneric, "Too many connections")
 	})

@@ -47,7 +47,8 @@ func (a *Exporter) Execute(ctx context.Context, op resources.Op) resources.Resul
 	case resources.ActionStop:
 		err = a.stop(ctx, x)
 	case resources.ActionMonitor, "status":
-		err = a.monitor(ctx, x, op)
+		res := ocferr.Result(ctx, a.monitor(ctx, x, op))
+		return ocferr.Warn(op, res, ocferr.NextStart(installed("exportfs")))
 	case resources.ActionValidateAll:
 		err = installed("exportfs")
 	default:

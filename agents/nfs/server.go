@@ -61,7 +61,8 @@ func (a *Server) Execute(ctx context.Context, op resources.Op) resources.Result 
 	case resources.ActionStop:
 		err = a.stop(ctx, s)
 	case resources.ActionMonitor, "status":
-		err = a.monitor(ctx, s, op)
+		res := ocferr.Result(ctx, a.monitor(ctx, s, op))
+		return ocferr.Warn(op, res, ocferr.NextStart(installed(s.programs()...)))
 	case resources.ActionValidateAll:
 		err = installed(s.programs()...)
 	default:

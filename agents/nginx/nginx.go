@@ -3,8 +3,8 @@
 // The master process with the configuration file is the service. A start succeeds
 // when it answers; a stop asks it to finish its requests, then to end, then
 // kills its scope or session, so that workers of a killed master go too. Watch
-// holds a pidfd of the master and notices its death at once. The agent keeps no
-// state: everything is read from the pid file and the process table.
+// holds a pidfd of the master and notices its death at once. Whether it runs
+// is read from the pid file and the process table.
 package nginx
 
 import (
@@ -24,6 +24,7 @@ import (
 	"systole/agents/internal/daemon"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/upkeep"
 	"systole/agents/internal/web"
 	"systole/agents/process"
 	"systole/resources"
@@ -35,6 +36,8 @@ type Agent struct {
 	// end does not wait for requests: nobody would get the answers, and the node
 	// may only come back when everything is stopped.
 	Lease resources.Lease
+	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	Dir string
 }
 
 // MetaData is the OCF document.
@@ -153,9 +156,11 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon(ctx).Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
+	care := s.upkeep(ctx, a.Dir, op)
+	care.Unreadable = err
 	switch op.Action {
 	case resources.ActionStart:
-		err = s.daemon(ctx).Start(ctx, s.launch, s.answers)
+		err = care.Start(func() error { return s.daemon(ctx).Start(ctx, s.launch, s.answers) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -164,7 +169,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = s.daemon(ctx).Signal(ctx, unix.SIGHUP, s.test)
+		err = care.Load(func() error { return s.daemon(ctx).Renew(ctx, unix.SIGHUP, s.test, accepting) })
 	case resources.ActionValidateAll:
 		if err = s.test(ctx); err == nil && s.tests.Path != "" {
 			err = s.tests.Validate()
@@ -172,14 +177,48 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	default:
 		err = ocferr.Unsupported("nginx", op.Action)
 	}
-	return ocferr.Result(ctx, err)
+	return care.Review(ctx, ocferr.Result(ctx, err))
 }
+
+func (s server) upkeep(ctx context.Context, dir string, op resources.Op) upkeep.Server {
+	d := s.daemon(ctx)
+	if op.CheckLevel >= 10 {
+		s.url = "" // the monitor itself asks for it
+	}
+	return upkeep.Server{
+		Dir: dir, Op: op, Test: s.test,
+		PID:    func() int { return d.PID(ctx) },
+		Files:  func() []string { return s.needs().files },
+		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
+		Checks: map[string]upkeep.Check{"status": {Run: s.stillResponds}},
+	}
+}
+
+// glanceWithin bounds a request that can only lead to a warning.
+const glanceWithin = 2 * time.Second
+
+// stillResponds warns if the server does not respond as a start demands.
+func (s server) stillResponds(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, glanceWithin)
+	defer cancel()
+	err := s.responds(ctx)
+	if ocferr.Is(err, resources.Degraded) {
+		return err
+	}
+	return ocferr.NextStart(err)
+}
+
+// accepting tells a worker from one that "is shutting down".
+func accepting(p proc.Process) bool { return p.Command == "nginx: worker process" }
 
 func (s server) args() []string { return append([]string{"-c", s.configfile}, s.options...) }
 
 // test has nginx check its configuration.
 func (s server) test(ctx context.Context) error {
 	_, err := daemon.Run(ctx, process.Command{Path: s.program, Args: append([]string{"-t", "-q"}, s.args()...), Env: environment})
+	if master, running := s.daemon(ctx).Running(ctx); running && err == nil {
+		return s.needs().portsFree(master.PID)
+	}
 	return err
 }
 
@@ -240,6 +279,11 @@ func (s server) answers(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
+	return s.responds(ctx)
+}
+
+// responds asks at the configured port and URL.
+func (s server) responds(ctx context.Context) error {
 	if s.addr != "" {
 		if err := web.Connect(ctx, s.addr); err != nil {
 			return err
@@ -259,24 +303,26 @@ func (s server) monitor(ctx context.Context, level int) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
+	var checks []func() error
 	if level >= 10 && s.url != "" {
-		if err := web.Get(ctx, s.url, s.regex); err != nil {
-			return err
-		}
+		checks = append(checks, func() error { return web.Get(ctx, s.url, s.regex) })
 	}
 	if level >= 20 {
-		if err := s.deep(ctx); err != nil {
-			return err
-		}
+		checks = append(checks, func() error { return s.deep(ctx) })
 	}
 	if level >= 30 && len(s.external) > 0 {
-		exit, err := process.Run(ctx, process.Command{Path: s.external[0], Args: s.external[1:], Env: environment})
-		if err == nil && exit.Code != 0 {
-			err = fmt.Errorf("%s: exit %d: %s", s.external[0], exit.Code, exit.Complaint())
-		}
-		return err
+		checks = append(checks, func() error { return s.runExternal(ctx) })
 	}
-	return nil
+	return ocferr.Worst(checks...)
+}
+
+// runExternal runs the program of check level 30.
+func (s server) runExternal(ctx context.Context) error {
+	exit, err := process.Run(ctx, process.Command{Path: s.external[0], Args: s.external[1:], Env: environment})
+	if err == nil && exit.Code != 0 {
+		err = fmt.Errorf("%s: exit %d: %s", s.external[0], exit.Code, exit.Complaint())
+	}
+	return err
 }
 
 // deep asks for what check level 20 asks for.

@@ -1,35 +1,44 @@
 package nginx
 
 import (
+	"iter"
 	"strings"
 )
 
 // directive is the first argument of a directive in the main context of a configuration,
 // "" without one. Included files are not followed: the master is found without its pid file, too.
 func directive(conf, name string) string {
-	depth := 0
-	var statement []string
-	for l := (lexer{rest: conf}); ; {
-		tok, quoted, ok := l.next()
-		if !ok {
-			return ""
+	for depth, words := range statements(conf) {
+		if depth == 0 && words[0] == name {
+			return words[1]
 		}
-		switch {
-		case !quoted && tok == ";":
-			if depth == 0 && len(statement) >= 2 && statement[0] == name {
-				return statement[1]
+	}
+	return ""
+}
+
+// statements yields the words of each simple directive that has an argument, with the number of blocks around it.
+func statements(conf string) iter.Seq2[int, []string] {
+	return func(yield func(int, []string) bool) {
+		depth := 0
+		var words []string
+		for l := (lexer{rest: conf}); ; {
+			tok, quoted, ok := l.next()
+			switch {
+			case !ok:
+				return
+			case !quoted && tok == ";":
+				if len(words) >= 2 && !yield(depth, words) {
+					return
+				}
+			case !quoted && tok == "{":
+				depth++
+			case !quoted && tok == "}":
+				depth--
+			default:
+				words = append(words, tok)
+				continue
 			}
-			statement = nil
-		case !quoted && tok == "{":
-			depth++
-			statement = nil
-		case !quoted && tok == "}":
-			depth--
-			statement = nil
-		default:
-			if len(statement) < 3 {
-				statement = append(statement, tok)
-			}
+			words = nil
 		}
 	}
 }

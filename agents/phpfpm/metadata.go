@@ -6,7 +6,7 @@ import "systole/resources"
 var Metadata = resources.Metadata{
 	Name: "php-fpm", Version: "1.0", API: "1.0",
 	Short: "Manages PHP's FastCGI process manager",
-	Long: "Tests the configuration, starts php-fpm and waits until every pool responds. The agent monitors the master process and checks the pools over FastCGI. " +
+	Long: "Starts php-fpm and waits until every pool accepts connections. The agent monitors the master process and checks the pools over FastCGI. " +
 		"The stop operation allows active requests to finish.",
 	Parameters: []resources.Parameter{
 		{Name: "phpfpm", Type: resources.ParamString, Short: "Program",
@@ -17,8 +17,8 @@ var Metadata = resources.Metadata{
 			Long: "The default is the PID file named in the configuration, or /run/php-fpm.pid if the configuration does not name one."},
 		{Name: "options", Type: resources.ParamString, Short: "Additional options", Long: "Command-line options for php-fpm, separated by spaces, for example \"-c /etc/php/site.ini\"."},
 		{Name: "pools", Type: resources.ParamString, Short: "Pools to check",
-			Long: "Space-separated pool addresses. If set, every monitor checks these pools. If not set, all configured pools are checked, but only " +
-				"by the start operation and by monitor operations at check level 10 or higher."},
+			Long: "Space-separated pool addresses. If set, the start and every monitor check these pools. If not set, all configured pools are checked, but only " +
+				"by monitor operations at check level 10 or higher."},
 		{Name: "max_listen_queue", Type: resources.ParamInteger, Default: "0", Short: "Maximum number of queued requests",
 			Long: "A monitor at check level 10 fails if a pool has more queued requests than this. Only pools with a status page are checked. 0 means no limit."},
 		{Name: "graceful", Type: resources.ParamTime, Default: "5s", Short: "Grace period for requests when stopping",

@@ -1,8 +1,8 @@
 // Package phpfpm is the agent ocf:systole:php-fpm.
 //
 // The master process with the configuration file is the service. A start succeeds
-// when every pool answers over FastCGI: its ping page, or, without one, any
-// answer at all. The agent keeps no state: everything is read from the
+// when every pool accepts connections, and those that every monitor asks answer over
+// FastCGI. Whether it runs is read from the
 // configuration, the pid file and the process table.
 package phpfpm
 
@@ -11,6 +11,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -25,6 +26,7 @@ import (
 	"systole/agents/internal/fastcgi"
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/upkeep"
 	"systole/agents/process"
 	"systole/resources"
 )
@@ -34,6 +36,8 @@ type Agent struct {
 	// Lease is this node's right to serve; nil means always. A stop after its
 	// end does not wait for requests.
 	Lease resources.Lease
+	// Dir is where monitors remember their costly checks until the next boot; with "" they repeat them.
+	Dir string
 }
 
 // MetaData is the OCF document.
@@ -45,7 +49,8 @@ type server struct {
 	program, config string
 	otherPIDFile    string // the configuration's, where the parameter names another
 	options         []string
-	ask             []pool // by every monitor
+	included        []string // the files that the configuration includes
+	ask             []pool   // by every monitor
 	maxQueue        int
 	graceful        time.Duration
 }
@@ -127,12 +132,13 @@ func config(configured, program string) (string, error) {
 // prefix is what distributions build php-fpm with; relative names begin there.
 const prefix = "/usr"
 
-// include gives the texts of the files a pattern names.
-func (s server) include(pattern string) (texts []string, err error) {
+// include gives the texts of the files a pattern names, and notes the files.
+func (s *server) include(pattern string) (texts []string, err error) {
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(prefix, pattern)
 	}
 	names, err := filepath.Glob(pattern)
+	s.included = append(s.included, names...)
 	for _, name := range names {
 		text, err := os.ReadFile(name)
 		if err != nil {
@@ -149,9 +155,16 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	if err != nil && !(ocferr.Is(err, resources.ErrInstalled) && s.daemon().Present(ctx)) {
 		return ocferr.Absent(op, err)
 	}
+	d := s.daemon()
+	care := upkeep.Server{
+		Dir: a.Dir, Op: op, Test: s.test, Unreadable: err,
+		PID:    func() int { return d.PID(ctx) },
+		Files:  func() []string { return append([]string{s.program, s.config}, s.included...) },
+		Reopen: func(ctx context.Context) error { return d.Signal(ctx, unix.SIGUSR1, nil) },
+	}
 	switch op.Action {
 	case resources.ActionStart:
-		err = s.daemon().Start(ctx, s.launch, s.answers)
+		err = care.Start(func() error { return d.Start(ctx, s.launch, s.answers) })
 	case resources.ActionStop:
 		if a.Lease != nil && a.Lease.Remaining() <= 0 {
 			s.graceful = 0
@@ -160,13 +173,13 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		err = s.monitor(ctx, op.CheckLevel)
 	case resources.ActionReload:
-		err = s.daemon().Reload(ctx, unix.SIGUSR2, s.test, s.answers)
+		err = care.Load(func() error { return s.reload(ctx) })
 	case resources.ActionValidateAll:
 		err = s.test(ctx)
 	default:
 		err = ocferr.Unsupported("php-fpm", op.Action)
 	}
-	return ocferr.Result(ctx, err)
+	return care.Review(ctx, ocferr.Result(ctx, err))
 }
 
 // daemon is the server's processes.
@@ -207,20 +220,47 @@ func (s server) command(arg string) process.Command {
 	return process.Command{Path: s.program, Args: slices.Concat([]string{"--fpm-config", s.config, "--pid", s.pidfile}, s.options, []string{arg}), Env: environment}
 }
 
-// test has php-fpm check its configuration.
+// test has php-fpm check its configuration. That leaves out the ports, although a server that cannot open one at a reload exits.
 func (s server) test(ctx context.Context) error {
-	_, err := daemon.Run(ctx, s.command("--test"))
-	return err
-}
-
-func (s server) launch(ctx context.Context) error {
-	if err := s.test(ctx); err != nil {
+	if _, err := daemon.Run(ctx, s.command("--test")); err != nil {
 		return err
 	}
+	master, running := s.daemon().Running(ctx)
+	if !running {
+		return nil
+	}
+	for _, p := range s.pools {
+		_, addr := fastcgi.Address(p.listen)
+		host, port, _ := net.SplitHostPort(addr) // a path has no port
+		if err := daemon.CanListen(master.PID, host, port); err != nil {
+			return fmt.Errorf("pool %q: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+func (s server) reload(ctx context.Context) error {
+	prepare := func(ctx context.Context) error {
+		if err := s.test(ctx); err != nil {
+			return err
+		}
+		return s.makeDirectories()
+	}
+	return s.daemon().Reload(ctx, unix.SIGUSR2, prepare, s.answers)
+}
+
+func (s server) makeDirectories() error {
 	for _, dir := range append([]string{filepath.Dir(s.pidfile)}, s.socketDirs()...) {
 		if err := os.MkdirAll(dir, 0o755); err != nil { // gone after a boot, as all of /run
 			return fmt.Errorf("cannot create a directory for php-fpm: %w", err)
 		}
+	}
+	return nil
+}
+
+func (s server) launch(ctx context.Context) error {
+	if err := s.makeDirectories(); err != nil {
+		return err
 	}
 	c := s.command("--daemonize")
 	c.Service = true
@@ -232,6 +272,9 @@ func (s server) launch(ctx context.Context) error {
 func (s server) listens(ctx context.Context, master proc.Process) error {
 	for _, p := range s.all() {
 		network, addr := fastcgi.Address(p.listen)
+		if network == "tcp" && len(s.ask) == 0 {
+			continue // nobody can take a port that the server has: the configuration was edited, and test reports that
+		}
 		if err := daemon.Listens(ctx, master, network, addr); err != nil {
 			return fmt.Errorf("pool %q: %w", p.name, err)
 		}
@@ -243,7 +286,26 @@ func (s server) answers(ctx context.Context, master proc.Process) error {
 	if err := s.listens(ctx, master); err != nil {
 		return err
 	}
-	return ping(ctx, s.all())
+	if len(s.ask) > 0 {
+		return ping(ctx, s.ask)
+	}
+	return connect(ctx, s.pools)
+}
+
+// connect is enough for pools that the monitor does not ask: they may be busy, or closed to this node by listen.allowed_clients.
+func connect(ctx context.Context, pools []pool) error {
+	for _, p := range pools {
+		if p.listen == "" {
+			continue
+		}
+		network, addr := fastcgi.Address(p.listen)
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		if err != nil {
+			return fmt.Errorf("cannot connect to pool %q: %w", p.name, err)
+		}
+		conn.Close()
+	}
+	return nil
 }
 
 func (s server) socketDirs() (dirs []string) {

@@ -62,7 +62,7 @@ func (s *site) execute(op resources.Op) resources.Result {
 	op.Resource, op.Params = "php", s.params
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.t.Context()), time.Minute)
 	defer cancel()
-	return Agent{}.Execute(ctx, op)
+	return Agent{Dir: s.dir}.Execute(ctx, op)
 }
 
 func (s *site) run(action resources.Action, want resources.Code) resources.Result {

@@ -269,6 +269,8 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 	case op.Interval > 0 && st.Load == "loaded":
 		// A unit that the cluster found running has had no start. If this fails the service still runs, and the next monitor tries again.
 		_ = a.claim(ctx, bus, st)
+	case st.Load != "loaded":
+		return ocferr.Warn(op, resources.Result{}, ocferr.NextStart(fmt.Errorf("the load state of unit %s is %s; see systemctl status %[1]s", a.unit, st.Load)))
 	}
 	return resources.Result{}
 }

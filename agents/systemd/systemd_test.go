@@ -347,3 +347,13 @@ func TestReload(t *testing.T) {
 		run(t, cfg, "web", resources.ActionReload, resources.ErrGeneric)
 	})
 }
+
+func TestMaskedWhileRunningIsAWarning(t *testing.T) {
+	f, cfg := rig(t)
+	f.units["web.service"] = &State{Load: "masked", Active: "active"}
+	a, _ := cfg.New("web")
+	res := a.Execute(t.Context(), resources.Op{Action: resources.ActionMonitor, Interval: time.Second})
+	if res.Code != resources.Degraded || !strings.Contains(res.Reason, "masked") {
+		t.Errorf("got %+v", res)
+	}
+}

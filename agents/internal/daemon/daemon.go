@@ -63,6 +63,12 @@ func (d Daemon) Running(ctx context.Context) (proc.Process, bool) {
 	return found[0], true
 }
 
+// PID is that of the living master; 0 without one.
+func (d Daemon) PID(ctx context.Context) int {
+	master, _ := d.Running(ctx)
+	return master.PID
+}
+
 // named is the master in the pid file, of this server or another.
 func (d Daemon) named() (proc.Process, bool) {
 	p, ok := proc.Find(proc.ReadPIDFile(d.PIDFile))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -44,6 +45,47 @@ func Listens(ctx context.Context, master proc.Process, network, addr string) err
 		return nil // workers of before a reload
 	}
 	return retry.Final(TakenError{others[0], addr})
+}
+
+// Held are the TCP addresses at which a process listens, sorted.
+func Held(pid int) (addrs []netip.AddrPort) {
+	files := proc.Files(pid)
+	for _, l := range tcpListeners() {
+		if slices.Contains(files, l.name) {
+			addrs = append(addrs, l.addr)
+		}
+	}
+	slices.SortFunc(addrs, netip.AddrPort.Compare)
+	return addrs
+}
+
+// CanListen is an error if a running master could certainly not open a TCP port that it does not have yet. The host "" is every address.
+func CanListen(master int, host, port string) error {
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil {
+		return nil
+	}
+	ip, _ := netip.ParseAddr(host)
+	if host != "" && !ip.IsValid() { // a name
+		return nil
+	}
+	files := proc.Files(master)
+	for _, l := range tcpListeners() {
+		has := l.addr.Addr()
+		wildcard := has.Is4() == ip.Is4() && (has.IsUnspecified() || ip.IsUnspecified())
+		overlaps := l.addr.Port() == uint16(number) && (host == "" || has == ip || wildcard)
+		if overlaps && len(files) > 0 && !slices.Contains(files, l.name) {
+			return fmt.Errorf("cannot listen on port %s: it is in use by %s", port, strings.Join(Listeners(l.addr.Port()), ", "))
+		}
+	}
+	trial, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		trial.Close()
+	}
+	if errors.Is(err, unix.EADDRNOTAVAIL) {
+		return fmt.Errorf("cannot listen on %s: this node does not have that address", host)
+	}
+	return nil
 }
 
 // Listeners names the programs that listen on a TCP port, at any address.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 	"systole/resources"
 )
 
-// Check asks a server with this master whether it works.
+// Check asks a server with this master whether it works. An error with the code Degraded means that it does.
 type Check func(ctx context.Context, master proc.Process) error
 
 // Start has launch run the server's program, unless the server runs, and waits until it works.
@@ -49,13 +50,41 @@ func (d Daemon) Reload(ctx context.Context, sig unix.Signal, test func(context.C
 	}
 	return d.explain(d.await(ctx, func(ctx context.Context, master proc.Process) error {
 		if now, err := os.Stat(d.PIDFile); before != nil && (err != nil || now.ModTime().Equal(before.ModTime())) {
-			return errors.New("the server has not reloaded its configuration")
+			return errNotReloaded
 		}
 		return works(ctx, master)
 	}), from)
 }
 
-// Signal tells the master to read its configuration again, if that passes the test.
+// Renew is Reload for a master that shows the reload only by replacing its workers, and that goes on as before if it fails.
+// accepting tells the workers that take new connections.
+func (d Daemon) Renew(ctx context.Context, sig unix.Signal, test func(context.Context) error, accepting func(proc.Process) bool) error {
+	master := d.PID(ctx)
+	workers := func() []proc.Process {
+		return proc.Select(func(pid int) bool {
+			return proc.Is(pid, func(p proc.Process) bool { return p.Parent == master && accepting(p) })
+		})
+	}
+	from := d.logged()
+	before := workers()
+	if err := d.Signal(ctx, sig, test); err != nil {
+		return err
+	}
+	return d.explain(retry.Until(ctx, pollInterval, func(context.Context) error {
+		now := workers()
+		if len(now) > 0 && !slices.ContainsFunc(now, func(p proc.Process) bool { return slices.Contains(before, p) }) {
+			return nil
+		}
+		if strings.Contains(d.loggedSince(from), "[emerg]") {
+			return retry.Final(errNotReloaded)
+		}
+		return errNotReloaded
+	}), from)
+}
+
+var errNotReloaded = errors.New("the server has not reloaded its configuration")
+
+// Signal sends the master a signal, if the configuration passes the test. A nil test always passes.
 func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.Context) error) error {
 	master, running := d.Running(ctx)
 	if !running {
@@ -66,7 +95,12 @@ func (d Daemon) Signal(ctx context.Context, sig unix.Signal, test func(context.C
 		return fmt.Errorf("cannot reload %s: %w", d.Name, err)
 	}
 	defer h.Close()
-	if err := test(ctx); err != nil {
+	if test != nil {
+		if err := test(ctx); err != nil {
+			return err
+		}
+	}
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	return h.Signal(sig)
@@ -84,7 +118,7 @@ func (d Daemon) await(ctx context.Context, works Check) error {
 	return retry.Until(ctx, pollInterval, func(ctx context.Context) error {
 		if master, running := d.Running(ctx); running {
 			missed = 0
-			if err := works(ctx, master); err != nil {
+			if err := works(ctx, master); err != nil && !ocferr.Is(err, resources.Degraded) {
 				return fmt.Errorf("%s was started but is not responding: %w", d.Name, err)
 			}
 			return nil
@@ -109,18 +143,26 @@ func (d Daemon) logged() int64 {
 // maxLogged bounds how much of a log is searched for a reason.
 const maxLogged = 64 << 10
 
-// explain adds to an error what the server has complained of in its log since that had a size.
-func (d Daemon) explain(err error, from int64) error {
-	if err == nil || d.logged() <= from { // a device or a pipe has no size
-		return err
+// loggedSince is what the server has written to its log since that had a size.
+func (d Daemon) loggedSince(from int64) string {
+	if d.logged() <= from { // a device or a pipe has no size
+		return ""
 	}
-	f, openErr := os.Open(d.Log)
-	if openErr != nil {
-		return err
+	f, err := os.Open(d.Log)
+	if err != nil {
+		return ""
 	}
 	defer f.Close()
 	text, _ := io.ReadAll(io.NewSectionReader(f, from, maxLogged))
-	line, found := process.Gravest(string(text))
+	return string(text)
+}
+
+// explain adds to an error what the server has complained of in its log since that had a size.
+func (d Daemon) explain(err error, from int64) error {
+	if err == nil {
+		return nil
+	}
+	line, found := process.Gravest(d.loggedSince(from))
 	if _, message, _ := strings.Cut(line, ": "); !found || message != "" && strings.Contains(err.Error(), message) {
 		return err
 	}

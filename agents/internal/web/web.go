@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,9 @@ import (
 	"strings"
 	"time"
 
+	"systole/agents/internal/ocferr"
 	"systole/agents/internal/retry"
+	"systole/resources"
 )
 
 const (
@@ -42,6 +45,8 @@ func Connect(ctx context.Context, addr string) error {
 // Get asks for a page on a connection of its own: no proxy, no redirects. Any
 // status below 400 is an answer; the body must match want. A user and a password
 // in the URL are for the server; no error shows the password.
+//
+// A bad certificate and a redirect to HTTPS are errors with the code Degraded: the server serves, and a restart would not help.
 func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
@@ -53,18 +58,50 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 		password, _ := u.Password()
 		req.SetBasicAuth(u.Username(), password)
 	}
-	page = req.URL.Redacted()
 	req.Close = true
-	t := &http.Transport{DisableKeepAlives: true}
-	if host := req.URL.Hostname(); host == "localhost" || net.ParseIP(host).IsLoopback() {
-		t.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // no certificate has this name, and nobody is in between
+	ask := func(verify bool) error {
+		return eitherWay(ctx, func(t *http.Transport) error {
+			t.TLSClientConfig = &tls.Config{InsecureSkipVerify: !verify}
+			return fetch(t, req, want)
+		})
 	}
-	defer t.CloseIdleConnections()
+	host := req.URL.Hostname()
+	loopback := host == "localhost" || net.ParseIP(host).IsLoopback() // no certificate has this name, and nobody is in between
+	err = ask(!loopback)
+	distrust, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok {
+		return err
+	}
+	if req.URL.User == nil { // a password goes to no server that may be another
+		if err := ask(false); err != nil {
+			return err
+		}
+	}
+	return ocferr.Errorf(resources.Degraded, "the certificate of %s %s", req.URL.Host, flaw(distrust.Err))
+}
+
+// flaw says what is wrong with a certificate, without the present time.
+func flaw(err error) string {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		return "has expired or is not valid yet; renew it"
+	}
+	return "is not trusted on this node: " + err.Error()
+}
+
+// fetch makes one request and judges the response.
+func fetch(t *http.Transport, req *http.Request, want *regexp.Regexp) error {
+	page := req.URL.Redacted()
 	resp, err := t.RoundTrip(req)
+	if _, distrusted := errors.AsType[*tls.CertificateVerificationError](err); distrusted {
+		return err
+	}
 	if err != nil {
-		return fmt.Errorf("cannot get %s: %w", page, err)
+		return unanswered{fmt.Errorf("cannot get %s: %w", page, err)}
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusBadRequest {
+		return unanswered{fmt.Errorf("cannot get %s: %s", page, resp.Status)}
+	}
 	if resp.StatusCode >= 400 {
 		return fmt.Errorf("cannot get %s: %s", page, resp.Status)
 	}
@@ -72,10 +109,13 @@ func Get(ctx context.Context, page string, want *regexp.Regexp) error {
 	if err != nil {
 		return fmt.Errorf("cannot get %s: %w", page, err)
 	}
-	if !want.Match(body) {
-		return fmt.Errorf("get %s: the response does not match %q", page, want)
+	if want.Match(body) {
+		return nil
 	}
-	return nil
+	if to, err := resp.Location(); err == nil && to.Scheme == "https" && req.URL.Scheme == "http" {
+		return ocferr.Errorf(resources.Degraded, "%s redirects to HTTPS, so its content is not checked; give the resource the https:// URL", page)
+	}
+	return fmt.Errorf("get %s: the response does not match %q", page, want)
 }
 
 // HostPort is the host of a URL with another port; the local host if it has none.
@@ -116,6 +156,9 @@ func Local(ctx context.Context, addr string) (local []netip.AddrPort) {
 	return local
 }
 
+// Reachable tells whether this machine can ask a server that listens at an address. It cannot before a virtual IP has arrived.
+func Reachable(ip netip.Addr) bool { return ip.IsUnspecified() || ip.IsLoopback() || assigned(ip) }
+
 func assigned(ip netip.Addr) bool {
 	all, _ := net.InterfaceAddrs()
 	return slices.ContainsFunc(all, func(a net.Addr) bool {
@@ -129,13 +172,15 @@ func assigned(ip netip.Addr) bool {
 func Alive(ctx context.Context, addr string) error {
 	ctx, cancel := retry.Patient(ctx, askWithin)
 	defer cancel()
-	t := &http.Transport{DisableKeepAlives: true}
-	defer t.CloseIdleConnections()
+	return eitherWay(ctx, func(t *http.Transport) error { return alive(ctx, t, addr) })
+}
+
+func alive(ctx context.Context, t *http.Transport, addr string) error {
 	ask := func(method, target string) error {
 		req := &http.Request{Method: method, URL: &url.URL{Scheme: "http", Host: addr, Opaque: target}, Header: http.Header{}}
 		resp, err := t.RoundTrip(req.WithContext(ctx))
 		if err != nil {
-			return fmt.Errorf("cannot query %s: %w", addr, err)
+			return unanswered{fmt.Errorf("cannot query %s: %w", addr, err)}
 		}
 		return resp.Body.Close()
 	}

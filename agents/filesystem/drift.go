@@ -1,0 +1,44 @@
+package filesystem
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"systole/agents/internal/mounts"
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file warns of a mount that works, but not as configured, or that could not be made again.
+
+func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.Mount) error {
+	const lost = "%s is mounted without the configured option %s, so a power failure can lose acknowledged writes; run: "
+	switch c.unsynced(m) {
+	case "sync":
+		return ocferr.Errorf(resources.Degraded, lost+"mount -o remount,sync %[1]s", c.dir, "sync")
+	case "dirsync": // a remount does not change it
+		return ocferr.Errorf(resources.Degraded, lost+"crm resource restart %s", c.dir, "dirsync", cmp.Or(op.Instance, op.Resource))
+	}
+	return ocferr.NextStart(a.validate(ctx, c, op))
+}
+
+// unsynced is the option for synchronous writes that is configured and that the mount lacks; "" if there is none.
+func (c config) unsynced(m mounts.Mount) string {
+	if c.kind() == onTree || !c.writable() || slices.Contains(m.Super, "sync") { // sync includes dirsync
+		return ""
+	}
+	sync := false
+	for _, o := range c.options {
+		if o == "sync" || o == "async" {
+			sync = o == "sync"
+		}
+	}
+	switch {
+	case sync:
+		return "sync"
+	case c.has("dirsync") && !slices.Contains(m.Super, "dirsync"):
+		return "dirsync"
+	}
+	return ""
+}

@@ -1,0 +1,52 @@
+package ocferr
+
+import (
+	"fmt"
+	"strings"
+
+	"systole/resources"
+)
+
+// This file turns the result of a monitor into a warning: degraded, which the cluster shows and does not act on.
+
+// MayWarn tells whether a result is that of a recurring monitor that has found the service running.
+func MayWarn(op resources.Op, res resources.Result) bool {
+	return op.Action == resources.ActionMonitor && !op.IsProbe() && !res.Failed(op)
+}
+
+// Warn adds a warning, which may be nil, to such a result. It returns other results as they are.
+func Warn(op resources.Op, res resources.Result, warning error) resources.Result {
+	if warning == nil || !MayWarn(op, res) {
+		return res
+	}
+	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
+	switch res.Code {
+	case resources.OK:
+		res.Code = resources.Degraded
+	case resources.RunningPromoted:
+		res.Code = resources.DegradedPromoted
+	}
+	return res
+}
+
+// NextStart is the warning of a running service that could not be started again; nil for nil.
+func NextStart(obstacle error) error {
+	if obstacle == nil {
+		return nil
+	}
+	return With(resources.Degraded, fmt.Errorf("the next start would fail: %w", obstacle))
+}
+
+// Worst runs checks until one fails. If none does, it returns the first warning among their errors.
+func Worst(checks ...func() error) (warning error) {
+	for _, check := range checks {
+		err := check()
+		if err != nil && !Is(err, resources.Degraded) {
+			return err
+		}
+		if warning == nil {
+			warning = err
+		}
+	}
+	return warning
+}

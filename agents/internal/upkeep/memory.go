@@ -1,0 +1,152 @@
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// This file remembers verdicts from one monitor to the next, and decides when a check is repeated.
+
+// memory is the content of a resource's file.
+type memory struct {
+	Params   string // a digest of those with which the verdicts were reached
+	Verdicts map[string]verdict
+	Logs     logs
+	Warning  string // all that the last review said
+}
+
+// verdict is the outcome of a check.
+type verdict struct {
+	Files   string // their fingerprint
+	Warning string
+	// The check is not repeated before Earliest, and at Latest even if its files are the same.
+	Earliest, Latest time.Time
+}
+
+const (
+	// A check may depend on more than its files, such as a user or a directory. So it is repeated: rarely if it passed, soon if it did not.
+	passedFor = 30 * time.Minute
+	failedFor = 30 * time.Second
+	// A check that takes longer than slowCheck rests for restFactor times as long, however often its files change.
+	slowCheck  = 2 * time.Second
+	restFactor = 10
+)
+
+func judged(files, warning string, now time.Time, took time.Duration) verdict {
+	v := verdict{Files: files, Warning: warning, Latest: now.Add(passedFor)}
+	if warning != "" {
+		v.Latest = now.Add(failedFor)
+	}
+	if took > slowCheck {
+		v.Earliest = now.Add(restFactor * took)
+	}
+	return v
+}
+
+func (v verdict) stands(files string, now time.Time) bool {
+	return now.Before(v.Earliest) || files == v.Files && now.Before(v.Latest)
+}
+
+// check returns the warning of a check, which it runs unless the last verdict stands.
+func (m *memory) check(ctx context.Context, name string, c Check) string {
+	last := m.Verdicts[name]
+	files := ""
+	if c.Files != nil {
+		files = fingerprint(c.Files())
+	}
+	began := time.Now()
+	if ctx.Err() != nil || c.Files != nil && last.stands(files, began) {
+		return last.Warning
+	}
+	warning := ""
+	switch err := c.Run(ctx); {
+	case err == nil:
+	case ctx.Err() != nil, errors.Is(err, ErrUnknown), errors.Is(err, context.DeadlineExceeded):
+		warning = last.Warning
+		files = ""
+	default:
+		warning = steady(err.Error())
+	}
+	m.Verdicts[name] = judged(files, warning, time.Now(), time.Since(began))
+	return warning
+}
+
+// fingerprint changes whenever one of the files does, or the list of entries of a directory.
+func fingerprint(files []string) string {
+	sum := sha256.New()
+	for _, file := range files {
+		var st unix.Stat_t
+		err := unix.Stat(file, &st)
+		fmt.Fprintln(sum, file, err, st.Ino, st.Size, st.Ctim)
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
+
+// fleeting matches the times, process numbers and client ports in the messages of servers.
+var fleeting = regexp.MustCompile(`\[[^\[\]]*\d\d:\d\d:\d\d[^\[\]]*\d\] |\[\d\d-\w+-\d+ [\d:]+\] |\d{4}[-/]\d\d[-/]\d\d[ T]+[\d:.]+Z? (\d+ )?` +
+	`|\d+#\d+: |\[pid [^\]]*\] |\S+:\d+->`)
+
+// steady makes a message the same each time: every change of a warning is a write to the cluster.
+func steady(message string) string { return fleeting.ReplaceAllString(message, "") }
+
+func (s Server) file() string {
+	return filepath.Join(s.Dir, "upkeep-"+url.PathEscape(cmp.Or(s.Op.Instance, s.Op.Resource))+".json")
+}
+
+func (s Server) digest() string {
+	params := maps.Clone(s.Op.Params)
+	delete(params, "OCF_CHECK_LEVEL")
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, params)))
+}
+
+// recall reads the file. One that is missing or damaged remembers nothing.
+func (s Server) recall() memory {
+	var m memory
+	if s.Dir != "" {
+		text, _ := os.ReadFile(s.file())
+		_ = json.Unmarshal(text, &m)
+	}
+	if m.Verdicts == nil || m.Params != s.digest() {
+		m.Verdicts = map[string]verdict{}
+	}
+	return m
+}
+
+// save writes the file in place, because the file is also the lock. If that fails, checks are repeated.
+func (s Server) save(m memory) {
+	if s.Dir == "" {
+		return
+	}
+	m.Params = s.digest()
+	text, _ := json.Marshal(m) // it has only text and times
+	_ = os.MkdirAll(s.Dir, 0o755)
+	_ = os.WriteFile(s.file(), text, 0o600)
+}
+
+// lock says whether no earlier review is still under way.
+func (s Server) lock() (unlock func(), free bool) {
+	if s.Dir == "" {
+		return func() {}, true
+	}
+	f, err := os.OpenFile(s.file(), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return func() {}, true
+	}
+	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	return func() {
+		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a child that is being started may have the descriptor too
+		f.Close()
+	}, !errors.Is(err, unix.EWOULDBLOCK)
+}

@@ -1,0 +1,177 @@
+// Package upkeep is what a recurring monitor does for a server that works: it finds what would fail the next start, notices programs
+// that an upgrade has replaced, and has rotated logs reopened.
+//
+// It only ever warns. It never fails a monitor, nor holds one up for long, even if the server's files are on storage that hangs.
+// Costly checks are remembered in one file for each resource; losing that file only repeats them.
+package upkeep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// ErrUnknown is the answer of a check that could not find out. Its last verdict stands.
+var ErrUnknown = errors.New("the check came to no result")
+
+// Server is a resource's server, as one operation sees it.
+type Server struct {
+	// Dir is for state that ends with the boot; with "" nothing is remembered.
+	Dir string
+	Op  resources.Op
+	// PID finds the main process; 0 if there is none.
+	PID func() int
+	// Files are those that a start reads, and Test says why a start would fail. If Unreadable is set, that is the reason.
+	Files      func() []string
+	Test       func(context.Context) error
+	Unreadable error
+	// Reopen has the server open its logs again.
+	Reopen func(context.Context) error
+	// ReopenReloads says that the server then also loads its configuration and its modules, and exits if it cannot.
+	ReopenReloads bool
+	// IsData tells the open files that are certainly no logs; nil if there are few.
+	IsData func(path string) bool
+	// Checks are the agent's own, by name.
+	Checks map[string]Check
+}
+
+// Check looks for one reason to warn.
+type Check struct {
+	// Files are the files and directories on which the verdict depends. With nil, every monitor runs the check.
+	Files func() []string
+	// Run returns the warning.
+	Run func(context.Context) error
+}
+
+// The names of the checks that every server has.
+const (
+	startCheck  = "start"
+	reopenCheck = "reopen"
+)
+
+// reviewWithin bounds what a monitor spends here: a stop or a promotion has to wait for it.
+const reviewWithin = 10 * time.Second
+
+// Load runs a start or a reload. If that succeeds, it has proven the files, so the next monitor need not test them.
+func (s Server) Load(load func() error) error {
+	files := fingerprint(s.Files())
+	if err := load(); err != nil {
+		return err
+	}
+	s.save(memory{
+		Verdicts: map[string]verdict{startCheck: judged(files, "", time.Now(), 0)},
+		Logs:     openLogs(s.PID(), s.IsData),
+	})
+	return nil
+}
+
+// Start is [Server.Load] for a start, which proves nothing if the server is running already.
+func (s Server) Start(start func() error) error {
+	if s.PID() != 0 {
+		return start()
+	}
+	return s.Load(start)
+}
+
+// Forget drops what was found out about an earlier run of the server.
+func (s Server) Forget() { s.save(memory{}) }
+
+// Review adds the warnings to the result of a recurring monitor that has found the server running. Other results stay as they are.
+func (s Server) Review(ctx context.Context, res resources.Result) resources.Result {
+	if !ocferr.MayWarn(s.Op, res) {
+		return res
+	}
+	within := reviewWithin
+	if end, bounded := ctx.Deadline(); bounded {
+		within = min(within, time.Until(end)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	found := make(chan string, 1)
+	go func() { found <- s.review(ctx) }() // it is left behind if it hangs in the kernel; the lock keeps it the only one
+	var warning string
+	select {
+	case warning = <-found:
+	case <-time.After(within + within/4): // a program that is cut off needs a moment to end
+		warning = s.recall().Warning
+	}
+	if warning == "" {
+		return res
+	}
+	return ocferr.Warn(s.Op, res, errors.New(warning))
+}
+
+// review returns all warnings in one line.
+func (s Server) review(ctx context.Context) string {
+	unlock, free := s.lock()
+	defer unlock()
+	m := s.recall()
+	pid := s.PID()
+	if !free || pid == 0 {
+		return m.Warning
+	}
+	var warnings []string
+	for _, name := range slices.Sorted(maps.Keys(s.Checks)) {
+		warnings = append(warnings, m.check(ctx, name, s.Checks[name]))
+	}
+	unstartable := s.nextStart(ctx, &m)
+	warnings = append(warnings, unstartable)
+	if file := replacedCode(pid); file != "" && unstartable == "" { // else a restart is bad advice
+		warnings = append(warnings, fmt.Sprintf("the server still runs the old %s, which has been replaced; to restart it, run: %s", file, restart(s.Op)))
+	}
+	mayExit := s.ReopenReloads && (unstartable != "" || programReplaced(pid))
+	if !mayExit {
+		warnings = append(warnings, s.reopenLogs(ctx, &m, pid))
+	}
+	m.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
+	s.save(m)
+	return m.Warning
+}
+
+// nextStart warns if the server could not be started again.
+func (s Server) nextStart(ctx context.Context, m *memory) string {
+	if s.Unreadable != nil {
+		return ocferr.NextStart(s.Unreadable).Error()
+	}
+	return m.check(ctx, startCheck, Check{s.Files, func(ctx context.Context) error { return ocferr.NextStart(s.Test(ctx)) }})
+}
+
+// reopenLogs has the logs reopened once after each rotation, and warns if that fails.
+func (s Server) reopenLogs(ctx context.Context, m *memory, pid int) string {
+	open := openLogs(pid, s.IsData)
+	old := rotated(m.Logs, open)
+	if old == "" {
+		m.Logs = open
+		delete(m.Verdicts, reopenCheck)
+		return ""
+	}
+	reopened := false
+	warning := m.check(ctx, reopenCheck, Check{s.Files, func(ctx context.Context) error {
+		if err := s.Reopen(ctx); err != nil {
+			return fmt.Errorf("the server still writes to the rotated log %s: %w", old, err)
+		}
+		reopened = true
+		return nil
+	}})
+	if reopened {
+		m.Logs = openLogs(pid, s.IsData)
+		delete(m.Verdicts, reopenCheck)
+	}
+	return warning
+}
+
+// restart is the command that restarts this instance, and no other of a clone.
+func restart(op resources.Op) string {
+	if op.Meta["clone"] != "" {
+		return fmt.Sprintf("crm -w node standby %s && crm -w node online %[1]s", op.Node)
+	}
+	return "crm resource restart " + cmp.Or(op.Instance, op.Resource)
+}
