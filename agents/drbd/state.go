@@ -25,6 +25,7 @@ type Volume struct {
 	Minor, Disk string
 	Role        string // its own, in DRBD 8; "" where the resource's counts
 	Quorum      bool   // it has DRBD's quorum, or needs none
+	Client      bool   // it is meant to have no disk here
 	// Copies are its disks on the other sides. A side that is meant to have none, such as a tie-breaker, is not among them.
 	Copies []Copy
 }
@@ -39,6 +40,7 @@ const (
 	upToDate   = "UpToDate"
 	consistent = "Consistent"
 	unknown    = "DUnknown"
+	off        = "Off"
 )
 
 // stale are the other states of a disk. In them a volume uses another side's data.
@@ -54,6 +56,13 @@ func (s State) Current() bool { return s.each(func(v Volume) bool { return v.Dis
 func (s State) Whole() bool {
 	return s.Current() && s.each(func(v Volume) bool {
 		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c != Copy{upToDate, "Established"} })
+	})
+}
+
+// Connected tells whether this side is in contact with all others, whatever the state of their data.
+func (s State) Connected() bool {
+	return !slices.Contains(s.Peers, "Unknown") && s.each(func(v Volume) bool {
+		return len(v.Copies) > 0 && !slices.ContainsFunc(v.Copies, func(c Copy) bool { return c.Replication == off })
 	})
 }
 
@@ -139,7 +148,8 @@ func parse(out string) (s State, err error) {
 			}
 		case "device":
 			numbers = append(numbers, has["volume"])
-			s.Volumes = append(s.Volumes, Volume{Minor: has["minor"], Disk: has["disk"], Quorum: cmp.Or(has["quorum"], "yes") == "yes"})
+			s.Volumes = append(s.Volumes, Volume{Minor: has["minor"], Disk: has["disk"], Client: has["client"] == "yes",
+				Quorum: cmp.Or(has["quorum"], "yes") == "yes"})
 		case "connection":
 			s.Peers = append(s.Peers, has["role"])
 			s.Alone = s.Alone || has["connection"] == "StandAlone"

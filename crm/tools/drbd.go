@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -88,8 +89,13 @@ const (
 	peerFenced   exit.Code = 7
 )
 
-// handlerPause is between two looks at the cluster.
-const handlerPause = 100 * time.Millisecond
+const (
+	// The pause between two looks at the cluster grows with the wait, which may last for days.
+	handlerPause        = 100 * time.Millisecond
+	longestHandlerPause = time.Second
+	// requestWithin bounds a request to the cluster, so that a handler soon looks at DRBD again.
+	requestWithin = 5 * time.Second
+)
 
 // mirror is a resource of DRBD, seen from one of its sides.
 type mirror struct {
@@ -98,32 +104,77 @@ type mirror struct {
 	peers         []string
 }
 
-// fence takes the hold, as soon as nobody else may be promoted.
+// fence takes the hold, as soon as nobody else may be promoted. It gives up when DRBD no longer has a reason to ask.
+//
+// DRBD is read after the CIB, and the write requires that version of the CIB. So the hold is never taken on a state of DRBD
+// that is older than a demotion which the cluster has recorded.
 func (m mirror) fence(p *program) error {
-	disk, err := m.kernel.State(p.Ctx, m.resource)
-	if err != nil {
-		return err
-	}
-	if !disk.Current() {
-		return exit.Errorf(exit.Error, "%s: the local data may be outdated (%s), so this node will not block the promotion of its peer", m.resource, disk.Disks())
-	}
+	wasPromoted := false // DRBD also asks on a secondary, before it promotes it
 	for {
-		c, err := p.src.Read(p.Ctx)
+		c, obstacle := p.readSoon()
+		disk, err := m.kernel.State(p.Ctx, m.resource)
+		if err != nil && !wasPromoted {
+			return err
+		}
 		if err == nil {
-			var change source.Change
-			var answer exit.Code
-			if change, answer, err = m.hold(c, p.now); err == nil {
-				if _, _, err = p.src.Write(p.Ctx, change); err == nil {
-					return call.Ended(answer)
-				}
+			if why := needless(disk, wasPromoted); why != "" {
+				return exit.Errorf(exit.Error, "%s: %s, so this node will not block the promotion of its peer", m.resource, why)
+			}
+			wasPromoted = disk.Promoted()
+		}
+		obstacle = cmp.Or(obstacle, err) // a primary's writes may be waiting, so one failed look is no reason to give up
+		if obstacle == nil {
+			change, answer, err := m.hold(c, time.Now())
+			if err == nil {
+				err = p.writeSoon(change)
 			} else if exit.Of(err) != exit.TempFail {
 				return err
 			}
+			if err == nil {
+				return call.Ended(answer)
+			}
+			obstacle = err
 		}
-		if !p.pause(handlerPause) {
-			return fmt.Errorf("%s: %w", m.resource, err)
+		if !p.pause(retryAfter(obstacle, time.Since(p.now))) {
+			return fmt.Errorf("%s: %w", m.resource, obstacle)
 		}
 	}
+}
+
+// needless says why a side must not take the hold; "" if it may.
+func needless(disk drbd.State, wasPromoted bool) string {
+	switch {
+	case !disk.Up:
+		return "the resource is down"
+	case !disk.Current():
+		return fmt.Sprintf("the local data may be outdated (%s)", disk.Disks())
+	case wasPromoted && !disk.Promoted():
+		return "the resource has been demoted"
+	case disk.Connected():
+		return "the mirror is connected again"
+	}
+	return ""
+}
+
+// retryAfter is the pause after a failed attempt. There is none if the CIB has merely changed, as it keeps doing in a failover.
+func retryAfter(err error, waited time.Duration) time.Duration {
+	if exit.Of(err) == exit.Old {
+		return 0
+	}
+	return min(handlerPause+waited/20, longestHandlerPause)
+}
+
+func (p *program) readSoon() (*cib.CIB, error) {
+	ctx, cancel := context.WithTimeout(p.Ctx, requestWithin)
+	defer cancel()
+	return p.src.Read(ctx)
+}
+
+func (p *program) writeSoon(change source.Change) error {
+	ctx, cancel := context.WithTimeout(p.Ctx, requestWithin)
+	defer cancel()
+	_, _, err := p.src.Write(ctx, change)
+	return err
 }
 
 // hold is the change that takes the hold, and what DRBD is told when it is committed. It raises the
@@ -215,12 +266,30 @@ func (m mirror) unfence(p *program) error {
 		if holder == "" {
 			return nil
 		}
+		var notice time.Duration
 		if holder != m.own {
-			notice, err := m.kernel.Notice(p.Ctx, m.resource)
-			if err != nil {
+			if notice, err = m.kernel.Notice(p.Ctx, m.resource); err != nil {
 				return err
 			}
-			p.pause(notice)
+		}
+		if err := m.staysWhole(p, notice); err != nil {
+			return err
+		}
+		v := c.Version()
+		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is in sync",
+			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.id("", top.BaseID))}}})
+		if !slices.Contains([]exit.Code{exit.Old, exit.TempFail}, exit.Of(err)) || !p.pause(retryAfter(err, time.Since(p.now))) {
+			return err
+		}
+	}
+}
+
+// staysWhole watches the mirror for some time, and returns an error as soon as it is not whole.
+func (m mirror) staysWhole(p *program, left time.Duration) error {
+	for {
+		step := min(left, longestHandlerPause)
+		if !p.pause(step) {
+			return fmt.Errorf("%s: the fencing constraint stays in place: %w", m.resource, p.Ctx.Err())
 		}
 		disk, err := m.kernel.State(p.Ctx, m.resource)
 		if err != nil {
@@ -229,11 +298,9 @@ func (m mirror) unfence(p *program) error {
 		if !disk.Whole() {
 			return exit.Errorf(exit.TempFail, "%s is not fully in sync: the fencing constraint stays in place", m.resource)
 		}
-		v := c.Version()
-		_, _, err = p.src.Write(p.Ctx, source.Change{Expect: &v, Client: "drbd-unfence-peer", Comment: m.resource + ": the mirror is in sync",
-			Ops: []cib.Op{{Kind: cib.OpDelete, Section: "constraints", Data: cib.New("rsc_location", "id", m.id("", top.BaseID))}}})
-		if !slices.Contains([]exit.Code{exit.Old, exit.TempFail}, exit.Of(err)) || p.Ctx.Err() != nil {
-			return err
+		left -= step
+		if left == 0 {
+			return nil
 		}
 	}
 }

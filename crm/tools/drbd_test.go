@@ -196,3 +196,23 @@ func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	s.play(drbdHandler("drbd-unfence-peer", "", afterwards(mirror.unfence, nil), s.kernel).Run, step{"", 0, ""})
 	s.held("")
 }
+
+// The handler of b waits, because a is promoted too. By the time that a is gone, so is the reason to ask.
+func TestHandlerEndsWithItsReason(t *testing.T) {
+	promoted := strings.NewReplacer("Secondary", "Primary").Replace
+	for why, later := range map[string]string{
+		"has been demoted": diskAlone,
+		"connected again":  promoted(diskWhole),
+		"is down":          "exists -\n",
+		"may be outdated":  promoted(strings.Replace(diskAlone, "disk:UpToDate", "disk:Diskless", 1)),
+	} {
+		s := newSide(t, "b", twoSides, promoted(diskAlone))
+		disk := filepath.Join(filepath.Dir(s.kernel.Setup), "disk")
+		script := "#!/bin/sh\ncat " + disk + "\necho '" + later + "' >" + disk + "\nsed -i 's/" + aOnline + "/" + aSilent + "/' " + s.path + "\n"
+		if err := os.WriteFile(s.kernel.Setup, []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s.fence(1, why)
+		s.held("")
+	}
+}
