@@ -3,10 +3,12 @@ package health
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"systole/crm/command"
 	"systole/crm/problem"
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // This file finds the resources that run, but for which a failover may not work.
@@ -27,6 +29,7 @@ func (c *cluster) degraded() {
 		failed, hasFailed := c.find(problem.Failed, v.name)
 		failed.Nodes = slices.DeleteFunc(slices.Clone(failed.Nodes), func(n string) bool { return slices.Contains(nodes, n) })
 		offline, isOffline := c.find(problem.NodeOffline, awaited...)
+		resting := c.onStandby(v)
 		why := ""
 		switch {
 		case starting != nil && (nodes == nil || alone):
@@ -38,14 +41,43 @@ func (c *cluster) degraded() {
 		case alone && isOffline:
 			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
+		case slices.ContainsFunc(reasons, asksForCommand):
+			p.Handling = problem.NeedsPerson
+			p.Remedy = "Follow the resource agent's advice; %s shows what led to the problem."
+		case alone && resting != nil:
+			why = "There is no replica, because " + subject(resting, "is", "are") + " in standby"
+			p.Handling = problem.Deliberate
+			p.Command = "crm node online " + resting[0]
+			p.Remedy = "Run %s to bring the replica back."
 		}
 		p.Cause = sentences(slices.Concat([]string{why}, reasons, []string{"A failover may not work now"})...)
 		c.add(p)
 	}
 }
 
+// asksForCommand tells whether an agent's reason asks the administrator to run something. Waiting does not help then.
+func asksForCommand(reason string) bool { return strings.Contains(reason, ` run "`) }
+
+// onStandby returns the nodes in standby on which a service was stopped.
+func (c *cluster) onStandby(v *service) (nodes []string) {
+	for i := range c.s.Nodes {
+		node := &c.s.Nodes[i]
+		if !node.Standby || node.Pending {
+			continue
+		}
+		for op := range command.ReadRecord(node.State).History(v.name).Operations() {
+			if op.Action() == resources.ActionStop {
+				nodes = append(nodes, node.Name)
+				break
+			}
+		}
+	}
+	return nodes
+}
+
 // complaints returns the nodes on which the monitor of a service answers "degraded", and its reasons.
 func (c *cluster) complaints(v *service) (nodes, reasons []string) {
+	saidBy := map[string][]string{}
 	for _, r := range v.instances {
 		if !c.serving(r) {
 			continue
@@ -53,9 +85,17 @@ func (c *cluster) complaints(v *service) (nodes, reasons []string) {
 		node := &c.s.Nodes[r.Active[0]]
 		for op := range command.ReadRecord(node.State).History(r.HistoryName()).Operations() {
 			if op.Interval() > 0 && isDegraded(op) && !slices.Contains(nodes, node.Name) {
-				nodes, reasons = append(nodes, node.Name), append(reasons, "On "+node.Name+": "+cmp.Or(op.Reason(), "its agent gave no reason"))
+				reason := cmp.Or(op.Reason(), "its agent gave no reason")
+				if saidBy[reason] == nil {
+					reasons = append(reasons, reason)
+				}
+				saidBy[reason] = append(saidBy[reason], node.Name)
+				nodes = append(nodes, node.Name)
 			}
 		}
+	}
+	for i, reason := range reasons {
+		reasons[i] = "On " + some(saidBy[reason]) + ": " + reason
 	}
 	return nodes, reasons
 }
