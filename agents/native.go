@@ -49,7 +49,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"Stateful":   dummy.New("Stateful", dummies),
 		"apache":     apache.Agent{Lease: cfg.Lease, Dir: tmp},
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
-		"drbd":       drbd.New(drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Log: cfg.Log}),
+		"drbd":       drbd.New(drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, Fencing: cluster.Fencing, Log: cfg.Log}),
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),

@@ -92,6 +92,23 @@ func (r record) Active(ctx context.Context, op resources.Op) ([]string, error) {
 	return activeNodes(doc, cmp.Or(op.Instance, op.Resource))
 }
 
+// Fencing tells whether the cluster fences nodes. crm_mon knows the option's other names, its rules and its default.
+func (r record) Fencing(ctx context.Context, op resources.Op) (bool, error) {
+	doc, err := r.tool(ctx, op, "crm_mon", "--output-as=xml", "--exclude=all", "--include=options")
+	if err != nil {
+		return false, err
+	}
+	var result struct {
+		Options struct {
+			Fencing bool `xml:"stonith-enabled,attr"`
+		} `xml:"summary>cluster_options"`
+	}
+	if err := xml.Unmarshal(doc, &result); err != nil {
+		return false, fmt.Errorf("cannot parse the output of crm_mon: %w", err)
+	}
+	return result.Options.Fencing, nil
+}
+
 func (r record) tool(ctx context.Context, op resources.Op, name string, args ...string) ([]byte, error) {
 	op.Params = nil // the tool has no use for passwords
 	path, env := filepath.Join(cmp.Or(r.cfg.OCF.SbinDir, "/usr/sbin"), name), r.cfg.OCF.Environ(op)

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,7 +29,11 @@ type Config struct {
 	Score func(ctx context.Context, op resources.Op, score int, delay time.Duration) error
 	// Whole is told while both sides have everything: nobody need be kept from a promotion then. It may be nil.
 	Whole func(ctx context.Context, op resources.Op, resource string) error
-	Log   *slog.Logger // nil discards
+	// Active returns the nodes on which the resource is not proven to be stopped. It may be nil.
+	Active func(ctx context.Context, op resources.Op) ([]string, error)
+	// Fencing tells whether the cluster fences nodes. It may be nil.
+	Fencing func(ctx context.Context, op resources.Op) (bool, error)
+	Log     *slog.Logger // nil discards
 }
 
 // Agent has no state and is safe for concurrent use.
@@ -209,10 +212,8 @@ func (m mirror) stop(ctx context.Context) error {
 	if err != nil || !s.Up {
 		return err
 	}
-	if s.Promoted() {
-		if err := m.demote(ctx); err != nil {
-			return err
-		}
+	if err := m.resign(ctx, s); err != nil {
+		return err
 	}
 	if m.values.Bool("stop_outdates_secondary") && s.peerPromoted() {
 		if err := m.adm(ctx, "outdate", m.name); err != nil {
@@ -233,15 +234,18 @@ func (m mirror) stop(ctx context.Context) error {
 }
 
 // promote asks the kernel until it agrees or the time is over. It refuses while it sees the other
-// side promoted: that one may have died a moment ago, which DRBD notices by its own pings.
+// side promoted: that one may have died a moment ago.
 func (m mirror) promote(ctx context.Context) error {
-	for {
+	for first := true; ; first = false {
 		s, err := m.up(ctx)
 		if err != nil {
 			return err
 		}
 		if err := s.unfit(); err != nil {
 			return fmt.Errorf("%s cannot be promoted: %w", m.name, err)
+		}
+		if first {
+			m.dropDeadPeer(ctx, s)
 		}
 		refused := m.role(ctx, primary, m.name, s)
 		if refused == nil {
@@ -262,12 +266,37 @@ func (m mirror) promote(ctx context.Context) error {
 	return nil
 }
 
-// demote asks until nobody uses a device any more: what was unmounted a moment ago may still be looked at.
 func (m mirror) demote(ctx context.Context) error {
+	s, err := m.up(ctx)
+	if err != nil {
+		return err
+	}
+	return m.resign(ctx, s)
+}
+
+// resign leaves this side secondary, and without a fence-peer handler.
+func (m mirror) resign(ctx context.Context, s State) error {
+	if s.Promoted() {
+		m.awaitHandlers(ctx) // one may be about to record that the peer lacks the last writes
+		if err := m.makeSecondary(ctx, s); err != nil {
+			return err
+		}
+	}
+	if len(m.helpers()) == 0 {
+		return nil
+	}
+	if err := m.endHandlers(ctx); err != nil {
+		return err
+	}
 	s, err := m.up(ctx)
 	if err != nil || !s.Promoted() {
 		return err
 	}
+	return m.makeSecondary(ctx, s) // the handler's answer has completed a promotion that had timed out
+}
+
+// makeSecondary asks until nobody uses a device any more: what was unmounted a moment ago may still be looked at.
+func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 	for {
 		refused := m.role(ctx, secondary, m.name, s)
 		if refused != nil && !rest(ctx) {
@@ -294,6 +323,9 @@ func (m mirror) monitor(ctx context.Context) error {
 		m.rate(ctx, s)
 	}
 	if !s.Promoted() {
+		if warning := m.warning(ctx, s); warning != "" {
+			return ocferr.Errorf(resources.Degraded, "%s", warning)
+		}
 		return nil
 	}
 	if err := s.broken(); err != nil {
@@ -302,8 +334,8 @@ func (m mirror) monitor(ctx context.Context) error {
 	if !m.op.IsProbe() {
 		m.whole(ctx, s)
 	}
-	if slices.Contains(s.Suspended, "user") {
-		return ocferr.Errorf(resources.DegradedPromoted, "I/O on %s is suspended until you run \"drbdadm resume-io %[1]s\"", m.name)
+	if warning := m.warning(ctx, s); warning != "" {
+		return ocferr.Errorf(resources.DegradedPromoted, "%s", warning)
 	}
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }

@@ -45,6 +45,7 @@ case "${0##*/} $1" in
 	sed -i '1s/role:Secondary/role:Primary/' state ;;
 "drbdsetup secondary") if [ -s refusals ]; then sed -i 1d refusals; echo "State change failed: (-12) Device is held open by someone" >&2; exit 11; fi
 	sed -i '1s/role:Primary/role:Secondary/' state ;;
+"drbdsetup show") [ ! -e shown ] || cat shown ;;
 "drbdadm adjust") cp up state ;;
 "drbdsetup down") echo 'exists -' > state ;;
 "drbdadm dump") [ "$2" = r0 ] || { echo "'$2' not defined in your config (for this host)." >&2; exit 1; } ;;
@@ -89,18 +90,30 @@ func (f *fake) calls() string {
 // does runs an action, which must end with the code; params are NAME=VALUE.
 func (f *fake) does(action resources.Action, code resources.Code, params ...string) resources.Result {
 	f.Helper()
-	op := resources.Op{Resource: "disk", Action: action, Interval: time.Second, Params: map[string]string{"drbd_resource": "r0", "wfc_timeout": "0"}}
+	r := f.execute(action, params)
+	if r.Code != code {
+		f.Fatalf("%s: code %d, want %d: %+v\n%s", action, r.Code, code, r, f.calls())
+	}
+	return r
+}
+
+// runs is like does, but also accepts the code with a warning.
+func (f *fake) runs(action resources.Action, code resources.Code, params ...string) {
+	f.Helper()
+	if r := f.execute(action, params); r.Code.Plain() != code {
+		f.Fatalf("%s: code %d, want %d: %+v\n%s", action, r.Code, code, r, f.calls())
+	}
+}
+
+func (f *fake) execute(action resources.Action, params []string) resources.Result {
+	op := resources.Op{Resource: "disk", Node: "a", Action: action, Interval: time.Second, Params: map[string]string{"drbd_resource": "r0", "wfc_timeout": "0"}}
 	for _, p := range params {
 		name, value, _ := strings.Cut(p, "=")
 		op.Params[name] = value
 	}
 	ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 	defer cancel()
-	r := f.agent.Execute(ctx, op)
-	if r.Code != code {
-		f.Fatalf("%s: code %d, want %d: %+v\n%s", action, r.Code, code, r, f.calls())
-	}
-	return r
+	return f.agent.Execute(ctx, op)
 }
 
 func TestLife(t *testing.T) {
@@ -143,9 +156,9 @@ func TestWholeIsTold(t *testing.T) {
 		with("role:Secondary", "role:Primary", "peer-disk:UpToDate", "peer-disk:DUnknown"):          0,
 	} {
 		f := newFake(t, state)
-		f.does("monitor", resources.RunningPromoted)
+		f.runs("monitor", resources.RunningPromoted)
 		f.does("demote", resources.OK)
-		f.does("monitor", resources.OK)
+		f.runs("monitor", resources.OK)
 		if f.whole != want {
 			t.Errorf("told %d times, want %d, of\n%s", f.whole, want, state)
 		}
@@ -166,7 +179,7 @@ func TestOldDataIsNotPromoted(t *testing.T) {
 			if calls := f.calls(); strings.Contains(calls, "primary") {
 				t.Errorf("it was tried: %s", calls)
 			}
-			f.does("monitor", resources.OK)
+			f.does("monitor", resources.Degraded)
 			if f.score != -1 {
 				t.Errorf("promotion score %d", f.score)
 			}
@@ -221,7 +234,7 @@ func TestScores(t *testing.T) {
 			params = append(params, c.params)
 		}
 		f.agent.Execute(t.Context(), resources.Op{})
-		f.does("monitor", map[bool]resources.Code{false: resources.OK, true: resources.RunningPromoted}[strings.Contains(c.state, "name:r0 role:Primary")], params...)
+		f.runs("monitor", map[bool]resources.Code{false: resources.OK, true: resources.RunningPromoted}[strings.Contains(c.state, "name:r0 role:Primary")], params...)
 		if f.score != c.want {
 			t.Errorf("score %d, want %d with %q in\n%s", f.score, c.want, c.params, c.state)
 		}
@@ -241,7 +254,7 @@ func TestScoresThatWait(t *testing.T) {
 	}{{"start", lost, false}, {"monitor", lost, true}, {"monitor", together, false}, {"promote", lost, false},
 		{"monitor", strings.ReplaceAll(lost, " disk:UpToDate", " disk:Outdated"), false}, {"stop", together, true}} {
 		f.write("state", c.state)
-		f.does(c.action, resources.OK)
+		f.runs(c.action, resources.OK)
 		if (f.delay > 0) != c.waits {
 			t.Errorf("%s: the score %d waits %v in\n%s", c.action, f.score, f.delay, c.state)
 		}

@@ -10,6 +10,8 @@ var Metadata = resources.Metadata{
 		"The cluster must have fencing. In the DRBD configuration, set \"fencing resource-and-stonith\" and use Systole's drbd-fence-peer program as the fence-peer handler. Use drbd-unfence-peer as the after-resync-target handler in DRBD 8.4, or as the unfence-peer handler in DRBD 9. " +
 		"All volumes of the resource change role together, and the volume in the worst state determines the promotion score. " +
 		"A node gets no promotion score if it lacks DRBD quorum or its I/O is suspended. If such a node is already promoted, its monitor operation fails. However, I/O that is suspended by fencing or by \"drbdadm suspend-io\" neither removes the score nor fails the monitor. " +
+		"A recurring monitor reports the resource as degraded if the mirror is disconnected, syncing or without a disk, " +
+		"if its settings can lose acknowledged writes, or if its resource file would fail the next start. " +
 		"The agent does not need clone notifications. Disable DRBD's systemd unit (systemctl disable drbd).",
 	Parameters: []resources.Parameter{
 		{Name: "drbd_resource", Type: resources.ParamString, Required: true, Unique: true, Short: "DRBD resource",

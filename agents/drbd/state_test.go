@@ -70,20 +70,21 @@ func TestStates(t *testing.T) {
 	}{
 		"tie-breaker":           {nine, resources.RunningPromoted, 10000, true},
 		"tie-breaker lost":      {but("Established peer-disk:Diskless", "Off peer-disk:DUnknown"), resources.RunningPromoted, 10000, true},
-		"tie-breaker only":      {but("Established peer-disk:UpToDate", "Off peer-disk:DUnknown"), resources.RunningPromoted, 10000, false},
-		"peer has lost a disk":  {but("peer-client:yes", "peer-client:no"), resources.RunningPromoted, 10000, false},
+		"tie-breaker only":      {but("Established peer-disk:UpToDate", "Off peer-disk:DUnknown"), resources.DegradedPromoted, 10000, false},
+		"peer has lost a disk":  {but("peer-client:yes", "peer-client:no"), resources.DegradedPromoted, 10000, false},
 		"no quorum":             {but("quorum:yes", "quorum:no"), resources.FailedPromoted, -1, true},
-		"secondary, no quorum":  {but("Primary", "Secondary", "quorum:yes", "quorum:no", "Established peer-disk:UpToDate", "Off peer-disk:DUnknown"), resources.OK, -1, false},
+		"secondary, no quorum":  {but("Primary", "Secondary", "quorum:yes", "quorum:no", "Established peer-disk:UpToDate", "Off peer-disk:DUnknown"), resources.Degraded, -1, false},
 		"waits for fence-peer":  {but(" suspended:no", " suspended:fencing"), resources.RunningPromoted, 10000, true},
 		"suspended by hand":     {but(" suspended:no", " suspended:user"), resources.DegradedPromoted, 10000, true},
+		"secondary, suspended":  {but("Primary", "Secondary", " suspended:no", " suspended:user"), resources.Degraded, 10000, true},
 		"suspended, two causes": {but(" suspended:no", " suspended:fencing,quorum"), resources.FailedPromoted, -1, true},
 		"suspended, new cause":  {but(" suspended:no", " suspended:weather"), resources.FailedPromoted, -1, true},
 		"I/O fails":             {but("failures:no", "failures:yes"), resources.FailedPromoted, -1, true},
 		"new state of a disk":   {but(" disk:UpToDate", " disk:Splendid"), resources.FailedPromoted, -1, false},
 		"new role":              {but("Primary", "Tertiary"), resources.ErrGeneric, 0, true},
-		"one volume behind":     {second("Inconsistent", upToDate), resources.OK, 10, false},
-		"one volume is nowhere": {second("Inconsistent", "Diskless"), resources.OK, -1, false},
-		"one copy behind":       {second(upToDate, "Outdated"), resources.OK, 10000, false},
+		"one volume behind":     {second("Inconsistent", upToDate), resources.Degraded, 10, false},
+		"one volume is nowhere": {second("Inconsistent", "Diskless"), resources.Degraded, -1, false},
+		"one copy behind":       {second(upToDate, "Outdated"), resources.Degraded, 10000, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFake(t, c.state)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -72,11 +72,22 @@ func (t Tools) version() (string, error) {
 
 // adm has drbdadm do something by the configuration.
 func (t Tools) adm(ctx context.Context, args ...string) error {
+	_, err := t.ask(ctx, args...)
+	return err
+}
+
+// ask returns what drbdadm prints.
+func (t Tools) ask(ctx context.Context, args ...string) (string, error) {
 	if t.conf != "" {
 		args = append([]string{"--config-file=" + t.conf}, args...)
 	}
-	_, err := run(ctx, t.Adm, args...)
-	return err
+	return run(ctx, t.Adm, args...)
+}
+
+// settings are those that the kernel uses now.
+func (t Tools) settings(ctx context.Context, resource string) (settings, error) {
+	out, err := run(ctx, t.system().Setup, "show", "--show-defaults", resource)
+	return parseSettings(out), err
 }
 
 // role asks the kernel for another role of all volumes, and never forces it: a side without the newest data is not promoted.
@@ -99,21 +110,19 @@ func (t Tools) role(ctx context.Context, to, resource string, s State) (refused 
 
 // Notice is how long the kernel may take to see that the other side is gone.
 func (t Tools) Notice(ctx context.Context, resource string) (d time.Duration, err error) {
-	out, err := run(ctx, t.system().Setup, "show", "--show-defaults", resource)
+	live, err := t.settings(ctx, resource)
 	if err != nil {
 		return 0, err
 	}
-	pings := regexp.MustCompile(`(ping-int|ping-timeout|timeout)\s+(\d+);`)
-	for _, m := range pings.FindAllStringSubmatch(out, -1) {
-		n, _ := strconv.Atoi(m[2]) // digits
-		unit := time.Second / 10
-		if m[1] == "ping-int" {
-			unit = time.Second
+	// A busy connection is found dead only after two ping intervals.
+	units := map[string]time.Duration{"ping-int": 2 * time.Second, "ping-timeout": time.Second / 10, "timeout": time.Second / 10}
+	for _, s := range live {
+		if n, err := strconv.Atoi(s.value); err == nil {
+			d += time.Duration(n) * units[s.name]
 		}
-		d += time.Duration(n) * unit
 	}
 	if d == 0 {
-		return 0, fmt.Errorf("drbdsetup does not report ping-int and ping-timeout for %s: %.80q", resource, out)
+		return 0, fmt.Errorf("drbdsetup does not report ping-int and ping-timeout for %s", resource)
 	}
 	return d, nil
 }
@@ -128,6 +137,9 @@ func run(ctx context.Context, path string, args ...string) (string, error) {
 	case exit.Killed:
 		return "", fmt.Errorf("%s %s: did not finish within the operation's timeout", path, strings.Join(args, " "))
 	case exit.Code != 0:
+		if slices.Contains(args, "dump") || slices.Contains(args, "show") {
+			exit.Stdout = nil // it has the shared secret
+		}
 		return "", fmt.Errorf("%s %s: exit %d: %s", path, strings.Join(args, " "), exit.Code, exit.Text())
 	}
 	return string(exit.Stdout), nil

@@ -20,7 +20,8 @@ resource site {
         c-fill-target 1M;
         c-min-rate 8M;
     }
-    # DRBD notices a dead peer within 1.5 s. A busy disk may take 11 s for a write (ko-count times timeout).
+    # DRBD notices a dead peer after up to 2.5 s (twice ping-int, plus ping-timeout). A failover does not wait for that.
+    # A busy disk may take 11 s for a write (ko-count times timeout).
     # After a split brain, nothing is discarded: the two sides stay disconnected until you choose which data to keep.
     net {
 {{- if eq .drbd "9"}}

@@ -23,7 +23,7 @@ resource site {
         c-min-rate 8M;
     }
     # DRBD refuses to promote while it believes that the peer is alive. It detects a dead peer
-    # within 1.5 s, before the cluster has fenced it. A busy disk may take 11 s for a write
+    # within 2.5 s, unless the agent does so first. A busy disk may take 11 s for a write
     # (ko-count times timeout). After a split brain, data is never discarded automatically (see
     # README.md).
     net {

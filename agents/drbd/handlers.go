@@ -1,0 +1,58 @@
+package drbd
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/proc"
+	"systole/agents/process"
+)
+
+// This file sees to it that no fence-peer handler outlives a demotion. DRBD 8.4 lets a resource be taken down while a kernel
+// thread waits for the handler, and the kernel panics when the handler then answers.
+
+// handlerGrace is how long a handler gets to end by itself. drbd-fence-peer looks at DRBD at least once a second.
+const handlerGrace = 2 * time.Second
+
+// helpers are the processes `drbdadm fence-peer RESOURCE`, through which the kernel calls the handler.
+func (m mirror) helpers() []proc.Process {
+	isHelper := func(p proc.Process) bool {
+		return strings.HasPrefix(p.Name, "drbdadm") && strings.HasSuffix(strings.TrimSpace(p.Command), " fence-peer "+m.name)
+	}
+	return proc.Select(func(pid int) bool { return proc.Is(pid, isHelper) })
+}
+
+// awaitHandlers waits for the end of all handlers, and tells whether it came in time.
+func (m mirror) awaitHandlers(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, handlerGrace)
+	defer cancel()
+	for len(m.helpers()) > 0 {
+		if !rest(ctx) {
+			return false
+		}
+	}
+	return true
+}
+
+// endHandlers returns when no handler is left. It kills those that do not notice a demotion: other people's, and ours if it
+// was called before an upgrade or for a promotion that has timed out. DRBD takes that as no answer, and changes nothing.
+func (m mirror) endHandlers(ctx context.Context) error {
+	if m.awaitHandlers(ctx) {
+		return nil
+	}
+	all := proc.Select(func(int) bool { return true })
+	family := m.helpers()
+	for i := 0; i < len(family); i++ {
+		for _, p := range all {
+			if p.Parent == family[i].PID {
+				family = append(family, p)
+			}
+		}
+	}
+	inFamily := func(p proc.Process) bool {
+		return slices.ContainsFunc(family, func(f proc.Process) bool { return f.PID == p.PID && f.Session == p.Session })
+	}
+	return process.EndAll(ctx, "the fence-peer handler of "+m.name, func(pid int) bool { return proc.Is(pid, inFamily) })
+}

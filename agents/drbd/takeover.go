@@ -1,0 +1,79 @@
+package drbd
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// This file saves a promotion the seconds that DRBD needs to notice that the primary has died.
+//
+// Dropping the connection only does early what DRBD's pings would do. It forces no promotion: DRBD still calls its fence-peer
+// handler. But a live connection is the last defence against a wrong proof, such as a mistaken "stonith_admin --confirm". So the
+// connection is kept if the peer's kernel answers. In a switchover the peer is secondary, and nothing here runs.
+
+const (
+	// knocks is more than one, because a packet may be lost.
+	knocks = 2
+	// knockWithin is far longer than a round trip on a network that is fit for synchronous replication.
+	knockWithin = 100 * time.Millisecond
+	// reconnectWithin bounds a command that must run even if the operation's time is over.
+	reconnectWithin = 10 * time.Second
+)
+
+// dropDeadPeer ends the connection to a primary that is off. If that fails, the promotion waits for DRBD.
+func (m mirror) dropDeadPeer(ctx context.Context, s State) {
+	takesOver := !s.Promoted() && s.Current() && slices.Equal(s.Peers, []string{primary})
+	if !takesOver || !m.onlyInstance(ctx) || !m.peerSilent(ctx) {
+		return
+	}
+	dropped := m.adm(ctx, "disconnect", "--force", m.name)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectWithin)
+	defer cancel()
+	listens := m.adm(ctx, "connect", m.name) // for the peer's return
+	if err := errors.Join(dropped, listens); err != nil {
+		m.cfg.Log.Warn("cannot reset the DRBD connection to a peer that is off", "rsc", m.op.Resource, "err", err)
+	}
+}
+
+// onlyInstance tells whether the cluster has proof that the resource runs on no other node.
+func (m mirror) onlyInstance(ctx context.Context) bool {
+	if m.cfg.Active == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, tellWithin)
+	defer cancel()
+	active, err := m.cfg.Active(ctx, m.op)
+	return err == nil && slices.Equal(active, []string{m.op.Node})
+}
+
+// peerSilent tells whether the peer answers at none of its DRBD addresses.
+func (m mirror) peerSilent(ctx context.Context) bool {
+	live, err := m.settings(ctx, m.name)
+	peers := live.peers()
+	if err != nil || len(peers) == 0 {
+		return false
+	}
+	for _, peer := range slices.Repeat(peers, knocks) {
+		if !unanswered(ctx, peer) {
+			return false
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// unanswered tries to connect. A refusal is an answer.
+func unanswered(ctx context.Context, peer netip.AddrPort) bool {
+	dialer := net.Dialer{Timeout: knockWithin}
+	conn, err := dialer.DialContext(ctx, "tcp", peer.String())
+	if err == nil {
+		conn.Close()
+		return false
+	}
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout() || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
+}

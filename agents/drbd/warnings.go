@@ -1,0 +1,181 @@
+package drbd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/agents/internal/ocferr"
+	"systole/resources"
+)
+
+// This file says why a mirror that runs would not survive a failover. Each change of a warning is a write to the cluster, so no
+// warning has a figure or one of the states that a connection passes through. A warning says `run "COMMAND"` only if it will
+// not clear by itself (see crm/health).
+
+// manual is the page with the repairs.
+const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
+
+// reviewWithin bounds the look at the settings, which must never make a monitor time out.
+const reviewWithin = 10 * time.Second
+
+// warning returns the gravest one, or "". A probe only finds out the role: its result would stay on record.
+func (m mirror) warning(ctx context.Context, s State) string {
+	if s.Promoted() && slices.Contains(s.Suspended, "user") {
+		return fmt.Sprintf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
+	}
+	if m.op.IsProbe() {
+		return ""
+	}
+	if fault := s.fault(m.name); fault != "" {
+		return fault
+	}
+	limit := reviewWithin
+	if end, bounded := ctx.Deadline(); bounded {
+		limit = min(limit, time.Until(end)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	warning := m.review(ctx)
+	if ctx.Err() != nil {
+		return ""
+	}
+	return warning
+}
+
+// fault says why the data is not on all disks, or why this side could not be promoted; "" if all is well.
+func (s State) fault(name string) string {
+	detached := func(disk string) bool { return disk == "Diskless" || disk == "Failed" || disk == "Detaching" }
+	var own, peers, links []string
+	for _, v := range s.Volumes {
+		if !v.Client {
+			own = append(own, v.Disk)
+		}
+		for _, c := range v.Copies {
+			peers = append(peers, c.Disk)
+			links = append(links, c.Replication)
+		}
+	}
+	anyLink := func(states ...string) bool {
+		return slices.ContainsFunc(links, func(link string) bool { return slices.Contains(states, link) })
+	}
+	ownOld := firstExcept(own, upToDate)
+	peerOld := firstExcept(peers, upToDate)
+	oddLink := firstExcept(links, "Established", "VerifyS", "VerifyT")
+	mirrored := s.each(func(v Volume) bool { return len(v.Copies) > 0 })
+	mirror := "the mirror " + name
+	if ownOld != "" && anyLink(off) {
+		mirror += ", whose local disk is " + ownOld + ","
+	}
+	switch {
+	case slices.ContainsFunc(own, detached):
+		return fmt.Sprintf(`the mirror %s has lost its local disk (Diskless); repair the disk, then run "drbdadm attach %[1]s" on this node`, name)
+	case s.Alone, !mirrored:
+		return fmt.Sprintf(`%s is disconnected (StandAlone); run "drbdadm connect %s" on this node. `+
+			`If it disconnects again, see "Repair a split brain" in %s`, mirror, name, manual)
+	case anyLink(off):
+		return mirror + " has no connection to its peer (Connecting); check that DRBD is up there and that no firewall blocks its TCP port"
+	case slices.ContainsFunc(peers, detached):
+		return fmt.Sprintf(`%s has no disk on its peer (Diskless); repair that disk, then run "drbdadm attach %s" there`, mirror, name)
+	case anyLink("PausedSyncS", "PausedSyncT"):
+		return fmt.Sprintf(`%s is behind, and its resync is paused (PausedSync); "drbdadm resume-sync %s" on both nodes resumes it`, mirror, name)
+	case anyLink("SyncTarget", "StartingSyncT", "WFBitMapT", "WFSyncUUID"):
+		return fmt.Sprintf(`%s is syncing, and the local disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
+	case anyLink("SyncSource", "StartingSyncS", "WFBitMapS"):
+		return fmt.Sprintf(`%s is syncing, and the peer's disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
+	case oddLink != "":
+		return fmt.Sprintf("%s is not replicating writes (%s); check the network for congestion", mirror, oddLink)
+	case ownOld != "":
+		return fmt.Sprintf("%s is not syncing, although the local disk is %s; see %s", mirror, ownOld, manual)
+	case peerOld != "":
+		return fmt.Sprintf("%s is not syncing, although the peer's disk is %s; see %s", mirror, peerOld, manual)
+	case slices.Contains(s.Suspended, "user"):
+		return fmt.Sprintf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
+	}
+	if err := s.unfit(); err != nil {
+		return fmt.Sprintf("%s cannot be promoted: %v", mirror, err)
+	}
+	return ""
+}
+
+// firstExcept returns the first word that is not one of the good ones, or "".
+func firstExcept(words []string, good ...string) string {
+	for _, w := range words {
+		if !slices.Contains(good, w) {
+			return w
+		}
+	}
+	return ""
+}
+
+// review warns of settings that would fail the next start or promotion, or that lose acknowledged writes.
+func (m mirror) review(ctx context.Context) string {
+	file, err := m.startable(ctx)
+	if err != nil {
+		return fmt.Sprintf(`the next start or promotion of %s would fail: %v; correct that, then run "drbdadm adjust %[1]s"`, m.name, err)
+	}
+	live, err := m.settings(ctx, m.name)
+	if err != nil {
+		return fmt.Sprintf("the settings of the mirror %s cannot be checked: %v", m.name, err)
+	}
+	both := slices.Concat(live, file)
+	const unsafe = `the mirror %s can lose acknowledged writes with "%s %s"; set "%[2]s %[4]s" in its resource file, ` +
+		`then run "drbdadm adjust %[1]s", on both nodes`
+	if protocol := firstExcept(both.values("protocol"), "C"); protocol != "" {
+		return fmt.Sprintf(unsafe, m.name, "protocol", protocol, "C")
+	}
+	if policy := firstExcept(both.values("on-congestion"), "block"); policy != "" {
+		return fmt.Sprintf(unsafe, m.name, "on-congestion", policy, "block")
+	}
+	fencing := firstExcept(both.values("fencing"), "resource-and-stonith")
+	hasQuorum := firstExcept(live.values("quorum"), "off") != "" // in DRBD 9 it takes the place of fencing
+	if fencing != "" && !hasQuorum && m.clusterFences(ctx) {
+		return "the cluster has fencing, but " + fmt.Sprintf(unsafe, m.name, "fencing", fencing, "resource-and-stonith")
+	}
+	return ""
+}
+
+// startable checks what a start and a promotion need, and returns the settings of the resource file.
+func (m mirror) startable(ctx context.Context) (settings, error) {
+	if err := m.fits(); err != nil {
+		return nil, err
+	}
+	dump, err := m.ask(ctx, "dump", m.name)
+	if ocferr.Is(err, resources.ErrInstalled) { // drbdsetup has just answered, so their package is being replaced
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	disks, err := m.ask(ctx, "sh-ll-dev", m.name)
+	if err != nil {
+		return nil, err
+	}
+	for disk := range strings.FieldsSeq(disks) {
+		if _, err := os.Stat(disk); err != nil && filepath.IsAbs(disk) {
+			return nil, fmt.Errorf("its resource file names the disk %s, which does not exist", disk)
+		}
+	}
+	file := parseSettings(dump)
+	for _, command := range file.values("fence-peer") {
+		program, _, _ := strings.Cut(command, " ")
+		if _, err := exec.LookPath(program); err != nil && filepath.IsAbs(program) {
+			return nil, fmt.Errorf("its fence-peer handler %s is not an executable file", program)
+		}
+	}
+	return file, nil
+}
+
+// clusterFences tells whether the cluster is known to have fencing.
+func (m mirror) clusterFences(ctx context.Context) bool {
+	if m.cfg.Fencing == nil {
+		return false
+	}
+	fences, err := m.cfg.Fencing(ctx, m.op)
+	return err == nil && fences
+}
