@@ -22,6 +22,7 @@ import (
 
 	"systole/agents/process"
 	"systole/agents/realserver/survey"
+	"systole/conf/release"
 	"systole/crm/api"
 )
 
@@ -45,6 +46,7 @@ type Machine struct {
 	Node  string `json:"node"`
 	Error string `json:"error,omitempty"` // why nothing else is known
 
+	Release  string       `json:"release"` // of Systole; empty up to 1.0.0
 	Hostname string       `json:"hostname"`
 	Nets     []Net        `json:"nets"`
 	Gateways []netip.Addr `json:"gateways"` // those of its default routes that answer a ping
@@ -103,6 +105,7 @@ type Local struct {
 // Look inspects this machine.
 func (l Local) Look(ctx context.Context, q Questions) (Machine, error) {
 	m := Machine{Node: l.Node, Watchdog: l.Watchdog, Files: map[string]File{}, Users: map[string]string{}, Modules: map[string]bool{}, Ports: map[uint16][]string{}}
+	m.Release = release.Version()
 	var errs [4]error
 	m.Hostname, errs[0] = os.Hostname()
 	m.Nets, errs[1] = nets()

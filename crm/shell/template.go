@@ -47,7 +47,7 @@ func templateCommands() []*command {
 // templateCommand writes the site of one template.
 func templateCommand(t *template.Template) *command {
 	var variables []string
-	for _, v := range t.Variables {
+	for _, v := range t.Settable() {
 		variables = append(variables, v.Name)
 	}
 	c := &command{
@@ -62,6 +62,9 @@ func templateCommand(t *template.Template) *command {
 		c.flags = func(fs *pflag.FlagSet) {
 			templateFlags(fs)
 			fs.Bool("apply", false, "prepare this machine, and load the configuration once both machines are prepared")
+			if t.Updates() {
+				fs.Bool("update", false, "bring a running site up to date, or change its host, aliases or app; shows the differences and keeps your edits")
+			}
 		}
 		c.long = "The command inspects both machines of the cluster, and prompts only for values that it cannot detect (crm template show " + t.Name + " lists the variables). " +
 			"Run the command with --apply on one machine and then on the other; you enter the values only on the first machine. Repeating the command on a machine that is already set up changes nothing. " +
@@ -100,7 +103,7 @@ type siteVariable struct {
 
 func templateForm(t *template.Template) siteTemplate {
 	x := siteTemplate{Name: t.Name, Short: t.Short}
-	for _, v := range t.Variables {
+	for _, v := range t.Settable() {
 		x.Variables = append(x.Variables, siteVariable{v.Name, v.Default, v.Meaning, v.Kind(), v.When(), v.Example()})
 	}
 	return x
@@ -150,12 +153,19 @@ func templateWriter(t *template.Template) func(context.Context, *call) error {
 			return err
 		}
 		apply, _ := c.flags.GetBool("apply")
-		if apply && c.flags.Changed("output") {
+		update, _ := c.flags.GetBool("update")
+		switch output := c.flags.Changed("output"); {
+		case apply && output:
 			return exit.Errorf(exit.Usage, "--apply and --output are mutually exclusive")
+		case update && (apply || output):
+			return exit.Errorf(exit.Usage, "--update cannot be combined with --apply or --output")
 		}
-		s, err := c.setup(ctx, t, apply)
+		s, err := c.setup(ctx, t, apply || update)
 		if err != nil {
 			return err
+		}
+		if update {
+			return s.update(ctx, t, answers)
 		}
 		if err := t.Complete(answers, s.Cluster, c.asker(ctx)); err != nil {
 			return err
@@ -246,14 +256,24 @@ func (elsewhere) Elsewhere(_ context.Context, id resources.AgentID) bool {
 // verifySite loads a site into a cluster of its nodes, on paper, and verifies it
 // as configure verify does. It returns the secrets the configuration refers to.
 func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []string, found []verify.Finding, err error) {
+	base, err := c.onPaper(ctx, site)
+	if err != nil {
+		return nil, nil, err
+	}
+	found = verify.Check(ctx, base.Root(), elsewhere{c.agents})
+	return secretsOf(effective.Read(base.Root(), c.now())), found, verify.Error(found)
+}
+
+// onPaper loads a site into an empty configuration.
+func (c *call) onPaper(ctx context.Context, site template.Site) (*cib.CIB, error) {
 	dir, err := os.MkdirTemp("", "crm-template-")
 	if err != nil {
-		return nil, nil, exit.With(exit.CantCreate, err)
+		return nil, exit.With(exit.CantCreate, err)
 	}
 	defer os.RemoveAll(dir)
 	paper := filepath.Join(dir, "cib.xml")
 	if err := source.WriteFile(paper, []byte(cib.Empty().String())); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	quiet := *c.io
 	quiet.In, quiet.Out, quiet.Err = strings.NewReader(""), io.Discard, io.Discard
@@ -263,14 +283,9 @@ func (c *call) verifySite(ctx context.Context, site template.Site) (secrets []st
 	sh.use(source.Place{Kind: source.File, Path: paper})
 	nodes := "configure\nnode " + strings.Join(site.Nodes, "\nnode ") + "\n"
 	if err := errors.Join(sh.batch(ctx, "nodes", strings.NewReader(nodes)), sh.batch(ctx, "script", strings.NewReader("up\n"+site.Script()))); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	base, err := sh.src.Read(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	found = verify.Check(ctx, base.Root(), elsewhere{sh.agents})
-	return secretsOf(effective.Read(base.Root(), sh.now())), found, verify.Error(found)
+	return sh.src.Read(ctx)
 }
 
 // secretsOf are resource and parameter of every reference to a secret.

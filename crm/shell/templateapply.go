@@ -52,7 +52,7 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 	case err != nil && client != nil && api.ExitCode(err) != api.CodeNotConnected:
 		return nil, source.Coded(err)
 	case err != nil && apply:
-		return nil, fmt.Errorf("%w\n--apply needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
+		return nil, fmt.Errorf("%w\nthis command needs a running two-node cluster: run crm cluster init --start on one machine, and crm cluster join --start on the other", source.Coded(err))
 	case err != nil:
 		c.info("no cluster is running here, so the machines were not checked, and any variables that you did not set have example values")
 		return &setup{}, nil
@@ -63,7 +63,7 @@ func (c *call) setup(ctx context.Context, t *template.Template, apply bool) (*se
 
 // look inspects the cluster and all its machines.
 func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
-	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}}
+	s.Cluster = template.Cluster{Addresses: map[string]netip.Addr{}, Groups: map[string][]string{}, Attributes: map[string]map[string]string{}}
 	if s.Machines, err = inspect.Cluster(ctx, s.client, q); err != nil {
 		return source.Coded(err)
 	}
@@ -87,12 +87,19 @@ func (s *setup) look(ctx context.Context, q inspect.Questions) (err error) {
 	for _, n := range s.status.Nodes {
 		at, _ := netip.ParseAddrPort(n.Address) // for a name there is none, and the template asks
 		s.Addresses[n.Name] = at.Addr()
+		s.Attributes[n.Name] = view.Node(n.Name)
 		if n.Voter {
 			s.Voters++
 		}
 	}
 	for _, r := range view.Resources() {
 		s.Resources = append(s.Resources, r.ID)
+		for _, member := range r.Members {
+			s.Groups[r.ID] = append(s.Groups[r.ID], member.ID)
+		}
+	}
+	if app, found := siteApp(view); found {
+		s.URL = view.Params(app, nil)["url"]
 	}
 	return nil
 }
@@ -165,13 +172,25 @@ func (s *setup) prepare(ctx context.Context, site template.Site, steps []templat
 	if err != nil {
 		return plan, fmt.Errorf("%w\nnothing was changed", err)
 	}
+	if err := s.carryOutAll(ctx, steps); err != nil {
+		return plan, err
+	}
+	return s.plan(ctx, site)
+}
+
+func (s *setup) carryOutAll(ctx context.Context, steps []template.Step) error {
 	for _, step := range steps {
 		if err := carryOut(ctx, step); err != nil {
-			return plan, exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
+			return exit.Errorf(exit.Error, "%s: %w\nthe earlier steps were completed; fix this error, and run the command again with the same answers", step.What, err)
 		}
 		s.io.Printf("Done: %s.\n", step.What)
 	}
-	return s.plan(ctx, site)
+	return nil
+}
+
+// subshell runs commands without this one's options.
+func (c *call) subshell() *Shell {
+	return &Shell{io: c.io, src: c.src, agents: c.agents, root: c.root, here: c.root, now: c.now}
 }
 
 // agreed asks before anything is changed.
@@ -248,8 +267,7 @@ func carryOut(ctx context.Context, step template.Step) error {
 // load commits the configuration and waits until the site runs.
 func (s *setup) load(ctx context.Context, site template.Site) error {
 	s.io.Println("Loading the configuration, and waiting for the site to start.")
-	sh := &Shell{io: s.io, src: s.src, agents: s.agents, root: s.root, here: s.root, now: s.now}
-	if err := sh.batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
+	if err := s.subshell().batch(ctx, "site.crm", strings.NewReader(site.Script())); err != nil {
 		return err
 	}
 	if err := idle(ctx, s.src); err != nil {

@@ -49,9 +49,9 @@ func tree() *command {
 			{name: "cib", short: "Work on shadow copies of the CIB", sub: cibCommands()},
 			{name: "import", short: "Import a keepalived, ldirectord, ipvsadm, Piranha or Heartbeat configuration", sub: importCommands()},
 			{name: "template", short: "Set up a service on two machines, or generate a configuration from a template", sub: templateCommands()},
-			{name: "site", short: "Manage tickets for multi-site clusters", sub: []*command{
-				{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},
-			}},
+			{name: "site", short: "Look after the web site of lamp-pair, or manage tickets for multi-site clusters", sub: append(websiteCommands(),
+				&command{name: "ticket", args: "{grant|revoke|standby|activate|show|time|delete} TICKET", short: "Manage a ticket", min: 2, max: 2, shows: showsBeside(siteTicket, ticketAnswer), example: "crm -F site ticket grant ticketA"},
+			)},
 			{name: "lvs", short: "Manage load balancing", sub: lvsCommands()},
 			{name: "maintenance", short: "Turn maintenance mode on or off", sub: []*command{
 				{name: "on", args: "[RESOURCE…]", short: "Put the whole cluster, or the named resources, into maintenance mode", max: -1, changes: true, run: maintenance(true), complete: theResources},

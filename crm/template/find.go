@@ -14,18 +14,21 @@ import (
 
 // Cluster is what is known of the cluster for which a site is made. The zero value is none: the site is made on paper.
 type Cluster struct {
-	Machines  []inspect.Machine     // all members except witnesses
-	Addresses map[string]netip.Addr // at which the members reach each other
-	Voters    int
-	Devices   bool // it has fence devices
-	Runs      bool // it has other resources
-	Options   options.Options
-	Resources []string // the ids of all that it has
+	Machines   []inspect.Machine     // all members except witnesses
+	Addresses  map[string]netip.Addr // at which the members reach each other
+	Voters     int
+	Devices    bool // it has fence devices
+	Runs       bool // it has other resources
+	Options    options.Options
+	Resources  []string                     // the ids of all that it has
+	Groups     map[string][]string          // their members
+	Attributes map[string]map[string]string // of each node
+	URL        string                       // of a site that lamp-pair has made
 }
 
 // Questions are what must be known of the machines to find values.
 func (t *Template) Questions() inspect.Questions {
-	q := inspect.Questions{Template: t.Name, Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: slices.Clone(databases)}
+	q := inspect.Questions{Template: t.Name, Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{databaseDir}, databases...)}
 	for _, web := range slices.Sorted(maps.Keys(webs)) {
 		for _, p := range webs[web] {
 			q.Files = append(q.Files, p.files...)
@@ -34,10 +37,13 @@ func (t *Template) Questions() inspect.Questions {
 	return q
 }
 
-// saved are the answers with which a machine was prepared.
-func saved(m inspect.Machine) map[string]string {
+// saved reads the answers with which a machine was prepared.
+func (t *Template) saved(text string) map[string]string {
 	answers := map[string]string{}
-	for line := range strings.Lines(m.Answers) {
+	if t.Updates() && text != "" {
+		answers["edition"] = firstEdition // which did not save its number
+	}
+	for line := range strings.Lines(text) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
 			answers[name] = value
 		}
@@ -45,12 +51,12 @@ func saved(m inspect.Machine) map[string]string {
 	return answers
 }
 
-// saved are the answers with which a machine was prepared last.
-func (c Cluster) saved() map[string]string {
+// latest are the answers with which a machine was prepared last.
+func (t *Template) latest(c Cluster) map[string]string {
 	if len(c.Machines) == 0 {
 		return nil
 	}
-	return saved(slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) }))
+	return t.saved(slices.MaxFunc(c.Machines, func(a, b inspect.Machine) int { return a.Answered.Compare(b.Answered) }).Answers)
 }
 
 func (c Cluster) machine(node string) (inspect.Machine, bool) {

@@ -85,6 +85,7 @@ var (
 	parameters   = matching("a list of NAME=VALUE", `^[a-z_]+=[A-Za-z0-9._-]+( [a-z_]+=[A-Za-z0-9._-]+)*$`, `"lanplus=1 cipher=17"`)
 	mailOrNone   = matching("a mail address, or none", `^(none|[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+)$`, "admin@example.org")
 	mailServer   = matching("a host, or HOST:PORT", `^[A-Za-z0-9][A-Za-z0-9.-]*(:[1-9][0-9]{0,4})?$`, "mail.example.org")
+	hostAliases  = listOf(0, "host names", webHost)
 	hostnames    = listOf(2, "host names", matching("a host name", `^[A-Za-z0-9][A-Za-z0-9._-]*$`, "a.example.org"))
 
 	// addressOrNone names somebody else's machine, which may also have another part in the site.

@@ -1,18 +1,16 @@
 package template
 
-import (
-	"path"
-	"slices"
-	"strings"
-)
+import "slices"
 
 // This file is the catalog of the sites for two machines. Their texts are in sites/.
 
 // pairSite is what a template for two machines has besides its variables.
 type pairSite struct {
-	// main is a resource that only this site has. The site is loaded if the cluster has it.
-	main  string
+	// main are resources that only this site has. The site is loaded if the cluster has one of them.
+	main  []string
 	needs func(values) needs
+	// derive adds values that follow from the variables. It may be nil.
+	derive func(values) values
 }
 
 // needs are what a site asks of both machines.
@@ -26,9 +24,19 @@ type needs struct {
 	unit      string              // that the cluster runs
 	stopped   []string            // units whose servers the cluster runs in their place
 	disabled  []string            // units that must not start at boot
-	files     [][2]string         // name in sites/, and path on the machines
-	foreign   string              // a file that an agent will write, and does not overwrite
-	secrets   []string            // passwords that nobody has to choose, each "RESOURCE PARAMETER"
+	files     []siteFile
+	timers    bool     // enable.sh starts them
+	attribute string   // the node attribute without which the cluster leaves a machine alone
+	foreign   string   // a file that an agent will write, and does not overwrite
+	secrets   []string // passwords that nobody has to choose, each "RESOURCE PARAMETER"
+}
+
+// siteFile is a file that both machines get.
+type siteFile struct {
+	name     string // in sites/
+	path     string // on the machines
+	check    string // a script that fails if the file is not valid
+	activate string // a script that makes the running site use a changed file
 }
 
 // debian is a package. It is installed if one of the patterns matches a file, whatever the distribution.
@@ -40,7 +48,7 @@ type debian struct {
 var pairs = []*Template{
 	{
 		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit",
-		pair: &pairSite{main: "service", needs: func(v values) needs {
+		pair: &pairSite{main: []string{"service"}, needs: func(v values) needs {
 			return needs{unit: v["service"], disabled: []string{v["service"]}}
 		}},
 		Variables: pairVariables(
@@ -50,7 +58,7 @@ var pairs = []*Template{
 	},
 	{
 		Name: "lvs-pair", Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
-		pair: &pairSite{main: "directors", needs: func(v values) needs {
+		pair: &pairSite{main: []string{"directors"}, needs: func(v values) needs {
 			n := needs{modules: []string{"ip_vs"}}
 			if v["forward"] == "masq" {
 				n.addresses = []string{v["gateway"]}
@@ -67,8 +75,8 @@ var pairs = []*Template{
 			Variable{Name: "scheduler", Meaning: "the scheduling algorithm that selects a real server", Default: "wlc", kind: scheduler, asked: never}),
 	},
 	{
-		Name: "lamp-pair", Short: "Two machines: WordPress with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server",
-		pair: &pairSite{main: "wordpress", needs: lampNeeds},
+		Name: lampPair, Short: "Two machines: WordPress or another PHP site, with Apache or nginx and MariaDB or MySQL, on a mirrored disk or an NFS server",
+		pair: &pairSite{main: []string{"wordpress", "app"}, needs: lampNeeds, derive: lampValues},
 		Variables: pairVariables(
 			Variable{Name: "storage", Meaning: "where the database and the uploads are stored: either an NFS export, or a blank disk in each machine (mirrored by DRBD)", Default: "/dev/sdb",
 				kind: storage, asked: always, find: findDisks},
@@ -78,13 +86,18 @@ var pairs = []*Template{
 			Variable{Name: "nfs-options", Meaning: "the NFS mount options; with NFS 4, a failover waits until the failed machine's locks have expired", Default: "vers=3,hard,nolock",
 				kind: mountOptions, asked: never, when: "storage_kind=nfs"},
 			Variable{Name: "host", Meaning: "the host name or address in the site's URL", Default: "{address.host}", kind: webHost},
-			Variable{Name: "title", Meaning: "the title of the new site", Default: "WordPress", kind: title, asked: never},
-			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never},
-			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail},
+			Variable{Name: "aliases", Meaning: "the site's other host names", Default: "none", kind: hostAliases, asked: never},
+			Variable{Name: "app", Meaning: "what the site runs: a new WordPress from the distribution, or your own site, which crm site import brings in",
+				Default: "wordpress", kind: oneOf("wordpress", "own"), asked: never},
+			Variable{Name: "title", Meaning: "the title of the new site", Default: "WordPress", kind: title, asked: never, when: "app=wordpress"},
+			Variable{Name: "admin", Meaning: "WordPress's administrator", Default: "admin", kind: user, asked: never, when: "app=wordpress"},
+			Variable{Name: "admin-email", Meaning: "the administrator's mail address", Default: "root@localhost.localdomain", kind: mail, when: "app=wordpress"},
 			Variable{Name: "web", Meaning: "the web server: Apache with mod_php, or nginx with php-fpm", Default: "apache", kind: oneOf("apache", "nginx"), asked: always, find: findWeb},
 			Variable{Name: "web-user", Meaning: "the user that PHP runs as", Default: "www-data", kind: user, asked: never, find: findWebUser},
 			Variable{Name: "database", Meaning: "the database server binary: mariadbd, or MySQL's mysqld", Default: databases[0], kind: file, asked: never, find: findDatabase},
-			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never}),
+			Variable{Name: "wordpress", Meaning: "where WordPress is installed on both machines", Default: debianWordPress, kind: file, asked: never, when: "app=wordpress"},
+			Variable{Name: "edition", Meaning: "the version of the template's files; --update raises it", Default: latestEdition,
+				kind: oneOf(firstEdition, latestEdition), asked: never, recorded: true}),
 	},
 }
 
@@ -107,53 +120,3 @@ func pairVariables(own ...Variable) []Variable {
 		{Name: "mail-server", Meaning: "the mail server for these notifications", Default: "localhost", kind: mailServer, asked: never},
 	})
 }
-
-const debianWordPress = "/usr/share/wordpress"
-
-// Where distributions install the programs.
-var (
-	databases = []string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/sbin/mysqld", "/usr/libexec/mysqld"}
-	webs      = map[string][]debian{
-		"apache": {{"apache2", []string{"/usr/sbin/apache2"}}, {"libapache2-mod-php", []string{"/etc/apache2/mods-enabled/php*.load"}}},
-		"nginx":  {{"nginx", []string{"/usr/sbin/nginx"}}, {"php-fpm", []string{"/usr/sbin/php-fpm*"}}},
-	}
-)
-
-func lampNeeds(v values) needs {
-	n := needs{
-		packages: slices.Concat(webs[v["web"]], []debian{
-			{"mariadb-server", []string{v["database"]}},
-			{"php-cli", []string{"/usr/bin/php"}},
-			{"php-mysql", []string{"/usr/lib/php/*/mysqli.so", "/usr/lib64/php/modules/mysqli.so"}},
-			{"wordpress", []string{v["wordpress"] + "/wp-includes/version.php"}},
-			{"wordpress-theme-twentytwentythree", []string{v["wordpress"] + "/wp-content/themes/*/style.css"}},
-		}),
-		users:   []string{"mysql", v["web_user"]},
-		ports:   map[uint16][]string{80: {"apache2", "httpd", "nginx"}},
-		stopped: []string{"apache2", "httpd", "nginx", "mariadb.socket", "mariadb", "mysql", "mysqld"},
-		files:   [][2]string{{"my.cnf", "/etc/systole/site/my.cnf"}, {"apache.conf", "/etc/apache2/sites-enabled/systole-site.conf"}},
-		foreign: v["wordpress"] + "/wp-config.php",
-		secrets: []string{"wordpress db_password", "wordpress admin_password"},
-	}
-	if v["wordpress"] == debianWordPress {
-		n.foreign = "/etc/wordpress/config-default.php"
-	}
-	if v["web"] == "nginx" {
-		n.files = append(n.files[:1], [2]string{"nginx.conf", "/etc/nginx/conf.d/systole-site.conf"}, [2]string{"php-fpm.conf", "/etc/systole/site/php-fpm.conf"})
-	}
-	if isMySQL(v["database"]) {
-		n.secrets = append(n.secrets, "db test_passwd")
-	}
-	if v["storage_kind"] == "nfs" {
-		n.packages = append(n.packages, debian{"nfs-common", []string{"/sbin/mount.nfs"}})
-		n.hosts = []string{v["storage_server"] + ":2049"}
-		return n
-	}
-	n.packages = append(n.packages, debian{"drbd-utils", []string{"/usr/sbin/drbdadm"}}, debian{"e2fsprogs", []string{"/sbin/mkfs.ext4"}})
-	n.modules, n.disabled, n.ports[7788] = []string{"drbd"}, []string{"drbd"}, nil
-	n.files = append(n.files, [2]string{"site.res", "/etc/drbd.d/systole-site.res"})
-	return n
-}
-
-// isMySQL tells MySQL's server from MariaDB's.
-func isMySQL(program string) bool { return strings.HasPrefix(path.Base(program), "mysql") }

@@ -16,21 +16,39 @@ import (
 
 // This file renders a site for two machines. It has too many variants to be an example with other literals, so its files are Go templates.
 
-//go:embed sites
+//go:embed sites edition1
 var siteFiles embed.FS
 
-var siteTexts = sync.OnceValue(func() *text.Template {
-	functions := text.FuncMap{"split": func(s string) []string { return strings.Split(s, ",") }, "host": host, "mysql": isMySQL}
-	return text.Must(text.New("").Option("missingkey=error").Funcs(functions).ParseFS(siteFiles, "sites/*"))
-})
+var (
+	siteTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*") })
+	// firstTexts have the files of lamp-pair's first edition in place of today's.
+	firstTexts = sync.OnceValue(func() *text.Template { return parseTexts("sites/*", "edition1/*") })
+)
+
+func parseTexts(patterns ...string) *text.Template {
+	functions := text.FuncMap{"split": items, "host": host, "mysql": isMySQL}
+	return text.Must(text.New("").Option("missingkey=error").Funcs(functions).ParseFS(siteFiles, patterns...))
+}
+
+// items are those of a variable that is a list, or none.
+func items(list string) []string {
+	if list == "none" {
+		return nil
+	}
+	return strings.Split(list, ",")
+}
 
 // values are the variables and their parts, by names that a Go template can use: admin_email, storage_kind, nodes_1.
 type values map[string]string
 
 // render fills in a file of sites/. The tests render all of them in all variants, so an error is a bug.
 func (v values) render(name string) string {
+	texts := siteTexts
+	if v["edition"] == firstEdition {
+		texts = firstTexts
+	}
 	var b strings.Builder
-	if err := siteTexts().ExecuteTemplate(&b, name, v); err != nil {
+	if err := texts().ExecuteTemplate(&b, name, v); err != nil {
 		panic(err)
 	}
 	return strings.TrimLeft(b.String(), "\n")
@@ -54,6 +72,9 @@ func host(address string) string {
 // pairSite makes the site of settled values.
 func (t *Template) pairSite(s *settings, today string) Site {
 	v := s.flat().with("template", t.Name).with("today", today)
+	if t.pair.derive != nil {
+		v = t.pair.derive(v)
+	}
 	site := Site{Nodes: s.nodes, template: t, values: v, needs: t.pair.needs(v), Files: []File{{"site.crm", v.render(t.Name + ".crm")}}}
 	n := &site.needs
 	n.addresses = append(n.addresses, v["address"])
@@ -64,7 +85,7 @@ func (t *Template) pairSite(s *settings, today string) Site {
 		n.packages = append(n.packages, debian{"fence-agents", []string{"/usr/sbin/fence_ipmilan"}}, debian{"ipmitool", []string{"/usr/bin/ipmitool"}})
 	}
 	for _, f := range n.files {
-		site.Files = append(site.Files, File{path.Join("files", f[1]), v.render(f[0])})
+		site.Files = append(site.Files, File{path.Join("files", f.path), v.render(f.name)})
 	}
 	var answers strings.Builder
 	for _, variable := range t.Variables {

@@ -42,7 +42,7 @@ func (s Site) Questions() inspect.Questions {
 		q.Files = append(q.Files, p.files...)
 	}
 	for _, f := range n.files {
-		q.Files = append(q.Files, f[1])
+		q.Files = append(q.Files, f.path)
 	}
 	for _, a := range n.addresses {
 		q.Addresses = append(q.Addresses, netip.MustParseAddr(a))
@@ -52,7 +52,7 @@ func (s Site) Questions() inspect.Questions {
 
 // Loaded says whether the cluster has a site that was made with this template.
 func (t *Template) Loaded(c Cluster) bool {
-	return len(c.saved()) > 0 && slices.Contains(c.Resources, t.pair.main)
+	return len(t.latest(c)) > 0 && slices.ContainsFunc(t.pair.main, func(id string) bool { return slices.Contains(c.Resources, id) })
 }
 
 // Plan returns the steps, or all reasons why the site cannot run on these machines.
@@ -97,9 +97,13 @@ func (p *planner) add(m inspect.Machine, s Step) {
 
 // unchanged refuses answers that would have no effect: the configuration of a loaded site stays, and so do the files that it has.
 func (p *planner) unchanged() {
-	before, err := p.template.Render(p.cluster.saved(), p.values["today"])
+	before, err := p.template.Render(p.template.latest(p.cluster), p.values["today"])
 	if err != nil || before.Script() != p.Script() || before.answers != p.answers && len(p.plan.Steps) == 0 {
-		p.refuse("this site is already configured in the cluster, but with different values (see %s); use crm configure edit to change a running site", p.answers.Path)
+		remedy := "crm configure edit"
+		if p.template.Updates() {
+			remedy = "--update or " + remedy
+		}
+		p.refuse("this site is already configured in the cluster, but with different values (see %s); use %s to change a running site", p.answers.Path, remedy)
 	}
 }
 
@@ -159,11 +163,15 @@ func (p *planner) prepare(m inspect.Machine) {
 		p.refuse("%s cannot be checked: %s", m.Node, m.Error)
 		return
 	}
+	if i >= 0 && p.halfUpdated(m) {
+		p.refuse("%s has yet to be updated; run crm template %s --update there", m.Node, p.template.Name)
+	}
 	if i >= 0 { // what may still fail comes before what stops a server
 		p.software(m)
 		p.network(m, i+1)
 		p.bmc(m, 1-i)
 		p.files(m)
+		p.peerFiles(m)
 		p.storage(i)
 		p.units(m)
 	}
@@ -173,9 +181,55 @@ func (p *planner) prepare(m inspect.Machine) {
 		}
 		p.add(m, Step{What: "let systoled feed the watchdog " + device, Script: p.values.render("watchdog.sh")})
 	}
-	if i >= 0 && m.Answers != p.answers.Text && (m.Answers == "" || !p.plan.Loaded || p.plan.Steps[m.Node] != nil) {
-		p.add(m, Step{What: "save the answers in " + p.answers.Path, File: p.answers})
+	if i >= 0 && p.lacksAnswers(m) {
+		p.add(m, p.saveAnswers())
 	}
+	if i >= 0 && p.leftAlone(m) {
+		p.add(m, Step{What: "let the cluster use " + m.Node + " for the site", Script: "crm node attribute " + m.Node + " set " + p.needs.attribute + " prepared"})
+	}
+}
+
+// lacksAnswers says that a machine is being prepared. One of a loaded site that needs nothing else keeps its answers.
+func (p *planner) lacksAnswers(m inspect.Machine) bool {
+	settled := p.plan.Loaded && m.Answers != "" && p.plan.Steps[m.Node] == nil
+	return m.Answers != p.answers.Text && !settled
+}
+
+func (s Site) saveAnswers() Step {
+	return Step{What: "save the answers in " + s.answers.Path, File: s.answers}
+}
+
+func (s Site) enable() Step {
+	return Step{What: "enable the site's timers, and what the web server needs", Script: s.values.render("enable.sh")}
+}
+
+// halfUpdated says that only the other machine has been updated. New answers on this one would make its old files look like the owner's edits.
+func (p *planner) halfUpdated(m inspect.Machine) bool {
+	own, latest := p.template.saved(m.Answers), p.template.latest(p.cluster)
+	differs := func(name string) bool { return own[name] != latest[name] }
+	if !p.plan.Loaded || m.Answers == "" || latest["edition"] == firstEdition {
+		return false
+	}
+	return differs("edition") || slices.ContainsFunc(changeable, differs)
+}
+
+// leftAlone says that a machine has joined since the site was loaded.
+func (p *planner) leftAlone(m inspect.Machine) bool {
+	return p.plan.Loaded && p.needs.attribute != "" && p.cluster.Attributes[m.Node][p.needs.attribute] == ""
+}
+
+// peerFiles gives a replacement the files as they are today. If it has another disk, it keeps its own DRBD resource file.
+func (p *planner) peerFiles(m inspect.Machine) {
+	if !p.leftAlone(m) {
+		return
+	}
+	paths := strings.Fields(p.values["same_files"])
+	if before := p.template.latest(p.cluster); before["storage"] != p.values["storage"] {
+		paths = slices.DeleteFunc(paths, func(path string) bool { return path == mirrorFile.path })
+	}
+	peer := p.peerOf(m.Node)
+	list := strings.Join(paths, " ")
+	p.add(m, Step{What: "copy from " + peer + ": " + list, Script: "set -f; crm cluster copy --yes --from " + peer + " --to " + m.Node + " " + list})
 }
 
 // bmc tries the peer's BMC while the answers can still be corrected.
@@ -259,6 +313,9 @@ func (p *planner) network(m inspect.Machine, side int) {
 }
 
 func (p *planner) units(m inspect.Machine) {
+	if p.needs.timers && p.lacksAnswers(m) {
+		p.add(m, p.enable())
+	}
 	var stop []string
 	for _, name := range p.needs.stopped {
 		if u := m.Units[name]; u.Name == name && (u.Enabled || u.Active) { // an alias is on the list under its own name too

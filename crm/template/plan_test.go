@@ -33,9 +33,10 @@ func optionsOf(pairs ...string) options.Options {
 // debianPair is a pair on which all packages for WordPress were just installed, with a blank disk in each machine.
 func debianPair() *Cluster {
 	c := &Cluster{Options: optionsOf(), Voters: 2, Addresses: map[string]netip.Addr{}}
+	c.Attributes = map[string]map[string]string{"a": {lampPair: "prepared"}, "b": {lampPair: "prepared"}}
 	for node, address := range map[string]string{"a": "192.0.2.11", "b": "192.0.2.12"} {
 		m := inspect.Machine{
-			Node: node, Hostname: node + ".example.org", DRBD: "8.4.11",
+			Node: node, Release: "1.1.0", Hostname: node + ".example.org", DRBD: "8.4.11",
 			Nets:     []inspect.Net{{Device: "ens3", Address: netip.MustParsePrefix(address + "/24")}, {Device: "ens4", Address: netip.MustParsePrefix("10.1.0.1/24")}},
 			Gateways: []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 			Disks:    []inspect.Disk{{Path: "/dev/vda", Name: "/dev/vda", Size: 8 << 30, Use: "is in use"}, {Path: "/dev/vda14", Name: "/dev/vda14", Size: 3 << 20}, {Path: "/dev/vdb", Name: "/dev/disk/by-id/" + node, Size: 8 << 30}},
@@ -88,6 +89,8 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			m.Answers, m.Answered = s.File.Text, slices.MaxFunc([]time.Time{c.Machines[0].Answered, c.Machines[1].Answered}, time.Time.Compare).Add(time.Second)
 		case s.File.Path != "":
 			m.Files[s.File.Path] = inspect.File{Path: s.File.Path, Checksum: inspect.Checksum(s.File.Text)}
+		case strings.HasPrefix(s.Script, "crm node attribute"):
+			c.Attributes[m.Node] = map[string]string{lampPair: "prepared"}
 		case words[0] == "systemctl":
 			for _, unit := range words[3:] {
 				m.Units[unit] = inspect.Unit{Active: words[3] != "--now"}
@@ -95,7 +98,7 @@ func prepare(t *testing.T, c *Cluster, side int, command string) (said string) {
 			clear(m.Ports)
 		case strings.Contains(s.Script, "create-md"):
 			m.Disks[2].Use = "has data (drbd)"
-			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(regexp.MustCompile(`(data|mirror) /dev/[^"]*`).FindString(s.Script) + "\n")}
+			m.Files[storageMark] = inspect.File{Checksum: inspect.Checksum(regexp.MustCompile(`(data|mirror) /dev/disk[^"]*`).FindString(s.Script) + "\n")}
 		case strings.Contains(s.Script, "softdog"):
 			m.Watchdog = true
 		}
@@ -279,7 +282,9 @@ func TestLoadedSite(t *testing.T) {
 	c.Machines[1].Files["/etc/systole/site/my.cnf"] = inspect.File{Checksum: "edited"}
 	c.Machines[0] = debianPair().Machines[0]
 	c.Machines[0].Taken = []netip.Addr{netip.MustParseAddr("192.0.2.10")}
-	if said := prepare(t, c, 0, "lamp-pair"); strings.Contains(said, "create") || !strings.Contains(said, "the second half of the mirror") || !strings.Contains(said, "my.cnf") {
+	delete(c.Attributes, "a")
+	want := regexp.MustCompile(`(?s)my.cnf.*copy from b: /etc/apache2.*the second half of the mirror.*stop and disable.*let the cluster use a for the site\n$`)
+	if said := prepare(t, c, 0, "lamp-pair"); strings.Contains(said, "create") || !want.MatchString(said) {
 		t.Errorf("the new machine's steps:\n%s", said)
 	}
 	if said := prepare(t, c, 1, "lamp-pair"); said != "" {
@@ -364,7 +369,7 @@ func TestRefusals(t *testing.T) {
 var variants = map[string][][]string{
 	"vip":       {{"runs=both", "runs=once"}},
 	"lvs-pair":  {{"forward=dr", "forward=masq", "forward=tun"}, {"check=tcp", "check=/"}},
-	"lamp-pair": {{"drbd=8", "drbd=9", "storage=nas:/site"}, {"web=apache", "web=nginx"}, {"database=/usr/sbin/mariadbd", "database=/usr/sbin/mysqld"}},
+	"lamp-pair": {{"drbd=8", "drbd=9", "storage=nas:/site"}, {"web=apache", "web=nginx"}, {"app=wordpress", "app=own"}, {"database=/usr/sbin/mariadbd", "database=/usr/sbin/mysqld"}},
 }
 
 // everyVariant calls try with all combinations.
@@ -426,8 +431,11 @@ func FuzzPairAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, tmpl := range pairs {
 			for _, site := range []string{"fencing=ipmi\n", "fencing=watchdog\nstorage=nas:/site\n"} {
-				if site, err := tmpl.Render(saved(inspect.Machine{Answers: site + text}), today); err == nil {
+				if site, err := tmpl.Render(tmpl.saved(site+text), today); err == nil {
 					for name, value := range site.values {
+						if name == "same_files" { // fixed patterns
+							continue
+						}
 						if strings.ContainsAny(value, "\"'`$;&|<>(){}\\#*\n") || strings.HasPrefix(value, "-") {
 							t.Errorf("%s: %s=%q", tmpl.Name, name, value)
 						}

@@ -60,7 +60,7 @@ func (p *planner) storage(i int) {
 	}
 	if p.values["storage_kind"] != "disk" {
 		if creates && s.name != "" {
-			step("create the database and WordPress's content in "+s.name, "create.sh")
+			step("create the database and the site's directories in "+s.name, "create.sh")
 		}
 		return
 	}
@@ -83,7 +83,7 @@ func (p *planner) storage(i int) {
 	case mirrors && !p.plan.Loaded:
 		p.refuse("%s is already using the DRBD device %s, which the site needs; take down the DRBD resource that uses this device", s.Node, mirrorDevice)
 	case creates:
-		step("format the blank disk "+s.name+" as a mirror, and create the database and WordPress's content on it", "create.sh")
+		step("format the blank disk "+s.name+" as a mirror, and create the database and the site's directories on it", "create.sh")
 	default:
 		step("format the blank disk "+s.name+" as the second half of the mirror", "mirror.sh")
 	}

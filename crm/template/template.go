@@ -56,6 +56,8 @@ type Variable struct {
 	asked asking
 	// follows names the variable from which it is found. When that is corrected, the saved value no longer counts.
 	follows string
+	// recorded says that it is saved with the answers, but that nobody can set it.
+	recorded bool
 }
 
 // asking says what happens to a variable that is neither given nor found.
@@ -153,9 +155,14 @@ func (t *Template) Answers(assignments []string) (map[string]string, error) {
 	return answers, nil
 }
 
+// Settable are the variables that a person can set.
+func (t *Template) Settable() []Variable {
+	return slices.DeleteFunc(slices.Clone(t.Variables), func(v Variable) bool { return v.recorded })
+}
+
 func (t *Template) names() []string {
 	var names []string
-	for _, v := range t.Variables {
+	for _, v := range t.Settable() {
 		names = append(names, v.Name)
 	}
 	return names
@@ -169,12 +176,16 @@ type Question func(v Variable, def string, wrong error) (string, error)
 // those of a person, who is asked again while an answer will not do. Without a person, question is nil.
 func (t *Template) Complete(answers map[string]string, c Cluster, question Question) error {
 	s, real := newSettings(), c.Machines != nil
+	saved := t.latest(c)
+	if !t.Loaded(c) {
+		delete(saved, "edition")
+	}
 	for _, v := range t.Variables {
 		if !s.uses(v) {
 			continue
 		}
 		text, known := answers[v.Name]
-		if saved := c.saved(); !known && saved[v.follows] == s.values[v.follows].text {
+		if !known && saved[v.follows] == s.values[v.follows].text {
 			text, known = saved[v.Name]
 		}
 		if !known && real && v.find != nil {
@@ -212,6 +223,9 @@ func (t *Template) Render(answers map[string]string, today string) (Site, error)
 	mine, err := t.settle(answers)
 	if err != nil {
 		return Site{}, exit.With(exit.DataErr, err)
+	}
+	if v := mine.flat(); v["edition"] == firstEdition && v["app"] == "own" {
+		return Site{}, exit.Errorf(exit.Usage, "this site already runs WordPress; to replace it, run crm template %s --update app=own", t.Name)
 	}
 	if t.Applies() {
 		return t.pairSite(mine, today), nil

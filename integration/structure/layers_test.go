@@ -18,7 +18,7 @@ var core = []string{
 // shell has the packages of the CRM that use goroutines, sockets and files.
 var shell = []string{
 	"transport", "store", "membership", "fencing", "watchdog", "attrs", "alerts", "events", "metrics",
-	"api", "console", "shell", "tools", "cli", "node", "right", "cluster", "secret", "importer", "lvs", "report", "template", "inspect", "validate", "wake", "partner", "dlm",
+	"api", "console", "shell", "tools", "cli", "node", "right", "cluster", "secret", "importer", "lvs", "report", "template", "site", "inspect", "validate", "wake", "partner", "dlm",
 	"samefiles", "standby",
 }
 

@@ -21,34 +21,28 @@ if [ -e /srv/site/mysql ] || [ -e /srv/site/wp-content ]; then
 fi
 {{- end}}
 
-cd /srv/site
-install -d -o {{.web_user}} -g {{.web_user}} opcache || { echo "root cannot write to the storage; an NFS export needs no_root_squash" >&2; exit 1; }
-rm -rf wp-content.new mysql.new
-cp -RL {{.wordpress}}/wp-content wp-content.new
-mkdir -p wp-content.new/uploads
-chown -R {{.web_user}}: wp-content.new
-{{- if eq .storage_kind "disk"}}
-# PHP does not sync what it writes. With this attribute, which new files inherit, an upload is on both disks before it is acknowledged.
-find wp-content.new -type d -exec chattr +S {} +
-{{- end}}
-
+rm -rf /srv/site/mysql.new
 quoted() { value=$(crm resource secret get "$@") && printf '%s\n' "$value" | sed 's/[\\'\'']/&&/g'; }
+{{- if eq .app "wordpress"}}
 password=$(quoted wordpress db_password)
+{{- end}}
 {{- if mysql .database}}
 root=$(quoted db test_passwd)
 {{- end}}
 sql=$(mktemp /run/systole-site.XXXXXX)
 cat >"$sql" <<END
-CREATE DATABASE wordpress;
 {{- if mysql .database}}
 ALTER USER root@localhost IDENTIFIED BY '$root';
 {{- else}}
 FLUSH PRIVILEGES;
 {{- end}}
+{{- if eq .app "wordpress"}}
+CREATE DATABASE wordpress;
 CREATE USER wordpress@localhost IDENTIFIED BY '$password';
 GRANT ALL ON wordpress.* TO wordpress@localhost;
+{{- end}}
 END
-install -d -m 700 -o mysql -g mysql mysql.new
+install -d -m 700 -o mysql -g mysql /srv/site/mysql.new || { echo "root cannot write to the storage; an NFS export needs no_root_squash" >&2; exit 1; }
 options="--defaults-file=/etc/systole/site/my.cnf --datadir=/srv/site/mysql.new"
 {{- if mysql .database}}
 chown mysql "$sql"
@@ -57,7 +51,7 @@ chown mysql "$sql"
 mariadb-install-db $options --auth-root-authentication-method=socket --skip-test-db
 {{.database}} $options --bootstrap <"$sql"
 {{- end}}
-mv wp-content.new wp-content
+{{template "layout.sh" .}}
 mv mysql.new mysql
 sync
 echo "data {{.disk}}" >{{.mark}}

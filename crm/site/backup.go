@@ -1,0 +1,123 @@
+package site
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/google/renameio/v2"
+
+	"systole/crm/exit"
+)
+
+// This file writes and reads backups. A backup is an ordinary tar archive of the site's files, with a dump among them.
+
+// contentOf lists what belongs to a site in a directory, without the database and what is transient.
+func contentOf(dir string) (names []string, err error) {
+	others := []string{databaseDir, dumpFile, incomingDir, challengeDir, "sessions", "opcache", "lost+found"}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// Backup writes an archive while the site runs. The database comes first, so that each article in it finds its pictures.
+func (s Site) Backup(ctx context.Context, archive string) error {
+	dir, err := realPath(filepath.Dir(archive))
+	if err != nil {
+		return exit.With(exit.CantCreate, err)
+	}
+	if within(s.Dir, dir) {
+		return exit.Errorf(exit.Usage, "a backup in %s would be lost along with the site; choose another directory", s.Dir)
+	}
+	database, err := s.databaseToSave(ctx)
+	if err != nil {
+		return err
+	}
+	work, err := os.MkdirTemp(dir, ".site-backup-")
+	if err != nil {
+		return exit.With(exit.CantCreate, err)
+	}
+	defer os.RemoveAll(work)
+	if err := s.dump(ctx, database, filepath.Join(work, dumpFile)); err != nil {
+		return err
+	}
+	names, err := contentOf(s.Dir)
+	if err != nil {
+		return err
+	}
+	return writeLarge(archive, func(w io.Writer) error {
+		tar := exec.CommandContext(ctx, "tar", append([]string{"-czf", "-", "-C", work, dumpFile, "-C", s.Dir, "--"}, names...)...)
+		tar.Stdout = w
+		err := run(tar)
+		if status, ok := errors.AsType[*exec.ExitError](err); ok && status.ExitCode() == tarSawChanges {
+			return nil
+		}
+		return err
+	})
+}
+
+// tarSawChanges is tar's exit status if files were written while it read them.
+const tarSawChanges = 1
+
+func (s Site) databaseToSave(ctx context.Context) (string, error) {
+	a, err := s.accountIn(s.Dir)
+	if err != nil {
+		return "", err
+	}
+	if a.Database == "" {
+		return "", exit.Errorf(exit.Unsatisfied, "there is no site to back up yet; bring one in with crm site import")
+	}
+	db, err := s.connect(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	all, err := db.column(ctx, "SHOW DATABASES")
+	for _, name := range all {
+		if name != a.Database && !slices.Contains(reservedDatabases, name) {
+			s.Say("The database " + name + " is not the site's, and is not in the backup.")
+		}
+	}
+	return a.Database, err
+}
+
+// Restore replaces the site with a backup: an archive, an unpacked one, or what an earlier replacement has kept.
+func (s Site) Restore(ctx context.Context, backup string) error {
+	backup, err := realPath(backup)
+	if err != nil {
+		return exit.With(exit.NoInput, err)
+	}
+	return s.replace(ctx, func(ctx context.Context, incoming string) error {
+		if exists(filepath.Join(backup, dumpFile)) {
+			return run(exec.CommandContext(ctx, "cp", "-aT", backup, incoming))
+		}
+		if err := run(exec.CommandContext(ctx, "tar", "--record-size=1M", "-xf", backup, "-C", incoming)); err != nil {
+			return exit.Errorf(exit.DataErr, "%s is damaged, or crm site backup has not made it: %w", backup, err)
+		}
+		return nil
+	})
+}
+
+// writeLarge makes a file that only root can read, whole or not at all. It writes large blocks, because each write may be synchronous.
+func writeLarge(path string, write func(io.Writer) error) error {
+	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)))
+	if err != nil {
+		return err
+	}
+	defer file.Cleanup()
+	buffer := bufio.NewWriterSize(struct{ io.Writer }{file}, 1<<20) // a bare file would bypass the buffer with ReadFrom
+	if err := errors.Join(write(buffer), buffer.Flush()); err != nil {
+		return err
+	}
+	return file.CloseAtomicallyReplace()
+}

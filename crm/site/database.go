@@ -1,0 +1,188 @@
+package site
+
+import (
+	"context"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"systole/crm/exit"
+)
+
+// This file talks to the site's database server. A dump is never loaded as root, so it cannot touch another database.
+
+// Account is a database, and the user who owns it.
+type Account struct {
+	Database string `json:"database"`
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+// scratch names the database and the user with which a dump is tried.
+const scratch = "systole_incoming"
+
+var (
+	reservedDatabases = []string{"mysql", "sys", "information_schema", "performance_schema", scratch}
+	reservedUsers     = []string{"root", "mysql", "mariadb.sys", "mysql.sys", "mysql.session", "mysql.infoschema", scratch}
+)
+
+// The longest names that both servers accept.
+const maxDatabaseName, maxUserName = 64, 32
+
+func (a Account) check() error {
+	switch {
+	case a.Database == "" || len(a.Database) > maxDatabaseName || slices.Contains(reservedDatabases, strings.ToLower(a.Database)):
+		return exit.Errorf(exit.DataErr, "a site cannot use the database name %q; set another name in the site's configuration", a.Database)
+	case a.User == "" || len(a.User) > maxUserName || slices.Contains(reservedUsers, a.User):
+		return exit.Errorf(exit.DataErr, "a site cannot use the database user %q; set another user in the site's configuration, and it will be created", a.User)
+	}
+	return nil
+}
+
+// accountIn returns the account of the site in a directory. It is zero if no own site has been imported yet.
+func (s Site) accountIn(dir string) (a Account, err error) {
+	if !s.OwnApp {
+		return s.WordPress, nil
+	}
+	text, err := os.ReadFile(filepath.Join(dir, accountFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return Account{}, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &a)
+	}
+	return a, err
+}
+
+// server is root's connection.
+type server struct{ *sql.DB }
+
+func (s Site) connect(ctx context.Context) (server, error) {
+	cfg := driver.NewConfig()
+	cfg.Net = "unix"
+	cfg.Addr = s.Socket
+	cfg.User = s.Root.User
+	cfg.Passwd = s.Root.Password
+	cfg.InterpolateParams = true                                           // CREATE USER takes no placeholders
+	cfg.Params = map[string]string{"sql_mode": "'NO_ENGINE_SUBSTITUTION'"} // WordPress has zero dates
+	cfg.Logger = &driver.NopLogger{}
+	connector, err := driver.NewConnector(cfg)
+	if err != nil {
+		return server{}, err
+	}
+	db := sql.OpenDB(connector)
+	if err := db.PingContext(ctx); err != nil {
+		db.Close()
+		return server{}, exit.Errorf(exit.Unavailable, "the site's database server does not answer: %w; see crm health", err)
+	}
+	return server{db}, nil
+}
+
+func quoted(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+func (db server) exec(ctx context.Context, statement string, values ...string) error {
+	_, err := db.ExecContext(ctx, statement, arguments(values)...)
+	return err
+}
+
+// column returns the only column of a query.
+func (db server) column(ctx context.Context, query string, values ...string) (all []string, err error) {
+	rows, err := db.QueryContext(ctx, query, arguments(values)...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var value string
+		if err := rows.Scan(&value); err != nil {
+			return nil, err
+		}
+		all = append(all, value)
+	}
+	return all, rows.Err()
+}
+
+func arguments(values []string) (all []any) {
+	for _, v := range values {
+		all = append(all, v)
+	}
+	return all
+}
+
+const selectTables = "SELECT table_name FROM information_schema.tables WHERE table_schema = ?"
+
+// create makes an empty database and its user, in place of any with those names.
+func (db server) create(ctx context.Context, a Account) error {
+	return errors.Join(
+		db.exec(ctx, "DROP DATABASE IF EXISTS "+quoted(a.Database)),
+		db.exec(ctx, "CREATE DATABASE "+quoted(a.Database)+" CHARACTER SET utf8mb4"),
+		db.exec(ctx, "CREATE USER IF NOT EXISTS ?@localhost IDENTIFIED BY ?", a.User, a.Password),
+		db.exec(ctx, "ALTER USER ?@localhost IDENTIFIED BY ?", a.User, a.Password),
+		db.exec(ctx, "GRANT ALL ON "+quoted(a.Database)+".* TO ?@localhost", a.User))
+}
+
+// makeDurable converts the tables that would lose acknowledged writes in a crash.
+func (db server) makeDurable(ctx context.Context, database string) (converted int, err error) {
+	tables, err := db.column(ctx, selectTables+" AND engine NOT IN ('InnoDB', 'MEMORY')", database)
+	for _, table := range tables {
+		if err := db.exec(ctx, "ALTER TABLE "+quoted(database)+"."+quoted(table)+" ENGINE=InnoDB ROW_FORMAT=DYNAMIC"); err != nil {
+			return 0, fmt.Errorf("the table %s cannot be converted to InnoDB: %w; change its definition in the dump", table, err)
+		}
+	}
+	return len(tables), err
+}
+
+// client is a program of the database's, by its name in MySQL and in MariaDB. The password is not on its command line.
+func (s Site) client(ctx context.Context, mysql, mariadb string, as Account, args ...string) *exec.Cmd {
+	program := mariadb
+	if s.MySQL {
+		program = mysql
+	}
+	if beside := filepath.Join(filepath.Dir(s.Database), program); exists(beside) {
+		program = beside
+	}
+	common := []string{"--no-defaults", "--socket=" + s.Socket, "--user=" + as.User, "--default-character-set=utf8mb4", "--max-allowed-packet=1G"}
+	cmd := exec.CommandContext(ctx, program, append(common, args...)...)
+	cmd.Env = []string{"MYSQL_PWD=" + as.Password}
+	return cmd
+}
+
+// dump writes a consistent copy of a database to a file.
+func (s Site) dump(ctx context.Context, database, path string) error {
+	return writeLarge(path, func(w io.Writer) error {
+		cmd := s.client(ctx, "mysqldump", "mariadb-dump", s.Root, "--single-transaction", "--routines", "--events", "--hex-blob", "--", database)
+		cmd.Stdout = w
+		return run(cmd)
+	})
+}
+
+// load replaces an account's database with a dump.
+func (s Site) load(ctx context.Context, db server, a Account, path string) (converted int, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	if err := db.create(ctx, a); err != nil {
+		return 0, err
+	}
+	statements, feed := io.Pipe()
+	defer statements.Close()
+	go func() { feed.CloseWithError(adaptDump(feed, file)) }()
+	cmd := s.client(ctx, "mysql", "mariadb", a, "--binary-mode", "--local-infile=0", "--database="+a.Database)
+	cmd.Stdin = statements
+	if err := run(cmd); err != nil {
+		return 0, err
+	}
+	return db.makeDurable(ctx, a.Database)
+}

@@ -1,0 +1,172 @@
+package site
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"sync"
+)
+
+// This file makes a dump from another server fit this one. It never changes the data, and it keeps the line numbers for error messages.
+
+// dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
+type dumpPatterns struct{ header, footer, sandbox, use, serverWide, definer, collation *regexp.Regexp }
+
+var patterns = sync.OnceValue(func() dumpPatterns {
+	return dumpPatterns{
+		header:     regexp.MustCompile(`^-- (MySQL|MariaDB) dump `),
+		footer:     regexp.MustCompile(`^-- Dump completed`),
+		sandbox:    regexp.MustCompile(`^/\*M?!999999\\-`), // a command that only MariaDB's newer clients know
+		use:        regexp.MustCompile("(?i)^USE +`?([^`;]+)"),
+		serverWide: regexp.MustCompile(`(?i)^(/\*!\d+ )?(USE |(CREATE|DROP|ALTER) (DATABASE|SCHEMA) |SET (@@)?(GLOBAL|SESSION\.SQL_LOG_BIN)|CHANGE (MASTER|REPLICATION) )`),
+		definer:    regexp.MustCompile("DEFINER=`[^`]*`@`[^`]*`"),
+		collation:  regexp.MustCompile(`\b(utf8mb[34])_(0900|uca1400)_ai_ci\b`), // the defaults of MySQL 8 and MariaDB 11, which other servers lack
+	}
+})
+
+// adaptDump copies a dump, which may be compressed, without what ties it to its old server: the database's name, the definers of views
+// and triggers, and the state of replication. It refuses a dump that is cut short or has several databases.
+func adaptDump(to io.Writer, from io.Reader) error {
+	in, err := plainText(from)
+	if err != nil {
+		return err
+	}
+	var a adapter
+	for number := 1; ; number++ {
+		line, readErr := in.ReadBytes('\n')
+		if readErr != nil && readErr != io.EOF {
+			return fmt.Errorf("line %d: %w; copy the dump again", number, readErr)
+		}
+		line, err := a.line(line)
+		if err != nil {
+			return fmt.Errorf("line %d: %w", number, err)
+		}
+		if _, err := to.Write(line); err != nil {
+			return err
+		}
+		if readErr == io.EOF {
+			break
+		}
+	}
+	if a.awaitsFooter {
+		return errors.New(`the dump is incomplete: it does not end with "-- Dump completed"; make it again`)
+	}
+	return nil
+}
+
+func plainText(from io.Reader) (*bufio.Reader, error) {
+	in := bufio.NewReader(from)
+	begins := func(magic string) bool {
+		first, _ := in.Peek(len(magic)) // a shorter file does not begin so
+		return string(first) == magic
+	}
+	if begins("\x1f\x8b") {
+		unpacked, err := gzip.NewReader(in)
+		if err != nil {
+			return nil, err
+		}
+		in = bufio.NewReader(unpacked)
+	}
+	const byteOrderMark = "\xef\xbb\xbf"
+	switch {
+	case begins(byteOrderMark):
+		_, err := in.Discard(len(byteOrderMark))
+		return in, err
+	case begins("\xff\xfe"), begins("\xfe\xff"):
+		return nil, errors.New("the dump is in UTF-16; make it again with --result-file, or convert it with iconv -f UTF-16 -t UTF-8")
+	case begins("PK\x03"), begins("BZh"), begins("\xfd7zXZ"), begins("\x28\xb5\x2f\xfd"):
+		return nil, errors.New("the dump is compressed, but not with gzip; unpack it first")
+	}
+	return in, nil
+}
+
+// adapter is what the earlier lines of a dump mean for the next.
+type adapter struct {
+	database     string
+	awaitsFooter bool
+	skipping     bool // within a statement that is left out
+	quote        byte // that began a string which is still open
+}
+
+func (a *adapter) line(line []byte) ([]byte, error) {
+	p := patterns()
+	switch {
+	case a.quote != 0:
+	case a.skipping, p.serverWide.Match(line):
+		a.skipping = !bytes.Contains(line, []byte(";"))
+		return []byte("\n"), a.noteDatabase(line)
+	case p.sandbox.Match(line):
+		return []byte("\n"), nil
+	case p.header.Match(line):
+		a.awaitsFooter = true
+	}
+	if p.footer.Match(line) {
+		a.awaitsFooter = false
+	}
+	var adapted []byte
+	for len(line) > 0 {
+		var part []byte
+		if a.quote != 0 {
+			part = a.restOfString(line)
+			adapted = append(adapted, part...)
+		} else {
+			part = a.upToString(line)
+			adapted = append(adapted, adaptCode(part)...)
+		}
+		line = line[len(part):]
+	}
+	return adapted, nil
+}
+
+func (a *adapter) restOfString(text []byte) []byte {
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case a.quote:
+			a.quote = 0
+			return text[:i+1]
+		}
+	}
+	return text
+}
+
+// upToString returns the code up to a quote that begins a string. A quote in a name or in a comment begins none.
+func (a *adapter) upToString(text []byte) []byte {
+	for i := 0; i < len(text); i++ {
+		switch rest := text[i:]; {
+		case rest[0] == '`':
+			i += 1 + bytes.IndexByte(rest[1:], '`')
+		case bytes.HasPrefix(rest, []byte("/* ")):
+			i += 1 + bytes.Index(rest, []byte("*/"))
+		case rest[0] == '#', bytes.HasPrefix(rest, []byte("-- ")):
+			return text
+		case rest[0] == '\'', rest[0] == '"':
+			a.quote = rest[0]
+			return text[:i+1]
+		}
+	}
+	return text
+}
+
+func adaptCode(code []byte) []byte {
+	code = patterns().definer.ReplaceAll(code, []byte("DEFINER=CURRENT_USER"))
+	return patterns().collation.ReplaceAll(code, []byte("${1}_unicode_520_ci"))
+}
+
+func (a *adapter) noteDatabase(line []byte) error {
+	m := patterns().use.FindSubmatch(line)
+	if m == nil {
+		return nil
+	}
+	name := string(m[1])
+	if a.database != "" && a.database != name {
+		return fmt.Errorf("the dump has more than one database (%s and %s); dump only the site's", a.database, name)
+	}
+	a.database = name
+	return nil
+}

@@ -1,0 +1,112 @@
+package site
+
+import (
+	"context"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"systole/crm/exit"
+)
+
+// This file brings in a site from another server. It never changes the directory or the dump that it is given.
+
+// Import replaces the site with a document root and a dump. A zero account is read from wp-config.php.
+func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
+	if !s.OwnApp {
+		return exit.Errorf(exit.Unsatisfied, "this site runs the distribution's WordPress; to replace it with your own, first run crm template lamp-pair --update app=own")
+	}
+	dir, err := checkDocroot(dir)
+	if err != nil {
+		return err
+	}
+	if info, err := os.Stat(dump); err != nil || !info.Mode().IsRegular() {
+		return exit.Errorf(exit.NoInput, "%s is not a file; specify the site's SQL dump", dump)
+	}
+	a, err = s.accountOf(dir, a)
+	if err != nil {
+		return err
+	}
+	account, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	return s.replace(ctx, func(ctx context.Context, incoming string) error {
+		docroot := filepath.Join(incoming, ownDir)
+		if err := os.WriteFile(filepath.Join(incoming, accountFile), account, 0o600); err != nil {
+			return err
+		}
+		if err := run(exec.CommandContext(ctx, "cp", "--", dump, filepath.Join(incoming, dumpFile))); err != nil {
+			return err
+		}
+		if err := run(exec.CommandContext(ctx, "cp", "-RP", "--preserve=mode,timestamps", "--", dir, docroot)); err != nil {
+			return err
+		}
+		return run(exec.CommandContext(ctx, "chown", "-R", s.WebUser+":", docroot))
+	})
+}
+
+// checkDocroot returns the real path of a directory that holds all of a site.
+func checkDocroot(dir string) (string, error) {
+	dir, err := realPath(dir)
+	if err != nil {
+		return "", exit.With(exit.NoInput, err)
+	}
+	pages, _ := fs.Glob(os.DirFS(dir), "index.*") // the patterns are valid
+	public, _ := fs.Glob(os.DirFS(dir), "public/index.php")
+	if pages == nil && public == nil {
+		return "", exit.Errorf(exit.NoInput, "%s has no index.php; specify the unpacked directory that the old web server served", dir)
+	}
+	return dir, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.Type() != fs.ModeSymlink {
+			return err
+		}
+		target, err := os.Readlink(path)
+		if err == nil && (filepath.IsAbs(target) || !within(dir, filepath.Join(filepath.Dir(path), target))) {
+			return exit.Errorf(exit.DataErr, "%s is a link to %s, which would not fail over; replace the link with a copy (cp -aL)", path, target)
+		}
+		return err
+	})
+}
+
+func realPath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}
+
+func within(dir, path string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+
+// settingsIn returns nothing for a site that is not WordPress.
+func settingsIn(docroot string) map[string]string {
+	php, _ := os.ReadFile(filepath.Join(docroot, "wp-config.php"))
+	return readSettings(string(php))
+}
+
+func (s Site) accountOf(docroot string, given Account) (Account, error) {
+	config := filepath.Join(docroot, "wp-config.php")
+	if exists(filepath.Join(docroot, "wp-load.php")) && !exists(config) {
+		return Account{}, exit.Errorf(exit.NoInput, "%s is missing; copy it from the old server, where it may be in the directory above", config)
+	}
+	settings := settingsIn(docroot)
+	local := []string{"", "localhost", "localhost:3306", "127.0.0.1", "127.0.0.1:3306", "localhost:" + s.Socket, "localhost:/var" + s.Socket}
+	if host := settings["DB_HOST"]; !slices.Contains(local, host) {
+		return Account{}, exit.Errorf(exit.DataErr, "%s would go on using the database at %s; set DB_HOST to localhost", config, host)
+	}
+	if given != (Account{}) {
+		return given, given.check()
+	}
+	for _, name := range []string{"DB_NAME", "DB_USER", "DB_PASSWORD"} {
+		if _, found := settings[name]; !found {
+			return Account{}, exit.Errorf(exit.Usage, "%s cannot be read from %s; specify the site's database with --db-name and --db-user", name, config)
+		}
+	}
+	a := Account{Database: settings["DB_NAME"], User: settings["DB_USER"], Password: settings["DB_PASSWORD"]}
+	return a, a.check()
+}

@@ -1,0 +1,82 @@
+package site
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+)
+
+func adapted(dump string) string {
+	var out strings.Builder
+	if err := adaptDump(&out, strings.NewReader(dump)); err != nil {
+		return "error: " + err.Error()
+	}
+	return out.String()
+}
+
+func compressed(text string) string {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	fmt.Fprint(w, text)
+	w.Close()
+	return packed.String()
+}
+
+func TestAdaptDump(t *testing.T) {
+	for dump, want := range map[string]string{
+		"\xef\xbb\xbfCREATE DATABASE a;\r\nUSE `a`;\r\nDO 1;":   "\n\nDO 1;",
+		"-- it's\nSET @@GLOBAL.GTID_PURGED='a:1,\nb:2';\nDO 1;": "-- it's\n\n\nDO 1;",
+		"/*M!999999\\- enable the sandbox mode */\nDO 1;":       "\nDO 1;",
+		"/*!50013 DEFINER=`root`@`%` */":                        "/*!50013 DEFINER=CURRENT_USER */",
+		"`it's` enum('a') COLLATE utf8mb4_0900_ai_ci":           "`it's` enum('a') COLLATE utf8mb4_unicode_520_ci",
+		compressed("DO 1;"):                                     "DO 1;",
+		compressed("DO 1;")[:20]:                                "error: line 1: unexpected EOF",
+		"USE a;\nUSE b;":                                        "error: line 2: the dump has more than one database",
+		"-- MySQL dump 10.13\nDO 1;\n":                          "error: the dump is incomplete",
+		"\xff\xfe-\x00":                                         "error: the dump is in UTF-16",
+	} {
+		if got := adapted(dump); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: got %q, want %q", dump, got, want)
+		}
+	}
+}
+
+var escape = strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
+
+// An article may be about databases.
+func FuzzDataStaysAsItIs(f *testing.F) {
+	f.Add("it's so:\nUSE b;\nDEFINER=`a`@`b` utf8mb4_0900_ai_ci \\")
+	f.Fuzz(func(t *testing.T, text string) {
+		adapted(text)
+		if dump := "INSERT INTO t VALUES ('" + escape(text) + "');\n"; adapted(dump) != dump {
+			t.Errorf("%q has become %q", dump, adapted(dump))
+		}
+	})
+}
+
+func TestReadSettings(t *testing.T) {
+	got := readSettings(`<?php /* it's define('DB_NAME', 'x'); */
+		define( "DB_NAME" , "blog" ); # define('DB_NAME', 'y');
+		$url = 'http://a'; DEFINE('DB_USER',
+			'me');
+		define('DB_PASSWORD', 'a' . getenv('B'));
+		define('KEY', "$secret");
+		if ($test) { define('DB_HOST', 'a'); } else { define('DB_HOST', 'b'); }
+		$table_prefix  = 'x_';`)
+	if want := map[string]string{"DB_NAME": "blog", "DB_USER": "me", "table_prefix": "x_"}; !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func FuzzReadSettings(f *testing.F) {
+	f.Add(`a'); // #"\`)
+	f.Fuzz(func(t *testing.T, text string) {
+		readSettings(text)
+		if got := readSettings("define('P', '" + escape(text) + "');")["P"]; got != text {
+			t.Errorf("%q is read as %q", text, got)
+		}
+	})
+}

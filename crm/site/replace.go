@@ -1,0 +1,199 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/crm/exit"
+)
+
+// This file replaces the site's files and database, in the steps of DESIGN.md. Visitors never see half of each.
+
+// filler puts the new content into an empty directory, as a backup has it.
+type filler func(ctx context.Context, incoming string) error
+
+func (s Site) replace(ctx context.Context, fill filler) error {
+	db, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	defer os.RemoveAll(s.path(incomingDir))
+
+	var account Account
+	err = s.whileSpaceLasts(ctx, func(ctx context.Context) (err error) {
+		account, err = s.prepare(ctx, db, fill)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%w\nnothing was changed", err)
+	}
+	s.Say("Stopping the web server, and replacing the site.")
+	previous, err := s.stopAndSave(ctx, db, account)
+	if err != nil {
+		return errors.Join(err, errors.New("nothing was changed"), s.Cluster.StartWeb(context.WithoutCancel(ctx)))
+	}
+	if err := s.swap(ctx, db, account, previous); err != nil {
+		return fmt.Errorf("%w\nthe web server stays stopped; run the command again, or go back with crm site restore %s", err, previous)
+	}
+	s.Say("What was replaced is in " + previous + "; delete it when you no longer need it.")
+	s.checkWordPress(ctx, db, account)
+	return s.Cluster.StartWeb(ctx)
+}
+
+// prepare fills the incoming directory, and tries what is in it.
+func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, error) {
+	incoming := s.path(incomingDir)
+	if err := errors.Join(os.RemoveAll(incoming), os.Mkdir(incoming, 0o700)); err != nil {
+		return Account{}, err
+	}
+	s.Say("Copying the files.")
+	if err := fill(ctx, incoming); err != nil {
+		return Account{}, err
+	}
+	if err := s.checkKind(); err != nil {
+		return Account{}, err
+	}
+	account, err := s.accountIn(incoming)
+	if err := cmp.Or(err, account.check()); err != nil {
+		return Account{}, err
+	}
+	s.Say("Trying the dump in a scratch database.")
+	if err := s.tryDump(ctx, db); err != nil {
+		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
+	}
+	return account, nil
+}
+
+// checkKind refuses a backup that this site's web server would not serve.
+func (s Site) checkKind() error {
+	has := func(name string) bool { return exists(s.path(incomingDir, name)) }
+	own := has(accountFile) && has(ownDir)
+	hasFiles := own || has(contentDir)
+	switch {
+	case !has(dumpFile) || !hasFiles:
+		return exit.Errorf(exit.DataErr, "this is not a backup that crm site backup has made; for a site from elsewhere, use crm site import")
+	case own && !s.OwnApp:
+		return exit.Errorf(exit.DataErr, "this is the backup of an imported site; first run crm template lamp-pair --update app=own")
+	case !own && s.OwnApp:
+		return exit.Errorf(exit.DataErr, "this is a backup of the distribution's WordPress; restore it on a pair that was set up without app=own")
+	}
+	return nil
+}
+
+func (s Site) tryDump(ctx context.Context, db server) (err error) {
+	path := s.path(incomingDir, dumpFile)
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := adaptDump(io.Discard, file); err != nil {
+		return err
+	}
+	defer func(ctx context.Context) {
+		err = errors.Join(err, db.exec(ctx, "DROP DATABASE IF EXISTS "+scratch), db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
+	}(context.WithoutCancel(ctx))
+	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path); err != nil {
+		return err
+	}
+	tables, err := db.column(ctx, selectTables, scratch)
+	prefix, isWordPress := settingsIn(s.path(incomingDir, ownDir))["table_prefix"]
+	switch {
+	case err != nil:
+		return err
+	case tables == nil:
+		return errors.New("it has no tables; make it again")
+	case isWordPress && !slices.Contains(tables, prefix+"options"):
+		return fmt.Errorf("it has no table %soptions; check $table_prefix in wp-config.php, and that this is the site's dump", prefix)
+	}
+	return nil
+}
+
+// stopAndSave stops the web server, and then dumps the site's database, and any other that is about to be overwritten, into a new directory.
+func (s Site) stopAndSave(ctx context.Context, db server, incoming Account) (previous string, err error) {
+	current, err1 := s.accountIn(s.Dir)
+	databases, err2 := db.column(ctx, "SHOW DATABASES")
+	if err := errors.Join(err1, err2); err != nil {
+		return "", err
+	}
+	if err := s.Cluster.StopWeb(ctx); err != nil {
+		return "", err
+	}
+	previous, err = os.MkdirTemp(s.Dir, previousPrefix+time.Now().Format("20060102-1504-"))
+	if err != nil {
+		return "", err
+	}
+	files := map[string]string{incoming.Database: "overwritten.sql"}
+	files[current.Database] = dumpFile
+	for database, file := range files {
+		if !slices.Contains(databases, database) {
+			continue
+		}
+		if err := s.dump(ctx, database, filepath.Join(previous, file)); err != nil {
+			return "", errors.Join(
+				fmt.Errorf("the present database cannot be saved: %w; if it is beyond repair, run DROP DATABASE %s first", err, database),
+				os.RemoveAll(previous))
+		}
+	}
+	return previous, nil
+}
+
+func (s Site) swap(ctx context.Context, db server, a Account, previous string) error {
+	defer unix.Sync()
+	names, err := contentOf(s.path(incomingDir))
+	if err != nil {
+		return err
+	}
+	hasCertificate := exists(s.path(tlsDir))
+	for _, name := range names {
+		if hasCertificate && slices.Contains([]string{tlsDir, certificatesDir, certbotDir}, name) {
+			continue
+		}
+		if exists(s.path(name)) {
+			if err := os.Rename(s.path(name), filepath.Join(previous, name)); err != nil {
+				return err
+			}
+		}
+		if err := os.Rename(s.path(incomingDir, name), s.path(name)); err != nil {
+			return err
+		}
+	}
+	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile))
+	if converted > 0 {
+		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
+	}
+	return err
+}
+
+const (
+	// reserve is the space that is left to the running site.
+	reserve       = 32 << 20
+	spaceInterval = 50 * time.Millisecond
+)
+
+// whileSpaceLasts cancels work that is about to fill the storage.
+func (s Site) whileSpaceLasts(ctx context.Context, work func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for tick := time.Tick(spaceInterval); ctx.Err() == nil; <-tick {
+			var disk unix.Statfs_t
+			if unix.Statfs(s.Dir, &disk) == nil && disk.Bavail*uint64(disk.Bsize) < reserve {
+				cancel(exit.Errorf(exit.CantCreate, "%s has no room for both the old and the new site; delete %s*, or grow the disk", s.Dir, s.path(previousPrefix)))
+			}
+		}
+	}()
+	err := work(ctx)
+	return cmp.Or(context.Cause(ctx), err)
+}

@@ -1,0 +1,73 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// This file has what is special about WordPress: it stores its own address, and paths of its server, in the database.
+
+// wordpressTable returns the quoted name of one of the site's tables, or "" if the site is not WordPress.
+func (s Site) wordpressTable(a Account, name string) string {
+	prefix, found := s.TablePrefix, true
+	if s.OwnApp {
+		prefix, found = settingsIn(s.path(ownDir))["table_prefix"]
+	}
+	if !found || a.Database == "" {
+		return ""
+	}
+	return quoted(a.Database) + "." + quoted(prefix+name)
+}
+
+// checkWordPress tells of what an imported site still expects of its old server.
+func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
+	options := s.wordpressTable(a, "options")
+	if options == "" || !s.OwnApp {
+		return
+	}
+	settings := settingsIn(s.path(ownDir))
+	setting := func(constant, option string) string {
+		if value, defined := settings[constant]; defined {
+			return value
+		}
+		values, _ := db.column(ctx, "SELECT option_value FROM "+options+" WHERE option_name = ?", option) // this is only advice
+		return strings.Join(values, "")
+	}
+	switch home, err := url.Parse(setting("WP_HOME", "home")); {
+	case err != nil || home.Host == "":
+	case !slices.Contains(s.Names, home.Host):
+		s.Say("The site calls itself " + home.String() + ". To serve that name, run crm template lamp-pair --update host=" + home.Hostname() +
+			"; to rename the site, set WP_HOME and WP_SITEURL in " + s.path(ownDir, "wp-config.php") + ".")
+	case home.Scheme == "https" && !exists(s.path(tlsDir)):
+		s.Say("The site expects HTTPS; run crm site https.")
+	}
+	if uploads := setting("WP_CONTENT_DIR", "upload_path"); filepath.IsAbs(uploads) && !within(s.Dir, uploads) {
+		s.Say("Uploads would go to " + uploads + ", which does not fail over; remove WP_CONTENT_DIR from wp-config.php, or the folder under Settings, Media.")
+	}
+}
+
+// relink points the articles' links and pictures at the site's HTTPS address, because browsers block pictures that come without TLS.
+// It leaves serialised values alone, which a change of length would corrupt.
+func (s Site) relink(ctx context.Context, to string) error {
+	a, err := s.accountIn(s.Dir)
+	posts, options := s.wordpressTable(a, "posts"), s.wordpressTable(a, "options")
+	if err != nil || posts == "" {
+		return err
+	}
+	db, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	for _, name := range append([]string{s.Address}, s.Names...) {
+		from := "http://" + name
+		err = errors.Join(err,
+			db.exec(ctx, "UPDATE "+posts+" SET post_content = REPLACE(post_content, ?, ?) WHERE INSTR(post_content, ?)", from+"/", to+"/", from+"/"),
+			db.exec(ctx, "UPDATE "+options+" SET option_value = ? WHERE option_name IN ('home', 'siteurl') AND option_value = ?", to, from))
+	}
+	return err
+}

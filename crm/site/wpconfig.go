@@ -1,0 +1,47 @@
+package site
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// This file reads settings from a wp-config.php without running it.
+
+const phpLiteral = `'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`
+
+// phpToken matches a setting. It also matches comments and other strings, so that nothing is found within them.
+var phpToken = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)(?:(?i:define)\s*\(\s*['"](\w+)['"]\s*,|\$(table_prefix)\s*=)\s*(?:(` + phpLiteral + `)\s*[);])?` +
+		`|/\*.*?\*/|(?://|#)[^\n]*|` + phpLiteral)
+})
+
+// readSettings returns the constants, and table_prefix. One that is computed, or has several values, is missing.
+func readSettings(php string) map[string]string {
+	settings := map[string]string{}
+	var uncertain []string
+	for _, m := range phpToken().FindAllStringSubmatch(php, -1) {
+		name := m[1] + m[2]
+		value, plain := unquote(m[3])
+		earlier, repeated := settings[name]
+		if !plain || (repeated && earlier != value) {
+			uncertain = append(uncertain, name)
+		}
+		settings[name] = value
+	}
+	for _, name := range uncertain {
+		delete(settings, name)
+	}
+	return settings
+}
+
+func unquote(literal string) (value string, plain bool) {
+	if literal == "" {
+		return "", false
+	}
+	value = literal[1 : len(literal)-1]
+	if literal[0] == '"' {
+		return value, !strings.ContainsAny(value, `\$`)
+	}
+	return strings.NewReplacer(`\\`, `\`, `\'`, `'`).Replace(value), true
+}

@@ -1,0 +1,9 @@
+{{if eq .web "apache" -}}
+a2enmod -q rewrite headers expires
+{{if eq .app "wordpress" -}}
+# On Debian, WordPress's .htaccess is a link to a file in /etc.
+htaccess=$(readlink -m {{.wordpress}}/.htaccess)
+[ "$htaccess" = /srv/site/.htaccess ] || ln --symbolic --backup --suffix=.orig /srv/site/.htaccess "$htaccess"
+{{end -}}
+{{end -}}
+[ ! -d /run/systemd/system ] || systemctl --quiet enable --now systole-site-renew.timer systole-site-cron.timer
