@@ -21,8 +21,7 @@ var aim = story.Targets{Writes: 5 * time.Second}
 // TestLamp is the README's WordPress with a fence device.
 func TestLamp(t *testing.T) {
 	m, template := mirrored(t)
-	m.run(m.a, `crm configure primitive power stonith:fence_lab params pcmk_host_list="a b" op start timeout=60s
-		crm configure property stonith-action=off`)
+	m.addFenceDevice()
 	m.refused(m.a, template[0].Command+" --yes storage=/dev/ubda address=10.77.0.1",
 		"/dev/ubda on a is in use; its blank disks are /dev/ubdb", "/dev/ubda on b is in use", "another machine already using 10.77.0.1", "nothing was changed")
 	m.apply(template, "address="+address.String())
@@ -83,12 +82,27 @@ func TestLampOnNFS(t *testing.T) {
 func mirrored(t *testing.T) (*machines, []stage.Typed) {
 	m := newMachines(t, "apache2", "mariadb")
 	for i, n := range m.Nodes {
-		disk, err := m.Lab.SharedDisk(n.Name+"-site", 416-8*i)
-		m.must(err)
-		n.Disks = []string{disk}
+		m.blankDisk(n, 416-8*i)
 	}
 	m.boot("rm /usr/sbin/nginx")
 	return m, m.form()
+}
+
+func (m *machines) blankDisk(n *lab.Node, mebibytes int) {
+	disk, err := m.Lab.SharedDisk(n.Name+"-site", mebibytes)
+	m.must(err)
+	n.Disks = []string{disk}
+}
+
+func (m *machines) addFenceDevice() {
+	m.run(m.a, `crm configure primitive power stonith:fence_lab params pcmk_host_list="a b" op start timeout=60s
+		crm configure property stonith-action=off`)
+}
+
+func (m *machines) adminPassword() string {
+	password, err := m.try(m.a, "crm resource secret get wordpress admin_password")
+	m.must(err)
+	return strings.TrimSpace(password)
 }
 
 // site is WordPress on a pair, while an editor writes.
@@ -98,11 +112,9 @@ type site struct {
 }
 
 func (m *machines) begin(name string) site {
-	password, err := m.try(m.a, "crm resource secret get wordpress admin_password")
-	m.must(err)
 	def := story.Site{
 		Cluster: m.Cluster, Name: name, Address: address, Keepers: []*lab.Node{m.a, m.b},
-		Account: editor.Account{User: "admin", Password: strings.TrimSpace(password)}, Installed: true,
+		Account: editor.Account{User: "admin", Password: m.adminPassword()}, Installed: true,
 		// One slow processor renders every page, and no cache is in front of it.
 		Pace:     editor.Pace{Post: 2 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 4, Visit: 700 * time.Millisecond, Visitors: 2},
 		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},

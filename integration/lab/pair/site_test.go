@@ -13,9 +13,15 @@ import (
 
 	"systole/integration/lab"
 	"systole/integration/lab/stage"
+	releases "systole/integration/namespaces/stage"
 )
 
-func TestMain(m *testing.M) { lab.Main(m) }
+func TestMain(m *testing.M) {
+	if os.Getenv("SYSTOLE_ROOT") != "" {
+		_, _ = releases.Released(firstRelease) // it must be built outside the lab; the test that needs it reports a failure
+	}
+	lab.Main(m)
+}
 
 var address = netip.MustParseAddr("10.77.0.100")
 
@@ -32,10 +38,7 @@ type machines struct {
 
 // newMachines defines a and b. Of the servers that this Debian has installed and enabled, they start only those named.
 func newMachines(t *testing.T, servers ...string) *machines {
-	root := os.Getenv("SYSTOLE_ROOT")
-	if root == "" {
-		t.Skip("the pair needs a Debian of its own: make lab RUN=pair")
-	}
+	needDebian(t)
 	l := lab.New(t)
 	m := &machines{T: t, Cluster: &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(time.Second)}}
 	var err error
@@ -43,6 +46,12 @@ func newMachines(t *testing.T, servers ...string) *machines {
 	m.must(err)
 	m.a, m.b = m.add("a", servers...), m.add("b", servers...)
 	return m
+}
+
+func needDebian(t *testing.T) {
+	if os.Getenv("SYSTOLE_ROOT") == "" {
+		t.Skip("the pair needs a Debian of its own: make lab RUN=pair")
+	}
 }
 
 // add defines a machine with systemd.
@@ -101,8 +110,11 @@ func (m *machines) refused(n *lab.Node, script string, words ...string) {
 // need, and has the daemons log where the story reads.
 func (m *machines) boot(more string) {
 	m.must(m.Lab.Boot(m.Context()))
-	m.must(m.Each(m.Nodes, func(n *lab.Node) error {
-		_, err := m.try(n, fmt.Sprintf(`systemctl is-system-running --wait || true
+	m.must(m.Each(m.Nodes, func(n *lab.Node) error { return m.install(n, more) }))
+}
+
+func (m *machines) install(n *lab.Node, more string) error {
+	_, err := m.try(n, fmt.Sprintf(`systemctl is-system-running --wait || true
 			ip route add default via 10.77.0.1
 			[ %[1]s = a ] || echo %[2]s a >> /etc/hosts
 			cp %[3]s .
@@ -112,8 +124,7 @@ func (m *machines) boot(more string) {
 			echo 'detect-within = %[4]v' >> /etc/systole/systole.conf
 			%[5]s
 			sync`, n.Name, m.a.Addr, m.deb, m.DetectWithin, more))
-		return err
-	}))
+	return err
 }
 
 // form types the README's commands for WordPress up to the template, and returns the rest. Its packages must be installed.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,7 +57,7 @@ func begin(t *testing.T, programs ...string) *site {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { syscall.Unmount(disks, syscall.MNT_DETACH) })
-	err := errors.Join(install("a"), install("b"), install("c"))
+	err := errors.Join(stage.CopySystem(disks+"/a"), stage.CopySystem(disks+"/b"), stage.CopySystem(disks+"/c"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,32 +82,9 @@ func begin(t *testing.T, programs ...string) *site {
 	return s
 }
 
-// own are the directories of which each node has a copy.
-var own = []string{"/etc", "/usr", "/var"}
-
-// install makes a node's copies. They are overlays that are mounted in the lab, so they outlast a power cut.
-func install(node string) error {
-	for _, dir := range own {
-		at := filepath.Join(disks, node, dir)
-		for _, d := range []string{at, at + ".upper", at + ".work"} {
-			if err := os.MkdirAll(d, 0o755); err != nil {
-				return err
-			}
-		}
-		if err := syscall.Mount("own", at, "overlay", 0, fmt.Sprintf("lowerdir=%s,upperdir=%s.upper,workdir=%[2]s.work", dir, at)); err != nil {
-			return fmt.Errorf("mount %s: %w", at, err)
-		}
-	}
-	return nil
-}
-
 // booted mounts a node's file systems.
 func (s *site) booted(n *netlab.Node) error {
-	script := "mount -t tmpfs tmp /tmp; mount -t tmpfs shm /dev/shm; mkdir -m 1777 /run/lock\n"
-	for _, dir := range own {
-		script += fmt.Sprintf("mount --bind %s%s %[2]s\n", n.Dir, dir)
-	}
-	_, err := s.try(n, script+s.onBoot)
+	_, err := s.try(n, stage.MountSystem(n)+s.onBoot)
 	return err
 }
 

@@ -144,6 +144,9 @@ func (p *Page) Shot(path string) error {
 // Go loads an address.
 func (p *Page) Go(url string) error { return p.do("Page.navigate", map[string]any{"url": url}, nil) }
 
+// ClearCache makes the browser ask the server again. It keeps its cookies.
+func (p *Page) ClearCache() error { return p.do("Network.clearBrowserCache", struct{}{}, nil) }
+
 // Eval runs JavaScript in the page, waits for a promise, and decodes the value into out, which may be nil.
 func (p *Page) Eval(script string, out any) error {
 	var answer struct {

@@ -1,0 +1,191 @@
+package website
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"systole/integration/lab/editor"
+	"systole/integration/namespaces/netlab"
+	"systole/integration/namespaces/stage"
+)
+
+const (
+	disks    = "/mnt" // only the lab sees what is mounted there
+	patience = 3 * time.Minute
+	trials   = 4
+)
+
+var (
+	wanted = os.Getenv("SYSTOLE_LONG") != ""
+	url    = "http://" + stage.VIP.Addr().String()
+)
+
+func TestMain(m *testing.M) {
+	if !wanted {
+		os.Exit(m.Run())
+	}
+	stage.Main(m)
+}
+
+func TestSite(t *testing.T) {
+	if !wanted {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	for _, web := range []string{"apache", "nginx"} {
+		t.Run(web, func(t *testing.T) {
+			s := begin(t)
+			s.apply(web)
+			s.checkPages()
+			s.measureFailovers()
+		})
+	}
+}
+
+type site struct {
+	*testing.T
+	*stage.Cluster
+}
+
+func begin(t *testing.T) *site {
+	s := &site{T: t}
+	s.must(syscall.Mount("disks", disks, "tmpfs", 0, "mode=755"))
+	t.Cleanup(func() { s.must(syscall.Unmount(disks, syscall.MNT_DETACH)) })
+	s.must(stage.CopySystem(disks+"/a"), stage.CopySystem(disks+"/b"), os.Mkdir(disks+"/site", 0o755))
+	booted := func(n *netlab.Node) error {
+		_, err := s.try(n, stage.MountSystem(n)+"mount -t tmpfs -o mode=755 srv /srv; mkdir /srv/site")
+		return err
+	}
+	var err error
+	s.Cluster, err = stage.Start(t.Context(), stage.Options{Dir: disks, Bin: stage.Bin(), Own: true, Nodes: 2, DetectWithin: 2 * time.Second, Booted: booted})
+	s.must(err)
+	t.Cleanup(s.Lab.Close)
+	return s
+}
+
+func (s *site) must(errs ...error) {
+	s.Helper()
+	if err := errors.Join(errs...); err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *site) try(n *netlab.Node, script string) (string, error) {
+	ctx, cancel := context.WithTimeout(s.Context(), patience)
+	defer cancel()
+	out, err := n.Run(ctx, stage.Env(n.Dir+"/bin", n.Dir), "/bin/sh", "-ec", "cd /\n"+script)
+	return strings.TrimSpace(out), err
+}
+
+func (s *site) sh(n *netlab.Node, script string) string {
+	s.Helper()
+	out, err := s.try(n, script)
+	if err != nil {
+		s.Fatalf("%v\n%s", err, out)
+	}
+	return out
+}
+
+func (s *site) until(try func() error) {
+	s.Helper()
+	end := time.Now().Add(patience)
+	for err := try(); err != nil; err = try() {
+		if time.Now().After(end) {
+			s.Fatal(err)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// apply runs the template for an NFS server that only answers at its port. Nothing starts until a bind mount has taken its place.
+func (s *site) apply(web string) {
+	server := netlab.ClientPrefix.Addr().String()
+	port, err := net.Listen("tcp", server+":2049")
+	s.must(err)
+	defer port.Close()
+	for _, n := range s.Nodes {
+		s.sh(n, `printf '#!/bin/sh\nexec mount --bind `+disks+`/site /srv/site\n' > /usr/sbin/mount.nfs; : > /etc/resolv.conf`)
+	}
+	s.sh(s.Nodes[0], fmt.Sprintf(`crm configure property stop-all-resources=true
+		crm template lamp-pair --apply --yes web=%s address=%s storage=%s:/site`, web, stage.VIP.Addr(), server))
+	s.sh(s.Nodes[1], `crm template lamp-pair --apply --yes || crm configure show site
+		crm -F resource param data set fstype none
+		crm -F resource param data set options bind
+		crm -F resource param data set device `+disks+`/site
+		crm -w configure property stop-all-resources=false`)
+}
+
+func (s *site) active() *netlab.Node {
+	for _, n := range s.Nodes {
+		if _, err := s.try(n, "mountpoint /srv/site"); err == nil {
+			return n
+		}
+	}
+	s.Fatal(s.sh(s.Nodes[0], "crm status"))
+	return nil
+}
+
+func (s *site) checkPages() {
+	active := s.active()
+	s.sh(active, `cd /srv/site/wp-content
+		for dir in vault uploads/shop uploads/2026/01/closed plugins/mine/logs; do mkdir -p $dir/below; echo 'deny from all' > $dir/.htaccess; done
+		touch vault/a.zip vault/below/a.zip uploads/shop/below/a.png uploads/2026/01/closed/a.pdf plugins/mine/logs/a.log uploads/2026/01/a.png
+		echo 'Options -Indexes' > uploads/.htaccess
+		echo '<?php http_response_code(202);' | tee uploads/a.php plugins/mine/a.php`)
+	for path, want := range map[string]string{
+		"/":                         "200",
+		"/wp-admin":                 "301",
+		"/wp-admin/":                "302",
+		"/.htaccess":                "403",
+		"/wp-content/uploads/2026/": "403",
+
+		"/wp-content/uploads/2026/01/a.png":           "200",
+		"/wp-content/plugins/akismet/_inc/akismet.js": "200",
+		"/wp-content/plugins/mine/a.php":              "202",
+		"/wp-content/uploads/a.php":                   "200 or 403",
+		"/wp-content/vault/a.zip":                     "403",
+		"/wp-content//vault/below/a.zip":              "403",
+		"/wp-content/uploads/shop/below/a.png":        "403",
+		"/wp-content/uploads/2026/01/closed/a.pdf":    "403",
+		"/wp-content/plugins/mine/logs/a.log":         "403",
+	} {
+		if got := s.sh(active, "curl -so /dev/null -w '%{http_code}' "+url+path); !strings.Contains(want, got) {
+			s.Errorf("%s: status %s, want %s", path, got, want)
+		}
+	}
+}
+
+// measureFailovers cuts the active machine's power. The clock starts with the confirmation that it is off.
+func (s *site) measureFailovers() {
+	ctx := s.Context()
+	writer := editor.New(url, editor.Account{User: "admin", Password: s.sh(s.Nodes[0], "crm resource secret get wordpress admin_password")}, patience)
+	s.must(writer.Login(ctx))
+	for trial := range trials {
+		active := s.active()
+		standby := stage.Other(s.Nodes, active)
+		s.sh(standby, "until crm health; do sleep 1; done")
+		active.PowerCut()
+		s.sh(standby, "until crm status | grep 'stonith_admin --confirm'; do sleep 0.2; done; sleep 2; ln -sf $(command -v crm) /tmp/stonith_admin")
+		proof := time.Now()
+		s.sh(standby, "/tmp/stonith_admin --confirm "+active.Name)
+		s.until(connect)
+		reachable := time.Since(proof)
+		s.until(func() error { return writer.Comment(ctx, 1, fmt.Sprint("after failover ", trial)) })
+		s.Logf("after the proof: the address in %.2f s, the first write in %.2f s", reachable.Seconds(), time.Since(proof).Seconds())
+		s.must(s.Boot(active), s.AwaitOnline(ctx))
+	}
+}
+
+func connect() error {
+	conn, err := net.DialTimeout("tcp", stage.VIP.Addr().String()+":80", 20*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
