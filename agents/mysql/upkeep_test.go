@@ -135,7 +135,7 @@ func TestBrokenOnDisk(t *testing.T) { both(t, brokenOnDisk) }
 func brokenOnDisk(t *testing.T) {
 	m := keptMachine(t)
 	for option, says := range map[string]string{
-		"nonsense=secret": "'nonsense'", "innodb_buffer_pool_size=lots": "lots", "[x": "line 2", "ssl_cert=/gone.pem": "/gone.pem",
+		"nonsense=secret": "'nonsense'", "innodb_buffer_pool_size=lots": "lots", "ssl_cert=/gone.pem": "/gone.pem",
 	} {
 		m.writeFile("conf.d/new.cnf", "[mysqld]\n"+option+"\n")
 		t.Log(option)
@@ -144,6 +144,8 @@ func brokenOnDisk(t *testing.T) {
 	m.exec(phrase{"INSTALL SONAME 'server_audit'", "INSTALL PLUGIN clone SONAME 'mysql_clone.so'"}[m.dialect])
 	m.writeFile("conf.d/new.cnf", "[mysqld]\n"+phrase{"server_audit_events=CONNECT", "clone_max_concurrency=2"}[m.dialect]+"\n")
 	m.do(resources.ActionMonitor, resources.OK)
+	m.writeFile("my.cnf", "[mysqld\n")
+	m.says(resources.ActionMonitor, resources.Degraded, "next start", "line 1")
 	os.Remove(m.params["config"])
 	m.says(resources.ActionMonitor, resources.Degraded, "is gone")
 	m.do(resources.ActionStop, resources.OK)
