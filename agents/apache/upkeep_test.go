@@ -166,7 +166,7 @@ func TestUpgraded(t *testing.T) {
 		s.run(resources.ActionStart, resources.OK, "")
 		s.monitor(resources.OK, "")
 		s.shell("cp " + file + " new; mv new " + file)
-		s.monitor(resources.Degraded, file+", which has been replaced; to restart it, run: crm resource restart web")
+		s.monitor(resources.Degraded, file+", which has been replaced; to restart it, run \"crm resource restart web\"")
 		s.run(resources.ActionStop, resources.OK, "")
 	}
 }

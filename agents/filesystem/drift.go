@@ -13,12 +13,12 @@ import (
 // This file warns of a mount that works, but not as configured, or that could not be made again.
 
 func (a *Agent) drift(ctx context.Context, c config, op resources.Op, m mounts.Mount) error {
-	const lost = "%s is mounted without the configured option %s, so a power failure can lose acknowledged writes; run: "
+	const lost = "%s is mounted without the configured option %s, so a power failure can lose acknowledged writes; run %q"
 	switch c.unsynced(m) {
 	case "sync":
-		return ocferr.Errorf(resources.Degraded, lost+"mount -o remount,sync %[1]s", c.dir, "sync")
+		return ocferr.Errorf(resources.Degraded, lost, c.dir, "sync", "mount -o remount,sync "+c.dir)
 	case "dirsync": // a remount does not change it
-		return ocferr.Errorf(resources.Degraded, lost+"crm resource restart %s", c.dir, "dirsync", cmp.Or(op.Instance, op.Resource))
+		return ocferr.Errorf(resources.Degraded, lost, c.dir, "dirsync", "crm resource restart "+cmp.Or(op.Instance, op.Resource))
 	}
 	return ocferr.NextStart(a.validate(ctx, c, op))
 }

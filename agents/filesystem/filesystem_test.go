@@ -404,8 +404,8 @@ func TestLostSyncIsAWarning(t *testing.T) {
 	w.must(resources.OK, op(resources.ActionStart, "sync"))
 	w.must(resources.OK, op(resources.ActionMonitor, "sync,async"))
 	w.must(resources.Degraded, op(resources.ActionMonitor, "dirsync"))
-	_, repair, _ := strings.Cut(w.must(resources.Degraded, op(resources.ActionMonitor, "sync")).Reason, "run: ")
-	if out, err := exec.Command("sh", "-c", repair).CombinedOutput(); err != nil {
+	_, repair, _ := strings.Cut(w.must(resources.Degraded, op(resources.ActionMonitor, "sync")).Reason, "; run ")
+	if out, err := exec.Command("sh", "-c", "eval "+repair).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v: %s", repair, err, out)
 	}
 	w.must(resources.OK, op(resources.ActionMonitor, "sync,dirsync"))

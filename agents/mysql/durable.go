@@ -71,7 +71,7 @@ func (a accepted) has(name string) bool {
 // fragileSettings names the unsafe ones among the variables of a server, with their repair.
 func fragileSettings(variables map[string]string, but accepted, config string) error {
 	if variables[redoLog] == "OFF" && !but.has(redoLog) {
-		return errors.New("a power failure would destroy the database, because its redo log is disabled; run ALTER INSTANCE ENABLE INNODB REDO_LOG")
+		return errors.New("a power failure would destroy the database, because its redo log is disabled; run \"ALTER INSTANCE ENABLE INNODB REDO_LOG\"")
 	}
 	// Crash recovery rolls back what the binary log lacks, unless InnoDB has synced the commit itself, as MariaDB does with the value 3.
 	binlogDecides := variables["log_bin"] == "ON" && variables["innodb_flush_log_at_trx_commit"] != "3"
@@ -86,7 +86,7 @@ func fragileSettings(variables map[string]string, but accepted, config string) e
 	if found == nil {
 		return nil
 	}
-	return fmt.Errorf("a power failure can lose acknowledged writes because of %s; set %s in %s on every node, and apply that with SET GLOBAL or a restart",
+	return fmt.Errorf("a power failure can lose acknowledged writes because of %s; set %s in %s on every node, then run \"SET GLOBAL\" or restart the server",
 		strings.Join(found, ", "), strings.Join(repairs, ", "), config)
 }
 
@@ -207,6 +207,6 @@ func fragileTables(tables []table) error {
 	if len(tables) > mostNamed {
 		list += fmt.Sprintf(" and %d more", len(tables)-mostNamed)
 	}
-	return fmt.Errorf("a power failure can lose acknowledged writes to %s; convert each table, as in ALTER TABLE %s ENGINE=InnoDB, "+
+	return fmt.Errorf("a power failure can lose acknowledged writes to %s; run \"ALTER TABLE %s ENGINE=InnoDB\" for each such table, "+
 		"or list it in the parameter accept_nondurable", list, tables[0])
 }

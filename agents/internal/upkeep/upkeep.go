@@ -125,7 +125,7 @@ func (s Server) review(ctx context.Context) string {
 	unstartable := s.nextStart(ctx, &m)
 	warnings = append(warnings, unstartable)
 	if file := replacedCode(pid); file != "" && unstartable == "" { // else a restart is bad advice
-		warnings = append(warnings, fmt.Sprintf("the server still runs the old %s, which has been replaced; to restart it, run: %s", file, restart(s.Op)))
+		warnings = append(warnings, fmt.Sprintf("the server still runs the old %s, which has been replaced; to restart it, run %q", file, restart(s.Op)))
 	}
 	mayExit := s.ReopenReloads && (unstartable != "" || programReplaced(pid))
 	if !mayExit {
