@@ -125,6 +125,16 @@ func TestOnlyWhatCannotBeFoundIsAsked(t *testing.T) {
 	}
 }
 
+func TestSecondMachineAsksNothing(t *testing.T) {
+	c := debianPair()
+	prepare(t, c, 0, lamp)
+	tmpl, _ := Find(lampPair)
+	refuse := func(v Variable, _ string, _ error) (string, error) { return "", errors.New("it asks for " + v.Name) }
+	if err := tmpl.Complete(map[string]string{}, *c, refuse); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestFoundValues(t *testing.T) {
 	for _, c := range []struct {
 		command string

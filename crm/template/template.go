@@ -196,7 +196,8 @@ func (t *Template) Complete(answers map[string]string, c Cluster, question Quest
 		if real && v.asked == always {
 			def = ""
 		}
-		if !known && question != nil && v.asked != never {
+		keptDefault := len(saved) > 0 && strings.Contains(v.Default, "{") // such an answer is not saved
+		if !known && !keptDefault && question != nil && v.asked != never {
 			var err error
 			if answers[v.Name], err = s.ask(v, def, question); err != nil {
 				return err
