@@ -149,7 +149,7 @@ foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and A
 	SYSTOLE_FOREIGN=1 go test -count=1 -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
 
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
-	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -run 'AllAtOnce|UpgradeMakesAPair' ./integration/namespaces/forming
+	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
 
 verify-all: ## all that .ci/run proves, and then the long suites (root)
 	.ci/run all

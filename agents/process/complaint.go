@@ -10,7 +10,7 @@ func (e Exit) Complaint() string {
 	var said []string
 	for line := range strings.Lines(string(e.Stderr)) {
 		line = strings.TrimSpace(line)
-		if line == "" || strings.Contains(line, "warn]") || strings.Contains(line, "notice]") || strings.HasPrefix(line, noServerName) {
+		if line == "" || strings.Contains(line, "warn]") || strings.Contains(line, "notice]") || isApacheWarning(line) {
 			continue
 		}
 		if said = append(said, line); !strings.HasSuffix(line, ":") { // else it goes on in the next line
@@ -23,8 +23,11 @@ func (e Exit) Complaint() string {
 	return strings.ToValidUTF8(strings.Join(said, " "), "?")
 }
 
-// noServerName begins a warning of Apache's that has no level.
-const noServerName = "AH00558:"
+// isApacheWarning knows the warnings that have no level: of a missing DocumentRoot, of NameVirtualHost, and of the server's name.
+func isApacheWarning(line string) bool {
+	code, _, _ := strings.Cut(line, ":")
+	return code == "AH00112" || code == "AH00548" || code == "AH00557" || code == "AH00558"
+}
 
 // Gravest is the first line of the gravest level in a log of nginx, Apache or php-fpm: what follows are consequences.
 func Gravest(log string) (line string, found bool) {

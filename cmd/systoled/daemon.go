@@ -46,6 +46,7 @@ import (
 	"systole/crm/report"
 	"systole/crm/samefiles"
 	"systole/crm/secret"
+	"systole/crm/standby"
 	"systole/crm/store"
 	"systole/crm/transport"
 	"systole/crm/validate"
@@ -76,6 +77,7 @@ type daemon struct {
 	admin    *cluster.Server
 	secrets  *secret.Server
 	vault    *secret.Vault
+	standby  *standby.Checker
 	again    atomic.Bool // the program is to be re-executed; see reload.go
 }
 
@@ -223,13 +225,15 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		return err
 	}
 	balancing := directors.NewServer(directors.ServerOptions{Node: d.id.Node, Dir: os.Getenv("HA_RSCTMP"), Members: d.members, Peers: d.peerClient()})
+	lookup := d.secrets.Agents(d.agents.Lookup)
+	gate := &standby.Gate{}
 	c := node.Config{
 		Name: d.id.Node, Cluster: d.id.Cluster, Version: release.Version(), Witness: d.conf.Witness || d.id.Witness,
 		Fabric: d.fabric, Clock: store.Boottime, Alarm: alarm, Ending: ending, Timing: d.timing, Planner: recheck.Planner(controller.Scheduler()), Log: d.log,
 		Load:   new(processors).load,
 		Store:  store.Config{Dir: d.dir.StorePath(), Incarnation: d.id.ID, Bootstrap: first},
 		Voters: d.conf.Voters, Gossip: d.opinions, Warnings: d.warnings, Problems: d.problems,
-		Lookup: d.secrets.Agents(d.agents.Lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets, d.log}, Harmless: harmless(d.guard != nil, d.agents.Runs),
+		Lookup: gate.Agents(lookup), Catalog: d.agents, Fencer: fencer{d.agents, d.secrets, d.log}, Harmless: harmless(d.guard != nil, d.agents.Runs),
 		State: d.state(), Outlived: process.Outlived, Kill: d.agents.Kill,
 		Right:  d.right(),
 		Alerts: alerts.Deliverer{Lend: d.secrets.Lend}.Deliver,
@@ -265,13 +269,15 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		SyncSecrets: d.secrets.Sync, Events: d.node.Backend().Events,
 	})
 	lvs := doctor.NewServer(doctor.ServerOptions{Node: d.id.Node, Members: d.members, Peers: d.peerClient()})
-	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: func(id resources.AgentID) bool {
-		return d.agents.Runs(id).Provider == agents.NativeProvider
-	}}, Members: d.members, Peers: d.peerClient()})
+	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
+		Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
 	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
-	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB,
+	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
+	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },
+		CatchUp: d.node.CatchUp, Announced: d.node.Announced, Lookup: lookup, Native: d.native, Gate: gate, Compare: files.Compare,
+		Workers: files.Workers, Peers: d.peerClient(), Log: d.log.With("part", "standby")})
 	members := d.admin.MembersOnly
 	trial := alerts.Trial{Node: d.id.Node, Cluster: d.id.Cluster, CIB: d.node.CIB, Deliver: d.node.TryAlert}
 	servers := alerts.Servers{Node: d.id.Node, Tell: d.node.Tell}
@@ -279,12 +285,13 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Admin: routes{
 			"/": d.admin.AdminHandler(), alerts.AdminPrefix: trial.Handler(), alerts.ServersPath: servers.Handler(), validate.AdminPrefix: asking.AdminHandler(),
 			report.AdminPrefix: packing.AdminHandler(), doctor.AdminPrefix: lvs.AdminHandler(), secret.AdminPrefix: d.secrets.AdminHandler(), inspect.AdminPath: machine.AdminHandler(),
-			samefiles.AdminPrefix: files.AdminHandler(),
+			samefiles.AdminPrefix: files.AdminHandler(), standby.AdminPath: d.standby.AdminHandler(),
 		}.handler(),
 		Peers: routes{
 			"/": d.admin.PeerHandler(), validate.PeerPrefix: members(asking.PeerHandler()), report.PeerPrefix: members(packing.PeerHandler()), directors.PeerPath: members(balancing.PeerHandler()),
 			doctor.PeerPrefix: members(lvs.PeerHandler()), secret.PeerPrefix: members(d.secrets.PeerHandler()), inspect.PeerPath: members(machine.PeerHandler()),
 			dlm.PeerPrefix: members(d.dlm.PeerHandler()), samefiles.PeerPrefix: members(files.PeerHandler()),
+			standby.PeerPath: members(d.standby.PeerHandler()),
 		}.handler(),
 		Joining: d.admin.JoinHandler(), Prefix: cluster.PeerPrefix,
 	})
@@ -300,6 +307,11 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
 	})
+}
+
+// native says whether an agent is part of this program.
+func (d *daemon) native(id resources.AgentID) bool {
+	return d.agents.Runs(id).Provider == agents.NativeProvider
 }
 
 // peerClient asks other nodes by name.
@@ -427,6 +439,7 @@ func (d *daemon) serve(ctx context.Context, stop context.CancelCauseFunc) error 
 	}
 	wait.Go(func() { d.agents.Readmit(ctx) })
 	wait.Go(func() { d.dlm.Run(ctx, d.node) })
+	wait.Go(func() { d.standby.Run(ctx) })
 	wait.Go(func() { d.obey(ctx, stop) })
 	d.log.Info("node started", "node", d.id.Node, "cluster", d.id.Cluster, "addr", d.fabric.Addr(), "version", release.Full())
 	if err := d.reachable(); err != nil {

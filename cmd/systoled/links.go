@@ -66,8 +66,10 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 	}
 }
 
-// problems are the broken links.
-func (d *daemon) problems() []problem.Problem { return d.admin.LinkProblems() }
+// problems are the broken links, and what the standby checks have found.
+func (d *daemon) problems() []problem.Problem {
+	return slices.Concat(d.admin.LinkProblems(), d.standby.Problems())
+}
 
 // tellLinks makes a line in the log, an alert and an event of each change of the links.
 func (d *daemon) tellLinks(ctx context.Context) error {

@@ -234,6 +234,15 @@ func (n *Node) Store() *store.Store { return n.store }
 // ReadIndex returns the log index that has every change committed by now.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) { return n.gateway.readIndex(ctx) }
 
+// CatchUp waits until [Node.CIB] has every change committed by now, but for two seconds at most. A follower is a moment behind the DC.
+func (n *Node) CatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	if index, err := n.ReadIndex(ctx); err == nil {
+		wake.Until(ctx, 10*time.Millisecond, func() bool { return n.store.Snapshot().Index >= index })
+	}
+}
+
 // Propose makes one attempt to commit an entry of the daemon's own. After an error it may still be committed.
 func (n *Node) Propose(ctx context.Context, e command.Entry) (command.Reply, error) {
 	p, err := n.gateway.propose(ctx, e)
@@ -272,6 +281,9 @@ func (n *Node) Tell(e alerts.Event) {
 		n.alerts.Tell(e)
 	}
 }
+
+// Announced returns the problems that are open according to this node's history.
+func (n *Node) Announced() []problem.Problem { return n.api.history.events.OpenProblems() }
 
 // BeatAges says how long ago this node heard each other one; it is empty while this node is not the DC.
 func (n *Node) BeatAges() map[string]time.Duration { return n.heart.heard.ages() }

@@ -29,6 +29,6 @@ func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 func (k Kind) Label() string {
 	return map[Kind]string{
 		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "unavailable",
-		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved",
+		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
 	}[k]
 }

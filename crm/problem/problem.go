@@ -24,6 +24,8 @@ const (
 	Down        Kind = "down"        // a resource should run, and runs nowhere
 	NoPrimary   Kind = "no-primary"  // a promotable clone has no promoted instance
 	Degraded    Kind = "degraded"    // a resource runs, and a failover may not work: a replica or a mirror is behind, or has not started yet
+	NotReady    Kind = "not-ready"   // a node may have to take over a resource, and the agent's validation fails there
+	Files       Kind = "files"       // the files that a resource lists in same-files are not the same on two nodes
 	NodeOffline Kind = "offline"     // a node is known to run nothing
 	Machine     Kind = "machine"     // a node answers, and its disk or its network does not work
 	Link        Kind = "link"        // one of the links to another node is broken
@@ -34,7 +36,7 @@ const (
 )
 
 // kinds is the order among problems of the same severity: causes come before their effects.
-var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, Moved, Maintenance}
+var kinds = []Kind{NoQuorum, PairWaits, Unfenced, NodeOffline, Machine, Link, Blocked, Down, NoPrimary, Undelivered, Failed, Degraded, NotReady, Files, Moved, Maintenance}
 
 // Severity is how bad a problem is.
 type Severity string

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/scheduler/placement"
 	"systole/crm/status"
+	"systole/resources"
 )
 
 // Cluster is one version of the CIB. It belongs to one goroutine.
@@ -20,6 +22,7 @@ type Cluster struct {
 	s        *status.Status
 	ev       *status.Evaluator
 	eligible placement.Eligibility
+	needs    map[string][]string // see prerequisites.go; nil until a validation fails
 }
 
 // Read reads a cib element.
@@ -28,8 +31,8 @@ func Read(root *cib.Element, now time.Time) *Cluster {
 	return &Cluster{s: s, ev: s.Evaluator(), eligible: placement.Eligible(s)}
 }
 
-// sameFiles is the meta attribute that lists files.
-const sameFiles = "same-files"
+// SameFiles is the meta attribute that lists files.
+const SameFiles = "same-files"
 
 // FileList is the same-files attribute of one primitive, group or clone.
 type FileList struct {
@@ -45,8 +48,8 @@ func (c *Cluster) FileLists() (lists []FileList) {
 	listed := map[string]bool{}
 	for i := range c.s.Resources {
 		r := &c.s.Resources[i]
-		patterns := strings.Fields(r.Meta[sameFiles])
-		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[sameFiles] == r.Meta[sameFiles]
+		patterns := strings.Fields(r.Meta[SameFiles])
+		inherited := r.Parent != status.NoRes && c.s.Resources[r.Parent].Meta[SameFiles] == r.Meta[SameFiles]
 		if len(patterns) == 0 || inherited || r.Orphan || listed[r.BaseID] {
 			continue
 		}
@@ -58,12 +61,15 @@ func (c *Cluster) FileLists() (lists []FileList) {
 
 func (c *Cluster) nodesFor(r *status.Resource) (nodes []string) {
 	for _, n := range c.s.NodesByName {
-		if !c.s.Nodes[n].IsRemote() && c.eligible.Allows(r.Index, n) {
+		if works(&c.s.Nodes[n]) && c.eligible.Allows(r.Index, n) {
 			nodes = append(nodes, c.s.NameOf(n))
 		}
 	}
 	return nodes
 }
+
+// works says whether a node has a daemon that runs agents. A witness is the only member on which nothing is probed.
+func works(n *status.Node) bool { return !n.IsRemote() && !n.DiscoveryOff }
 
 // MountPoints returns the directories on which the cluster mounts a file system, on any node.
 func (c *Cluster) MountPoints() (dirs []string) {
@@ -80,7 +86,7 @@ func (c *Cluster) MountPoints() (dirs []string) {
 
 // mountPoint is where a resource mounts a file system; "" if it does something else.
 func (c *Cluster) mountPoint(r *status.Resource, n status.NodeID) string {
-	if agentType(r) != "Filesystem" {
+	if agentOf(r).Type != "Filesystem" {
 		return ""
 	}
 	dir := c.ev.Params(r.Index, n)["directory"]
@@ -90,12 +96,12 @@ func (c *Cluster) mountPoint(r *status.Resource, n status.NodeID) string {
 	return path.Clean(dir)
 }
 
-// agentType is the name of a primitive's agent, without class and provider.
-func agentType(r *status.Resource) string {
+// agentOf is the agent of a primitive, and zero for any other resource.
+func agentOf(r *status.Resource) resources.AgentID {
 	if r.Kind != model.Primitive || r.Config == nil {
-		return ""
+		return resources.AgentID{}
 	}
-	return r.Config.Type
+	return effective.Resource{Resource: r.Config}.Agent()
 }
 
 // Within says whether a clean path is one of the directories, or is below one.

@@ -1,6 +1,7 @@
 package samefiles
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -43,6 +44,7 @@ func newSite(t *testing.T) site {
 	for _, m := range members {
 		s.nodes[m.Name] = &Server{Node: m.Name, StateDir: "/state", RunDir: "/run", root: t.TempDir(), Log: slog.New(slog.DiscardHandler),
 			CIB: func() *cib.CIB { return doc }, Members: func() []cluster.Member { return members }, Peers: &http.Client{Transport: s}}
+		s.nodes[m.Name].CatchUp = func(context.Context) {}
 		s.handlers[m.Name] = s.nodes[m.Name].PeerHandler()
 		s.sh(m.Name, "mkdir -p etc/web srv/site state")
 	}

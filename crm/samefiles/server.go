@@ -31,6 +31,8 @@ type Server struct {
 	StateDir, RunDir string
 	CIB              func() *cib.CIB
 	Members          func() []cluster.Member
+	// CatchUp waits until CIB has the change that the user may just have made.
+	CatchUp func(context.Context)
 	// Peers is an HTTP client whose URL host is a node name.
 	Peers *http.Client
 	Log   *slog.Logger
@@ -148,6 +150,7 @@ func (s *Server) read(_ context.Context, r readRequest) (file, error) {
 
 func (s *Server) diff(ctx context.Context, r Request) (all []Comparison, err error) {
 	r.From = cmp.Or(r.From, s.Node)
+	s.CatchUp(ctx)
 	config := readiness.Read(s.CIB().Root(), time.Now())
 	mountPoints := config.MountPoints()
 	if err := s.checkNodes(r.From, r.To); err != nil {

@@ -7,8 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/pflag"
+
+	"systole/crm/cli/source"
 	"systole/crm/exit"
 	"systole/crm/problem"
+	"systole/crm/readiness"
+	"systole/crm/standby"
 )
 
 // This file shows the list of problems: as "crm health", below the status, and above an explanation.
@@ -20,6 +25,8 @@ type healthAnswer struct {
 	// Summary is the summary of the most severe problem, or the reason why the state is unknown.
 	Summary  string            `json:"summary"`
 	Problems []problem.Problem `json:"problems"`
+	// NotChecked is a list of what --check could not check, with the reasons.
+	NotChecked []string `json:"not_checked,omitempty"`
 }
 
 // healthStates are the states of a Nagios plugin, by their exit statuses.
@@ -28,22 +35,64 @@ var healthStates = []string{"OK", "WARNING", "CRITICAL", "UNKNOWN"}
 // healthWithin is how long the daemon may take to answer. Nagios ends a plugin after 10 s by default.
 const healthWithin = 8 * time.Second
 
+func healthFlags(fs *pflag.FlagSet) {
+	fs.Bool("check", false, "validate the standby nodes and compare their files now, instead of using the last results")
+}
+
 func clusterHealth(ctx context.Context, c *call) (healthAnswer, error) {
+	reports, checkErr := c.checkStandbys(ctx)
 	ctx, cancel := context.WithTimeout(ctx, healthWithin)
 	defer cancel()
 	all, err := c.src.Problems(ctx)
-	a := healthAnswer{Problems: all}
+	all = standby.Update(all, reports)
+	a := healthAnswer{Problems: all, NotChecked: notChecked(reports, checkErr)}
 	switch {
 	case exit.Of(err) == exit.Disconnect, err != nil && ctx.Err() != nil:
 		a.State, a.Summary = "CRITICAL", err.Error()
 	case err != nil:
 		a.State, a.Summary = "UNKNOWN", err.Error()
+	case len(all) == 0 && checkErr != nil:
+		a.State = "UNKNOWN"
+		a.Summary = "The standby nodes could not be checked"
 	case len(all) == 0:
-		return healthAnswer{State: "OK", Summary: "There are no problems"}, nil
+		return healthAnswer{State: "OK", Summary: "There are no problems", NotChecked: a.NotChecked}, nil
 	default:
 		a.State, a.Summary = strings.ToUpper(string(all[0].Severity)), all[0].Summary
 	}
 	return a, exit.With(exit.Code(slices.Index(healthStates, a.State)), errJudged)
+}
+
+// checkStandbys has the nodes run their checks, if --check asks for that.
+func (c *call) checkStandbys(ctx context.Context) ([]standby.Report, error) {
+	if check, _ := c.flags.GetBool("check"); !check {
+		return nil, nil
+	}
+	client, err := c.src.Client()
+	if err != nil {
+		return nil, err
+	}
+	return standby.Cluster(ctx, client)
+}
+
+func notChecked(reports []standby.Report, err error) (lines []string) {
+	if err != nil {
+		return []string{"all nodes: " + source.Message(err)}
+	}
+	for _, r := range reports {
+		if r.Error != "" {
+			lines = append(lines, "node "+r.Node+": "+r.Error)
+		}
+		for _, f := range r.Findings {
+			what := f.Resource
+			if f.Check == readiness.Files {
+				what = "the files of " + what
+			}
+			if f.Verdict == readiness.NotChecked || f.Verdict == readiness.Unanswered {
+				lines = append(lines, what+" on "+f.Node+": "+f.Detail)
+			}
+		}
+	}
+	return lines
 }
 
 func tellHealth(c *call, a healthAnswer) error {
@@ -54,6 +103,9 @@ func tellHealth(c *call, a healthAnswer) error {
 	text := a.State + ": " + a.Summary + more + "\n"
 	for _, p := range a.Problems {
 		text += "\n" + c.describeProblem(p)
+	}
+	if len(a.NotChecked) > 0 {
+		text += "\nNot checked:\n  " + strings.Join(a.NotChecked, "\n  ") + "\n"
 	}
 	if !c.io.Terminal { // for Nagios, performance data begins at a bar; on a terminal, people copy commands
 		text = strings.ReplaceAll(text, "|", "¦")

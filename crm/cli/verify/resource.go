@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"systole/crm/cib"
 	"systole/crm/clitext"
@@ -11,6 +12,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/model"
 	"systole/crm/options"
+	"systole/crm/readiness"
 	"systole/resources"
 )
 
@@ -22,6 +24,7 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 		r, understood := c.view.Resource(e.ID()) // the document's own validation reports the others
 		if understood {
 			c.attributes(e.ID(), "meta attribute", r.Meta, options.MetaAttributes())
+			c.sameFiles(r)
 		}
 		switch e.Name() {
 		case "primitive":
@@ -31,6 +34,17 @@ func (c *checker) resources(ctx context.Context, agents Agents) {
 		case "clone", "master", "group":
 			if !slices.ContainsFunc(e.Children(), func(m *cib.Element) bool { return cib.IsResource(m.Name()) }) {
 				c.add(cib.Error, e.ID(), "the %s has no resource; add one, or delete the %[1]s", e.Name())
+			}
+		}
+	}
+}
+
+// sameFiles warns of paths that cannot be compared.
+func (c *checker) sameFiles(r effective.Resource) {
+	for _, list := range c.view.Possible(r.Meta)[readiness.SameFiles] {
+		for text := range strings.FieldsSeq(list) {
+			if _, err := readiness.ParsePattern(text); err != nil {
+				c.add(cib.Warning, r.ID, "%s: %v", readiness.SameFiles, err)
 			}
 		}
 	}

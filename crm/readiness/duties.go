@@ -1,0 +1,104 @@
+package readiness
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"systole/crm/model"
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file says what one node has to check.
+
+// Duty is one check of one resource.
+type Duty struct {
+	Key
+	// Op is the validate-all of a check of the kind [Validation].
+	Op resources.Op
+	// Peer is the node with which a check of the kind [Files] compares the Patterns.
+	Peer     string
+	Patterns []string
+
+	node status.NodeID
+}
+
+// Duties returns the checks of a node. A node in standby has them too, because it is expected back; one in maintenance has none.
+func (c *Cluster) Duties(node string) []Duty {
+	n, known := c.s.Node(node)
+	if !known || !works(n) || n.Maintenance || c.s.Options.Maintenance {
+		return nil
+	}
+	return append(c.comparisons(n), c.validations(n)...)
+}
+
+// comparisons compares each list with the first node before this one, and prefers one that is online.
+func (c *Cluster) comparisons(here *status.Node) (duties []Duty) {
+	for _, l := range c.FileLists() {
+		position := slices.Index(l.Nodes, here.Name)
+		if position < 0 || !c.s.Resources[l.index].Managed {
+			continue
+		}
+		var peer *status.Node
+		for _, name := range l.Nodes[:position] {
+			n, _ := c.s.Node(name)
+			better := peer == nil || n.Online && !peer.Online
+			if better && !n.Maintenance {
+				peer = n
+			}
+		}
+		if peer != nil {
+			duties = append(duties, Duty{Key: Key{Files, l.Resource}, Peer: peer.Name, Patterns: l.Patterns})
+		}
+	}
+	return duties
+}
+
+// validations are for the primitives that run elsewhere. One that runs nowhere was stopped on purpose, is about to start,
+// or is a problem already.
+func (c *Cluster) validations(here *status.Node) (duties []Duty) {
+	covered := map[string]bool{}
+	for _, r := range here.Active {
+		covered[c.s.Resources[r].BaseID] = true
+	}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		service := r.Kind == model.Primitive && !r.FenceDevice && !r.Orphan && !r.Internal
+		if !service || !r.Managed || !r.IsActive() || covered[r.BaseID] || !c.eligible.Allows(r.Index, here.Index) {
+			continue
+		}
+		covered[r.BaseID] = true
+		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), node: here.Index})
+	}
+	return duties
+}
+
+// hostLevel asks validate-all to check this machine, and not only the parameters (OCF RA API 1.1, "Check Levels").
+const hostLevel = 10
+
+func (c *Cluster) validateAll(r *status.Resource, n *status.Node) resources.Op {
+	meta := map[string]string{"on_node": n.Name}
+	for name, value := range r.Meta {
+		meta[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	top := &c.s.Resources[c.s.Top(r.Index)]
+	clone := top.Clone
+	if clone != nil {
+		meta["clone"] = r.Instance
+		meta["clone_max"] = strconv.Itoa(clone.Max)
+		meta["clone_node_max"] = strconv.Itoa(clone.NodeMax)
+		meta["globally_unique"] = strconv.FormatBool(top.Unique)
+		meta["notify"] = strconv.FormatBool(top.Notify)
+		if top.Promotable {
+			for _, role := range []string{"promoted", "master"} {
+				meta[role+"_max"] = strconv.Itoa(clone.PromotedMax)
+				meta[role+"_node_max"] = strconv.Itoa(clone.PromotedNodeMax)
+			}
+		}
+	}
+	return resources.Op{
+		Resource: r.BaseID, Instance: r.BaseID, Agent: agentOf(r), Action: resources.ActionValidateAll, CheckLevel: hostLevel,
+		Timeout: resources.DefaultTimeout, Params: c.ev.Params(r.Index, n.Index), Meta: meta, Node: n.Name,
+	}
+}

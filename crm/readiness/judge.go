@@ -1,0 +1,111 @@
+package readiness
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"systole/crm/status"
+	"systole/resources"
+)
+
+// This file decides whether a failed validation is a fault of the standby, or only follows from being the standby.
+
+// Machine is what the node that has validated knows about itself.
+type Machine struct {
+	// Native says whether an agent is Systole's own, so that it is known what it checks and what it provides.
+	Native func(resources.AgentID) bool
+	// Resolve follows the symbolic links in a path that need not exist.
+	Resolve func(path string) string
+	Exists  func(path string) bool
+}
+
+// programDirs are where packages put programs and modules. No resource provides those.
+var programDirs = []string{"/bin", "/sbin", "/lib", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/sbin"}
+
+// Judge says what the result of a duty's validate-all means.
+func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {
+	f := Finding{Key: d.Key, Node: d.Op.Node}
+	switch {
+	case res.Status == resources.StatusTimeout:
+		return f.With(Unanswered, "its agent did not answer in time")
+	case res.Code == resources.ErrUnimplemented:
+		return f.With(NotChecked, "its agent cannot validate")
+	case !res.Failed(d.Op):
+		return f.With(Passed, "")
+	}
+	message := cmp.Or(res.Reason, fmt.Sprintf("validate-all exited with status %d", res.Code))
+	failed := failure{Cluster: c, duty: d, result: res, machine: m}
+	prerequisites := c.prerequisites(d.Resource)
+	for _, r := range c.absent(d.node) {
+		if r.BaseID == d.Resource {
+			continue
+		}
+		if failed.names(r) || prerequisites[r.BaseID] && failed.mayLack(r) {
+			return f.With(NotChecked, "it may need "+r.BaseID+" first ("+message+")")
+		}
+	}
+	return f.With(Faulty, message)
+}
+
+// failure is a validation that has failed.
+type failure struct {
+	*Cluster
+	duty    Duty
+	result  resources.Result
+	machine Machine
+}
+
+// names says whether the message has the address of another resource, or a path on its file system.
+func (f failure) names(other *status.Resource) bool {
+	if isAddress(agentOf(other)) {
+		ip, _ := netip.ParseAddr(f.ev.Params(other.Index, f.duty.node)["ip"])
+		return slices.Contains(addressesIn(f.result.Reason), ip)
+	}
+	dir := f.mountPoint(other, f.duty.node)
+	return dir != "" && slices.ContainsFunc(f.paths(), func(path string) bool { return Within(path, f.machine.Resolve(dir)) })
+}
+
+// mayLack says whether an absent prerequisite can explain the failure, although the message does not name it.
+func (f failure) mayLack(prerequisite *status.Resource) bool {
+	agent := f.duty.Op.Agent
+	provider := agentOf(prerequisite)
+	switch {
+	case f.result.Status != resources.StatusDone: // the agent or a secret is missing
+		return false
+	case !f.machine.Native(agent) && f.result.Code == resources.ErrInstalled:
+		return !isNetwork(provider) && !slices.ContainsFunc(f.missing(), isProgram)
+	case !f.machine.Native(agent):
+		return true
+	case agent.Type == "Filesystem": // its device may come from anything
+		return !isNetwork(provider)
+	case isNetwork(agent): // and so may its interface or route
+		return isNetwork(provider) || !f.machine.Native(provider)
+	case f.machine.Native(provider):
+		return false
+	}
+	// Another agent may mount, generate or add anything.
+	lacksData := slices.ContainsFunc(f.missing(), func(path string) bool { return !isProgram(path) })
+	return lacksData || len(addressesIn(f.result.Reason)) > 0
+}
+
+// paths returns where the paths in the message lead.
+func (f failure) paths() (all []string) {
+	for _, path := range pathsIn(f.result.Reason) {
+		all = append(all, f.machine.Resolve(path))
+	}
+	return all
+}
+
+func (f failure) missing() []string { return slices.DeleteFunc(f.paths(), f.machine.Exists) }
+
+func isProgram(path string) bool { return Within(path, programDirs...) }
+
+func isAddress(agent resources.AgentID) bool {
+	return agent.Type == "IPaddr2" || agent.Type == "IPaddr"
+}
+
+func isNetwork(agent resources.AgentID) bool {
+	return isAddress(agent) || slices.Contains([]string{"IPv6addr", "IPsrcaddr", "Route"}, agent.Type)
+}

@@ -1,0 +1,98 @@
+package readiness
+
+import (
+	"slices"
+
+	"systole/crm/model"
+	"systole/crm/status"
+)
+
+// This file finds what a start would have, and a validation on the standby lacks. If in doubt, a resource is a prerequisite.
+
+// absent returns the primitives that are not fully there on a node: no instance runs there, or none of a promotable clone is promoted.
+func (c *Cluster) absent(n status.NodeID) (all []*status.Resource) {
+	covered := map[string]bool{}
+	for _, i := range c.s.Nodes[n].Active {
+		r := &c.s.Resources[i]
+		if r.Role == status.RolePromoted || !c.s.Resources[c.s.Top(i)].Promotable {
+			covered[r.BaseID] = true
+		}
+	}
+	for i := range c.s.Resources {
+		r := &c.s.Resources[i]
+		if r.Kind == model.Primitive && !covered[r.BaseID] {
+			covered[r.BaseID] = true
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// prerequisites returns the ids of the primitives that one is ordered after or colocated with, directly or not.
+func (c *Cluster) prerequisites(id string) map[string]bool {
+	if c.needs == nil {
+		c.readNeeds()
+	}
+	found := map[string]bool{}
+	for queue := []string{id}; len(queue) > 0; queue = queue[1:] {
+		for _, first := range c.needs[queue[0]] {
+			if !found[first] && first != id {
+				found[first] = true
+				queue = append(queue, first)
+			}
+		}
+	}
+	return found
+}
+
+func (c *Cluster) readNeeds() {
+	c.needs = map[string][]string{}
+	for _, b := range c.eligible.Bonds {
+		if b.Score > 0 {
+			c.need(primitivesIn(c.s.Resources[b.Dependent].Config), primitivesIn(c.s.Resources[b.Primary].Config))
+		}
+	}
+	for _, r := range c.ev.Resources() {
+		c.needInTurn(r.Members)
+	}
+	for _, constraint := range c.s.Config.Constraints {
+		if o, ok := constraint.(*model.Order); ok {
+			c.readOrder(o)
+		}
+	}
+}
+
+func (c *Cluster) readOrder(o *model.Order) {
+	sequence := slices.Concat(c.ev.Named(o.First), c.ev.Named(o.Then))
+	for _, set := range o.Sets {
+		for _, name := range set.Members {
+			sequence = append(sequence, c.ev.Named(name)...)
+		}
+	}
+	c.needInTurn(sequence)
+}
+
+func (c *Cluster) needInTurn(sequence []*model.Resource) {
+	for i := 1; i < len(sequence); i++ {
+		c.need(primitivesIn(sequence[i]), primitivesIn(sequence[i-1]))
+	}
+}
+
+func (c *Cluster) need(dependents, firsts []string) {
+	for _, id := range dependents {
+		c.needs[id] = append(c.needs[id], firsts...)
+	}
+}
+
+func primitivesIn(r *model.Resource) (ids []string) {
+	if r == nil {
+		return nil
+	}
+	if r.Kind == model.Primitive {
+		return []string{r.ID}
+	}
+	for _, member := range r.Members {
+		ids = append(ids, primitivesIn(member)...)
+	}
+	return ids
+}

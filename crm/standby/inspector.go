@@ -1,0 +1,135 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/readiness"
+	"systole/crm/samefiles"
+	"systole/resources"
+)
+
+// This file runs single checks.
+
+// quietWithin is how long a validation may wait for its turn, beside its own timeout.
+const quietWithin = 5 * time.Second
+
+// inspector runs the checks of one round.
+type inspector struct {
+	Config
+	read    *cib.CIB
+	cluster *readiness.Cluster
+	duties  []readiness.Duty
+	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
+	busy bool
+}
+
+// refresh follows the CIB: a failover or a maintenance may begin during a round.
+func (in *inspector) refresh() {
+	now := in.CIB()
+	if now != in.read {
+		in.read = now
+		in.cluster = readiness.Read(now.Root(), time.Now())
+		in.duties = in.cluster.Duties(in.Node)
+	}
+}
+
+func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Finding {
+	if d.Check == readiness.Files {
+		return in.compare(ctx, d)
+	}
+	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
+	defer cancel()
+	var found readiness.Finding
+	validate := func(ctx context.Context) { found = in.validate(ctx, d.Key) }
+	for !in.busy {
+		if in.Gate.whenQuiet(ctx, d.Op.Agent, validate) {
+			return found
+		}
+		in.busy = ctx.Err() != nil
+	}
+	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the node is busy with other operations")
+}
+
+func (in *inspector) validate(ctx context.Context, key readiness.Key) readiness.Finding {
+	in.refresh()
+	i := slices.IndexFunc(in.duties, func(d readiness.Duty) bool { return d.Key == key })
+	if i < 0 || ctx.Err() != nil {
+		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
+	}
+	d := in.duties[i]
+	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
+	defer cancel()
+	res := in.askAgent(ctx, d.Op)
+	if ctx.Err() != nil {
+		res.Status = resources.StatusTimeout
+	}
+	return in.cluster.Judge(d, res, readiness.Machine{Native: in.Native, Resolve: samefiles.Resolve, Exists: exists})
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// askAgent runs validate-all. A unit or an init script has nothing to validate, except that it is there.
+func (in *inspector) askAgent(ctx context.Context, op resources.Op) resources.Result {
+	agent, err := in.Lookup(op.Agent)
+	if err == nil && op.Agent.Class != resources.ClassOCF {
+		_, err = agent.MetaData(ctx)
+	}
+	if err != nil {
+		return resources.Result{Status: resources.StatusNotInstalled, Code: resources.ErrInstalled, Reason: err.Error()}
+	}
+	if op.Agent.Class != resources.ClassOCF {
+		return resources.Result{}
+	}
+	res := agent.Execute(ctx, op)
+	mayBeUsage := res.Code == resources.ErrGeneric || res.Code == resources.ErrArgs // as scripts answer an action that they do not know
+	if mayBeUsage && ctx.Err() == nil && !in.Native(op.Agent) && lacksValidation(ctx, agent) {
+		res.Code = resources.ErrUnimplemented
+	}
+	return res
+}
+
+func lacksValidation(ctx context.Context, agent resources.Agent) bool {
+	doc, err := agent.MetaData(ctx)
+	if err != nil {
+		return false
+	}
+	m, err := resources.ParseMetadata(doc)
+	return err == nil && !slices.ContainsFunc(m.Actions, func(a resources.ActionSpec) bool { return a.Name == string(resources.ActionValidateAll) })
+}
+
+func (in *inspector) compare(ctx context.Context, d readiness.Duty) readiness.Finding {
+	f := readiness.Finding{Key: d.Key, Node: in.Node, Peer: d.Peer}
+	found, err := in.Compare(ctx, d.Peer, in.Node, samefiles.Scope{Patterns: d.Patterns, MountPoints: in.cluster.MountPoints()})
+	switch {
+	case errors.Is(err, samefiles.ErrNoAnswer):
+		return f.With(readiness.Unanswered, err.Error())
+	case err != nil:
+		return f.With(readiness.Unreadable, err.Error())
+	case len(found.Differences) > 0:
+		return f.With(readiness.Faulty, firstDifferences(found))
+	}
+	return f.With(readiness.Passed, "")
+}
+
+func firstDifferences(found samefiles.Comparison) string {
+	const shown = 3
+	var parts []string
+	for i, d := range found.Differences {
+		if i == shown {
+			parts = append(parts, fmt.Sprintf("and %d more", len(found.Differences)-shown))
+			break
+		}
+		parts = append(parts, d.Path+" ("+found.Describe(d)+")")
+	}
+	return strings.Join(parts, ", ")
+}

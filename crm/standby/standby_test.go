@@ -1,0 +1,129 @@
+package standby
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/problem"
+	"systole/resources"
+)
+
+const webRunsOnA = `<cib admin_epoch="0" epoch="1" num_updates="0" have-quorum="1"><configuration><crm_config/>
+<nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes>
+<resources><primitive id="web" class="ocf" provider="other" type="web"/></resources><constraints/></configuration><status>
+<node_state id="1" uname="a" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="1"><lrm_resources>
+<lrm_resource id="web" class="ocf" provider="other" type="web">
+<lrm_rsc_op id="web_last_0" operation="start" call-id="1" rc-code="0" op-status="0" interval="0" transition-key="1:1:0:x"/>
+</lrm_resource></lrm_resources></lrm></node_state>
+<node_state id="2" uname="b" in_ccm="true" crmd="online" join="member" expected="member"/></status></cib>`
+
+// machine is the node b, and the agent of web there. Its real operations take two seconds.
+type machine struct {
+	*Checker
+	t                 *testing.T
+	code, validations atomic.Int32
+	hangs, stubborn   atomic.Bool
+	running           atomic.Int32
+}
+
+func (m *machine) MetaData(context.Context) ([]byte, error) {
+	return (&resources.Metadata{Name: "web", Version: "1", API: "1.1", Actions: []resources.ActionSpec{{Name: "start"}}}).XML(), nil
+}
+
+func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result {
+	if m.running.Add(1) > 1 && !m.stubborn.Load() {
+		m.t.Errorf("%s runs beside another operation", op.Action)
+	}
+	defer m.running.Add(-1)
+	if op.Action != resources.ActionValidateAll {
+		time.Sleep(2 * time.Second)
+		return resources.Result{}
+	}
+	m.validations.Add(1)
+	if m.hangs.Load() {
+		<-ctx.Done()
+	}
+	if m.stubborn.Load() {
+		time.Sleep(500 * time.Millisecond)
+	}
+	return resources.Result{Code: resources.Code(m.code.Load())}
+}
+
+func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) {
+	doc, err := cib.ParseCIB([]byte(webRunsOnA))
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m := &machine{t: t}
+		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, InTouch: func() bool { return true }, Gate: &Gate{},
+			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },
+			Lookup: func(resources.AgentID) (resources.Agent, error) { return m, nil }, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer cancel()
+			time.Sleep(time.Second) // between the rounds
+			story(m)
+		}()
+		m.Run(ctx)
+	})
+}
+
+// after lets the agent answer with a code for some time, and then counts the problems.
+func (m *machine) after(d time.Duration, code resources.Code, want int) {
+	m.t.Helper()
+	m.code.Store(int32(code))
+	time.Sleep(d)
+	if got := m.Problems(); len(got) != want {
+		m.t.Errorf("after %v with code %d: got %v, want %d problems", d, code, got, want)
+	}
+}
+
+func TestOpensAndCloses(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.after(firstAfter+time.Hour, resources.OK, 0)
+		if got := m.validations.Load(); got != 21 {
+			t.Errorf("%d validations in an idle hour, want 21", got)
+		}
+		m.after(checkEvery+confirmAfter/2, resources.ErrInstalled, 0)
+		m.after(confirmAfter/2, resources.ErrInstalled, 1)
+		m.after(recheckEvery, resources.OK, 0)
+		m.after(time.Hour, resources.ErrArgs, 0) // its metadata has no validate-all
+	})
+}
+
+func TestNoAnswerIsNoNews(t *testing.T) {
+	earlier := []problem.Problem{{Kind: problem.NotReady, Subject: "web", SeenBy: "b"}, {Kind: problem.NotReady, Subject: "web", SeenBy: "c"}}
+	onStandby(t, earlier, func(m *machine) {
+		m.after(0, resources.ErrInstalled, 1)
+		m.after(firstAfter, resources.ErrInstalled, 1)
+		m.hangs.Store(true)
+		m.after(time.Hour, resources.OK, 1)
+		m.hangs.Store(false)
+		m.after(checkEvery, resources.OK, 0)
+		m.hangs.Store(true)
+		m.after(time.Hour, resources.ErrInstalled, 0)
+	})
+}
+
+func TestStartDoesNotWait(t *testing.T) {
+	for stubborn, delay := range map[bool]time.Duration{false: 0, true: startWaits} {
+		onStandby(t, nil, func(m *machine) {
+			m.hangs.Store(true)
+			m.stubborn.Store(stubborn)
+			time.Sleep(firstAfter)
+			op := resources.Op{Action: resources.ActionStart, Agent: resources.AgentID{Class: "ocf", Provider: "other", Type: "web"}}
+			agent, _ := m.cfg.Gate.Agents(m.cfg.Lookup)(op.Agent)
+			began := time.Now()
+			agent.Execute(m.t.Context(), op)
+			if took := time.Since(began); took != 2*time.Second+delay || m.validations.Load() != 1 {
+				t.Errorf("stubborn=%v: the start took %v, with %d validations", stubborn, took, m.validations.Load())
+			}
+		})
+	}
+}

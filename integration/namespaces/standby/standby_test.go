@@ -1,0 +1,190 @@
+package standby
+
+import (
+	"log"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"systole/integration/namespaces/stage"
+)
+
+// release is the commit of 1.0.0, which has no checks.
+const release = "f9698dc9"
+
+func TestMain(m *testing.M) {
+	if os.Getenv("SYSTOLE_UPGRADE") != "" {
+		if _, err := stage.Released(release); err != nil {
+			log.Fatal(err)
+		}
+	}
+	stage.Main(m)
+}
+
+// Apache has its pages on the shared file system, and nginx listens on the virtual IP.
+const (
+	install = `mkdir -p /run/etc/sites /run/site /run/disk/pages
+sed 's/listen /listen 10.77.0.100:/' /run/www/nginx.conf >/run/etc/nginx.conf
+cat >/run/etc/apache.conf <<END
+LoadModule mpm_event_module /usr/lib/apache2/modules/mod_mpm_event.so
+LoadModule authz_core_module /usr/lib/apache2/modules/mod_authz_core.so
+PidFile /run/apache.pid
+DefaultRuntimeDir /run
+ErrorLog /run/apache.log
+User www-data
+Group www-data
+Listen 127.0.0.1:8088
+<VirtualHost *:8088>
+DocumentRoot /run/site/pages
+</VirtualHost>
+IncludeOptional /run/etc/sites/*
+END`
+	configuration = `primitive data ocf:systole:Filesystem params device=/run/disk directory=/run/site fstype=none options=bind
+primitive web ocf:systole:apache params configfile=/run/etc/apache.conf op monitor interval=10s
+primitive proxy ocf:systole:nginx params configfile=/run/etc/nginx.conf op monitor interval=10s
+group site data vip web proxy meta same-files="/run/etc /run/site /run/none/*"
+location first site 50: a
+property accept-unfenced-data=2026-01-01
+`
+	spoil   = "echo 'RewriteEngine on' >/run/etc/sites/blog"
+	healthy = "OK: There are no problems"
+)
+
+type pair struct {
+	*testing.T
+	*stage.Cluster
+}
+
+func begin(t *testing.T, bin string) pair {
+	for _, program := range []string{"/usr/sbin/apache2", "/usr/sbin/nginx"} {
+		if _, err := os.Stat(program); err != nil {
+			t.Skip(err)
+		}
+	}
+	p := pair{T: t}
+	dir, err := os.MkdirTemp("/tmp", "s") // the path must be short, because it has sockets
+	p.must(err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	p.Cluster, err = stage.Start(t.Context(),
+		stage.Options{Dir: dir, Bin: bin, Own: true, Nodes: 2, DetectWithin: 5 * time.Second, Web: stage.FindWeb(t.Context()), Crowded: true})
+	if p.Cluster != nil {
+		t.Cleanup(p.Lab.Close)
+	}
+	p.must(err)
+	if _, err := p.Node("a").Run(t.Context(), nil, "sh", "-c", "touch /run/owned && chown www-data /run/owned"); err != nil {
+		t.Skipf("Apache needs a second user, so the test needs root: %v", err)
+	}
+	p.sh("a", install)
+	p.sh("b", install)
+	p.must(p.AwaitOnline(t.Context()))
+	p.must(p.Configure(t.Context(), p.AddressText()+"\n"+configuration))
+	p.within(time.Minute, "a", "health", healthy)
+	return p
+}
+
+func (p pair) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p pair) sh(node, script string) {
+	p.Helper()
+	_, err := p.Node(node).Run(p.Context(), nil, "sh", "-ec", script)
+	p.must(err)
+}
+
+// within repeats a crm command until its output has all the texts.
+func (p pair) within(patience time.Duration, node, command string, texts ...string) string {
+	p.Helper()
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		out, err := p.Crm(p.Context(), p.Node(node), strings.Fields(command)...)
+		if err != nil {
+			out = err.Error() // it has the output
+		}
+		complete := true
+		for _, text := range texts {
+			complete = complete && strings.Contains(out, text)
+		}
+		if complete {
+			p.Logf("%s# crm %s (%v)\n%s", node, command, time.Since(began).Round(time.Millisecond), out)
+			return out
+		}
+		if time.Since(began) > patience {
+			p.Fatalf("crm %s on %s: want %q, got\n%s", command, node, texts, out)
+		}
+	}
+}
+
+func (p pair) says(node, command string, texts ...string) string {
+	p.Helper()
+	return p.within(0, node, command, texts...)
+}
+
+func (p pair) cib() string {
+	p.sh("a", "ln -sf "+stage.Bin()+"/crm /run/cibadmin")
+	out, err := p.Node("a").Run(p.Context(), stage.Env(stage.Bin(), p.Node("a").Dir), "/run/cibadmin", "--query")
+	p.must(err)
+	return out
+}
+
+func TestSpoilAndRepair(t *testing.T) {
+	p := begin(t, stage.Bin())
+	p.says("a", "health --check", healthy, "proxy on b: it may need vip first")
+	before := p.cib()
+
+	// Apache warns of the missing document root before it names the fault.
+	p.sh("b", spoil+"; sed -i s/listen/lisen/ /run/etc/nginx.conf")
+	p.says("a", "health --check", "WARNING: b is not ready", "Invalid command 'RewriteEngine'", `"lisen"`, "/run/etc/sites/blog (only on b)")
+	p.within(time.Minute, "a", "status", "b is not ready to take over web", "The files of site differ between a and b")
+	p.says("a", "cluster diff", "nginx.conf: contents differ, newer on b", "lisen 10.77.0.100")
+	p.says("a", "cluster copy", "remove /run/etc/sites/blog", "add --yes")
+	p.says("b", "cluster copy --yes --from a --to b", "The old versions are in")
+	p.within(time.Minute, "a", "health", healthy)
+
+	p.sh("a", "echo 'ErrorLog /run/site/pages/log' >/run/etc/sites/blog")
+	p.says("a", "cluster copy --yes", "Copied from a to b")
+	p.says("b", "health --check", healthy, "web on b: it may need data first")
+	if after := p.cib(); after != before {
+		t.Errorf("the checks have changed the CIB from\n%s\nto\n%s", before, after)
+	}
+
+	p.says("a", "node standby a")
+	p.within(time.Minute, "a", "health --check", healthy, "proxy on a: it may need vip first")
+	p.says("a", "resource meta web set same-files etc/apache2")
+	p.says("a", "verify", "not an absolute path")
+	p.says("a", "health --check", "The files of web cannot be compared")
+}
+
+func TestFoundUnasked(t *testing.T) {
+	if os.Getenv("SYSTOLE_LONG") == "" {
+		t.Skip("a long test: make verify-all runs it")
+	}
+	p := begin(t, stage.Bin())
+	p.sh("b", spoil)
+	p.within(5*time.Minute, "a", "health", "b is not ready to take over web")
+	p.must(p.Reload(t.Context(), p.Node("b")))
+	time.Sleep(40 * time.Second) // past the first round of the new daemon
+	if events := p.says("a", "history events"); strings.Count(events, "b is not ready") != 1 {
+		t.Error("the problem was not announced exactly once")
+	}
+}
+
+func TestBesideOlderRelease(t *testing.T) {
+	if os.Getenv("SYSTOLE_UPGRADE") == "" {
+		t.Skip("it builds an earlier release: make upgrade runs it")
+	}
+	old, err := stage.Released(release)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := begin(t, old)
+	p.must(p.Upgrade(t.Context(), p.Node("b"), stage.Bin()))
+	p.within(time.Minute, "b", "health --check", healthy, "node a: ", "the files of site on b", "older release")
+	p.says("b", "cluster copy --yes", "nothing was copied to a", "older release")
+	p.sh("b", spoil)
+	p.says("b", "health --check", "b is not ready to take over web")
+	p.within(time.Minute, "a", "health", "b is not ready to take over web")
+}
