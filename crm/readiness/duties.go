@@ -17,7 +17,7 @@ type Duty struct {
 	Key
 	// Op is the validate-all of a check of the kind [Validation].
 	Op resources.Op
-	// Peer is the node with which a check of the kind [Files] compares the Patterns.
+	// Peer is the node with which a check of the kind [Files] compares the Patterns. For a validation, it runs the resource.
 	Peer     string
 	Patterns []string
 
@@ -69,9 +69,24 @@ func (c *Cluster) validations(here *status.Node) (duties []Duty) {
 			continue
 		}
 		covered[r.BaseID] = true
-		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), node: here.Index})
+		duties = append(duties, Duty{Key: Key{Validation, r.BaseID}, Op: c.validateAll(r, here), Peer: c.s.NameOf(r.Active[0]), node: here.Index})
 	}
 	return duties
+}
+
+// Control returns the validate-all of a primitive for a node that runs it; false if it is not running or not managed there.
+func (c *Cluster) Control(resource, node string) (resources.Op, bool) {
+	n, known := c.s.Node(node)
+	if !known || n.Maintenance {
+		return resources.Op{}, false
+	}
+	for _, i := range n.Active {
+		r := &c.s.Resources[i]
+		if r.BaseID == resource && r.Managed {
+			return c.validateAll(r, n), true
+		}
+	}
+	return resources.Op{}, false
 }
 
 // hostLevel asks validate-all to check this machine, and not only the parameters (OCF RA API 1.1, "Check Levels").

@@ -67,7 +67,11 @@ primitive fence stonith:fence_dummy
 		var got []string
 		for _, node := range []string{"a", "b", "c"} {
 			for _, d := range c.Duties(node) {
-				got = append(got, strings.TrimSuffix(node+":"+d.Resource+"="+d.Peer, "="))
+				duty := node + ":" + d.Resource
+				if d.Check == Files {
+					duty += "=" + d.Peer
+				}
+				got = append(got, duty)
 			}
 		}
 		if strings.Join(got, " ") != want {

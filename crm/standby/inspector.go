@@ -23,9 +23,10 @@ const quietWithin = 5 * time.Second
 // inspector runs the checks of one round.
 type inspector struct {
 	Config
-	read    *cib.CIB
-	cluster *readiness.Cluster
-	duties  []readiness.Duty
+	suspected func(readiness.Key) bool
+	read      *cib.CIB
+	cluster   *readiness.Cluster
+	duties    []readiness.Duty
 	// busy says that a validation has waited for its turn in vain. The rest of the round does not try.
 	busy bool
 }
@@ -46,22 +47,32 @@ func (in *inspector) check(ctx context.Context, d readiness.Duty) readiness.Find
 	}
 	ctx, cancel := context.WithTimeout(ctx, quietWithin+d.Op.Timeout)
 	defer cancel()
-	var found readiness.Finding
-	validate := func(ctx context.Context) { found = in.validate(ctx, d.Key) }
+	found, res := in.validateInTurn(ctx, d)
+	// Missing software needs no second opinion, and a suspect has had one.
+	doubtful := !in.Native(d.Op.Agent) && res.Status == resources.StatusDone && res.Code != resources.ErrInstalled
+	if found.Verdict == readiness.Faulty && doubtful && !in.suspected(d.Key) {
+		return in.controlled(ctx, found, d.Peer, res.Code)
+	}
+	return found
+}
+
+// validateInTurn tries until no operation interrupts the validation.
+func (in *inspector) validateInTurn(ctx context.Context, d readiness.Duty) (found readiness.Finding, res resources.Result) {
+	validate := func(ctx context.Context) { found, res = in.validate(ctx, d.Key) }
 	for !in.busy {
 		if in.Gate.whenQuiet(ctx, d.Op.Agent, validate) {
-			return found
+			return found, res
 		}
 		in.busy = ctx.Err() != nil
 	}
-	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the node is busy with other operations")
+	return readiness.Finding{Key: d.Key, Node: in.Node}.With(readiness.Unanswered, "the node is busy with other operations"), res
 }
 
-func (in *inspector) validate(ctx context.Context, key readiness.Key) readiness.Finding {
+func (in *inspector) validate(ctx context.Context, key readiness.Key) (readiness.Finding, resources.Result) {
 	in.refresh()
 	i := slices.IndexFunc(in.duties, func(d readiness.Duty) bool { return d.Key == key })
 	if i < 0 || ctx.Err() != nil {
-		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check")
+		return readiness.Finding{Key: key, Node: in.Node}.With(readiness.Unanswered, "the cluster changed during the check"), resources.Result{}
 	}
 	d := in.duties[i]
 	ctx, cancel := context.WithTimeout(ctx, d.Op.Timeout)
@@ -70,7 +81,7 @@ func (in *inspector) validate(ctx context.Context, key readiness.Key) readiness.
 	if ctx.Err() != nil {
 		res.Status = resources.StatusTimeout
 	}
-	return in.cluster.Judge(d, res, readiness.Machine{Native: in.Native, Resolve: samefiles.Resolve, Exists: exists})
+	return in.cluster.Judge(d, res, readiness.Machine{Native: in.Native, Resolve: samefiles.Resolve, Exists: exists}), res
 }
 
 func exists(path string) bool {

@@ -140,7 +140,7 @@ func (c *Checker) round(ctx context.Context, due func(readiness.Key) bool, patie
 			c.cfg.Log.Error("the standby checks have failed; this is a bug in Systole, please report it", "err", mistake)
 		}
 	}()
-	in := inspector{Config: c.cfg}
+	in := inspector{Config: c.cfg, suspected: c.suspected}
 	in.refresh()
 	for _, d := range in.duties {
 		if due(d.Key) && ctx.Err() == nil {

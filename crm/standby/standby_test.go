@@ -3,6 +3,8 @@ package standby
 import (
 	"context"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -28,6 +30,7 @@ type machine struct {
 	t                 *testing.T
 	code, validations atomic.Int32
 	hangs, stubborn   atomic.Bool
+	codeOnA           atomic.Int32
 	running           atomic.Int32
 }
 
@@ -44,6 +47,9 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 		time.Sleep(2 * time.Second)
 		return resources.Result{}
 	}
+	if op.Node == "a" {
+		return resources.Result{Code: resources.Code(m.codeOnA.Load())}
+	}
 	m.validations.Add(1)
 	if m.hangs.Load() {
 		<-ctx.Done()
@@ -54,6 +60,15 @@ func (m *machine) Execute(ctx context.Context, op resources.Op) resources.Result
 	return resources.Result{Code: resources.Code(m.code.Load())}
 }
 
+// RoundTrip answers as the node a.
+func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
+	cfg := m.cfg
+	cfg.Node = r.URL.Host
+	w := httptest.NewRecorder()
+	New(cfg).ControlHandler().ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
 func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) {
 	doc, err := cib.ParseCIB([]byte(webRunsOnA))
 	if err != nil {
@@ -62,6 +77,7 @@ func onStandby(t *testing.T, announced []problem.Problem, story func(*machine)) 
 	synctest.Test(t, func(t *testing.T) {
 		m := &machine{t: t}
 		m.Checker = New(Config{Node: "b", CIB: func() *cib.CIB { return doc }, InTouch: func() bool { return true }, Gate: &Gate{},
+			Peers:     &http.Client{Transport: m},
 			Announced: func() []problem.Problem { return announced }, Native: func(resources.AgentID) bool { return false },
 			Lookup: func(resources.AgentID) (resources.Agent, error) { return m, nil }, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -94,6 +110,15 @@ func TestOpensAndCloses(t *testing.T) {
 		m.after(confirmAfter/2, resources.ErrInstalled, 1)
 		m.after(recheckEvery, resources.OK, 0)
 		m.after(time.Hour, resources.ErrArgs, 0) // its metadata has no validate-all
+	})
+}
+
+func TestAgentThatAlwaysComplains(t *testing.T) {
+	onStandby(t, nil, func(m *machine) {
+		m.codeOnA.Store(int32(resources.ErrConfigured))
+		m.after(time.Hour, resources.ErrConfigured, 0)
+		m.codeOnA.Store(int32(resources.OK))
+		m.after(5*time.Minute, resources.ErrConfigured, 1)
 	})
 }
 

@@ -158,6 +158,19 @@ func TestSpoilAndRepair(t *testing.T) {
 	p.says("a", "health --check", "The files of web cannot be compared")
 }
 
+// The validate-all of this agent rejects its own default status URL.
+func TestAgentThatAlwaysComplains(t *testing.T) {
+	if _, err := os.Stat("/usr/lib/ocf/resource.d/heartbeat/nginx"); err != nil {
+		t.Skip(err)
+	}
+	p := begin(t, stage.Bin())
+	for _, node := range []string{"a", "b"} {
+		p.sh(node, "sed 's/listen 80/listen 8089/; s/nginx.pid/other.pid/' /run/www/nginx.conf >/run/etc/other.conf")
+	}
+	p.must(p.Configure(t.Context(), "primitive other ocf:heartbeat:nginx params configfile=/run/etc/other.conf\n"))
+	p.within(time.Minute, "a", "health --check", healthy, "its agent also complains")
+}
+
 func TestFoundUnasked(t *testing.T) {
 	if os.Getenv("SYSTOLE_LONG") == "" {
 		t.Skip("a long test: make verify-all runs it")
