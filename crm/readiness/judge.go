@@ -22,7 +22,9 @@ type Machine struct {
 }
 
 // programDirs are where packages put programs and modules. No resource provides those.
-var programDirs = []string{"/bin", "/sbin", "/lib", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/sbin"}
+var programDirs = []string{
+	"/bin", "/sbin", "/lib", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec", "/usr/local/bin", "/usr/local/sbin",
+}
 
 // Judge says what the result of a duty's validate-all means.
 func (c *Cluster) Judge(d Duty, res resources.Result, m Machine) Finding {

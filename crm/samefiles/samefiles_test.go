@@ -84,7 +84,8 @@ func TestCopy(t *testing.T) {
 		"mode":     {"touch f; chmod 4750 f", "touch f", "mode 4750 on a, 0644 on b", "test $(stat -c %a f) = 4750"},
 		"link":     {"ln -s x f", "echo stays >../y; ln -s ../y f", "points to x on a, ../y on b", "test $(readlink f) = x; grep stays ../y; test -L $kept/f"},
 		"extra":    {":", "mkdir -p d/e; touch d/e/f d/f~ g~", "only on b", "test ! -e d; ls $kept/d/e/f $kept/d/f~ g~"},
-		"parents":  {"mkdir -pm 700 ../php/8; touch ../php/8/web.ini ../php/8/x", ":", "missing on b", "test $(stat -c %a ../php/8) = 700; test ! -e ../php/8/x"},
+		"parents": {"mkdir -pm 700 ../php/8; touch ../php/8/web.ini ../php/8/x", ":", "missing on b",
+			"test $(stat -c %a ../php/8) = 700; test ! -e ../php/8/x"},
 		"link for directory": {"ln -s ../o d", "mkdir d ../o; touch d/f ../o/f", "symbolic link on a, directory on b",
 			"test -L d; ls ../o/f $kept/d/f"},
 		"directory for link": {"mkdir d; echo new >d/f", "mkdir ../o; echo stays >../o/f; ln -s ../o d", "directory on a, symbolic link on b",
@@ -201,7 +202,8 @@ func TestLinesHaveNoSecrets(t *testing.T) {
 	for _, d := range s.diff(Request{Display: true})[0].Differences {
 		got = append(got, d.Lines...)
 	}
-	want := []string{"a:2: ServerName a", "a:3: (hidden)", "a:4: (hidden)", "a:5: (hidden)", "b:2: ServerName b", "b:3: (hidden)", "b:4: (hidden)", "b:5: (hidden)"}
+	want := []string{"a:2: ServerName a", "a:3: (hidden)", "a:4: (hidden)", "a:5: (hidden)",
+		"b:2: ServerName b", "b:3: (hidden)", "b:4: (hidden)", "b:5: (hidden)"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
