@@ -121,14 +121,7 @@ func (s *Store) elected(up bool) {
 		s.barrierPassed(r.term)
 		return
 	}
-	go func() {
-		if s.raft.Barrier(0).Error() == nil {
-			select {
-			case s.passed <- r.term:
-			case <-s.done:
-			}
-		}
-	}()
+	go s.passBarrier(r)
 }
 
 func (s *Store) barrierPassed(term uint64) {

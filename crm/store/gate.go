@@ -66,6 +66,10 @@ type gate struct {
 	leads     func(id raft.ServerID, term uint64) bool
 	onlyVoter func() bool
 
+	// These fields join the log to a snapshot; see installed.go.
+	snapshotEnd      atomic.Pointer[position]
+	snapshotAnswered func(raft.RPCResponse) raft.RPCResponse
+
 	mu         sync.Mutex
 	followers  map[raft.ServerID]*follower
 	retreat    retreat
@@ -157,6 +161,9 @@ func (g *gate) admit(rpc *raft.RPC) bool {
 	switch c := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		g.hear(rpc, c)
+		g.joinToSnapshot(c)
+	case *raft.InstallSnapshotRequest:
+		g.intercept(rpc, g.snapshotAnswered)
 	case *raft.RequestPreVoteRequest:
 		g.mu.Lock()
 		now := g.clock()

@@ -110,6 +110,10 @@ func (l memoryLog) StoreLogs(es []*raft.Log) error {
 	return l.InmemStore.StoreLogs(es)
 }
 
+func (l memoryLog) DeleteRange(first, last uint64) error {
+	return l.InmemStore.DeleteRange(max(first, 1), last) // raft compacts an empty log from 0, which would wrap the last index around
+}
+
 func (l memoryLog) Set(k, v []byte) error {
 	if err := l.m.write(); err != nil {
 		return err

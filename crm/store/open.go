@@ -48,12 +48,15 @@ type files struct {
 	close  func() error
 	// dropSnapshots deletes all snapshots.
 	dropSnapshots func() error
+	// dropEntries deletes entries, also those that log would keep in reserve.
+	dropEntries func(first, last uint64) error
 }
 
 func openFiles(cfg *Config) (files, error) {
 	if cfg.Dir == "" {
 		m := memoryLog{cfg.Memory.store, cfg.Memory}
-		return files{log: m, stable: m, snaps: &cfg.Memory.snaps, close: func() error { return nil }, dropSnapshots: cfg.Memory.snaps.drop}, nil
+		return files{log: m, stable: m, snaps: &cfg.Memory.snaps, close: func() error { return nil },
+			dropSnapshots: cfg.Memory.snaps.drop, dropEntries: m.DeleteRange}, nil
 	}
 	if err := checkDir(cfg.Dir); err != nil {
 		return files{}, err
@@ -75,7 +78,7 @@ func openFiles(cfg *Config) (files, error) {
 		dir := filepath.Join(cfg.Dir, snapshotDir)
 		return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700))
 	}
-	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop}, nil
+	return files{log: reserve{bolt, snaps}, stable: bolt, snaps: snaps, close: bolt.Close, dropSnapshots: drop, dropEntries: bolt.DeleteRange}, nil
 }
 
 // checkDir makes the directory if needed and checks that the store can work there.

@@ -17,4 +17,7 @@ type rules struct {
 	askOnce        bool // a request for a vote is not repeated after an old connection has failed
 	keepMark       bool // D3: a DC that hands over does not take back its mark
 	noBarrier      bool // the DC acts before it has applied everything committed
+
+	keepStaleLog    bool // the log stays as it is when a snapshot is installed
+	keepRefusedTerm bool // a leader whose barrier is refused stays the leader
 }

@@ -161,6 +161,7 @@ func Open(cfg Config) (s *Store, err error) {
 	s.gate.behind = s.moreThan
 	s.gate.wakeRaft = s.wakeRaft
 	s.gate.onlyVoter = s.OnlyVoter
+	s.gate.snapshotAnswered = s.snapshotAnswered
 	s.gate.lastIndex, s.gate.leads, s.disk.refused = s.disk.last.Load, s.leads, s.gate.stayBack
 	s.disk.stored, s.machine.moved = s.gate.work.Ring, s.gate.work.Ring
 	if cfg.Bootstrap != nil {
@@ -174,6 +175,10 @@ func Open(cfg Config) (s *Store, err error) {
 		return nil, corrupt(filepath.Join(cfg.Dir, logFile), err)
 	}
 	s.disk.live.Store(true)
+	if err := s.adoptSnapshot(); err != nil {
+		s.raft.Shutdown().Error() // closes the transport too
+		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
+	}
 	s.publish(DC{})
 	return s, nil
 }
@@ -241,7 +246,7 @@ func (s *Store) fail(err error) {
 
 func isStoreError(err error) bool {
 	_, entry := errors.AsType[*EntryError](err)
-	return entry || err == ErrDiscarded || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
+	return entry || err == ErrDiscarded || err == errRefusesEntries || errors.Is(err, ErrFull) || errors.Is(err, ErrCorrupt)
 }
 
 // stalled says whether a write to the disk hangs (rule D2).

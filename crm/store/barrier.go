@@ -1,0 +1,38 @@
+package store
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// This file commits the first entry of a new leader, and ends a term in which raft refuses it (hole 8 in DESIGN.md).
+
+var errRefusesEntries = errors.New("the replicated log accepts no entries after an interrupted handover of the DC role; starting the daemon again repairs this")
+
+// passBarrier tells lead when everything before the term is applied. Raft refuses all entries while it believes that a hand-over
+// of an earlier term is still under way, which may be for ever. With any other error, raft has ended the term itself.
+func (s *Store) passBarrier(r ownTerm) {
+	for s.raft.CurrentTerm() == r.term {
+		err := s.raft.Barrier(0).Error()
+		switch {
+		case err == nil:
+			select {
+			case s.passed <- r.term:
+			case <-s.done:
+			}
+			return
+		case !errors.Is(err, raft.ErrLeadershipTransferInProgress), s.cfg.rules.keepRefusedTerm:
+			return
+		case !s.OnlyVoter() && s.StepDown(r.term):
+			s.log.Warn("this node is giving up the DC role, because an earlier handover has not finished", "term", r.term)
+			return
+		case s.cfg.Clock()-r.elected > s.cfg.Timing.Patience: // nobody else can lead
+			s.fail(errRefusesEntries)
+			return
+		}
+		if !s.gate.sleep(s.cfg.Timing.Beat) {
+			return
+		}
+	}
+}
