@@ -314,6 +314,10 @@ func (d *Detector) Tick(now time.Duration) []Event {
 		}
 	}
 	d.looked = now
+	// This call shows that the DC lives, however late its own beat is. Only a fencing says otherwise.
+	if self := d.nodes[d.dc]; self != nil && self.beat.Incarnation > self.fence {
+		self.last = now
+	}
 	for _, name := range d.names {
 		n := d.nodes[name]
 		if n.recordBy > 0 && now >= n.recordBy {
