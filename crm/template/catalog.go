@@ -10,7 +10,7 @@ var fromExamples = []*Template{
 		Name: "ha-lamp", Short: "WordPress on six machines: two directors, two web servers and two storage machines; includes configuration files and instructions",
 		dir: "ha-lamp", files: []string{"fencing.crm", "site.crm", "README.md", "files"},
 		Variables: []Variable{
-			{Name: "network", Meaning: "the network that contains the site's addresses and all the machines; the uploads directory is exported to this network over NFS", Default: "10.77.0.0/24", kind: network4,
+			{Name: "network", Meaning: "the network that contains the site's addresses and all the machines; wp-content is exported to this network over NFS", Default: "10.77.0.0/24", kind: network4,
 				forms: []string{"{}", "cidr_netmask={bits}", "{base}/{mask}"}},
 			{Name: "address", Meaning: "the virtual IP of the site; it moves with the active director", Default: "10.77.0.100", kind: ipv4, in: "network"},
 			{Name: "url", Meaning: "the URL of the WordPress site", Default: "http://{address}", kind: webSite},
@@ -24,7 +24,7 @@ var fromExamples = []*Template{
 				Default: "web-1/10.77.0.13/10.77.9.13,web-2/10.77.0.14/10.77.9.14", kind: nodes(0, "NODE/ADDRESS/BMC", ipv4), in: "network"},
 			{Name: "stores", Meaning: "the two storage machines, whose disks mirror each other",
 				Default: "store-a/10.77.0.15/10.77.9.15,store-b/10.77.0.16/10.77.9.16", kind: nodes(2, "NODE/ADDRESS/BMC", ipv4), in: "network"},
-			{Name: "storage", Meaning: "the NFS address from which the web servers mount the uploads directory; this address fails over between the two storage machines", Default: "10.77.0.101", kind: ipv4, in: "network"},
+			{Name: "storage", Meaning: "the NFS address from which the web servers mount wp-content; this address fails over between the two storage machines", Default: "10.77.0.101", kind: ipv4, in: "network"},
 			{Name: "database", Meaning: "the address of the database, which fails over between the two storage machines; the default is the next address after the NFS address", Default: "{storage.next}", kind: ipv4, in: "network"},
 			{Name: "ipmi-user", Meaning: "the BMC user that is allowed to control the power", Default: "cluster", kind: user, forms: []string{"username={}"}},
 			{Name: "disk", Meaning: "an unused disk in each storage machine; any data on this disk will be erased", Default: "/dev/ubdb", kind: file},

@@ -13,6 +13,7 @@ import (
 	"systole/integration/lab"
 	"systole/integration/lab/editor"
 	"systole/integration/lab/stage"
+	"systole/integration/lab/story"
 )
 
 const example = "../../../conf/examples/lvs-gfs2"
@@ -63,6 +64,8 @@ func TestExample(t *testing.T) {
 	password := s.run(webs[0], "crm resource secret get wordpress admin_password")
 	e := editor.New("http://10.77.0.100", editor.Account{User: "editor", Password: password}, l.Long(30*time.Second))
 	s.eventually("the editor logs in", func() bool { return e.Login(t.Context()) == nil })
+	owned := story.Owned{Webs: webs, Settings: "/srv/wordpress/.site/settings.php"}
+	s.must(owned.Customise(t.Context(), e))
 	var picture bytes.Buffer
 	s.must(png.Encode(&picture, image.NewGray(image.Rect(0, 0, 64, 64))))
 	upload := func(name string) (address string, err error) {
@@ -76,7 +79,7 @@ func TestExample(t *testing.T) {
 	before, err := upload("before.png")
 	s.must(err)
 	for _, n := range webs {
-		s.run(n, "test -s /srv/wordpress/wp-content/uploads/*/*/before.png && sync")
+		s.run(n, "test -s /srv/wordpress/wp-content/uploads/*/*/before.png")
 	}
 
 	lost := webs[0]
@@ -91,4 +94,6 @@ func TestExample(t *testing.T) {
 	if !shown(before) || !shown(after) {
 		lab.Broken(t, "a picture is lost: "+before+", "+after)
 	}
+	owned.Webs = []*lab.Node{story.Other(webs, lost)}
+	s.must(owned.Verify(t.Context(), e))
 }

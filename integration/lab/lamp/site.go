@@ -70,6 +70,7 @@ func newSite(l *lab.Lab, examples ...string) (*site, error) {
 		}
 		n.Disks = []string{disk}
 	}
+	s.Owned = story.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
 	s.Keepers, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
 	return s, nil
 }
@@ -91,6 +92,9 @@ property stonith-action=off stonith-timeout=60s
 const quirks = `echo innodb_buffer_pool_size_max=64M >> files/my-replication.cnf
 echo 'global { usage-count no; }' > /etc/drbd.d/global_common.conf
 ln -sf /lab/bin/drbd-fence-peer /lab/bin/drbd-unfence-peer /usr/sbin/`
+
+// withoutSSH runs a remote command here: the machines have no sshd, and all have the same /usr.
+const withoutSSH = `ssh() { shift; "$@"; }; `
 
 // Build prepares the machines, forms the cluster and starts the site. It follows the steps of the README.
 func (s *site) Build(ctx context.Context, say func(string, ...any)) error {
@@ -146,7 +150,7 @@ func (s *site) steps(ctx context.Context, heading string, nodes ...*lab.Node) er
 }
 
 func (s *site) step(ctx context.Context, script string, nodes ...*lab.Node) error {
-	return s.Each(nodes, func(n *lab.Node) error { return stage.Step(ctx, n, script) })
+	return s.Each(nodes, func(n *lab.Node) error { return stage.Step(ctx, n, withoutSSH+script) })
 }
 
 // redundant returns an error unless the storage pair can lose either machine: the mirror of the disk is complete, each side

@@ -52,6 +52,7 @@ type Site struct {
 	Account   editor.Account
 	Installed bool
 	Pace      editor.Pace
+	Owned     Owned
 }
 
 // Story is one test: a running site, its editor and the monitors.
@@ -98,6 +99,7 @@ func Begin(t *testing.T, site Site) *Story {
 		s.Must("the editor", s.Diary.Install(writing, site.Name))
 	}
 	s.Must("the editor", s.Diary.Login(writing))
+	s.Must("the owner", s.Owned.Customise(writing, s.Diary.Editor))
 	s.writers.Go(func() { s.Diary.Write(writing, site.Pace.Slower(site.Lab.Slowness())) })
 	s.Eventually("the first posts", func(context.Context) bool { return s.Diary.Posts.Since(time.Time{}) > 2 })
 	s.Logf("%6.1f s  written to", time.Since(s.began).Seconds())
@@ -110,6 +112,7 @@ func (s *Story) End() {
 	s.rest()
 	s.writers.Wait()
 	s.Must("at the end, reading back", s.Diary.Verify(s.Context()))
+	s.Must("at the end, the owner", s.Owned.Verify(s.Context(), s.Diary.Editor))
 	if s.Clean != nil {
 		ctx, cancel := s.patient()
 		defer cancel()

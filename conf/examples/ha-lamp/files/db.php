@@ -1,5 +1,5 @@
 <?php
-// How WordPress connects to its database, on every web server: /srv/wordpress/wp-content/db.php
+// How WordPress connects to its database: /srv/shared/wp-content/db.php
 // A database failover takes seconds, so visitors wait instead of seeing an error. Each attempt is
 // short, because a long attempt would be slow to notice that the database's address is back.
 $wpdb = new class(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST) extends wpdb {
