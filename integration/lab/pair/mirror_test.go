@@ -105,6 +105,7 @@ func (m *machines) splitAndRepair(loser, winner *lab.Node) {
 	m.until(winner, "stonith_admin --confirm "+loser.Name)
 	m.until(winner, "mountpoint /srv/site")
 	loser.Mend()
+	m.until(loser, "grep ro:Secondary /proc/drbd; crm health | grep 'disk is degraded on . and .'")
 	m.until(winner, "crm health | grep 'Repair a split brain'")
 	m.run(winner, "crm_resource --wait; crm health || true")
 	m.run(loser, noHandler)
