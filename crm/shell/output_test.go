@@ -28,7 +28,8 @@ var mute = map[string]string{
 	"node":      "fence clearstate",
 	"options":   "set sort-elements wait force",
 	"ra":        "validate",
-	"resource":  "restart cleanup refresh secret",
+	"resource":  "restart cleanup refresh reload secret",
+	"site":      "import backup restore https",
 	"template":  "lvs-dr lvs-dr-ipv6 lvs-nat lvs-nat-one-network lvs-tun ha-lamp",
 }
 

@@ -133,7 +133,7 @@ func (db server) create(ctx context.Context, a Account) error {
 
 // makeDurable converts the tables that would lose acknowledged writes in a crash.
 func (db server) makeDurable(ctx context.Context, database string) (converted int, err error) {
-	tables, err := db.column(ctx, selectTables+" AND engine NOT IN ('InnoDB', 'MEMORY')", database)
+	tables, err := db.column(ctx, selectTables+" AND engine <> 'InnoDB'", database)
 	for _, table := range tables {
 		if err := db.exec(ctx, "ALTER TABLE "+quoted(database)+"."+quoted(table)+" ENGINE=InnoDB ROW_FORMAT=DYNAMIC"); err != nil {
 			return 0, fmt.Errorf("the table %s cannot be converted to InnoDB: %w; change its definition in the dump", table, err)

@@ -4,8 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,7 +15,10 @@ import (
 const hostName = "blog.example.org"
 
 // authority is pebble, a certificate authority on the test's own address. It validates names as a public one does.
-type authority struct{ *machines }
+type authority struct {
+	*machines
+	roots *x509.CertPool
+}
 
 // startAuthority also gives the site its names. The test has a mount namespace of its own.
 func (m *machines) startAuthority() authority {
@@ -38,21 +39,17 @@ func (m *machines) startAuthority() authority {
 	for _, n := range m.Nodes {
 		m.run(n, `printf 'server = https://10.77.0.1:14000/dir\nno-verify-ssl = true\nno-eff-email = true\n' >> /etc/letsencrypt/cli.ini; sync`)
 	}
-	return authority{m}
+	root, err := m.try(m.a, "curl --silent --insecure --retry 6 --retry-connrefused https://10.77.0.1:15000/roots/0")
+	m.must(err)
+	ca := authority{m, x509.NewCertPool()}
+	ca.roots.AppendCertsFromPEM([]byte(root))
+	return ca
 }
 
 // serial returns the number of the site's certificate, which must be valid.
 func (ca authority) serial() string {
 	ca.Helper()
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	response, err := client.Get("https://10.77.0.1:15000/roots/0")
-	ca.must(err)
-	defer response.Body.Close()
-	root, err := io.ReadAll(response.Body)
-	ca.must(err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(root)
-	conn, err := tls.Dial("tcp", address.String()+":443", &tls.Config{ServerName: hostName, RootCAs: roots})
+	conn, err := tls.Dial("tcp", address.String()+":443", &tls.Config{ServerName: hostName, RootCAs: ca.roots})
 	ca.must(err)
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()

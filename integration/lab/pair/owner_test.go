@@ -26,6 +26,11 @@ func TestOwnerOfANewSite(t *testing.T) {
 	m.run(m.a, "echo 'Header set X-Owner me' > /etc/apache2/conf-enabled/mine.conf; crm resource reload web; crm cluster copy --yes")
 	m.run(m.a, "cd /srv/site; mv wp-content wp-content.old; mkdir wp-content; tar -C wp-content.old -c . | tar -C wp-content -x")
 
+	m.run(m.b, "echo 'ProxyPass /a http://127.0.0.1:1' > /etc/apache2/conf-enabled/spoiled.conf")
+	m.refused(m.a, "crm health --check", "ProxyPass", "spoiled.conf")
+	m.run(m.a, "crm cluster copy --yes")
+	m.checkStandby()
+
 	o := m.logIn("http://"+address.String(), m.adminPassword())
 	o.throughAPowerCut("/srv/site/wp-content")
 	m.run(m.b, "grep 'BEGIN WordPress' /srv/site/.htaccess")
@@ -33,6 +38,7 @@ func TestOwnerOfANewSite(t *testing.T) {
 	m.must(m.a.Boot(t.Context()))
 	m.healthyOn(m.a)
 	m.replaceStandby()
+	m.checkStandby()
 	m.healthyOn(m.b)
 	m.run(m.b, "curl -sI http://"+address.String()+"/ | grep X-Owner")
 	o.readArticle()
@@ -55,7 +61,7 @@ func TestOwnerOfAnImportedSite(t *testing.T) {
 
 	m.run(m.a, "rm /srv/site/www/wp-login.php; mariadb old-blog -e 'DELETE FROM old_posts'")
 	m.follow(m.recipe("Back up and restore", 1))
-	m.healthyOn(m.a)
+	m.checkStandby()
 
 	o := m.logIn("https://"+hostName, "old password")
 	o.throughAPowerCut("/srv/site/www/wp-content")
@@ -98,7 +104,7 @@ func TestOwnerOfAnOldSite(t *testing.T) {
 	m.follow(m.recipe("Turn on HTTPS", 0))
 	m.follow(m.recipe("Back up and restore", 0))
 	m.follow(m.recipe("Back up and restore", 1))
-	m.healthyOn(m.a)
+	m.checkStandby()
 
 	m.logIn("https://"+hostName, m.adminPassword()).throughAPowerCut("/srv/site/wp-content")
 	ca.renew(m.b)
@@ -144,6 +150,11 @@ func (m *machines) healthyOn(n *lab.Node) {
 	m.until(n, "sleep 1; grep UpToDate/UpToDate /proc/drbd; crm health")
 	m.run(n, "mountpoint /srv/site || { crm -w resource move site "+n.Name+"; crm -w resource clear site; mountpoint /srv/site; }")
 	m.until(n, "sleep 1; crm health")
+}
+
+func (m *machines) checkStandby() {
+	m.Helper()
+	m.until(m.a, "sleep 1; crm health --check")
 }
 
 // throughAPowerCut works on the site, and cuts the power of a as soon as an article is acknowledged.
