@@ -210,6 +210,7 @@ func reload(s bench) {
 	if code, out := s.agent("dir1", "r", "reload-agent", "services=virtual tcp 10.99.0.100:80 scheduler=best"); code == 0 || !strings.Contains(out, "line 1") {
 		s.Errorf("a faulty configuration: exit %d, %s", code, out)
 	}
+	s.does(190, "dir1", "r", "monitor", "config=/no/such/file") // the next start would fail
 	s.sh(s.program + ` tell r '{"do":"drain","server":"10.99.0.4"}'`)
 	s.isTable("dir1", siteRules[0], strings.Replace(siteRules[1], "-w 1", "-w 0", 1), siteRules[2])
 	if got := s.in("client", s.program, "get", "http://10.99.0.100/", "4"); strings.Count(got, "web2") != 4 {

@@ -46,6 +46,7 @@ func TestThreeMachines(t *testing.T) {
 	}
 	s.play(t, "servers as units", s.stack(unitServers))
 	s.play(t, "what is said of units", s.saidOfUnits)
+	s.play(t, "reload of a unit", reloadOfUnit)
 	s.play(t, "no message bus", s.withoutBus)
 	s.play(t, "removal", s.removal)
 	t.Run("hung node", s.hung)
@@ -291,4 +292,18 @@ func (s *site) hung(t *testing.T) {
 	})
 	s.whole(t)
 	t.Logf("clients waited %.2f s", s.client.Outage(began).Seconds())
+}
+
+func reloadOfUnit(t *testing.T, active *machine) {
+	said := run(t, active, `cd /etc/systemd/system
+		printf '[Service]\nExecStart=sleep infinity\nExecReload=sh -c "cat /run/picky.conf || { sleep 0.2; exit 1; }"\n' > picky.service
+		printf 'primitive x systemd:picky op monitor interval=1s\nlocation x-here x inf: %s\ncommit\n' $HOSTNAME | crm -F -w configure
+		crm resource reload x 2>&1 || touch /run/picky.conf
+		crm resource reload x
+		crm -w resource stop x; crm resource cleanup x; crm -w configure delete x`)
+	for _, want := range []string{"failed to reload and is active", "picky.conf: No such file", "Reloaded x on " + active.name} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the reloads do not say %q:\n%s", want, said)
+		}
+	}
 }
