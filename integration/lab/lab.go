@@ -250,6 +250,18 @@ func (l *Lab) SharedDisk(name string, size int) (string, error) {
 	return file, errors.Join(f.Truncate(int64(size)<<20), f.Close())
 }
 
+// KeepOnFailure puts a copy of a disk beside the logs of a failed test.
+func (l *Lab) KeepOnFailure(disk string) {
+	l.t.Cleanup(func() {
+		if !l.t.Failed() {
+			return
+		}
+		if said, err := exec.Command("cp", "--sparse=always", disk, l.keep).CombinedOutput(); err != nil {
+			l.t.Errorf("keep the disk: %v: %s", err, said)
+		}
+	})
+}
+
 // Boot boots all nodes that are off, at the same time, and waits until they are up.
 func (l *Lab) Boot(ctx context.Context) error {
 	var wg sync.WaitGroup

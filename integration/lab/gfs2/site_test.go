@@ -76,6 +76,7 @@ func newSite(t *testing.T, names ...string) site {
 	s := site{t, &stage.Cluster{Lab: l, DetectWithin: l.DetectWithin(6 * time.Second)}}
 	disk, err := l.SharedDisk("gfs2", 256)
 	s.must(err)
+	l.KeepOnFailure(disk)
 	for _, name := range names {
 		n := l.Node(name)
 		n.Memory, n.Disks = 384, []string{disk}
@@ -128,11 +129,13 @@ func (s site) play(acts ...act) {
 		lab.Broken(s, fmt.Sprintf("a number was drawn twice under a POSIX lock: %v", drawn))
 	}
 	s.run(s.Nodes[0], "crm -w resource stop everywhere")
-	if out, err := s.Nodes[0].Run(s.Context(), "fsck.gfs2", "-n", "/dev/ubdb"); err != nil {
+	if err := checkDisk(s.Nodes[0].Disks[0], s.fenced() != nil); err != nil {
 		lab.Broken(s, err)
-	} else {
-		s.Logf("%d files and %d numbers are all there; fsck.gfs2: %s", len(stored), len(drawn), out[strings.LastIndex(strings.TrimSpace(out), "\n")+1:])
+		return
 	}
+	s.run(s.Nodes[0], "crm -w resource start everywhere")
+	s.intact(s.Nodes[0])
+	s.Logf("checked %d files and %d numbers", len(stored), len(drawn))
 }
 
 // intact reads all files that were stored so far.
