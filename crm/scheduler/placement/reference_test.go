@@ -25,29 +25,23 @@ func TestReferenceScores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	agree, all := 0, 0
 	for line := range strings.Lines(string(manifest)) {
 		f := append(strings.Split(strings.TrimSpace(line), "\t"), "", "", "")
 		if f[0] == "name" || f[0] == "" {
 			continue
 		}
-		all++
 		got := place(t, filepath.Join(dir, "xml", f[0]+".xml"), strings.TrimPrefix(f[3], "-t|"), scores)
 		want := lines(read(t, filepath.Join(dir, "scores", f[0]+".scores")))
-		if slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
-			agree++
-		} else {
-			t.Logf("%s: %s", f[0], difference(want, got))
+		agrees := slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want)))
+		if !agrees && f[0] != knownToDiffer {
+			t.Errorf("%s: %s", f[0], difference(want, got))
 		}
-	}
-	if agree < all-known {
-		t.Errorf("%d of %d cases agree, at most %d are known not to", agree, all, known)
 	}
 }
 
-// known is how many of the reference's cases have other scores. In promoted-ordering, constraints name the primitive inside a clone,
+// knownToDiffer is the one case with other scores. Its constraints name the primitive inside a clone,
 // which the reference ignores until the primitive has a history.
-const known = 1
+const knownToDiffer = "promoted-ordering"
 
 // TestExamples runs the examples of the rules, whose scores stand in the order in which they are found.
 func TestExamples(t *testing.T) {
