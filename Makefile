@@ -41,6 +41,7 @@ DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/p
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+DEADCODE    = go run golang.org/x/tools/cmd/deadcode@v0.51.0
 
 ##@ Using it
 
@@ -127,10 +128,11 @@ demo-tool:
 
 ##@ Proving it
 
-check: ## formatting, vet, staticcheck, tidy modules
+check: ## formatting, vet, staticcheck, dead code, tidy modules
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'remedy: gofmt -w'; exit 1; }
 	go vet ./...
 	$(STATICCHECK) ./...
+	@dead=$$($(DEADCODE) ./...); ! grep -vEf <(grep '^[^#]' .ci/unreached) <<<"$$dead" || { echo 'remedy: call it, delete it, or list it in .ci/unreached'; exit 1; }
 	go mod tidy -diff
 
 test: build ## unit, golden, property, fuzz-seed, script and namespace tests (PKG=./crm/node for one package)
@@ -151,8 +153,12 @@ foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and A
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
 	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
 
-verify-all: ## all that .ci/run proves, and then the long suites (root)
-	.ci/run all
+.PHONY: verify
+verify: ## the steps of one area in .ci/areas, resuming for the same source tree (AREA=pair; root)
+	@go run ./integration/verify $(or $(AREA),'')
+
+verify-all: ## all areas, with one table of verdicts at the end (root)
+	@go run ./integration/verify
 
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
 	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 2h -run 'TestSim$$' -v ./integration/sim

@@ -74,14 +74,6 @@ func (c *Config) Define(o Object) (id string) {
 	return id
 }
 
-// Share is Define for what several others use: an equal object is there once.
-func (c *Config) Share(o Object) (id string) {
-	if i, ok := c.index[SanitizeID(o.ID)]; ok && c.objects[i].Kind == o.Kind && slices.Equal(c.objects[i].Words, o.Words) {
-		return c.objects[i].ID
-	}
-	return c.Define(o)
-}
-
 // Extend adds words to an object that is defined.
 func (c *Config) Extend(id string, words ...string) {
 	o := &c.objects[c.index[id]]

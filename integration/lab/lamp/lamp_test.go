@@ -31,7 +31,7 @@ var (
 func TestLamp(t *testing.T) {
 	l := lab.New(t)
 	if why := l.Crowded(neededMemory); why != "" {
-		fmt.Printf("lab: %s: testing the site of three machines, not the one of six\n", why)
+		fmt.Printf("lab: left out, since %s: the site of six machines; testing the one of three\n", why)
 		three.Play(t, l)
 		return
 	}
