@@ -15,6 +15,7 @@ import (
 
 	"systole/agents/internal/durable"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/phpmodules"
 	"systole/agents/internal/visitor"
 	"systole/resources"
 )
@@ -74,6 +75,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			err = ocferr.Warnings(s.checkDirectory(ctx), visitor.Check(ctx, s.checkFront))
 		}
 	case resources.ActionValidateAll:
+		err = phpmodules.Check(phpmodules.Dir)
 	default:
 		err = ocferr.Unsupported(Metadata.Name, op.Action)
 	}

@@ -25,6 +25,7 @@ import (
 
 	"systole/agents/internal/durable"
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/phpmodules"
 	"systole/agents/internal/retry"
 	"systole/agents/internal/visitor"
 	"systole/resources"
@@ -143,7 +144,7 @@ func (a Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, op, s)
 	case resources.ActionValidateAll:
-		err = s.validate()
+		err = cmp.Or(s.validate(), phpmodules.Check(phpmodules.Dir))
 	default:
 		err = ocferr.Unsupported("wordpress", op.Action)
 	}

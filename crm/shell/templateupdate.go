@@ -50,9 +50,8 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 		s.io.Printf("%s", udiff.Unified(r.Path, r.Path, r.Before, r.After))
 		s.tellSkipped(r.Path, r.Skipped)
 	}
-	configure := s.subshell()
 	if u.Active {
-		if err := s.draftUpdate(ctx, configure, u); err != nil {
+		if err := s.previewConfiguration(ctx, u); err != nil {
 			return fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
@@ -71,8 +70,10 @@ func (s *setup) updateHere(ctx context.Context, u template.Update) error {
 	if err := s.carryOutAll(ctx, u.Steps()); err != nil {
 		return err
 	}
-	if err := configure.commit(ctx, false); err != nil {
-		return err
+	if u.Active {
+		if err := s.commitConfiguration(ctx, u); err != nil {
+			return fmt.Errorf("%w\nthe update is not finished; fix this error, and run the command again", err)
+		}
 	}
 	if err := errors.Join(carryOut(ctx, u.Finish()), idle(ctx, s.src)); err != nil {
 		return err
@@ -86,21 +87,38 @@ func (s *setup) tellSkipped(where string, skipped []string) {
 	}
 }
 
-// draftUpdate edits the configuration in a shell without committing it, and prints the differences.
-func (s *setup) draftUpdate(ctx context.Context, sh *Shell, u template.Update) error {
+// draftConfiguration returns a shell in which the configuration is updated, but not committed.
+func (s *setup) draftConfiguration(ctx context.Context, u template.Update) (sh *Shell, skipped []string, err error) {
+	sh = s.subshell()
 	original, err1 := s.onPaper(ctx, u.From)
 	wanted, err2 := s.onPaper(ctx, u.To)
 	e, err3 := sh.editing(ctx)
 	if err := errors.Join(err1, err2, err3); err != nil {
-		return err
+		return nil, nil, err
 	}
 	merged, skipped := template.MergeConfiguration(original.Configuration(), e.draft.Configuration(), wanted.Configuration())
 	e.draft.Replace(merged)
 	for _, node := range u.Nodes() {
-		if err := e.draft.Define(node, clitext.Create); err != nil {
-			return err
-		}
+		err = errors.Join(err, e.draft.Define(node, clitext.Create))
 	}
+	return sh, skipped, err
+}
+
+// commitConfiguration drafts again, because the steps since the preview have stopped and started resources.
+func (s *setup) commitConfiguration(ctx context.Context, u template.Update) error {
+	sh, _, err := s.draftConfiguration(ctx, u)
+	if err != nil {
+		return err
+	}
+	return sh.commit(ctx, false)
+}
+
+func (s *setup) previewConfiguration(ctx context.Context, u template.Update) error {
+	sh, skipped, err := s.draftConfiguration(ctx, u)
+	if err != nil {
+		return err
+	}
+	e := sh.edit
 	differences, err := sh.differences(ctx, e.from, e.draft)
 	if err == nil && differences != nil {
 		s.io.Println("The cluster configuration changes as follows. Resources with new parameters restart, which interrupts the site for a few seconds.")

@@ -8,7 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/pflag"
 
@@ -17,9 +20,11 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/effective"
 	"systole/crm/exit"
+	"systole/crm/health"
 	"systole/crm/inspect"
 	"systole/crm/secret"
 	"systole/crm/site"
+	"systole/crm/status"
 	"systole/crm/template"
 )
 
@@ -78,7 +83,10 @@ func siteImport(ctx context.Context, c *call, s site.Site) (err error) {
 			return err
 		}
 	}
-	return c.announce(s.Import(ctx, c.args[0], c.args[1], account), "The site is imported and running.")
+	if err := s.Import(ctx, c.args[0], c.args[1], account); err != nil {
+		return err
+	}
+	return c.reportSite(ctx, "imported")
 }
 
 func (c *call) databasePassword(ctx context.Context, user string) (string, error) {
@@ -102,21 +110,38 @@ func siteBackup(ctx context.Context, c *call, s site.Site) error {
 	case err == nil && !c.set.force:
 		return exit.Errorf(exit.Exists, "%s already exists; choose another name, or overwrite it with crm -F", c.args[0])
 	}
-	return c.announce(s.Backup(ctx, c.args[0]), "The backup is in "+c.args[0]+".")
+	if err := s.Backup(ctx, c.args[0]); err != nil {
+		return err
+	}
+	c.io.Printf("The backup is in %s.\n", c.args[0])
+	return nil
 }
 
 func siteRestore(ctx context.Context, c *call, s site.Site) error {
 	if err := c.agreed(ctx, "Replace the site's files and database with "+c.args[0]+" (y/n)? "); err != nil {
 		return err
 	}
-	return c.announce(s.Restore(ctx, c.args[0]), "The site is restored and running.")
+	if err := s.Restore(ctx, c.args[0]); err != nil {
+		return err
+	}
+	return c.reportSite(ctx, "restored")
 }
 
-func (c *call) announce(err error, success string) error {
-	if err == nil {
-		c.io.Println(success)
+// reportSite says what the first monitor has made of the new content.
+func (c *call) reportSite(ctx context.Context, done string) error {
+	doc, err := c.src.Read(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	app, _ := siteApp(effective.Read(doc.Root(), c.now()))
+	for _, p := range health.Find(health.Facts{Status: status.Unpack(doc.Root(), c.now()), Now: c.now()}) {
+		if slices.Contains(p.Resources, app.ID) {
+			c.warn("the site is %s, but %s. %s", done, p.Summary, p.Cause)
+			return nil
+		}
+	}
+	c.io.Printf("The site is %s and running.\n", done)
+	return nil
 }
 
 func siteHTTPS(ctx context.Context, c *call, s site.Site) error {
@@ -129,7 +154,13 @@ func siteHTTPS(ctx context.Context, c *call, s site.Site) error {
 		return exit.Errorf(exit.Usage, "specify both --certificate and --key")
 	case len(c.args) > 0 && (certificate != "" || !strings.HasPrefix(c.args[0], "-")):
 		return c.stray(c.args[0])
-	case certificate != "":
+	}
+	if !s.HasCertificate() && !c.set.force {
+		if err := s.CheckTLSHost(readIfExists); err != nil {
+			return err
+		}
+	}
+	if certificate != "" {
 		return s.UseCertificate(ctx, certificate, key)
 	}
 	if err := c.needCertbot(ctx); err != nil {
@@ -165,6 +196,8 @@ func onSite(run func(context.Context, *call, site.Site) error) func(context.Cont
 			return err
 		}
 		defer unlock()
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // a lost ssh session must not leave the site stopped
+		defer signal.Reset(syscall.SIGHUP, syscall.SIGPIPE)
 		return run(ctx, c, s)
 	}
 }

@@ -166,8 +166,8 @@ func (s Site) dump(ctx context.Context, database, path string) error {
 	})
 }
 
-// load replaces an account's database with a dump.
-func (s Site) load(ctx context.Context, db server, a Account, path string) (converted int, err error) {
+// load replaces an account's database with a dump. For qualifier, see [adaptDump].
+func (s Site) load(ctx context.Context, db server, a Account, path, qualifier string) (converted int, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return 0, err
@@ -178,7 +178,7 @@ func (s Site) load(ctx context.Context, db server, a Account, path string) (conv
 	}
 	statements, feed := io.Pipe()
 	defer statements.Close()
-	go func() { feed.CloseWithError(adaptDump(feed, file)) }()
+	go func() { feed.CloseWithError(adaptDump(feed, file, qualifier)) }()
 	cmd := s.client(ctx, "mysql", "mariadb", a, "--binary-mode", "--local-infile=0", "--database="+a.Database)
 	cmd.Stdin = statements
 	if err := run(cmd); err != nil {

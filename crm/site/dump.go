@@ -8,18 +8,23 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
 // This file makes a dump from another server fit this one. It never changes the data, and it keeps the line numbers for error messages.
 
 // dumpPatterns match lines of mysqldump, mariadb-dump, phpMyAdmin and Adminer.
-type dumpPatterns struct{ header, footer, sandbox, use, serverWide, definer, collation *regexp.Regexp }
+type dumpPatterns struct {
+	header, footer, charset, sandbox, use, serverWide, definer, collation *regexp.Regexp
+}
 
 var patterns = sync.OnceValue(func() dumpPatterns {
 	return dumpPatterns{
 		header:     regexp.MustCompile(`^-- (MySQL|MariaDB) dump `),
 		footer:     regexp.MustCompile(`^-- Dump completed`),
+		charset:    regexp.MustCompile(`(?i)^(/\*!\d+ )?SET NAMES `),
 		sandbox:    regexp.MustCompile(`^/\*M?!999999\\-`), // a command that only MariaDB's newer clients know
 		use:        regexp.MustCompile("(?i)^USE +`?([^`;]+)"),
 		serverWide: regexp.MustCompile(`(?i)^(/\*!\d+ )?(USE |(CREATE|DROP|ALTER) (DATABASE|SCHEMA) |SET (@@)?(GLOBAL|SESSION\.SQL_LOG_BIN)|CHANGE (MASTER|REPLICATION) )`),
@@ -30,12 +35,18 @@ var patterns = sync.OnceValue(func() dumpPatterns {
 
 // adaptDump copies a dump, which may be compressed, without what ties it to its old server: the database's name, the definers of views
 // and triggers, and the state of replication. It refuses a dump that is cut short or has several databases.
-func adaptDump(to io.Writer, from io.Reader) error {
+//
+// For a load under another name, qualifier is the real name of the database, which is then removed from before the names of tables.
+func adaptDump(to io.Writer, from io.Reader, qualifier string) error {
 	in, err := plainText(from)
 	if err != nil {
 		return err
 	}
 	var a adapter
+	if qualifier != "" {
+		name := regexp.QuoteMeta(strings.ToValidUTF8(qualifier, ""))
+		a.qualifier = regexp.MustCompile("(`" + name + "`|\\b" + name + `)\.`)
+	}
 	for number := 1; ; number++ {
 		line, readErr := in.ReadBytes('\n')
 		if readErr != nil && readErr != io.EOF {
@@ -52,8 +63,8 @@ func adaptDump(to io.Writer, from io.Reader) error {
 			break
 		}
 	}
-	if a.awaitsFooter {
-		return errors.New(`the dump is incomplete: it does not end with "-- Dump completed"; make it again`)
+	if a.awaitsFooter || a.awaitsCommit {
+		return errors.New("the dump is incomplete: its last lines are missing; make it again")
 	}
 	return nil
 }
@@ -87,7 +98,11 @@ func plainText(from io.Reader) (*bufio.Reader, error) {
 // adapter is what the earlier lines of a dump mean for the next.
 type adapter struct {
 	database     string
+	qualifier    *regexp.Regexp
+	hasCharset   bool
+	hasTables    bool
 	awaitsFooter bool
+	awaitsCommit bool
 	skipping     bool // within a statement that is left out
 	quote        byte // that began a string which is still open
 }
@@ -101,10 +116,13 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 		return []byte("\n"), a.noteDatabase(line)
 	case p.sandbox.Match(line):
 		return []byte("\n"), nil
-	case p.header.Match(line):
-		a.awaitsFooter = true
+	default:
+		a.noteFrame(line)
 	}
-	if p.footer.Match(line) {
+	if !a.hasCharset && !bytes.HasPrefix(line, []byte("--")) && !utf8.Valid(line) {
+		return nil, errors.New(`the dump is not in UTF-8, and does not name its character set; add a first line such as "SET NAMES latin1;"`)
+	}
+	if p.footer.Match(line) { // a comment in a routine may have an apostrophe
 		a.awaitsFooter = false
 	}
 	var adapted []byte
@@ -115,11 +133,27 @@ func (a *adapter) line(line []byte) ([]byte, error) {
 			adapted = append(adapted, part...)
 		} else {
 			part = a.upToString(line)
-			adapted = append(adapted, adaptCode(part)...)
+			adapted = append(adapted, a.code(part)...)
 		}
 		line = line[len(part):]
 	}
 	return adapted, nil
+}
+
+// noteFrame follows the statements around the tables.
+func (a *adapter) noteFrame(line []byte) {
+	switch {
+	case patterns().header.Match(line):
+		a.awaitsFooter = true
+	case patterns().charset.Match(line):
+		a.hasCharset = true
+	case bytes.HasPrefix(line, []byte("CREATE ")):
+		a.hasTables = true
+	case bytes.HasPrefix(line, []byte("START TRANSACTION;")) && !a.hasTables: // as phpMyAdmin begins
+		a.awaitsCommit = true
+	case bytes.HasSuffix(bytes.TrimSpace(line), []byte("COMMIT;")):
+		a.awaitsCommit = false
+	}
 }
 
 func (a *adapter) restOfString(text []byte) []byte {
@@ -153,7 +187,11 @@ func (a *adapter) upToString(text []byte) []byte {
 	return text
 }
 
-func adaptCode(code []byte) []byte {
+func (a *adapter) code(code []byte) []byte {
+	if a.qualifier != nil {
+		code = a.qualifier.ReplaceAll(code, nil)
+	}
+	code = bytes.ReplaceAll(code, []byte("utf8mb4_0900_bin"), []byte("utf8mb4_bin"))
 	code = patterns().definer.ReplaceAll(code, []byte("DEFINER=CURRENT_USER"))
 	return patterns().collation.ReplaceAll(code, []byte("${1}_unicode_520_ci"))
 }

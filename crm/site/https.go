@@ -3,6 +3,7 @@ package site
 import (
 	"bytes"
 	"context"
+	"crypto/rsa"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"systole/crm/exit"
+	"systole/crm/template"
 )
 
 // This file gives the site a certificate. The web server's configuration turns HTTPS on when it finds one on the shared storage, so
@@ -24,22 +26,25 @@ import (
 const (
 	chainFile = "fullchain.pem"
 	keyFile   = "privkey.pem"
+	// minRSABits is what OpenSSL demands. Apache exits if a reload gives it less.
+	minRSABits = 2048
 	// lineage is certbot's name for the certificate. The unit systole-site-renew.service looks for it.
 	lineage = "site"
 )
+
+// HasCertificate says whether HTTPS is on.
+func (s Site) HasCertificate() bool { return exists(s.path(tlsDir)) }
+
+func (s Site) secureURL() string { return "https://" + s.Names[0] }
 
 // Certbot gets a certificate for the site's names, and turns HTTPS on. options are passed to certbot.
 func (s Site) Certbot(ctx context.Context, options []string) error {
 	if s.Names[0] == s.Address {
 		return exit.Errorf(exit.Unsatisfied, "a certificate needs a host name; first run crm template lamp-pair --update host=NAME")
 	}
-	webroot := s.path(challengeDir)
-	if err := errors.Join(os.MkdirAll(webroot, 0o755), os.Chmod(webroot, 0o755)); err != nil {
-		return err
-	}
 	args := []string{
 		"certonly", "--non-interactive", "--config-dir", s.path(certbotDir), "--cert-name", lineage, "--domains", strings.Join(s.Names, ","),
-		"--keep-until-expiring", "--renew-with-new-domains", "--webroot", "--webroot-path", webroot, "--deploy-hook", "crm resource reload web",
+		"--keep-until-expiring", "--renew-with-new-domains", "--webroot", "--webroot-path", template.ChallengeDir, "--deploy-hook", "crm resource reload web",
 	}
 	s.Say("Asking for a certificate for " + strings.Join(s.Names, ", ") + ".")
 	if err := run(exec.CommandContext(ctx, "certbot", append(args, options...)...)); err != nil {
@@ -97,7 +102,7 @@ func (s Site) serveTLS(ctx context.Context, fill func(dir string) error) error {
 	if err := s.awaitCertificate(ctx, certificate); err != nil {
 		return errors.Join(err, restoreLink(link, before), s.Cluster.ReloadWeb(context.WithoutCancel(ctx)))
 	}
-	url := "https://" + s.Names[0]
+	url := s.secureURL()
 	if err := errors.Join(s.relink(ctx, url), s.Cluster.SetURL(ctx, url)); err != nil {
 		return err
 	}
@@ -119,6 +124,14 @@ func (s Site) checkCertificate(dir string) (tls.Certificate, error) {
 	}
 	if time.Now().After(c.Leaf.NotAfter) {
 		return c, fmt.Errorf("it expired on %s", c.Leaf.NotAfter.Format(time.DateOnly))
+	}
+	if key, isRSA := c.PrivateKey.(*rsa.PrivateKey); isRSA && key.N.BitLen() < minRSABits {
+		return c, fmt.Errorf("its key has fewer than %d bits", minRSABits)
+	}
+	for _, alias := range s.Names[1:] {
+		if c.Leaf.VerifyHostname(alias) != nil {
+			s.Say("The certificate is not valid for the alias " + alias + ".")
+		}
 	}
 	return c, c.Leaf.VerifyHostname(s.Names[0])
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,12 @@ func (s Site) Import(ctx context.Context, dir, dump string, a Account) error {
 	}
 	if info, err := os.Stat(dump); err != nil || !info.Mode().IsRegular() {
 		return exit.Errorf(exit.NoInput, "%s is not a file; specify the site's SQL dump", dump)
+	}
+	if path, _ := realPath(dump); within(dir, path) {
+		return exit.Errorf(exit.Unsafe, "anyone could download %s from the site; move it out of %s", dump, dir)
+	}
+	if !exists(filepath.Join(dir, "index.php")) && exists(filepath.Join(dir, "public")) {
+		s.Say("This application must be served from " + s.path(ownDir, "public") + "; set that as the document root in the web server's systole-site files.")
 	}
 	a, err = s.accountOf(dir, a)
 	if err != nil {
@@ -62,15 +69,41 @@ func checkDocroot(dir string) (string, error) {
 		return "", exit.Errorf(exit.NoInput, "%s has no index.php; specify the unpacked directory that the old web server served", dir)
 	}
 	return dir, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.Type() != fs.ModeSymlink {
+		switch {
+		case err != nil:
 			return err
+		case entry.Type() == fs.ModeSymlink:
+			return checkLink(dir, path)
+		case entry.Name() == ".htaccess", entry.Name() == ".user.ini":
+			return checkServerSettings(path)
 		}
-		target, err := os.Readlink(path)
-		if err == nil && (filepath.IsAbs(target) || !within(dir, filepath.Join(filepath.Dir(path), target))) {
-			return exit.Errorf(exit.DataErr, "%s is a link to %s, which would not fail over; replace the link with a copy (cp -aL)", path, target)
-		}
-		return err
+		return nil
 	})
+}
+
+func checkLink(dir, path string) error {
+	target, err := os.Readlink(path)
+	leaves := filepath.IsAbs(target) || !within(dir, filepath.Join(filepath.Dir(path), target))
+	if leaves {
+		return exit.Errorf(exit.DataErr, "%s is a link to %s, which would not fail over; replace the link with a copy (cp -aL)", path, target)
+	}
+	return err
+}
+
+// checkServerSettings refuses what hosting companies and firewall plugins write for one particular server.
+func checkServerSettings(path string) error {
+	foreignPHP := regexp.MustCompile(`(?i)^\s*(SetHandler|AddHandler|AddType)\s+\S*(php-?\d|lsphp|fcgi)`)
+	prepends := regexp.MustCompile(`^\s*(php_value\s+)?auto_prepend_file[\s='"]+/`)
+	text, err := os.ReadFile(path)
+	for i, line := range strings.Split(string(text), "\n") {
+		switch {
+		case foreignPHP.MatchString(line):
+			return exit.Errorf(exit.DataErr, "%s:%d chooses the old server's PHP, so this one would publish the source files; remove that line", path, i+1)
+		case prepends.MatchString(line) && !strings.Contains(line, Dir):
+			return exit.Errorf(exit.DataErr, "%s:%d has a path of the old server; change it to one in %s", path, i+1, filepath.Join(Dir, ownDir))
+		}
+	}
+	return err
 }
 
 func realPath(path string) (string, error) {

@@ -3,15 +3,17 @@ package site
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"strings"
 	"testing"
 )
 
 func adapted(dump string) string {
 	var out strings.Builder
-	if err := adaptDump(&out, strings.NewReader(dump)); err != nil {
+	if err := adaptDump(&out, strings.NewReader(dump), "blog"); err != nil {
 		return "error: " + err.Error()
 	}
 	return out.String()
@@ -34,9 +36,13 @@ func TestAdaptDump(t *testing.T) {
 		"`it's` enum('a') COLLATE utf8mb4_0900_ai_ci":           "`it's` enum('a') COLLATE utf8mb4_unicode_520_ci",
 		compressed("DO 1;"):                                     "DO 1;",
 		compressed("DO 1;")[:20]:                                "error: line 1: unexpected EOF",
-		"USE a;\nUSE b;":                                        "error: line 2: the dump has more than one database",
-		"-- MySQL dump 10.13\nDO 1;\n":                          "error: the dump is incomplete",
-		"\xff\xfe-\x00":                                         "error: the dump is in UTF-16",
+		"DO `blog`.a, blog.b, myblog.c, 'blog.d'":               "DO a, b, myblog.c, 'blog.d'",
+		"DO '\xfc';":                   "error: line 1: the dump is not in UTF-8",
+		"START TRANSACTION;\nDO 1;":    "error: the dump is incomplete",
+		"START TRANSACTION;\nCOMMIT;":  "START",
+		"USE a;\nUSE b;":               "error: line 2: the dump has more than one database",
+		"-- MySQL dump 10.13\nDO 1;\n": "error: the dump is incomplete",
+		"\xff\xfe-\x00":                "error: the dump is in UTF-16",
 	} {
 		if got := adapted(dump); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: got %q, want %q", dump, got, want)
@@ -51,10 +57,26 @@ func FuzzDataStaysAsItIs(f *testing.F) {
 	f.Add("it's so:\nUSE b;\nDEFINER=`a`@`b` utf8mb4_0900_ai_ci \\")
 	f.Fuzz(func(t *testing.T, text string) {
 		adapted(text)
-		if dump := "INSERT INTO t VALUES ('" + escape(text) + "');\n"; adapted(dump) != dump {
+		if dump := "SET NAMES binary;\nINSERT INTO t VALUES ('" + escape(text) + "');\n"; adapted(dump) != dump {
 			t.Errorf("%q has become %q", dump, adapted(dump))
 		}
 	})
+}
+
+func TestSettingsOfTheOldServer(t *testing.T) {
+	for line, want := range map[string]string{
+		" SetHandler application/x-lsphp74":                     ":2 chooses the old server's PHP",
+		"AddHandler application/x-httpd-ea-php81 .php":          ":2 chooses the old server's PHP",
+		"php_value auto_prepend_file '/home/old/waf.php'":       ":2 has a path of the old server",
+		"php_value auto_prepend_file '/srv/site/www/waf.php'":   "<nil>",
+		"AddHandler cgi-script .php5\n# SetHandler php5-script": "<nil>",
+	} {
+		dir := t.TempDir()
+		written := errors.Join(os.WriteFile(dir+"/index.php", nil, 0o644), os.WriteFile(dir+"/.htaccess", []byte("\n"+line), 0o644))
+		if _, err := checkDocroot(dir); written != nil || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", line, errors.Join(written, err), want)
+		}
+	}
 }
 
 func TestReadSettings(t *testing.T) {

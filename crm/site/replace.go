@@ -69,7 +69,7 @@ func (s Site) prepare(ctx context.Context, db server, fill filler) (Account, err
 		return Account{}, err
 	}
 	s.Say("Trying the dump in a scratch database.")
-	if err := s.tryDump(ctx, db); err != nil {
+	if err := s.tryDump(ctx, db, account.Database); err != nil {
 		return Account{}, exit.Errorf(exit.DataErr, "the dump cannot be used: %w", err)
 	}
 	return account, nil
@@ -91,20 +91,20 @@ func (s Site) checkKind() error {
 	return nil
 }
 
-func (s Site) tryDump(ctx context.Context, db server) (err error) {
+func (s Site) tryDump(ctx context.Context, db server, database string) (err error) {
 	path := s.path(incomingDir, dumpFile)
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if err := adaptDump(io.Discard, file); err != nil {
+	if err := adaptDump(io.Discard, file, ""); err != nil {
 		return err
 	}
 	defer func(ctx context.Context) {
 		err = errors.Join(err, db.exec(ctx, "DROP DATABASE IF EXISTS "+scratch), db.exec(ctx, "DROP USER IF EXISTS ?@localhost", scratch))
 	}(context.WithoutCancel(ctx))
-	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path); err != nil {
+	if _, err := s.load(ctx, db, Account{Database: scratch, User: scratch, Password: rand.Text()}, path, database); err != nil {
 		return err
 	}
 	tables, err := db.column(ctx, selectTables, scratch)
@@ -155,9 +155,9 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 	if err != nil {
 		return err
 	}
-	hasCertificate := exists(s.path(tlsDir))
+	hadCertificate := s.HasCertificate()
 	for _, name := range names {
-		if hasCertificate && slices.Contains([]string{tlsDir, certificatesDir, certbotDir}, name) {
+		if hadCertificate && slices.Contains([]string{tlsDir, certificatesDir, certbotDir}, name) {
 			continue
 		}
 		if exists(s.path(name)) {
@@ -169,9 +169,12 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 			return err
 		}
 	}
-	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile))
+	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
 	if converted > 0 {
 		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))
+	}
+	if err == nil && !hadCertificate && s.HasCertificate() {
+		return s.Cluster.SetURL(ctx, s.secureURL())
 	}
 	return err
 }

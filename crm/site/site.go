@@ -35,7 +35,6 @@ const (
 	tlsDir          = "tls"
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
-	challengeDir    = "acme"
 	incomingDir     = "incoming"
 	previousPrefix  = "previous-"
 )
@@ -91,6 +90,7 @@ const maxComplaint = 1500
 // run runs a program. Its error ends with what the program has said last.
 func run(cmd *exec.Cmd) error {
 	var said bytes.Buffer
+	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // the end of an ssh session must not interrupt it
 	cmd.Stderr = &said
 	if cmd.Stdout == nil {
 		cmd.Stdout = &said

@@ -76,7 +76,7 @@ func (w *world) must(errs ...error) {
 const (
 	config = `<?php define('DB_NAME', 'my-blog'); define('DB_USER', 'me'); define('DB_PASSWORD', 'it\'s'); $table_prefix = 'x_';`
 	tables = "USE elsewhere;\nCREATE TABLE x_options (option_name CHAR(9), option_value CHAR(99)) ENGINE=MyISAM ROW_FORMAT=FIXED;\n" +
-		"CREATE TABLE x_posts (post_content TEXT) ENGINE=Aria;\nCREATE DEFINER=`gone`@`%` VIEW shown AS SELECT * FROM x_posts;\n"
+		"CREATE TABLE x_posts (post_content TEXT) ENGINE=Aria;\nCREATE DEFINER=`gone`@`%` VIEW shown AS SELECT * FROM `my-blog`.x_posts;\n"
 )
 
 // bring imports a site whose index.php and whose only post have some text.
@@ -116,7 +116,7 @@ func TestReplace(t *testing.T) {
 
 	for want, err := range map[string]error{
 		"at line 5":            w.bring("bad", config, tables+"nonsense;"),
-		"denied":               w.bring("bad", config, tables+"DELETE FROM `my-blog`.x_posts;"),
+		"denied":               w.bring("bad", config, tables+"DELETE FROM mysql.db;"),
 		"no table y_options":   w.bring("bad", strings.Replace(config, "x_", "y_", 1), tables),
 		`database user "root"`: w.bring("bad", strings.Replace(config, "'me'", "'root'", 1), tables),
 		"set DB_HOST":          w.bring("bad", config+"define('DB_HOST', 'db.example');", tables),

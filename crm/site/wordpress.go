@@ -42,7 +42,7 @@ func (s Site) checkWordPress(ctx context.Context, db server, a Account) {
 	case !slices.Contains(s.Names, home.Host):
 		s.Say("The site calls itself " + home.String() + ". To serve that name, run crm template lamp-pair --update host=" + home.Hostname() +
 			"; to rename the site, set WP_HOME and WP_SITEURL in " + s.path(ownDir, "wp-config.php") + ".")
-	case home.Scheme == "https" && !exists(s.path(tlsDir)):
+	case home.Scheme == "https" && !s.HasCertificate():
 		s.Say("The site expects HTTPS; run crm site https.")
 	}
 	if uploads := setting("WP_CONTENT_DIR", "upload_path"); filepath.IsAbs(uploads) && !within(s.Dir, uploads) {

@@ -1,10 +1,12 @@
 package template
 
 import (
+	"errors"
 	"path"
 	"slices"
 	"strings"
 
+	"systole/crm/exit"
 	"systole/crm/inspect"
 )
 
@@ -13,6 +15,8 @@ import (
 const (
 	lampPair        = "lamp-pair"
 	debianWordPress = "/usr/share/wordpress"
+	// ChallengeDir is certbot's web root. It is outside the site, whose .htaccess might refuse the certificate authority.
+	ChallengeDir = "/var/www/systole-acme"
 	// databaseDir exists only on the active machine.
 	databaseDir = "/srv/site/mysql"
 )
@@ -96,15 +100,16 @@ func lampNeeds(v values) needs {
 // lampValues adds what follows from the variables.
 func lampValues(v values) values {
 	v = v.with("scheme", "http").with("start", "parallel")
+	v["challenges"] = ChallengeDir
 	v["docroot"] = v["wordpress"]
 	v["content"] = "/srv/site/wp-content"
 	if v["app"] == "own" {
 		v["docroot"] = "/srv/site/www"
 		v["content"] = "/srv/site/www/wp-content"
 	}
-	server := "/etc/apache2 /etc/php/*/apache2/php.ini"
+	server := "/etc/apache2 /etc/php/*/apache2"
 	if v["web"] == "nginx" {
-		server = "/etc/nginx /etc/php/*/fpm/php.ini /etc/systole/site/php-fpm.conf"
+		server = "/etc/nginx /etc/php/*/fpm /etc/systole/site/php-fpm.conf"
 	}
 	v["same_files"] = strings.Join([]string{server, databaseFile.path, "/etc/letsencrypt/live /etc/letsencrypt/archive"}, " ")
 	if v["storage_kind"] == "disk" {
@@ -126,6 +131,8 @@ type Lamp struct {
 	WebUser  string
 	Database string // the server's program
 	MySQL    bool
+
+	values values
 }
 
 // LampAnswers is the file that [ReadLamp] reads.
@@ -140,5 +147,24 @@ func ReadLamp(answers string) (Lamp, error) {
 		Outdated: v["edition"] == firstEdition, OwnApp: v["app"] == "own",
 		Address: host(v["address"]), Names: append([]string{v["host"]}, items(v["aliases"])...),
 		Nginx: v["web"] == "nginx", WebUser: v["web_user"], Database: v["database"], MySQL: isMySQL(v["database"]),
+		values: v,
 	}, err
+}
+
+// CheckTLSHost refuses to move visitors to Apache's second virtual host while it lacks lines that the owner has added to the first.
+func (l Lamp) CheckTLSHost(read func(path string) (string, error)) error {
+	if l.Nginx {
+		return nil
+	}
+	plainFile := webFiles["apache"][0]
+	plain, err1 := read(plainFile.path)
+	secure, err2 := read(apacheTLSFile.path)
+	known := trimmed(lines(l.values.render(plainFile.name) + secure))
+	virtualHost, _, _ := strings.Cut(plain, "</VirtualHost>")
+	missing := slices.DeleteFunc(trimmed(lines(virtualHost)), func(line string) bool { return strings.HasPrefix(line, "#") || slices.Contains(known, line) })
+	if err := errors.Join(err1, err2); err != nil || len(missing) == 0 {
+		return err
+	}
+	return exit.Errorf(exit.Unsafe, "your edits in %s would not apply to HTTPS:\n    %s\non both machines, delete those that redirect to HTTPS, and "+
+		"add the others to %s; or go on without them with crm -F", plainFile.path, strings.Join(missing, "\n    "), apacheTLSFile.path)
 }

@@ -157,6 +157,12 @@ func (u Update) Steps() []Step {
 		return []Step{u.To.enable()}
 	}
 	steps := []Step{{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable()}
+	if u.From.values["app"] != u.To.values["app"] {
+		steps = append(steps, Step{
+			What:   "stop WordPress; the site is empty until you run crm site import",
+			Script: "if crm configure show wordpress; then crm -w resource stop wordpress; fi",
+		})
+	}
 	for _, f := range u.To.needs.files {
 		if f.activate != "" && u.From.text(f) != u.To.text(f) {
 			steps = append(steps, Step{What: "run " + f.activate, Script: f.activate})

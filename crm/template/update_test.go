@@ -2,6 +2,7 @@ package template
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -62,6 +63,22 @@ func TestEditsOfAFileAreKept(t *testing.T) {
 	}
 	if again, _ := mergeText(was, merged, wanted); again != merged {
 		t.Errorf("a second run gives\n%s", again)
+	}
+}
+
+func TestEditsThatHTTPSWouldLose(t *testing.T) {
+	l, _ := ReadLamp("edition=2\n")
+	for edited, want := range map[string]string{"none": "<nil>", "systole-site.conf": "Require ip 192.0.2.1", ".conf": "<nil>"} {
+		err := l.CheckTLSHost(func(path string) (string, error) {
+			text := l.values.render(strings.Replace(filepath.Base(path), "systole-site", "apache", 1))
+			if strings.HasSuffix(path, edited) {
+				text = strings.Replace(text, "all granted", "ip 192.0.2.1", 1)
+			}
+			return text, nil
+		})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with an edit in %s: got %v, want %q", edited, err, want)
+		}
 	}
 }
 

@@ -29,6 +29,20 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 	return res
 }
 
+// Warnings makes a service degraded for all of some errors, so that none hides another. It returns nil if all are nil.
+func Warnings(errs ...error) error {
+	var reasons []string
+	for _, err := range errs {
+		if err != nil {
+			reasons = append(reasons, err.Error())
+		}
+	}
+	if reasons == nil {
+		return nil
+	}
+	return Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
+}
+
 // NextStart is the warning of a running service that could not be started again; nil for nil.
 func NextStart(obstacle error) error {
 	if obstacle == nil {

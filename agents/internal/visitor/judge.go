@@ -3,6 +3,7 @@ package visitor
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -47,10 +48,15 @@ func Check(ctx context.Context, check func(context.Context) error) error {
 func (s Site) Front(ctx context.Context) (Page, error) {
 	page, err := s.Get(ctx, "/")
 	private := page.Status == http.StatusUnauthorized || page.Status == http.StatusForbidden
-	if err == nil && page.Status >= http.StatusBadRequest && !private {
-		err = page.Failure("the front page")
+	switch {
+	case err != nil:
+		return page, err
+	case page.Status >= http.StatusBadRequest && !private:
+		return page, page.Failure("the front page")
+	case bytes.HasPrefix(page.Body, []byte("<?php")):
+		return page, errors.New("the web server sends PHP files as source text; enable its PHP module, and check the handlers in .htaccess")
 	}
-	return page, err
+	return page, nil
 }
 
 // Failure says that a page does not render, with WordPress's own words for its most frequent faults.

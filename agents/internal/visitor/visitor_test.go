@@ -39,6 +39,14 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
+func TestSourceIsNoPage(t *testing.T) {
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<?php require 'wp-load.php';") }))
+	defer web.Close()
+	if _, err := site(t, "http://example.com", web.Listener.Addr().String()).Front(t.Context()); !strings.Contains(fmt.Sprint(err), "source text") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestHTTPSIsNotSentToPort80(t *testing.T) {
 	for address, want := range map[string]string{"[::1]:80": "[::1]:443", "127.0.0.1:8443": "127.0.0.1:8443"} {
 		s := site(t, "https://example.com", address)

@@ -6,4 +6,5 @@ htaccess=$(readlink -m {{.wordpress}}/.htaccess)
 [ "$htaccess" = /srv/site/.htaccess ] || ln --symbolic --backup --suffix=.orig /srv/site/.htaccess "$htaccess"
 {{end -}}
 {{end -}}
+install -d -m 755 {{.challenges}}
 [ ! -d /run/systemd/system ] || systemctl --quiet enable --now systole-site-renew.timer systole-site-cron.timer

@@ -22,6 +22,7 @@ if [ ! -e .htaccess ]; then
 fi
 if [ ! -e settings.php ]; then
 	install -m 640 -g {{.web_user}} /dev/null settings.php
-	printf '%s\n' '<?php' '// Your own settings, as you would write them in wp-config.php. Systole never changes this file.' >settings.php
+	printf '%s\n' '<?php' '// Your own settings, as you would write them in wp-config.php. Systole never changes this file.' \
+		'// The database, the table prefix and the URL are parameters of the resource wordpress, and cannot be set here.' >settings.php
 fi
 {{- end}}

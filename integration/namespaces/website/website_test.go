@@ -44,6 +44,8 @@ func TestSite(t *testing.T) {
 			s.apply(web)
 			s.checkPages()
 			s.measureFailovers()
+			s.checkModules()
+			s.bringApplication()
 		})
 	}
 }
@@ -135,7 +137,7 @@ func (s *site) checkPages() {
 	active := s.active()
 	s.sh(active, `cd /srv/site/wp-content
 		for dir in vault uploads/shop uploads/2026/01/closed plugins/mine/logs; do mkdir -p $dir/below; echo 'deny from all' > $dir/.htaccess; done
-		touch vault/a.zip vault/below/a.zip uploads/shop/below/a.png uploads/2026/01/closed/a.pdf plugins/mine/logs/a.log uploads/2026/01/a.png
+		touch vault/a.zip vault/below/a.zip uploads/shop/below/a.png uploads/2026/01/closed/a.pdf plugins/mine/logs/below/a.log uploads/2026/01/a.png
 		echo 'Options -Indexes' > uploads/.htaccess
 		echo '<?php http_response_code(202);' | tee uploads/a.php plugins/mine/a.php`)
 	for path, want := range map[string]string{
@@ -153,7 +155,7 @@ func (s *site) checkPages() {
 		"/wp-content//vault/below/a.zip":              "403",
 		"/wp-content/uploads/shop/below/a.png":        "403",
 		"/wp-content/uploads/2026/01/closed/a.pdf":    "403",
-		"/wp-content/plugins/mine/logs/a.log":         "403",
+		"/wp-content/plugins/mine/logs/below/a.log":         "403",
 	} {
 		if got := s.sh(active, "curl -so /dev/null -w '%{http_code}' "+url+path); !strings.Contains(want, got) {
 			s.Errorf("%s: status %s, want %s", path, got, want)
@@ -179,6 +181,34 @@ func (s *site) measureFailovers() {
 		s.until(func() error { return writer.Comment(ctx, 1, fmt.Sprint("after failover ", trial)) })
 		s.Logf("after the proof: the address in %.2f s, the first write in %.2f s", reachable.Seconds(), time.Since(proof).Seconds())
 		s.must(s.Boot(active), s.AwaitOnline(ctx))
+	}
+}
+
+// checkModules gives only the active machine a PHP module. Copying the link to it must not silence the warning.
+func (s *site) checkModules() {
+	s.sh(s.active(), `until crm health --check; do sleep 1; done
+		touch $(echo /etc/php/*/mods-available)/extra.ini
+		phpenmod extra
+		crm health --check | grep extra.ini
+		crm cluster copy --yes
+		crm health --check | grep 'module extra is enabled but not installed'`)
+}
+
+// bringApplication replaces the running WordPress with another PHP application, first with a broken one.
+func (s *site) bringApplication() {
+	active := s.active()
+	s.sh(active, "crm template lamp-pair --update --yes app=own")
+	s.sh(stage.Other(s.Nodes, active), "crm template lamp-pair --update --yes")
+	got := s.sh(active, `cd /tmp; mkdir shop; touch shop/.env
+		echo 'CREATE TABLE goods SELECT "tea" AS name;' > shop.sql
+		echo '<?php echo (new mysqli("127.0.0.1", "seller", "right", "shop"))->query("SELECT * FROM goods")->fetch_row()[0];' > shop/index.php
+		echo '<?php echo $_SERVER["PATH_INFO"];' > shop/file.php
+		for password in wrong right; do echo $password | crm site import --yes --db-name shop --db-user seller shop shop.sql 2>&1; done
+		curl -s `+url+`/ `+url+`/file.php/a/b `+url+`/.env`)
+	for _, want := range []string{"status 500", "imported and running.\ntea/a/b", "403 Forbidden"} {
+		if !strings.Contains(got, want) {
+			s.Errorf("want %q in:\n%s", want, got)
+		}
 	}
 }
 
