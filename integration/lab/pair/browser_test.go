@@ -94,8 +94,8 @@ register_activation_hook(__FILE__, function () {
 	mkdir(WP_CONTENT_DIR . '/vault');
 	file_put_contents(WP_CONTENT_DIR . '/vault/.htaccess', "Require all denied\n");
 	file_put_contents(WP_CONTENT_DIR . '/vault/list.txt', 'private');
-	wp_schedule_single_event(time(), 'guest_book');
 });
+add_action('init', fn() => wp_next_scheduled('guest_book') || wp_schedule_event(time(), 'hourly', 'guest_book'));
 add_action('guest_book', fn() => file_put_contents(WP_CONTENT_DIR . '/task', PHP_SAPI));
 if (isset($_GET['guest'])) {
 	session_start();

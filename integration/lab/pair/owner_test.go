@@ -161,7 +161,7 @@ func (m *machines) checkStandby() {
 func (o *owner) throughAPowerCut(content string) {
 	o.prettyPermalinks()
 	o.installExtensions()
-	o.until(o.a, "sleep 1; grep cli "+content+"/task")
+	o.until(o.a, "sleep 1; grep cli "+content+"/task || { systemctl status systole-site-cron; exit 1; }")
 	o.writeArticle()
 	o.a.PowerCut()
 	o.until(o.b, "ip address | grep "+address.String())
