@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/agents/mysql"
 	"systole/integration/lab"
@@ -70,6 +71,8 @@ func newSite(l *lab.Lab, examples ...string) (*site, error) {
 		}
 		n.Disks = []string{disk}
 	}
+	// One web server must keep up while the other boots and all is read back. With the default pace, PHP's queue outgrows the editor's patience.
+	s.Pace = editor.Pace{Comment: 300 * time.Millisecond, Writers: 6}
 	s.Owned = story.Owned{Webs: s.webs, Settings: "/srv/shared/settings.php"}
 	s.Keepers, s.Repaired, s.Clean = s.stores, s.redundant, s.clean
 	return s, nil
