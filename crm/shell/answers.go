@@ -127,7 +127,7 @@ func findings(found []verify.Finding) ([]finding, error) {
 
 func verifyFindings(ctx context.Context, c *call) ([]finding, error) {
 	if len(c.args) > 0 {
-		return nil, exit.Errorf(exit.Usage, "JSON output contains only the findings; omit %q, or use crm resource scores -o json for the scores", c.args[0])
+		c.warn("ignoring %q, because JSON output contains only the findings; crm resource scores -o json prints the scores", c.args[0])
 	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {
@@ -178,7 +178,7 @@ func simulateAnswer(ctx context.Context, c *call) ([]planned, error) {
 
 func editedPlan(ctx context.Context, c *call) ([]planned, error) {
 	if more := missing(c.args, []string{"actions", "nograph"}); len(more) > 0 {
-		return nil, exit.Errorf(exit.Usage, "JSON output contains only the actions; omit %q", more[0])
+		c.warn("ignoring %q, because JSON output contains only the actions", more[0])
 	}
 	e, err := c.editing(ctx)
 	if err != nil {

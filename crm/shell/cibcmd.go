@@ -140,7 +140,8 @@ func cibReset(ctx context.Context, c *call) error {
 func cibCommit(ctx context.Context, c *call) error {
 	force := len(c.args) == 2
 	if force && c.args[1] != "force" {
-		return c.stray(c.args[1])
+		c.ignore(c.args[1])
+		force = false
 	}
 	p, err := c.shadowNamed()
 	if err != nil {
@@ -242,7 +243,7 @@ func cibStatus(ctx context.Context, c *call) error {
 		return exit.Errorf(exit.Usage, "cibstatus only prints the status; %s", plain(tryFailures))
 	}
 	if len(c.args) > 1 {
-		return c.stray(c.args[1])
+		c.ignore(c.args[1])
 	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {

@@ -54,6 +54,9 @@ func (c *call) stray(word string) error {
 	return exit.Errorf(exit.Usage, "unexpected argument %q; usage: %s", word, c.usage)
 }
 
+// ignore warns of such a word where the command does no harm without it.
+func (sh *Shell) ignore(word string) { sh.warn("ignoring unexpected argument %q", word) }
+
 func (c *command) isLevel() bool { return c.sub != nil }
 
 // path are the names from the root down, without the root.
@@ -64,34 +67,23 @@ func (c *command) path() []string {
 	return append(c.parent.path(), c.name)
 }
 
-// child finds a command below by name, alias or unambiguous abbreviation: the
-// beginning of its name, else letters of it in their order (cfg: configure).
+// child finds a command below by name, alias or abbreviation.
 func (c *command) child(word string) (*command, error) {
-	var begins, within []*command
-	for _, s := range c.sub {
-		if strings.Contains(s.name, " ") {
-			continue // see pair
-		}
+	commands := slices.DeleteFunc(slices.Clone(c.sub), func(s *command) bool { return strings.Contains(s.name, " ") }) // see pair
+	for _, s := range commands {
 		if s.name == word || slices.Contains(s.aliases, word) {
 			return s, nil
-		}
-		if strings.HasPrefix(s.name, word) {
-			begins = append(begins, s)
-		}
-		if len(word) > 1 && word[0] == s.name[0] && subsequence(word, s.name) {
-			within = append(within, s)
 		}
 	}
 	if err := c.instead(word); err != nil {
 		return nil, err
 	}
-	for _, candidates := range [][]*command{begins, within} {
-		switch {
-		case len(candidates) == 1:
-			return candidates[0], nil
-		case len(candidates) > 1:
-			return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
-		}
+	candidates := abbreviated(word, commands)
+	switch {
+	case len(candidates) == 1:
+		return candidates[0], nil
+	case len(candidates) > 1:
+		return nil, exit.Errorf(exit.Usage, "%q is ambiguous; it could be %s", word, names(candidates))
 	}
 	hint := "crm help lists the commands"
 	if near := clitext.Nearest(word, c.names()); near != "" {

@@ -317,7 +317,7 @@ func configureModgroup(ctx context.Context, c *call) error {
 // configureUpgrade brings the vocabulary of the CIB to the newest.
 func configureUpgrade(ctx context.Context, c *call) error {
 	if len(c.args) > 0 && c.args[0] != "force" {
-		return c.stray(c.args[0])
+		c.ignore(c.args[0])
 	}
 	before, after, notes, err := c.src.Upgrade(ctx, source.Change{Client: "crm configure upgrade", DryRun: c.set.dryRun})
 	if err != nil {

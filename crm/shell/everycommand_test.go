@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,14 +80,17 @@ func TestSecondRunChangesNothing(t *testing.T) {
 	}
 }
 
-func TestStrayWordsAreRefused(t *testing.T) {
+func TestStrayWordsAreNoticed(t *testing.T) {
 	open := regexp.MustCompile(`^(status|simulate|node server|configure (primitive|property|tag|diff))`)
 	for _, use := range append(uses[:len(uses):len(uses)], readings...) {
 		if open.MatchString(use) {
 			continue // another program judges the words, or any word is a name
 		}
 		command := strings.ReplaceAll(use, "@", "g") + " stray"
-		if code, said, doc := onFile(t, fileOf(t, sparse), command); code != 64 && code != 105 || doc != sparse {
+		code, said, doc := onFile(t, fileOf(t, sparse), command)
+		warned := slices.Contains(readings, use) && strings.Contains(said, `ignoring unexpected argument "stray"`)
+		noticed := code == 64 || code == 105 || warned
+		if !noticed || doc != sparse {
 			t.Errorf("crm %s: status %d; the same CIB: %t\n%s", command, code, doc == sparse, said)
 		}
 	}

@@ -59,7 +59,8 @@ type preferences struct {
 
 func showOptions(ctx context.Context, c *call) (preferences, error) {
 	if len(c.args) > 0 && c.args[0] != "all" && c.set.switches()[optionName(c.args[0])] == nil {
-		return preferences{}, noOption(c.args[0])
+		c.ignore(c.args[0])
+		c.args = nil
 	}
 	return preferences{c.set.force, c.set.sorted, c.set.wait}, nil
 }

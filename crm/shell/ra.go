@@ -46,9 +46,11 @@ func tellClasses(c *call, all []agentClass) error {
 func raList(ctx context.Context, c *call) ([]string, error) {
 	provider := ""
 	if len(c.args) > 1 {
-		if provider = c.args[1]; c.args[0] != "ocf" {
-			return nil, exit.Errorf(exit.Usage, "only the ocf class has providers; omit %q", provider)
-		}
+		provider = c.args[1]
+	}
+	if provider != "" && c.args[0] != "ocf" {
+		c.ignore(provider)
+		provider = ""
 	}
 	names, err := c.agents.List(ctx, c.args[0], provider)
 	if err != nil {
@@ -59,7 +61,7 @@ func raList(ctx context.Context, c *call) ([]string, error) {
 
 func raProviders(ctx context.Context, c *call) ([]string, error) {
 	if len(c.args) > 1 && c.args[1] != "ocf" {
-		return nil, exit.Errorf(exit.Usage, "only the ocf class has providers; omit %q", c.args[1])
+		c.ignore(c.args[1])
 	}
 	list := c.agents.Providers(ctx, c.args[0])
 	if len(list) == 0 {

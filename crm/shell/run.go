@@ -117,7 +117,8 @@ var moveArguments = map[string]int{"quit": 0, "exit": 0, "bye": 0, "up": 0, "end
 func (sh *Shell) moves(ctx context.Context, words []string) (done bool, err error) {
 	var to *command
 	if most, is := moveArguments[words[0]]; is && len(words) > most+1 {
-		return true, exit.Errorf(exit.Usage, "unexpected argument %q after %s", words[most+1], words[0])
+		sh.ignore(words[most+1])
+		words = words[:most+1]
 	}
 	switch words[0] {
 	case "quit", "exit", "bye":

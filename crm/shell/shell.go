@@ -82,11 +82,12 @@ func (sh *Shell) globals(args []string) ([]string, error) {
 		return nil, cmp.Or(sh.root.insteadOfOption(err), exit.Errorf(exit.Usage, "%w; crm --help lists the options", err))
 	}
 	display, _ := fs.GetString("display")
-	switch {
-	case len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0:
-		return nil, exit.Errorf(exit.Usage, "--display %s: crm prints only plain text; leave the option out", display)
-	case sh.set.cibFile != "" && sh.set.socket != "":
-		return nil, exit.Errorf(exit.Usage, "--cib-file and --socket are mutually exclusive; use either a file or the running cluster")
+	if len(missing(strings.Split(display, ","), []string{"", "plain", "color"})) > 0 {
+		sh.warn("ignoring --display %s, because crm prints only plain text", display)
+	}
+	if sh.set.cibFile != "" && sh.set.socket != "" {
+		sh.warn("ignoring --socket, which is overridden by --cib-file")
+		sh.set.socket = ""
 	}
 	return fs.Args(), nil
 }

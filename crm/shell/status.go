@@ -61,7 +61,8 @@ func forPrograms(arg string) bool {
 // verifyCluster checks the configuration the cluster has.
 func verifyCluster(ctx context.Context, c *call) error {
 	if len(c.args) > 0 && c.args[0] != "scores" {
-		return c.stray(c.args[0])
+		c.ignore(c.args[0])
+		c.args = nil
 	}
 	base, err := c.src.ReadLocal(ctx)
 	if err != nil {

@@ -20,16 +20,26 @@ var AttrdUpdater = call.Tool{
 	About: "query and update transient node attributes",
 	Notes: "\nExample: record the connectivity score, writing it at most once every five seconds\n  attrd_updater -n pingd -U 100 -d 5s\n",
 	Commands: []call.Command{
-		{Name: "update", Short: "U", Help: "set the attribute to `value`; the CIB is updated after the attribute's delay (see -d)", Takes: "pattern node"},
-		{Name: "update-both", Short: "B", Help: "set the attribute to `value`, and also set its delay if -d is given", Takes: "pattern node"},
-		{Name: "update-delay", Short: "Y", Help: "change only the attribute's delay; the new delay is `time`, or the value of -d if no time is given", Bare: " ", Takes: "pattern node"},
-		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all"},
-		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node"},
-		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node"},
+		{
+			Name: "update", Short: "U", Help: "set the attribute to `value`; the CIB is updated after the attribute's delay (see -d)",
+			Takes: "pattern node", Refuses: "all",
+		},
+		{
+			Name: "update-both", Short: "B", Help: "set the attribute to `value`, and also set its delay if -d is given",
+			Takes: "pattern node", Refuses: "all",
+		},
+		{
+			Name: "update-delay", Short: "Y", Help: "change only the attribute's delay; the new delay is `time`, or the value of -d if no time is given",
+			Bare: " ", Takes: "pattern node", Refuses: "all",
+		},
+		{Name: "query", Short: "Q", Help: "print the value", Takes: "pattern node all", ReadOnly: true},
+		{Name: "delete", Short: "D", Help: "delete the attribute", Takes: "pattern node", Refuses: "all"},
+		{Name: "refresh", Short: "R", Help: "ignored; every value is written to the CIB, immediately or after its delay", Takes: "node", ReadOnly: true},
 	},
 	// Agents give the same options to every call.
 	Always:   "name delay set private section quiet wait lifetime",
-	Rivals:   []string{"name pattern", "node all"},
+	Ranked:   "refresh query",
+	Rivals:   []string{"name pattern", "all node"},
 	Optional: []string{"-Y", "--update-delay", "--update-delay-only"},
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attrdCall

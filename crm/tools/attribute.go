@@ -40,13 +40,13 @@ var crmAttribute = call.Tool{
 	Notes:    "\nExample: record which site a node is in\n  crm_attribute --node a --name site --update north\n",
 	Optional: []string{"-p", "--promotion"},
 	Commands: []call.Command{
-		{Name: "query", Short: "G", Help: "print the value"},
+		{Name: "query", Short: "G", Help: "print the value", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set the `value`"},
 		{Name: "delete", Short: "D", Help: "delete the attribute or option"},
 	},
 	Default:   "query",
 	Always:    "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
-	Rivals:    []string{"name pattern promotion", "id pattern"},
+	Rivals:    []string{"pattern promotion name", "pattern id"},
 	Narrowing: "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a attribute
@@ -146,6 +146,14 @@ func (a *attribute) place(p *program) error {
 		return exit.Errorf(exit.Usage, "%q is not a section with attributes; use crm_config, nodes, status, rsc_defaults, op_defaults or tickets", a.typ)
 	}
 	ofNode, changes := a.typ == "nodes" || a.typ == "status", a.hasValue || a.del
+	if !changes && a.node != "" && !ofNode {
+		p.Ignore("--node, which does not apply to the section " + a.typ)
+		a.node = ""
+	}
+	if !changes && a.utilization && a.typ != "nodes" {
+		p.Ignore("--utilization, which does not apply to the section " + a.typ)
+		a.utilization = false
+	}
 	switch {
 	case a.node != "" && !ofNode:
 		return exit.Errorf(exit.Usage, "the section %s applies to the whole cluster, not to node %s: omit --node or --type", a.typ, a.node)
@@ -321,7 +329,7 @@ func (a *attribute) aimAtID(p *program) error {
 	case len(pairs) > 0:
 		a.set = pairs[0].Set.ID()
 	case a.id != cmp.Or(a.set, "status-"+state.ID())+"-"+cib.CleanID(a.name):
-		return exit.Errorf(exit.NoSuch, "%s has no attribute %s with the id %s, and you cannot choose the id of a new attribute: omit --id", a.node, a.name, a.id)
+		p.Ignore("--id, because you cannot choose the id of a transient attribute")
 	}
 	return nil
 }

@@ -115,7 +115,6 @@ func TestTransientAttributeBySetAndID(t *testing.T) {
 		step{x + "-q -s none", 105, ""},
 		step{"-l reboot -P . -q -s other", 0, "2\n"},
 		step{x + "-q -i none", 105, ""},
-		step{x + "-v 3 -i none", 105, "omit --id"},
 		step{x + "-v 3 -i other-x", 0, ""},
 		step{x + "-q -i other-x", 0, "3\n"},
 		step{x + "-D -i none", 0, ""},
@@ -147,4 +146,11 @@ func TestAttributePattern(t *testing.T) {
 
 func TestPatternDoesNotReachBeyondASet(t *testing.T) {
 	newStory(t).play(CrmAttribute, step{"-l reboot -P ^master -D -s other", 64, "--set-name"}, step{"-l reboot -n master-web -q", 0, "7\n"})
+}
+
+func TestTransientWithAnIDOfOnesOwn(t *testing.T) {
+	newStory(t).play(CrmAttribute,
+		step{"-l reboot -n x -v 3 -i mine", 0, ""},
+		step{"-l reboot -n x -q", 0, "3\n"},
+	)
 }

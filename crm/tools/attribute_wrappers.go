@@ -43,7 +43,7 @@ var CrmStandby = call.Tool{
 	Name:  "crm_standby",
 	About: "query and change a node's standby mode",
 	Commands: []call.Command{
-		{Name: "query", Short: "G", Help: "print whether the node is in standby"},
+		{Name: "query", Short: "G", Help: "print whether the node is in standby", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set standby mode to `value` (on or off)"},
 		{Name: "delete", Short: "D", Help: "let the node run resources again"},
 	},

@@ -43,7 +43,20 @@ Example: give a database its password without leaving it in the shell's history
 `,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		apart := fs.BoolP("no-cib", "C", false, "do not read or write the CIB")
-		return onCluster(func(p *program, args []string) error { return runSecret(p, args, *apart) })
+		// An XML report would repeat the command line, and the secret with it.
+		format := fs.String("output-as", "text", "ignored; the output is always text")
+		to := fs.String("output-to", "-", "must be -, for standard output")
+		fs.Bool("text-fancy", false, "ignored")
+		call.Hide(fs, "output-as", "output-to", "text-fancy")
+		return onCluster(func(p *program, args []string) error {
+			if *to != "-" {
+				return exit.Errorf(exit.Usage, "--output-to must be -; redirect the output instead")
+			}
+			if *format != "text" {
+				p.Ignore("--output-as, because the output is always text")
+			}
+			return runSecret(p, args, *apart)
+		})
 	},
 }.Run
 

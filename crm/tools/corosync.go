@@ -21,11 +21,14 @@ import (
 func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-quorumtool", args, func(st api.Status) error {
 		switch {
-		case slices.ContainsFunc(args, func(a string) bool { return strings.HasPrefix(a, "-e") || strings.HasPrefix(a, "-v") }):
+		case hasOption(args, "ev"):
 			return refuseVotes(st)
-		case !only(args, "slpiH"):
+		case hasOption(args, "f"):
 			return exit.Errorf(exit.Usage, "%q is not supported: use -s to print the quorum state, or -l to list the members", strings.Join(args, " "))
-		case strings.Contains(strings.Join(args, " "), "l"):
+		}
+		ignoreOthers(stdio, "corosync-quorumtool", args, "slpiH")
+		switch {
+		case hasOption(args, "l"):
 			quorumMembers(stdio, st)
 		default:
 			quorumStatus(stdio, st)
@@ -34,9 +37,24 @@ func CorosyncQuorumtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	})
 }
 
-// only tells whether all arguments are options with these letters.
-func only(args []string, letters string) bool {
-	return !slices.ContainsFunc(args, func(a string) bool { return !strings.HasPrefix(a, "-") || strings.Trim(a[1:], letters) != "" })
+// hasOption tells whether one of these letters is given as an option.
+func hasOption(args []string, letters string) bool {
+	return slices.ContainsFunc(args, func(a string) bool {
+		short := strings.HasPrefix(a, "-") && !strings.HasPrefix(a, "--")
+		return short && strings.ContainsAny(a, letters)
+	})
+}
+
+// ignoreOthers warns of the arguments that are not options with these letters.
+func ignoreOthers(stdio *cli.IO, tool string, args []string, letters string) {
+	var ignored []string
+	for _, a := range args {
+		if !strings.HasPrefix(a, "-") || strings.Trim(a[1:], letters) != "" {
+			ignored = append(ignored, call.Unexpected(a))
+		}
+	}
+	c := &call.Call{IO: stdio, Tool: tool}
+	c.Ignore(ignored...)
 }
 
 // refuseVotes answers -e and -v, which people type to let the last machine go on.
@@ -55,9 +73,10 @@ func refuseVotes(st api.Status) error {
 // CorosyncCfgtool is corosync-cfgtool -s: the links of this node.
 func CorosyncCfgtool(ctx context.Context, stdio *cli.IO, args []string) int {
 	return corosync(ctx, stdio, "corosync-cfgtool", args, func(st api.Status) error {
-		if !only(args, "sb") {
+		if hasOption(args, "RLkHrlu") { // these ask for a change
 			return exit.Errorf(exit.Usage, `%q is not supported: use -s to print the links, "crm cluster link" to change them, or "systemctl reload systoled" to reload systole.conf`, strings.Join(args, " "))
 		}
+		ignoreOthers(stdio, "corosync-cfgtool", args, "sb")
 		stdio.Printf("Local node ID %d, transport systole\n", number(st, st.Node))
 		for _, n := range st.Nodes {
 			if n.Name == st.Node {

@@ -19,11 +19,15 @@ var Crmadmin = call.Tool{
 	About:    "show the state of the cluster controller",
 	Optional: []string{"-N", "--nodes"},
 	Commands: []call.Command{
-		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC"},
-		{Name: "status", Short: "S", Help: "print the state of the controller on a `node`"},
-		{Name: "nodes", Short: "N", Help: "list the nodes of these `kinds`: all, or a comma-separated list of cluster, guest and remote", Bare: "all", Takes: "bash-export"},
-		{Name: "pacemakerd", Short: "P", Help: "print the state of the daemon", Takes: "ipc-name"},
+		{Name: "dc_lookup", Short: "D", Help: "print the node that is the DC", ReadOnly: true},
+		{Name: "status", Short: "S", Help: "print the state of the controller on a `node`", ReadOnly: true},
+		{
+			Name: "nodes", Short: "N", Help: "list the nodes of these `kinds`: all, or a comma-separated list of cluster, guest and remote",
+			Bare: "all", Takes: "bash-export", ReadOnly: true,
+		},
+		{Name: "pacemakerd", Short: "P", Help: "print the state of the daemon", Takes: "ipc-name", ReadOnly: true},
 	},
+	Ranked: "dc_lookup status pacemakerd",
 	Always: "quiet timeout",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		bash := fs.BoolP("bash-export", "B", false, "list nodes as shell assignments")
@@ -125,7 +129,8 @@ func (p *program) clusterNodes(kinds []string, bash, quiet bool) error {
 	order := []string{"cluster", "guest", "remote"}
 	for _, kind := range kinds {
 		if kind != "all" && !slices.Contains(order, kind) {
-			return exit.Errorf(exit.Usage, "%q is not a node type; use all, cluster, guest or remote", kind)
+			p.Ignore(call.Unexpected(kind) + "; the node types are all, cluster, guest and remote")
+			kinds = []string{"all"}
 		}
 	}
 	_, s, err := p.state()

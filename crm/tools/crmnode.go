@@ -19,14 +19,15 @@ var CrmNode = call.Tool{
 	Name:  "crm_node",
 	About: "show cluster membership",
 	Commands: []call.Command{
-		{Name: "name", Short: "n", Help: "print this node's name"},
-		{Name: "cluster-id", Short: "i", Help: "print this node's id"},
-		{Name: "list", Short: "l", Help: "list all nodes: id, name, state"},
-		{Name: "partition", Short: "p", Help: "list the nodes of this partition", Takes: "list"}, // agents write -l -p
-		{Name: "quorum", Short: "q", Help: "print 1 if this partition has quorum, otherwise 0"},
-		{Name: "name-for-id", Short: "N", Help: "print the name of the node with this `id`"},
+		{Name: "name", Short: "n", Help: "print this node's name", ReadOnly: true},
+		{Name: "cluster-id", Short: "i", Help: "print this node's id", ReadOnly: true},
+		{Name: "list", Short: "l", Help: "list all nodes: id, name, state", ReadOnly: true},
+		{Name: "partition", Short: "p", Help: "list the nodes of this partition", Takes: "list", ReadOnly: true}, // agents write -l -p
+		{Name: "quorum", Short: "q", Help: "print 1 if this partition has quorum, otherwise 0", ReadOnly: true},
+		{Name: "name-for-id", Short: "N", Help: "print the name of the node with this `id`", ReadOnly: true},
 		{Name: "remove", Short: "R", Help: "remove a stopped `node` from the cluster"},
 	},
+	Ranked: "remove name-for-id",
 	Always: "force corosync",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		force := fs.BoolP("force", "f", false, "confirm the removal of a node")

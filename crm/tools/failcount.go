@@ -17,7 +17,7 @@ var CrmFailcount = call.Tool{
 	Name:  "crm_failcount",
 	About: "query and clear a resource's fail count on a node",
 	Commands: []call.Command{
-		{Name: "query", Short: "G", Help: "print the fail count"},
+		{Name: "query", Short: "G", Help: "print the fail count", ReadOnly: true},
 		{Name: "delete", Short: "D", Help: "clear the fail count and the resource's history"},
 		{Name: "update", Short: "v", Help: "set the fail count to `value`; only 0, which clears it, is supported"},
 	},
@@ -52,6 +52,10 @@ var CrmFailcount = call.Tool{
 
 // failcount prints the sum over the operations that are meant, of the resource and of all that is in it.
 func (a *resourceCall) failcount(p *program) error {
+	if a.operation == "" && a.interval != "" {
+		p.Ignore("--interval, which applies only with --operation")
+		a.interval = ""
+	}
 	interval, err := failures(a.operation, a.interval)
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"crm_attribute -P ^none$ -D", "crm_attribute -P enabled -v 1", "crm_attribute -N a -t crm_config -n x -v 1", "crm_attribute -l reboot -i ms -D",
 		"crm_attribute -z -l reboot -n cpu -v 1", "crm_attribute -n x -v 1 -G", "crm_attribute -i none -v 1", "crm_master web -v 1", "crm_resource -r web -B -M -N b",
 		"crm_resource -r web --delete-parameter=", "crm_resource -C -I 10s", "cibadmin -E -f -o constraints", "cibadmin -D -o resorces -X <primitive/>",
-		"corosync-cfgtool -R", "corosync-quorumtool -m",
+		"corosync-cfgtool -R", "corosync-quorumtool -f",
 	} {
 		s := newStory(t)
 		tool, args, _ := strings.Cut(line, " ")

@@ -179,8 +179,11 @@ func eachTool(t *testing.T, test func(t *testing.T, r *trial, u usage)) {
 	}
 }
 
-// With each command, an option is refused, or there is a call that ends otherwise with it than without. And some command reads it.
-func TestOptionsAreReadOrRefused(t *testing.T) {
+// ignoring is in the warning of what a command does not read.
+const ignoring = "warning: ignoring "
+
+// With each command, an option is refused or warned of, or there is a call that ends otherwise with it than without. And some command reads it.
+func TestOptionsAreNeverDroppedSilently(t *testing.T) {
 	eachTool(t, func(t *testing.T, r *trial, u usage) {
 		options := r.options(u)
 		if len(options) < 4 {
@@ -197,7 +200,7 @@ func TestOptionsAreReadOrRefused(t *testing.T) {
 				if len(without) == len(with) {
 					with = append(with, options[name])
 				}
-				if res := r.run(with); res.code != 64 {
+				if res := r.run(with); res.code != 64 && !strings.Contains(res.all, ignoring) {
 					matters[command] = matters[command] || name == command || res.all != r.run(append(without, "--")).all
 				}
 			}
@@ -223,7 +226,7 @@ func TestStrayWords(t *testing.T) {
 			case plain.code == 64 || plain.code == 78:
 				t.Errorf("%s: %.400s", line, plain.all)
 			case stray.code == 64 && len(r.written()) == 0 && r.daemon.asked == nil:
-			case r.tool == "crm_mon" && strings.Contains(stray.all, `unexpected argument "b"`): // crmsh passes such words
+			case strings.Contains(stray.all, ignoring+`unexpected argument "b"`) && r.written()["cib.xml"] == "":
 			case stray.code == 64 || stray.out == plain.out:
 				t.Errorf("%s b: status %d, %q", line, stray.code, stray.out)
 			}

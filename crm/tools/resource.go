@@ -34,43 +34,70 @@ const (
 	ofAgent     = "resource timeout"
 )
 
+// What several commands refuse: options that select some of the resources, or a part of one.
+const (
+	byAgent = "class provider agent"
+	inPart  = "node meta utilization set-name nvpair operation interval lifetime promoted expired"
+)
+
 var resourceCommands = []call.Command{
-	{Name: "list", Short: "L", Help: "list resources with their state", Takes: "resource"},
-	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, including each clone instance"},
-	{Name: "list-operations", Short: "O", Help: "list the operations since each resource last started or stopped", Takes: "resource node"},
-	{Name: "list-all-operations", Short: "o", Help: "list all operations", Takes: "resource node"},
-	{Name: "list-standards", Help: "list the agent classes"},
-	{Name: "list-ocf-providers", Help: "list the providers of OCF agents"},
-	{Name: "list-agents", Help: "list the agents of a `class[:provider]`"},
-	{Name: "list-ocf-alternatives", Help: "list the providers that have an OCF `agent`"},
-	{Name: "show-metadata", Help: "print the metadata of `class[:provider]:agent`"},
-	{Name: "query-xml", Short: "q", Help: "print the resource's XML with its template expanded", Takes: "resource"},
-	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as configured", Takes: "resource"},
-	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute},
-	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's XML element", Takes: "resource"},
-	{Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's XML element (requires -t and -v)", Takes: "resource parameter-value"},
-	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node"},
-	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive"},
-	{Name: "stack", Short: "A", Help: "print the constraints on the resource and on the resources colocated with it", Takes: "resource recursive"},
-	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node"},
-	{Name: "validate", Help: "ask the agent to validate the configuration, optionally at this check `level`", Bare: "0", Takes: ofAgent + " class provider agent option", Words: true},
-	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval"},
-	{Name: "refresh", Short: "R", Help: "clear all history and probe again", Takes: "resource node"},
-	{Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v", Takes: ofAttribute + " parameter-value recursive"},
-	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: ofAttribute},
+	{Name: "list", Short: "L", Help: "list resources with their state", Takes: "resource", ReadOnly: true},
+	{Name: "list-raw", Short: "l", Help: "list the ids of all primitives, including each clone instance", ReadOnly: true},
+	{
+		Name: "list-operations", Short: "O", Help: "list the operations since each resource last started or stopped",
+		Takes: "resource node", ReadOnly: true,
+	},
+	{Name: "list-all-operations", Short: "o", Help: "list all operations", Takes: "resource node", ReadOnly: true},
+	{Name: "list-standards", Help: "list the agent classes", ReadOnly: true},
+	{Name: "list-ocf-providers", Help: "list the providers of OCF agents", ReadOnly: true},
+	{Name: "list-agents", Help: "list the agents of a `class[:provider]`", ReadOnly: true},
+	{Name: "list-ocf-alternatives", Help: "list the providers that have an OCF `agent`", ReadOnly: true},
+	{Name: "show-metadata", Help: "print the metadata of `class[:provider]:agent`", ReadOnly: true},
+	{Name: "query-xml", Short: "q", Help: "print the resource's XML with its template expanded", Takes: "resource", ReadOnly: true},
+	{Name: "query-xml-raw", Short: "w", Help: "print the resource's XML as configured", Takes: "resource", ReadOnly: true},
+	{Name: "get-parameter", Short: "g", Help: "print a `parameter`", Takes: ofAttribute, ReadOnly: true},
+	{Name: "get-property", Short: "G", Help: "print an `attribute` of the resource's XML element", Takes: "resource", ReadOnly: true},
+	{
+		Name: "set-property", Short: "S", Help: "set an `attribute` of the resource's XML element (requires -t and -v)",
+		Takes: "resource parameter-value", Refuses: inPart,
+	},
+	{Name: "locate", Short: "W", Help: "print where the resource is active", Takes: "resource node", ReadOnly: true},
+	{Name: "constraints", Short: "a", Help: "print the constraints on the resource", Takes: "resource recursive", ReadOnly: true},
+	{
+		Name: "stack", Short: "A", Help: "print the constraints on the resource and on the resources colocated with it",
+		Takes: "resource recursive", ReadOnly: true,
+	},
+	{Name: "why", Short: "Y", Help: "explain why resources are not running", Takes: "resource node", ReadOnly: true},
+	{
+		Name: "validate", Help: "ask the agent to validate the configuration, optionally at this check `level`",
+		Bare: "0", Takes: ofAgent + " class provider agent option", Assignments: true, ReadOnly: true,
+	},
+	{Name: "cleanup", Short: "C", Help: "clear failures", Takes: "resource node operation interval", Refuses: byAgent + " promoted expired"},
+	{
+		Name: "refresh", Short: "R", Help: "clear all history and probe again",
+		Takes: "resource node", Refuses: byAgent + " promoted expired operation interval",
+	},
+	{
+		Name: "set-parameter", Short: "p", Help: "set a `parameter`, with -v",
+		Takes: ofAttribute + " parameter-value recursive", Refuses: "lifetime promoted operation interval",
+	},
+	{Name: "delete-parameter", Short: "d", Help: "delete a `parameter`", Takes: ofAttribute, Refuses: "lifetime promoted operation interval"},
 	{Name: "move", Short: "M", Help: "move the resource to another node", Takes: ofMove},
 	{Name: "ban", Short: "B", Help: "ban the resource from a node", Takes: ofMove},
 	{Name: "clear", Short: "U", Help: "remove the constraints created by --move and --ban", Takes: "resource node promoted expired"},
-	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource"},
+	{Name: "delete", Short: "D", Help: "delete the resource, with -t", Takes: "resource", Refuses: inPart},
 	{Name: "fail", Short: "F", Help: "tell the cluster that the resource has failed", Takes: "resource node"},
-	{Name: "restart", Help: "restart the resource; with -N, only on that node", Takes: "resource node timeout"},
-	{Name: "wait", Help: "wait until the cluster is idle", Takes: "timeout resource node"},
-	{Name: "digests", Help: "print the parameter digests", Takes: "resource node", Words: true},
-	{Name: "force-demote", Help: "demote the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent, Words: true},
-	{Name: "force-check", Help: "check the resource on this node, optionally at this check `level`", Bare: "0", Takes: ofAgent, Words: true},
+	{Name: "restart", Help: "restart the resource; with -N, only on that node", Takes: "resource node timeout", Refuses: "promoted"},
+	{Name: "wait", Help: "wait until the cluster is idle", Takes: "timeout resource node", ReadOnly: true},
+	{Name: "digests", Help: "print the parameter digests", Takes: "resource node", Assignments: true, ReadOnly: true},
+	{Name: "force-demote", Help: "demote the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
+	{Name: "force-stop", Help: "stop the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
+	{Name: "force-start", Help: "start the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
+	{Name: "force-promote", Help: "promote the resource on this node, bypassing the cluster", Takes: ofAgent + " node", Assignments: true},
+	{
+		Name: "force-check", Help: "check the resource on this node, optionally at this check `level`",
+		Bare: "0", Takes: ofAgent, Assignments: true, ReadOnly: true,
+	},
 }
 
 // CrmResource is crm_resource: everything about resources.
@@ -205,5 +232,23 @@ func (a *resourceCall) run(p *program, command, param string) error {
 	case "validate":
 		return a.validate(p, param)
 	}
+	if err := a.onlyHere(p); err != nil {
+		return err
+	}
 	return a.forceAction(p, strings.TrimPrefix(command, "force-"), "")
+}
+
+// onlyHere refuses a --node other than the local one, for a command that always acts here.
+func (a *resourceCall) onlyHere(p *program) error {
+	if a.node == "" {
+		return nil
+	}
+	here, err := p.node("")
+	if err != nil {
+		return err
+	}
+	if a.node != here {
+		return exit.Errorf(exit.Usage, "--%s acts only on the local node, so nothing was done; run the command on %s", p.Command, a.node)
+	}
+	return nil
 }

@@ -29,18 +29,18 @@ var CrmTicket = call.Tool{
 	Name:  "crm_ticket",
 	About: "manage the tickets that allow a site to run resources",
 	Commands: []call.Command{
-		{Name: "info", Short: "l", Help: "list tickets"},
-		{Name: "details", Short: "L", Help: "list tickets with all their attributes"},
-		{Name: "raw", Short: "w", Help: "list the ids of tickets"},
-		{Name: "query-xml", Short: "q", Help: "print the ticket's XML"},
-		{Name: "constraints", Short: "c", Help: "print the constraints that depend on tickets"},
+		{Name: "info", Short: "l", Help: "list tickets", ReadOnly: true},
+		{Name: "details", Short: "L", Help: "list tickets with all their attributes", ReadOnly: true},
+		{Name: "raw", Short: "w", Help: "list the ids of tickets", ReadOnly: true},
+		{Name: "query-xml", Short: "q", Help: "print the ticket's XML", ReadOnly: true},
+		{Name: "constraints", Short: "c", Help: "print the constraints that depend on tickets", ReadOnly: true},
 		{Name: "set-attr", Short: "S", Help: "set an `attribute`, with -v", Takes: "attr-value grant revoke standby activate"},
 		{Name: "grant", Short: "g", Help: "grant the ticket to this site (requires --force)", Takes: "standby activate"},
 		{Name: "revoke", Short: "r", Help: "revoke the ticket from this site (requires --force)", Takes: "standby activate"},
 		{Name: "standby", Short: "s", Help: "put the ticket in standby, cleanly stopping the resources that depend on it"},
 		{Name: "activate", Short: "a", Help: "take the ticket out of standby"},
 		{Name: "cleanup", Short: "C", Help: "delete the ticket's state"},
-		{Name: "get-attr", Short: "G", Help: "print an `attribute`", Takes: "default"},
+		{Name: "get-attr", Short: "G", Help: "print an `attribute`", Takes: "default", ReadOnly: true},
 		{Name: "delete-attr", Short: "D", Help: "delete an `attribute`"},
 	},
 	Default: "info",
@@ -54,7 +54,9 @@ var CrmTicket = call.Tool{
 		fs.StringVarP(&a.fallback, "default", "d", "", "value to print if the attribute is not set")
 		fs.BoolVarP(&a.force, "force", "f", false, "confirm a grant or revoke")
 		fs.BoolP("quiet", "Q", false, "ignored; changes never print anything")
-		call.Hide(fs, "quiet")
+		fs.StringP("set-name", "n", "", "ignored; a ticket has no attribute sets")
+		fs.StringP("nvpair", "i", "", "ignored; a ticket's attributes have no ids")
+		call.Hide(fs, "quiet", "set-name", "nvpair")
 		return onCluster(func(p *program, _ []string) error {
 			a.hasFallback = fs.Changed("default")
 			if len(a.names) != len(a.values) || slices.Contains(a.values, "") {
@@ -77,7 +79,7 @@ type repeated []string
 
 func (r *repeated) Set(v string) error { *r = append(*r, v); return nil }
 func (r *repeated) String() string     { return strings.Join(*r, " ") }
-func (r *repeated) Type() string       { return "string" }
+func (r *repeated) Type() string       { return "strings" }
 
 func (a *ticketCall) run(p *program, command, param string) error {
 	switch command {

@@ -21,6 +21,7 @@ property enable-acl=true
 `
 
 const (
+	released  = "earlier releases accepted it"
 	following = "it is for a call that does not end"
 	aNode     = `--xml-text=<node~id="2"~uname="b"~description="text"/>`
 	newNode   = `--xml-text=<node~id="3"~uname="c"/>`
@@ -93,7 +94,7 @@ var usages = map[string]usage{
 		},
 		values: "--ticket=U --output-as=xml",
 		modest: "force",
-		idle:   map[string]string{"quiet": "changes print nothing"},
+		idle:   map[string]string{"quiet": "changes print nothing", "set-name": released, "nvpair": released},
 	},
 	"crm_node": {
 		lines:  []string{"live --name", "live --cluster-id", "live --list", "live --partition", "live --quorum", "--name-for-id=2", "--remove=b --force"},
@@ -131,6 +132,7 @@ var usages = map[string]usage{
 	},
 	"crm_diff": {
 		lines: []string{"--original=cib.xml --new=other.xml", "--original=cib.xml --patch=patch.xml", `--original-string=<cib~epoch="1"/> --new-string=<cib~epoch="2"/>`},
+		idle:  map[string]string{"stdin": released},
 	},
 	"crm_verify": {
 		lines:  []string{"--live-check", "--xml-file=other.xml", "--xml-pipe", "--xml-text=<status/>"},

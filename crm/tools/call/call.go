@@ -33,15 +33,23 @@ type Tool struct {
 	// Commands are what the tool can do; Default names the one that is meant if none is given.
 	Commands []Command
 	Default  string
+	// Ranked are the commands that win over others, the strongest first. Among the rest, the last one given wins.
+	Ranked string
+	// OneCommand refuses a second command, even if it is only a query.
+	OneCommand bool
+	// NoStrays refuses a word that no option has taken, even in a query.
+	NoStrays bool
 	// Always are the options that go with every command, separated by blanks: those that cannot make one do more than was meant.
 	Always string
-	// Rivals are lists of options of which only one may be given.
+	// Rivals are lists of options that exclude each other. A change refuses two of them; in a query, the first of the list wins.
 	Rivals []string
 	// Narrowing are the options without which a command does more, or acts on something else. An empty value, as from an unset
-	// variable of a script, is refused for them.
+	// variable of a script, is refused for them in a change.
 	Narrowing string
 	// Words says that a tool without commands reads the words that are no options.
 	Words bool
+	// ReadOnly says that a tool without commands changes nothing.
+	ReadOnly bool
 	// Flags defines the tool's other options; what it returns does the work.
 	Flags func(*pflag.FlagSet) Work
 }
@@ -80,7 +88,7 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		}
 	})
 	o := t.common(fs, c)
-	err := fs.ParseAll(args, t.once(fs))
+	settings, err := parse(fs, names, args)
 	switch {
 	case errors.Is(err, pflag.ErrHelp) || err == nil && (o.help || o.helpAll):
 		stdio.Printf("%s - %s\n\nOptions:\n%s%s", t.Name, t.About, Usages(fs, o.helpAll), t.Notes)
@@ -105,14 +113,37 @@ func (t Tool) Run(ctx context.Context, stdio *cli.IO, args []string) int {
 		c.AnswerInXML(strings.Join(append([]string{t.Name}, args...), " "))
 	}
 	words := slices.DeleteFunc(fs.Args(), func(w string) bool { return w == "" }) // an empty variable of a script
-	command, err := t.choose(fs, names, words)
+	chosen, err := t.choose(settings, words)
 	if err != nil {
 		return c.End(err)
 	}
-	if c.Command = command.Name; c.Command != "" {
+	for _, s := range chosen.settings {
+		if err := fs.Set(s.name, s.value); err != nil {
+			return c.End(exit.With(exit.Usage, err))
+		}
+	}
+	c.Ignore(chosen.ignored...)
+	c.Command = chosen.command.Name
+	if c.Command != "" {
 		c.Value = fs.Lookup(c.Command).Value.String()
 	}
-	return c.End(work(c, words))
+	return c.End(work(c, chosen.words))
+}
+
+// parse sets the common options. It only collects the tool's own, so that an ignored one never reaches the tool.
+func parse(fs *pflag.FlagSet, own, args []string) ([]setting, error) {
+	var settings []setting
+	err := fs.ParseAll(args, func(f *pflag.Flag, value string) error {
+		if of, ok := f.Annotations[aliasOf]; ok {
+			f = fs.Lookup(of[0])
+		}
+		if !slices.Contains(own, f.Name) {
+			return fs.Set(f.Name, value)
+		}
+		settings = append(settings, setting{name: f.Name, value: value, single: f.Value.Type() == "string"})
+		return nil
+	})
+	return settings, err
 }
 
 // commonOptions are those that every tool has.

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-
-	"systole/crm/exit"
 )
 
 // Command is an option that says what a tool is to do.
@@ -20,6 +18,13 @@ type Command struct {
 	Takes string
 	// Words says that it reads the words that are no options.
 	Words bool
+	// Assignments says that it reads only those of the form NAME=VALUE.
+	Assignments bool
+	// ReadOnly says that it changes nothing, unless the option WritesWith is given.
+	ReadOnly   bool
+	WritesWith string
+	// Refuses are the options that ask for a smaller or another change than the command makes. Others that it does not take are ignored.
+	Refuses string
 }
 
 func (c Command) define(fs *pflag.FlagSet) {
@@ -32,7 +37,7 @@ func (c Command) define(fs *pflag.FlagSet) {
 }
 
 func (c Command) takes(option string) bool {
-	return option == c.Name || slices.Contains(strings.Fields(c.Takes), option)
+	return option == c.Name || among(c.Takes, option)
 }
 
 // aliasOf is the annotation of an [Alias].
@@ -52,62 +57,13 @@ func Hide(fs *pflag.FlagSet, names ...string) {
 	}
 }
 
-// once sets options, and refuses a second value that would replace the first. Agents do override those that go with every command.
-func (t Tool) once(fs *pflag.FlagSet) func(*pflag.Flag, string) error {
-	return func(f *pflag.Flag, value string) error {
-		if of := f.Annotations[aliasOf]; of != nil {
-			f = fs.Lookup(of[0])
-		}
-		if f.Changed && f.Value.Type() == "string" && f.Value.String() != value && !slices.Contains(strings.Fields(t.Always), f.Name) {
-			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run the command once for each value", f.Name)
-		}
-		return fs.Set(f.Name, value)
-	}
+// commands returns those of the tool's commands that are wanted.
+func (t Tool) commands(wanted func(Command) bool) []Command {
+	return slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !wanted(c) })
 }
 
-// choose finds the command of a call, and refuses whatever that command would not read: an option or a word that is
-// dropped makes a command do something else than was meant, and often more. own are the names of the tool's options.
-func (t Tool) choose(fs *pflag.FlagSet, own, words []string) (Command, error) {
-	given := slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !fs.Changed(c.Name) })
-	if len(given) == 0 {
-		given = slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return c.Name != t.Default })
-	}
-	chosen := Command{Words: t.Words}
-	if len(given) > 0 {
-		i := slices.IndexFunc(given, func(c Command) bool {
-			return !slices.ContainsFunc(given, func(other Command) bool { return !c.takes(other.Name) })
-		})
-		if i < 0 {
-			return chosen, exit.Errorf(exit.Usage, "%s are separate commands: use only one at a time", listed(given))
-		}
-		chosen = given[i]
-		for _, option := range own {
-			if fs.Changed(option) && !chosen.takes(option) && !slices.Contains(strings.Fields(t.Always), option) {
-				users := slices.DeleteFunc(slices.Clone(t.Commands), func(c Command) bool { return !c.takes(option) })
-				return chosen, exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s", option, chosen.Name, listed(users))
-			}
-		}
-	}
-	for _, rivals := range t.Rivals {
-		if both := slices.DeleteFunc(strings.Fields(rivals), func(name string) bool { return !fs.Changed(name) }); len(both) > 1 {
-			return chosen, exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive: use only one of them", both[0], both[1])
-		}
-	}
-	for option := range strings.FieldsSeq(t.Narrowing) {
-		if fs.Changed(option) && fs.Lookup(option).Value.String() == "" {
-			return chosen, exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value or omit it", option)
-		}
-	}
-	if len(words) > 0 && !chosen.Words {
-		return chosen, Stray(t.Name, words[0])
-	}
-	return chosen, nil
-}
-
-// Stray refuses a word that no option has taken.
-func Stray(tool, word string) error {
-	return exit.Errorf(exit.Usage, "unexpected argument %q, so nothing was done; put it after the option it belongs to (%s --help lists the options)", word, tool)
-}
+// among says whether a name is in a list that is separated by blanks.
+func among(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
 
 func listed(commands []Command) string {
 	var names []string

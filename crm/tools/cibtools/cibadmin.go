@@ -33,25 +33,28 @@ type admin struct {
 
 // What several commands of cibadmin read.
 const (
-	withData = "xml-text xml-file xml-pipe"
+	withData = "xml-text xml-pipe xml-file"
 	withAll  = withData + " scope xpath"
 )
 
 var adminCommands = []call.Command{
-	{Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath", Takes: "scope xpath node-path no-children show-access"},
-	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema"},
-	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB"},
+	{
+		Name: "query", Short: "Q", Help: "print the CIB, one section, or the matches of an XPath",
+		Takes: "scope xpath node-path no-children show-access", ReadOnly: true,
+	},
+	{Name: "upgrade", Short: "u", Help: "upgrade the configuration to the current schema", Refuses: withAll},
+	{Name: "erase", Short: "E", Help: "erase the contents of the whole CIB", Refuses: withAll},
 	{Name: "bump", Short: "B", Help: "increase the epoch by 1"},
 	{Name: "create", Short: "C", Help: "add an element that does not exist yet", Takes: withAll + " allow-create"},
 	{Name: "modify", Short: "M", Help: "merge changes into an existing element", Takes: withAll + " allow-create"},
-	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: withData},
+	{Name: "patch", Short: "P", Help: "apply the output of crm_diff", Takes: withData, Refuses: "scope xpath"},
 	{Name: "replace", Short: "R", Help: "replace an element, a section or the whole CIB", Takes: withAll},
 	{Name: "delete", Short: "D", Help: "delete the first element with this tag and these attributes", Takes: withAll},
 	{Name: "delete-all", Short: "d", Help: "delete all elements with this tag and these attributes", Takes: withAll},
-	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", Words: true},
-	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: withData},
-	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: withData},
-	{Name: "features", Short: "!", Help: "print the features of this build"},
+	{Name: "empty", Short: "a", Help: "print an empty CIB, optionally for the given schema", Words: true, ReadOnly: true},
+	{Name: "md5-sum", Short: "5", Help: "print the on-disk digest of a document", Takes: withData, ReadOnly: true},
+	{Name: "md5-sum-versioned", Short: "6", Help: "print the on-the-wire digest of a document", Takes: withData, ReadOnly: true},
+	{Name: "features", Short: "!", Help: "print the features of this build", ReadOnly: true},
 }
 
 // Cibadmin is cibadmin: questions to and changes of the CIB as XML.
@@ -60,12 +63,14 @@ var Cibadmin = call.Tool{
 	About: "query and change the CIB as XML",
 	Notes: "\nExamples:\n  cibadmin --query --scope resources\n  cibadmin --modify --allow-create --scope crm_config --xml-file options.xml\n" +
 		"  cibadmin --delete --xml-text '<primitive id=\"old\"/>'\n",
-	OnCIB:     true,
-	TextOnly:  true,
-	Commands:  adminCommands,
-	Always:    "force timeout user sync-call local node no-bcast",
-	Rivals:    []string{withData, "show-access xpath"},
-	Narrowing: "xpath",
+	OnCIB:      true,
+	TextOnly:   true,
+	Commands:   adminCommands,
+	OneCommand: true,
+	NoStrays:   true,
+	Always:     "force timeout user sync-call local node no-bcast",
+	Rivals:     []string{withData, "xpath show-access"},
+	Narrowing:  "xpath",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var a admin
 		fs.BoolVarP(&a.force, "force", "f", false, "allow potentially dangerous operations")
@@ -117,7 +122,8 @@ func (a *admin) run(r *call.Call, args []string) error {
 	case len(args) > 1:
 		return call.Stray(r.Tool, args[1])
 	case a.paths && a.xpath == "":
-		return exit.Errorf(exit.Usage, "--node-path prints the paths of XPath matches: specify an XPath with --xpath")
+		r.Ignore("--node-path, which applies only to --xpath")
+		a.paths = false
 	case strings.HasPrefix(command, "delete") && a.xpath != "" && a.data.given():
 		return exit.Errorf(exit.Usage, "both an XPath and XML were given, so nothing was deleted; specify either the XPath or the XML, not both")
 	case slices.Contains([]string{"erase", "delete-all", "upgrade"}, command) && !a.force:

@@ -22,7 +22,8 @@ var CrmDiff = call.Tool{
 	Notes:    "\nExample:\n  crm_diff --original old.xml --new new.xml > patch.xml\n  crm_diff --original old.xml --patch patch.xml\n",
 	OnCIB:    true,
 	TextOnly: true,
-	Rivals:   []string{"original original-string", "new new-string patch"},
+	Rivals:   []string{"original-string original", "patch new-string new"},
+	ReadOnly: true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d differ
 		fs.StringVarP(&d.original.file, "original", "o", "", "file with the original XML, or - for standard input")
@@ -32,7 +33,12 @@ var CrmDiff = call.Tool{
 		fs.StringVarP(&d.patch.file, "patch", "p", "", "file with a patch to apply, or - for standard input")
 		fs.BoolVarP(&d.asCIB, "cib", "c", false, "include versions and the digest in the comparison")
 		fs.BoolVarP(&d.noVersion, "no-version", "u", false, "leave versions out of the comparison and the patch")
+		stdin := fs.BoolP("stdin", "s", false, "ignored; use - as a file name")
+		call.Hide(fs, "stdin")
 		return func(r *call.Call, _ []string) error {
+			if *stdin {
+				r.Ignore("--stdin; use - as a file name to read standard input")
+			}
 			d.original.hasText, d.changed.hasText = fs.Changed("original-string"), fs.Changed("new-string")
 			return d.run(r)
 		}

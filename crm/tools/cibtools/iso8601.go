@@ -48,7 +48,8 @@ var ISO8601 = call.Tool{
 	Notes:    "\nExample:\n  iso8601 --date '2024-01-31 12:00:00 +01:00' --duration P1M\n",
 	OnCIB:    true,
 	TextOnly: true,
-	Rivals:   []string{"now date", "seconds epoch ordinal week"},
+	Rivals:   []string{"now date", "epoch seconds ordinal week"},
+	ReadOnly: true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var f timeForm
 		now := fs.BoolP("now", "n", false, "print the current time")

@@ -18,10 +18,11 @@ import (
 
 // CrmRule is crm_rule: whether a rule is in effect at a time.
 var CrmRule = call.Tool{
-	Name:  "crm_rule",
-	About: "check whether a rule is in effect",
-	Notes: "\nExample:\n  crm_rule --check --rule nightly --date '2024-01-31 23:00:00'\n",
-	OnCIB: true,
+	Name:     "crm_rule",
+	About:    "check whether a rule is in effect",
+	Notes:    "\nExample:\n  crm_rule --check --rule nightly --date '2024-01-31 23:00:00'\n",
+	OnCIB:    true,
+	ReadOnly: true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
 		check := fs.BoolP("check", "c", false, "check whether the rules are in effect")

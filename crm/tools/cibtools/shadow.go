@@ -34,11 +34,11 @@ var CrmShadow = call.Tool{
 	OnCIB:    true,
 	TextOnly: true,
 	Commands: []call.Command{
-		{Name: "which", Short: "w", Help: "print the name of the active shadow"},
-		{Name: "display", Short: "p", Help: "print the active shadow"},
+		{Name: "which", Short: "w", Help: "print the name of the active shadow", ReadOnly: true},
+		{Name: "display", Short: "p", Help: "print the active shadow", ReadOnly: true},
 		{Name: "edit", Short: "E", Help: "edit the active shadow with $EDITOR"},
-		{Name: "diff", Short: "d", Help: "print the differences between the active shadow and the cluster's configuration"},
-		{Name: "file", Short: "F", Help: "print the path of the active shadow's file"},
+		{Name: "diff", Short: "d", Help: "print the differences between the active shadow and the cluster's configuration", ReadOnly: true},
+		{Name: "file", Short: "F", Help: "print the path of the active shadow's file", ReadOnly: true},
 		{Name: "create", Short: "c", Help: "create a `shadow` copy of the cluster's configuration"},
 		{Name: "create-empty", Short: "e", Help: "create an empty `shadow`", Takes: "validate-with"},
 		{Name: "commit", Short: "C", Help: "replace the cluster's configuration with the `shadow`", Takes: "all"},
@@ -46,7 +46,8 @@ var CrmShadow = call.Tool{
 		{Name: "reset", Short: "r", Help: "recreate the `shadow` from the cluster's configuration"},
 		{Name: "switch", Short: "s", Help: "switch to the `shadow`"},
 	},
-	Always: "force batch",
+	OneCommand: true,
+	Always:     "force batch",
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var s shadow
 		fs.BoolVarP(&s.force, "force", "f", false, "allow potentially dangerous operations")

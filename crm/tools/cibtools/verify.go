@@ -17,11 +17,12 @@ import (
 // CrmVerify is crm_verify: everything wrong with a configuration. Errors end it
 // with 78; what they are -V says, and -VV adds warnings.
 var CrmVerify = call.Tool{
-	Name:   "crm_verify",
-	About:  "check a configuration",
-	Notes:  "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
-	OnCIB:  true,
-	Rivals: []string{"live-check " + withData},
+	Name:     "crm_verify",
+	About:    "check a configuration",
+	Notes:    "\nExamples:\n  crm_verify --live-check -VV\n  crm_verify --xml-file cib.xml -V\n",
+	OnCIB:    true,
+	Rivals:   []string{withData + " live-check"},
+	ReadOnly: true,
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		var d document
 		live := fs.BoolP("live-check", "L", false, "check the running cluster, or the file named by CIB_file")

@@ -15,8 +15,9 @@ import (
 
 // request is a parsed command line.
 type request struct {
-	format   string // text, console, html, xml
-	oldXML   bool   // -X: root element crm_mon
+	ignored  []string // parts of the command line
+	format   string   // text, console, html, xml
+	oldXML   bool     // -X: root element crm_mon
 	output   string
 	once     bool
 	simple   bool // -s
@@ -166,7 +167,8 @@ func (r *request) complete(s *sections) error {
 		return exit.Errorf(exit.Usage, "--daemonize needs --output-to or --external-agent; otherwise its output would go nowhere")
 	}
 	if r.simple && r.format != "console" && r.format != "text" {
-		return exit.Errorf(exit.Usage, "--simple-status prints one line of text and cannot be used with the %s output format", r.format)
+		r.ignored = append(r.ignored, "the "+r.format+" output format, which does not apply to --simple-status")
+		r.format = "text"
 	}
 	r.options.Show = s.apply(defaults)
 	r.options.BansPrefix, r.options.FencingFull = s.bans, s.full

@@ -159,7 +159,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("crm_mon %s: exit status %d, want %d\n%s", args, code, want, out)
 		}
 	}
-	if out, code := run(t, "", "-s", "--output-as=xml"); code != 64 || !strings.Contains(out, `<status code="64"`) {
+	if out, code := run(t, "", "--daemonize", "--output-as=xml"); code != 64 || !strings.Contains(out, `<status code="64"`) {
 		t.Errorf("wrong usage: exit status %d, output\n%s", code, out)
 	}
 	if out, code := run(t, "/nonexistent/cib.xml", "--output-as=xml"); code != 105 || !strings.Contains(out, `<status code="105"`) {

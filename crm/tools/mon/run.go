@@ -37,8 +37,9 @@ func execute(ctx context.Context, stdio *cli.IO, args []string, daemon func() (a
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
 	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
-		fmt.Fprintf(stdio.Err, "crm_mon: ignoring unexpected argument %q\n", word)
+		r.ignored = append(r.ignored, call.Unexpected(word))
 	}
+	(&call.Call{IO: stdio, Tool: "crm_mon"}).Ignore(r.ignored...)
 	switch {
 	case err != nil:
 	case r.help != "":

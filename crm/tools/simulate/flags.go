@@ -14,6 +14,7 @@ import (
 
 // request is a parsed command line.
 type request struct {
+	ignored   []string // parts of the command line
 	live      bool
 	file      string // -x; "-" is standard input
 	pipe      bool
@@ -116,8 +117,11 @@ func parse(args []string) (request, error) {
 	if *help || *all {
 		r.help = about + "\n\nOptions:\n" + call.Usages(f, *all)
 	}
-	if f.NArg() > 0 {
-		return r, call.Stray("crm_simulate", f.Arg(0))
+	for _, word := range f.Args() {
+		if r.inPlace {
+			return r, call.Stray("crm_simulate", word)
+		}
+		r.ignored = append(r.ignored, call.Unexpected(word))
 	}
 	for i, k := range kinds {
 		for _, v := range *values[i] {
@@ -146,7 +150,8 @@ func (r *request) complete() error {
 		r.file = "-"
 	}
 	if r.profile != "" && r.format == "xml" {
-		return exit.Errorf(exit.Usage, "--profile prints only text: omit --output-as")
+		r.ignored = append(r.ignored, "--output-as, which does not apply to --profile")
+		r.format = "text"
 	}
 	if r.repeat < 1 {
 		return exit.Errorf(exit.Usage, "--repeat %d: must be at least 1", r.repeat)

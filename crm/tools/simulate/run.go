@@ -40,6 +40,8 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(memoryLeast))
 	r, err := parse(args)
+	c := &call.Call{IO: stdio, Tool: "crm_simulate"}
+	c.Ignore(r.ignored...)
 	switch {
 	case err != nil:
 	case r.help != "":
@@ -51,7 +53,6 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	default:
 		err = r.perform(ctx, stdio, args)
 	}
-	c := &call.Call{IO: stdio, Tool: "crm_simulate"}
 	if err != nil && r.format == "xml" && !r.answered { // who reads XML gets it as XML
 		c.AnswerInXML("crm_simulate " + strings.Join(args, " "))
 	}

@@ -125,7 +125,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("crm_simulate %s: exit status %d, want %d\n%s", args, code, want, out)
 		}
 	}
-	if out, code := run(t, "", "-L", "b", "--output-as=xml"); code != 64 || !strings.Contains(out, `<status code="64"`) {
+	if out, code := run(t, "", "--in-place", "b", "--output-as=xml"); code != 64 || !strings.Contains(out, `<status code="64"`) {
 		t.Errorf("wrong usage: exit status %d\n%s", code, out)
 	}
 	invalid := `<cib validate-with="pacemaker-3.9"><configuration><crm_config/><nodes/><resources><primitive id="a" class="ocf"/><primitive id="a" class="ocf" provider="x" type="y"/></resources><constraints/></configuration></cib>`

@@ -1,0 +1,48 @@
+package shell
+
+import (
+	"slices"
+	"strings"
+)
+
+// This file finds the command that an abbreviation stands for. A new command never takes an abbreviation away from a released one.
+
+// additions are the commands that came after each release, newest first. "make released" fails if one that matters is missing.
+var additions = [][]string{
+	{"cluster copy", "cluster diff", "resource reload", "site backup", "site https", "site import", "site restore"}, // after 1.0.0
+	{ // after 0d195e4
+		"cluster address", "cluster disable", "cluster enable", "cluster link", "cluster restart", "cluster run", "cluster start", "cluster stop",
+		"cluster wait_for_startup", "console accounts", "health", "import piranha", "template lamp-pair", "template lvs-pair", "template vip",
+	},
+	{"alert", "console", "lvs tell", "monitor", "report"}, // after fe024cc
+}
+
+// abbreviated returns what a word meant in the latest release in which it was unambiguous; otherwise, all that it could mean today.
+func abbreviated(word string, commands []*command) []*command {
+	released := slices.Clone(commands)
+	for _, added := range additions {
+		released = slices.DeleteFunc(released, func(c *command) bool { return slices.Contains(added, strings.Join(c.path(), " ")) })
+		meant := expansions(word, released)
+		if len(meant) == 1 {
+			return meant
+		}
+	}
+	return expansions(word, commands)
+}
+
+// expansions are the commands that begin with a word, or else those that have its letters in their order (cfg: configure).
+func expansions(word string, commands []*command) []*command {
+	var begins, within []*command
+	for _, c := range commands {
+		if strings.HasPrefix(c.name, word) {
+			begins = append(begins, c)
+		}
+		if len(word) > 1 && word[0] == c.name[0] && subsequence(word, c.name) {
+			within = append(within, c)
+		}
+	}
+	if len(begins) > 0 {
+		return begins
+	}
+	return within
+}

@@ -1,0 +1,33 @@
+package shell
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAbbreviationsKeepTheirMeaning(t *testing.T) {
+	file := fileOf(t, sparse)
+	for short, full := range map[string]string{
+		"cluster di": "cluster disable", "cluster dif": "cluster diff", "cluster st": "cluster status", "cluster sto": "cluster stop",
+		"re": "resource", "con": "configure", "al": "alert", "resource rel": "resource reload",
+	} {
+		_, said, _ := onFile(t, file, "help "+short)
+		if !strings.Contains(said, "Usage: crm "+full) {
+			t.Errorf("crm %s is not crm %s: %s", short, full, said)
+		}
+	}
+	code, said, _ := onFile(t, file, "resource st p")
+	if code != 64 || !strings.Contains(said, "ambiguous") {
+		t.Errorf("crm resource st: status %d: %s", code, said)
+	}
+}
+
+func TestHarmlessOptionsAreIgnored(t *testing.T) {
+	for _, options := range []string{"--display=uppercase", "--socket=none"} {
+		file := fileOf(t, sparse)
+		code, said, doc := onFile(t, file, options+" --cib-file "+file+" resource stop p")
+		if code != 0 || strings.Count(said, "WARNING: ignoring") != 1 || !strings.Contains(doc, "Stopped") {
+			t.Errorf("crm %s: status %d: %s", options, code, said)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package call
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"systole/crm/exit"
+)
+
+// This file decides what a command line means. What the command does not read is ignored with a warning, because scripts pass such
+// things. It is refused only if the command would otherwise change something else than was asked for.
+
+// setting is one option of a command line, under its main name.
+type setting struct {
+	name, value string
+	single      bool // a second value would replace the first
+}
+
+// choice is a command line from which the unread parts are taken out.
+type choice struct {
+	command  Command
+	settings []setting
+	words    []string
+	ignored  []string // for the warning
+}
+
+func (t Tool) choose(settings []setting, words []string) (*choice, error) {
+	c := &choice{settings: settings, words: words, command: Command{Words: t.Words, ReadOnly: t.ReadOnly}}
+	for _, step := range []func(Tool) error{c.findCommand, c.dropUnread, c.dropRepeated, c.dropEmpty, c.dropRivals, c.dropWords} {
+		if err := step(t); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// position is where an option is given last; -1 if it is not.
+func (c *choice) position(name string) int {
+	for i, s := range slices.Backward(c.settings) {
+		if s.name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+func (c *choice) has(name string) bool { return c.position(name) >= 0 }
+
+func (c *choice) drop(name, why string) {
+	if c.has(name) {
+		c.settings = slices.DeleteFunc(c.settings, func(s setting) bool { return s.name == name })
+		c.ignored = append(c.ignored, fmt.Sprintf("--%s, which %s", name, why))
+	}
+}
+
+func (c *choice) changes(command Command) bool {
+	return !command.ReadOnly || c.has(command.WritesWith)
+}
+
+// findCommand chooses among the commands that are given. A query may give way to another command; a change never does.
+func (c *choice) findCommand(t Tool) error {
+	given := t.commands(func(command Command) bool { return c.has(command.Name) })
+	if len(given) == 0 {
+		given = t.commands(func(command Command) bool { return command.Name == t.Default })
+	}
+	if len(given) == 0 {
+		return nil
+	}
+	c.command = c.winner(t, given)
+	for _, other := range given {
+		mustRun := t.OneCommand || c.changes(other)
+		if mustRun && !c.command.takes(other.Name) {
+			return exit.Errorf(exit.Usage, "%s are separate commands: use only one at a time", listed(given))
+		}
+	}
+	return nil
+}
+
+// winner is the command that takes all others, else the highest ranked, else the last.
+func (c *choice) winner(t Tool, given []Command) Command {
+	for _, command := range given {
+		if !slices.ContainsFunc(given, func(other Command) bool { return !command.takes(other.Name) }) {
+			return command
+		}
+	}
+	for name := range strings.FieldsSeq(t.Ranked) {
+		i := slices.IndexFunc(given, func(command Command) bool { return command.Name == name })
+		if i >= 0 {
+			return given[i]
+		}
+	}
+	return slices.MaxFunc(given, func(a, b Command) int { return c.position(a.Name) - c.position(b.Name) })
+}
+
+func (c *choice) dropUnread(t Tool) error {
+	if c.command.Name == "" {
+		return nil
+	}
+	for _, s := range slices.Clone(c.settings) {
+		if c.command.takes(s.name) || among(t.Always, s.name) {
+			continue
+		}
+		if among(c.command.Refuses, s.name) {
+			users := t.commands(func(command Command) bool { return command.takes(s.name) })
+			return exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s", s.name, c.command.Name, listed(users))
+		}
+		c.drop(s.name, "does not apply to --"+c.command.Name)
+	}
+	return nil
+}
+
+// dropRepeated keeps the last value of an option. Agents do override those that go with every command.
+func (c *choice) dropRepeated(t Tool) error {
+	var kept []setting
+	for _, s := range c.settings {
+		last := c.settings[c.position(s.name)]
+		replaced := s.single && s.value != last.value && !among(t.Always, s.name)
+		switch {
+		case !replaced:
+			kept = append(kept, s)
+		case c.changes(c.command) && s.name != "timeout": // a time limit does not say what is changed
+			return exit.Errorf(exit.Usage, "--%s is given twice with different values, so nothing was done; run the command once for each value", s.name)
+		default:
+			c.ignored = append(c.ignored, "an earlier value of --"+s.name)
+		}
+	}
+	c.settings = kept
+	return nil
+}
+
+func (c *choice) dropEmpty(t Tool) error {
+	for name := range strings.FieldsSeq(t.Narrowing) {
+		if !c.has(name) || c.settings[c.position(name)].value != "" {
+			continue
+		}
+		if c.changes(c.command) {
+			return exit.Errorf(exit.Usage, "--%s is empty, so nothing was done; give it a value or omit it", name)
+		}
+		c.drop(name, "is empty")
+	}
+	return nil
+}
+
+func (c *choice) dropRivals(t Tool) error {
+	for _, rivals := range t.Rivals {
+		given := slices.DeleteFunc(strings.Fields(rivals), func(name string) bool { return !c.has(name) })
+		if len(given) < 2 {
+			continue
+		}
+		if c.changes(c.command) {
+			return exit.Errorf(exit.Usage, "--%s and --%s are mutually exclusive: use only one of them", given[0], given[1])
+		}
+		for _, name := range given[1:] {
+			c.drop(name, "is overridden by --"+given[0])
+		}
+	}
+	return nil
+}
+
+func (c *choice) dropWords(t Tool) error {
+	var kept []string
+	for _, word := range c.words {
+		switch {
+		case c.command.Words, c.command.Assignments && strings.Contains(word, "="):
+			kept = append(kept, word)
+		case t.NoStrays, c.changes(c.command):
+			return Stray(t.Name, word)
+		default:
+			c.ignored = append(c.ignored, Unexpected(word))
+		}
+	}
+	c.words = kept
+	return nil
+}
+
+// Stray refuses a word that no option has taken.
+func Stray(tool, word string) error {
+	return exit.Errorf(exit.Usage, "%s, so nothing was done; put it after the option it belongs to (%s --help lists the options)", Unexpected(word), tool)
+}
+
+// Unexpected names such a word in a message.
+func Unexpected(word string) string { return fmt.Sprintf("unexpected argument %q", word) }
+
+// Ignore warns, in one line, of the parts of the command line that have no effect.
+func (c *Call) Ignore(parts ...string) {
+	if len(parts) > 0 {
+		fmt.Fprintf(c.Err, "%s: warning: ignoring %s\n", c.Tool, strings.Join(parts, "; "))
+	}
+}
