@@ -153,6 +153,9 @@ foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and A
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
 	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
 
+released: ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool)
+	SYSTOLE_RELEASED=1 go test -count=1 -timeout 30m -v $(if $(RUN),-run $(RUN)) ./integration/namespaces/released
+
 .PHONY: verify
 verify: ## the steps of one area in .ci/areas, resuming for the same source tree (AREA=pair; root)
 	@go run ./integration/verify $(or $(AREA),'')
@@ -262,4 +265,4 @@ ci-bare: ## run .ci/run in a fresh Debian 12 root plus Go (root; needs debootstr
 clean: ## remove what was built
 	rm -rf bin build
 
-.PHONY: long foreign upgrade verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean
+.PHONY: long foreign upgrade released verify-all systemd help build install package rpm packed demo demo-down demo-tool check test race sim sim-mutants chaos lab lab-full prop prop-scheduler fuzz parity differential golden cover vuln bench bench-growth bench-checks bench-failover bench-quiet ci-bare clean

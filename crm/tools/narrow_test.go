@@ -105,7 +105,7 @@ func TestNodesByKind(t *testing.T) {
 		step{"-N -q", 0, "a\nb\nguest\nfar\n"},
 		step{"--nodes remote", 0, "remote node: far (far)\n"},
 		step{"-N guest,cluster -q", 0, "a\nb\nguest\n"},
-		step{"-N member", 64, "not a node type"},
+		step{"-N member -q", 0, "a\nb\nguest\nfar\n"},
 	)
 }
 

@@ -103,7 +103,8 @@ func (c *choice) dropUnread(t Tool) error {
 		}
 		if among(c.command.Refuses, s.name) {
 			users := t.commands(func(command Command) bool { return command.takes(s.name) })
-			return exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s", s.name, c.command.Name, listed(users))
+			return exit.Errorf(exit.Usage, "--%s cannot be used with --%s, so nothing was done; --%[1]s applies only to %[3]s",
+				s.name, c.command.Name, listed(users))
 		}
 		c.drop(s.name, "does not apply to --"+c.command.Name)
 	}

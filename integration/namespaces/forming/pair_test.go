@@ -102,7 +102,7 @@ func TestUpgradeMakesAPair(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	old, err := stage.Released(releases[len(releases)-1].commit)
+	old, err := stage.Released(withoutPairs)
 	if err != nil {
 		t.Fatal(err)
 	}

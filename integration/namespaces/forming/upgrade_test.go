@@ -16,11 +16,12 @@ import (
 	"systole/integration/namespaces/stage"
 )
 
-// releases are the commits that people run. reloads says that it has "systoled --reload"; the unit of an earlier one sends SIGHUP.
-var releases = []struct {
-	commit  string
-	reloads bool
-}{{"fe024cc", false}, {"0d195e4", true}}
+const (
+	// withoutReload is the release that lacks "systoled --reload"; its unit sends SIGHUP.
+	withoutReload = "fe024cc"
+	// withoutPairs is the last release in which two machines are not a pair.
+	withoutPairs = "0d195e4"
+)
 
 // upgradeEnv switches the upgrade test on.
 const upgradeEnv = "SYSTOLE_UPGRADE"
@@ -34,8 +35,8 @@ func buildReleases() error {
 		return nil
 	}
 	stage.Required = true
-	for _, r := range releases {
-		if _, err := stage.Released(r.commit); err != nil {
+	for _, commit := range stage.Releases {
+		if _, err := stage.Released(commit); err != nil {
 			return err
 		}
 	}
@@ -48,9 +49,9 @@ func TestAllAtOnce(t *testing.T) {
 	if os.Getenv(upgradeEnv) != "1" {
 		t.Skipf("it builds earlier releases: make upgrade runs it, with %s=1", upgradeEnv)
 	}
-	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
-			old, err := stage.Released(r.commit)
+	for _, commit := range stage.Releases {
+		t.Run(commit, func(t *testing.T) {
+			old, err := stage.Released(commit)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +70,7 @@ func TestAllAtOnce(t *testing.T) {
 			})
 			l.underLoad("going back", old, func() {
 				for _, n := range l.c.Nodes {
-					l.goBack(n, old, r.reloads)
+					l.goBack(n, old, commit != withoutReload)
 				}
 			})
 		})

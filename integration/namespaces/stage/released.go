@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 )
 
+// Releases are the commits that people run, oldest first. The last one is 1.0.0.
+var Releases = []string{"fe024cc", "0d195e4", "f9698dc9"}
+
 // Released returns the directory with the programs of an earlier commit. It builds them out of the repository's history once, and keeps
 // them in the user's cache. The first call must come outside the lab, where Go's module cache is.
 //
