@@ -39,7 +39,7 @@ func (o *owner) do(script string) {
 
 func (o *owner) await(condition string) {
 	o.Helper()
-	ctx, cancel := o.Lab.Within(o.Context(), commandTime/2)
+	ctx, cancel := o.Lab.Within(o.Context(), commandTime/4)
 	defer cancel()
 	if err := o.page.Await(ctx, "document.readyState == 'complete' && "+condition); err != nil {
 		o.shot("failure")
@@ -143,7 +143,7 @@ const (
 
 func (o *owner) openEditor(path string) {
 	o.visit(path, "document.querySelector('.editor-post-title')")
-	o.do("wp.data.dispatch('core/preferences').set('core/edit-post', 'welcomeGuide', false); wp.data.dispatch('core/editor').disablePublishSidebar()")
+	o.do("wp.data.dispatch('core/preferences').set('core/edit-post', 'welcomeGuide', false)")
 	o.await("!document.querySelector('.edit-post-welcome-guide')")
 }
 
@@ -171,6 +171,7 @@ func (o *owner) writeArticle() {
 	o.addBlock("image")
 	o.choose(".wp-block-image input[type=file]", "sun.png", drawing)
 	o.await(showsPicture)
+	o.click(".editor-post-publish-panel__toggle:not([aria-disabled=true])")
 	o.publish()
 	o.must(o.page.Eval(editing+".getCurrentPostId()", &o.article))
 	o.shot("written")

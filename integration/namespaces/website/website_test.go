@@ -155,7 +155,7 @@ func (s *site) checkPages() {
 		"/wp-content//vault/below/a.zip":              "403",
 		"/wp-content/uploads/shop/below/a.png":        "403",
 		"/wp-content/uploads/2026/01/closed/a.pdf":    "403",
-		"/wp-content/plugins/mine/logs/below/a.log":         "403",
+		"/wp-content/plugins/mine/logs/below/a.log":   "403",
 	} {
 		if got := s.sh(active, "curl -so /dev/null -w '%{http_code}' "+url+path); !strings.Contains(want, got) {
 			s.Errorf("%s: status %s, want %s", path, got, want)
