@@ -20,7 +20,7 @@ import (
 
 // contentOf lists what belongs to a site in a directory, without the database and what is transient.
 func contentOf(dir string) (names []string, err error) {
-	others := []string{databaseDir, dumpFile, incomingDir, "sessions", "opcache", "lost+found"}
+	others := []string{databaseDir, dumpFile, incomingDir, "sessions", compiledDir, "lost+found"}
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if !slices.Contains(others, e.Name()) && !strings.HasPrefix(e.Name(), previousPrefix) {

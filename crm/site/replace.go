@@ -169,6 +169,12 @@ func (s Site) swap(ctx context.Context, db server, a Account, previous string) e
 			return err
 		}
 	}
+	compiled, _ := filepath.Glob(s.path(compiledDir, "*")) // PHP would keep using one whose replacement has the same time
+	for _, dir := range compiled {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+	}
 	converted, err := s.load(ctx, db, a, s.path(incomingDir, dumpFile), "")
 	if converted > 0 {
 		s.Say(fmt.Sprintf("Tables converted to InnoDB, so that a crash loses no write: %d.", converted))

@@ -35,6 +35,7 @@ const (
 	tlsDir          = "tls"
 	certbotDir      = "letsencrypt"
 	certificatesDir = "certificates"
+	compiledDir     = "opcache"
 	incomingDir     = "incoming"
 	previousPrefix  = "previous-"
 )

@@ -58,7 +58,7 @@ func TestEditsOfAFileAreKept(t *testing.T) {
 			t.Errorf("the virtual host lacks %q:\n%s", want, merged)
 		}
 	}
-	if !strings.Contains(rest, "AllowOverride All") || strings.Contains(merged, "opcache") || fmt.Sprint(skipped) != "[ServerName blog.example.org]" {
+	if !strings.Contains(rest, "AllowOverride All") || fmt.Sprint(skipped) != "[ServerName blog.example.org]" {
 		t.Errorf("skipped %q, and got\n%s", skipped, merged)
 	}
 	if again, _ := mergeText(was, merged, wanted); again != merged {

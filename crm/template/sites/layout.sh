@@ -1,7 +1,7 @@
 # Adds what /srv/site lacks besides the database.
 umask 022
 cd /srv/site
-install -d -m 700 -o {{.web_user}} -g {{.web_user}} sessions
+install -d -m 700 -o {{.web_user}} -g {{.web_user}} sessions opcache
 {{- if eq .app "own"}}
 if [ ! -e www ]; then
 	install -d -o {{.web_user}} -g {{.web_user}} www
