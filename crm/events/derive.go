@@ -185,6 +185,8 @@ func operation(a alerts.Event) string {
 		return ""
 	case foundRunning(a):
 		text = fmt.Sprintf("%s was found running on %s", a.Resource, a.Node)
+	case resources.Code(a.RC).Plain() != resources.Code(a.RC):
+		text = fmt.Sprintf("%s of %s warns on %s", a.Task, a.Resource, a.Node)
 	default:
 		text = fmt.Sprintf("%s of %s failed on %s: %s", a.Task, a.Resource, a.Node, a.Desc)
 	}
