@@ -143,7 +143,7 @@ const (
 
 func (o *owner) openEditor(path string) {
 	o.visit(path, "document.querySelector('.editor-post-title')")
-	o.do("wp.data.dispatch('core/preferences').set('core/edit-post', 'welcomeGuide', false)")
+	o.do("wp.data.dispatch('core/preferences').setDefaults('core/edit-post', {welcomeGuide: false})") // a preference would be lost when they load
 	o.await("!document.querySelector('.edit-post-welcome-guide')")
 }
 
