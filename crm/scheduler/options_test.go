@@ -28,6 +28,7 @@ var testedElsewhere = map[string]string{
 	"migration-limit":          "crm/node.TestOptionsTakeEffect",
 	"node-action-limit":        "crm/controller.TestBurstIsBounded",
 	"OCF_CHECK_LEVEL":          "crm/node.TestOptionsTakeEffect",
+	"same-files":               "crm/readiness.TestDuties",
 	"shutdown-escalation":      "crm/node.TestShutdownEscalation",
 	"start-delay":              "crm/node.TestOptionsTakeEffect",
 	"start-failure-is-fatal":   "crm/node.TestFailure",
