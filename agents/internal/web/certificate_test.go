@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"regexp"
 	"testing"
 
@@ -17,9 +16,7 @@ func TestUntrustedCertificateIsAWarning(t *testing.T) {
 	if !nstest.Isolated(t) {
 		return
 	}
-	if out, err := exec.Command("sh", "-ec", "PATH=$PATH:/usr/sbin; ip link set lo up; ip address add 192.0.2.1/32 dev lo").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	nstest.NewWire(t)
 	l, err := net.Listen("tcp", "192.0.2.1:443")
 	if err != nil {
 		t.Fatal(err)
