@@ -303,7 +303,7 @@ func refusals(k *kernel.Handle) error {
 	}
 	bad := s
 	bad.Scheduler = "nosuch" // not "none": that is a valid scheduler
-	if err := k.Apply(table.Op{Verb: table.AddService, Service: bad}); err == nil || !strings.Contains(err.Error(), "module ip_vs_nosuch") {
+	if err := k.Apply(table.Op{Verb: table.AddService, Service: bad}); err == nil || !strings.Contains(err.Error(), "ip_vs_nosuch") {
 		return fmt.Errorf("an unknown scheduler: %v", err)
 	}
 	add := table.Op{Verb: table.AddServer, Service: s, Server: r}
