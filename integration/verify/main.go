@@ -42,14 +42,11 @@ func verify(ctx context.Context, out io.Writer, areas []string) error {
 	if err != nil {
 		return err
 	}
-	results, err := openResults(filepath.Join("build", "verify", tree))
-	if err != nil {
-		return err
-	}
+	results := results{filepath.Join("build", "verify", tree)}
+	err = os.MkdirAll(results.dir, 0o755)
 	for _, s := range steps {
-		if err == nil && results.steps[s.name].due() {
-			fmt.Fprintf(out, "%s: running, see %s\n", s.name, results.nextLog(s.name))
-			err = run(ctx, s.name, tree, results)
+		if err == nil {
+			err = runIfDue(ctx, out, s.name, tree, results)
 		}
 	}
 	return errors.Join(err, report(out, steps, results))
@@ -97,11 +94,37 @@ func treeHash() (string, error) {
 // labTime lets a lab suite play all its faults on a slow machine too.
 const labTime = "90m"
 
-// run records an attempt at a step. Its error means that no further step may run.
-func run(ctx context.Context, name, tree string, results results) error {
-	log, err := os.Create(results.nextLog(name))
+// runIfDue records an attempt at a step. Its error means that no further step may run.
+func runIfDue(ctx context.Context, out io.Writer, name, tree string, results results) error {
+	lock, err := results.claim(name)
+	if errors.Is(err, errClaimed) {
+		fmt.Fprintf(out, "%s: %v\n", name, err)
+		return nil
+	}
 	if err != nil {
 		return err
+	}
+	defer lock.Close()
+	earlier, err := results.read(name)
+	if err != nil || !earlier.due() {
+		return err
+	}
+	log := results.file(name, fmt.Sprintf("%d.log", len(earlier)+1))
+	fmt.Fprintf(out, "%s: running, see %s\n", name, log)
+	latest, err := run(ctx, name, log)
+	if err != nil {
+		return err
+	}
+	if now, err := treeHash(); err != nil || now != tree {
+		return fmt.Errorf("the source tree changed during the step %s, so its result does not count", name)
+	}
+	return results.write(name, append(earlier, latest))
+}
+
+func run(ctx context.Context, name, logFile string) (attempt, error) {
+	log, err := os.Create(logFile)
+	if err != nil {
+		return attempt{}, err
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(ctx, ".ci/run", name)
@@ -113,16 +136,10 @@ func run(ctx context.Context, name, tree string, results results) error {
 	began := time.Now()
 	failure := cmd.Run()
 	if ctx.Err() != nil {
-		return errors.New("interrupted; run the command again to resume")
+		return attempt{}, errors.New("interrupted; run the command again to resume")
 	}
-	if now, err := treeHash(); err != nil || now != tree {
-		return fmt.Errorf("the source tree changed during the step %s, so its result does not count", name)
-	}
-	text, err := os.ReadFile(log.Name())
-	if err != nil {
-		return err
-	}
-	return results.add(name, attempt{judge(name, failure == nil, string(text)), time.Since(began), log.Name()})
+	text, err := os.ReadFile(logFile)
+	return attempt{judge(name, failure == nil, string(text)), time.Since(began), logFile}, err
 }
 
 func report(out io.Writer, steps []step, results results) error {
@@ -130,7 +147,10 @@ func report(out io.Writer, steps []step, results results) error {
 	fmt.Fprintln(table, "\narea\tstep\tverdict\ttime\tnote")
 	open := 0
 	for _, s := range steps {
-		h := results.steps[s.name]
+		h, err := results.read(s.name)
+		if err != nil {
+			return err
+		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%v\t%s\n", s.area, s.name, h.verdict(), h.last().Took.Round(time.Second), h.note())
 		if h.verdict() != passed {
 			open++

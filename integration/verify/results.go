@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -101,35 +102,40 @@ func (h history) note() string {
 	return strings.Join(notes, "; ")
 }
 
-// results are those of one source tree.
-type results struct {
-	dir   string
-	steps map[string]history
-}
+// results are those of one source tree. Each step has a file of its own, so that several runs can share the work.
+type results struct{ dir string }
 
-func openResults(dir string) (results, error) {
-	r := results{dir, map[string]history{}}
-	text, err := os.ReadFile(r.file())
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		err = os.MkdirAll(dir, 0o755)
-	case err == nil:
-		err = json.Unmarshal(text, &r.steps)
+func (r results) file(step, suffix string) string { return filepath.Join(r.dir, step+"."+suffix) }
+
+var errClaimed = errors.New("another run is at this step")
+
+// claim keeps other runs from a step until the file is closed.
+func (r results) claim(step string) (*os.File, error) {
+	lock, err := os.Create(r.file(step, "lock"))
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
+		return nil, errors.Join(errClaimed, lock.Close())
+	}
+	return lock, nil
 }
 
-func (r results) file() string { return filepath.Join(r.dir, "results.json") }
-
-func (r results) nextLog(step string) string {
-	return filepath.Join(r.dir, fmt.Sprintf("%s.%d.log", step, len(r.steps[step])+1))
+func (r results) read(step string) (h history, err error) {
+	text, err := os.ReadFile(r.file(step, "json"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &h)
+	}
+	return h, err
 }
 
-func (r results) add(step string, a attempt) error {
-	r.steps[step] = append(r.steps[step], a)
-	text, err := json.MarshalIndent(r.steps, "", "\t")
+func (r results) write(step string, h history) error {
+	text, err := json.MarshalIndent(h, "", "\t")
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(r.file(), text, 0o644)
+	return renameio.WriteFile(r.file(step, "json"), text, 0o644)
 }

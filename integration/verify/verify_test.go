@@ -52,6 +52,19 @@ func TestResumption(t *testing.T) {
 	}
 }
 
+func TestAStepIsLeftToTheRunThatHasIt(t *testing.T) {
+	shared := results{t.TempDir()}
+	lock, err := shared.claim("good")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	var out strings.Builder
+	if err := runIfDue(t.Context(), &out, "good", "tree", shared); err != nil || out.String() != "good: another run is at this step\n" {
+		t.Errorf("%v: %s", err, &out)
+	}
+}
+
 // The gate runs all other packages, and fails if one of their tests is skipped without a reason in .ci/skips.
 func TestEveryLabSuiteHasAStep(t *testing.T) {
 	t.Chdir("../..")
