@@ -20,6 +20,8 @@ type Call struct {
 	// Target is the node, Port the device's name for it; empty for list and monitor.
 	Target, Port string
 	Timeout      time.Duration
+	// Reason is that of the request. Earlier releases refuse a field that they do not know, so it travels apart.
+	Reason string `json:"-"`
 }
 
 // Runner uses a device on one of its Nodes, and says on which.
@@ -36,6 +38,8 @@ type Request struct {
 	Delay time.Duration
 	// Share in [0, 1) draws the random part of pcmk_delay_max.
 	Share float64
+	// Reason is for the records of the node that runs a device.
+	Reason string
 }
 
 // ErrNoDevice: nothing is configured that can fence the target.
@@ -251,7 +255,7 @@ func (f *fencing) device(ctx context.Context, d Device, action string) error {
 		return context.Cause(ctx)
 	}
 	f.wait = 0
-	call := Call{Device: d, Action: d.Action(action), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout(action, f.Timeout)}
+	call := Call{Device: d, Action: d.Action(action), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout(action, f.Timeout), Reason: f.Reason}
 	if d.storage && call.Action == "reboot" { // off and on again would give a running node its disks back
 		call.Action = d.Action("off")
 	}

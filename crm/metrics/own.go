@@ -47,7 +47,7 @@ func own(out *series, s Source) {
 	out.add(info, 1, s.Cluster, s.Node, s.Version)
 	out.add(isDC, truth(s.DC != "" && s.DC == s.Node))
 	if s.Pair != "" {
-		for _, state := range []string{pair.ShownTogether, pair.ShownWaiting, pair.ShownAlone, pair.ShownProvisional, pair.ShownLeaving} {
+		for _, state := range []string{pair.ShownTogether, pair.ShownJoining, pair.ShownWaiting, pair.ShownAlone, pair.ShownProvisional, pair.ShownLeaving} {
 			out.add(pairState, truth(state == s.Pair), state)
 		}
 	}

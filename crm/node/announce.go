@@ -7,7 +7,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/controller"
-	"systole/crm/pair"
 	"systole/crm/problem"
 	"systole/crm/wake"
 )
@@ -36,9 +35,8 @@ const (
 )
 
 func (l *lookout) watch() watch {
-	r, paired := l.view.partner.Report()
 	switch {
-	case paired && pair.Waits(r.Shown()), !l.view.sight.hasQuorum():
+	case l.view.regime().Waits, !l.view.sight.hasQuorum():
 		return cutOff
 	case l.view.store.DC().Active:
 		return leading

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"systole/crm/lease"
-	"systole/crm/pair"
 	"systole/crm/transport"
 )
 
@@ -22,8 +21,7 @@ type reply struct {
 // grant. A DC that has fallen behind would otherwise spend its time on leases that have already ended, and never catch up.
 func (h *heart) receive(all []transport.Datagram) {
 	for _, d := range all {
-		if pair.IsPulse(d.Payload) {
-			h.partner.Hear(d.From, d.Payload)
+		if h.pulses.Hear(d.From, d.Payload) {
 			continue
 		}
 		messages, err := lease.Decode(d.Payload)
@@ -32,8 +30,8 @@ func (h *heart) receive(all []transport.Datagram) {
 		}
 		for _, m := range messages {
 			b, _ := m.(lease.Beat)
-			h.partner.Overhear(d.From, b.Incarnation)
-			if !h.partner.State().Secluded() && (!fromDC(m) || !h.store.OnlyVoter()) {
+			h.pulses.Overhear(d.From, b.Incarnation)
+			if !h.regime().Secluded && (!fromDC(m) || !h.store.OnlyVoter()) {
 				h.take(m)
 			}
 		}

@@ -114,7 +114,7 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 		_, reply := command.Apply(c, live)
 		return replyOf(proposal{Reply: reply}), nil
 	}
-	if err := refuseApart(d.partner); err != nil {
+	if err := d.refuseApart(); err != nil {
 		return api.ProposeReply{}, err
 	}
 	out, err := d.gateway.write(ctx, e)

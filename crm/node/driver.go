@@ -151,7 +151,9 @@ func (d *driver) step(e controller.Event) {
 func (d *driver) fence(f controller.Fence) {
 	term := d.term
 	d.wait.Go(func() {
-		done, _ := d.fences.fenceNode(term, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}, ownClient, f.Reason)
+		ctx, release := d.fences.proofs.Outlast(term, f.Target)
+		defer release()
+		done, _ := d.fences.fenceNode(ctx, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}, ownClient, f.Reason)
 		if done.Transition, done.Action = f.Transition, f.ID; term.Err() == nil {
 			d.events.Post(done)
 		}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
+	"net/url"
 	"time"
 
 	"systole/crm/alerts"
@@ -34,6 +34,7 @@ type fences struct {
 	*self
 	fencer     Fencer
 	peers      caller // a client of its own: a device may take long, and orders must not wait behind it
+	proofs     proofs
 	gateway    *gateway
 	configured *configured
 	heart      *heart
@@ -62,18 +63,21 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	if client == ownClient && r.Action != "on" { // a pair fences a silent peer, even one that is silent because it is being fenced on request
 		reason = cmp.Or(command.RecordOf(f.cib(), r.Target).FenceRequest(), reason)
 	}
+	r.Reason = cmp.Or(reason, "an administrator asked for it")
 	e := fencing.Event{Target: r.Target, Action: r.Action, Client: client, Origin: f.name, Reason: reason, Requested: time.Now()}
 	end := f.history.Begin(e)
 	done = controller.FenceDone{Target: r.Target, On: r.Action == "on", Run: f.lastRun(r.Target), By: alerts.By(e)}
-	succeeded := f.partner.Witness(r.Target)
-	boot, heard := f.partner.Heard(r.Target)
-	delegate, err := f.byDevices(ctx, f.cib(), r)
+	var proof *command.Fencing
+	prove := f.proofs.BeginFencing(r.Target, sourceOf(client))
+	defer func() { prove(proof) }()
+	boot, heard := f.proofs.Heard(r.Target)
+	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
 	switch {
 	case done.On:
 	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
 		f.heart.fenced(r.Target, done.Run)
-		succeeded(command.Fencing{At: time.Now(), Cause: cmp.Or(reason, "an administrator asked for it"), By: done.By})
-	case errors.Is(err, fencing.ErrNoDevice) && f.partner.Needs(r.Target):
+		proof = &command.Fencing{At: time.Now(), Cause: r.Reason, By: done.By}
+	case errors.Is(err, fencing.ErrNoDevice) && f.regime().Needs(r.Target):
 		err = fmt.Errorf("%w; in a two-node cluster, only a device that cuts the power or resets the machine counts as fencing", err)
 	case errors.Is(err, fencing.ErrNoDevice):
 		if failure := f.fenceByWatchdog(ctx, r.Target); failure != nil {
@@ -100,7 +104,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 // whyCancelled says why the cluster has called a fencing off. boot and heard are what the partner knew of the target when it began.
 func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, heard bool) fencing.Cancelled {
 	why := "the state of the cluster changed"
-	switch newest, lately := f.partner.Heard(target); {
+	switch newest, lately := f.proofs.Heard(target); {
 	case boot != 0 && newest > boot:
 		why = target + " rebooted and came back"
 	case context.Cause(ctx) != context.Canceled: // only the end of a term has a cause
@@ -114,6 +118,8 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 // tellOfCancelled writes the events of cancelled fencings. Each waits for a DC, because there is usually none at that moment.
 func (f *fences) tellOfCancelled(ctx context.Context) {
 	for told := range f.cancelled.Batches(ctx) {
+		patience := f.clock() + f.timing.Patience // what a branch takes stays on this node
+		wake.Until(ctx, f.timing.Beat, func() bool { return !f.regime().Secluded || f.clock() > patience })
 		e := f.gateway.entry(command.KindTold)
 		e.Ignorable, e.Told = true, told
 		if _, err := f.gateway.write(ctx, e); err != nil {
@@ -150,14 +156,6 @@ func (f *fences) fenceByWatchdog(ctx context.Context, target string) error {
 	}
 }
 
-// share is the random part of a fencing delay, computed from the two names. So two nodes that fence each other
-// wait differently, and a simulation gives the same result each time.
-func share(from, target string) float64 {
-	h := fnv.New32a()
-	fmt.Fprintf(h, "%s>%s", from, target)
-	return float64(h.Sum32()) / (1 << 32)
-}
-
 // setup reads the devices and levels for a target. This node is the first choice for running a device, then the others that are online.
 func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 	online := []string{f.name}
@@ -173,9 +171,9 @@ func (f *fences) setup(c *cib.CIB, target string) (s fencing.Setup) {
 
 // byDevices carries out a request with the configured devices.
 func (f *fences) byDevices(ctx context.Context, c *cib.CIB, r fencing.Request) (delegate string, err error) {
-	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), share(f.name, r.Target)
+	r.Timeout, r.Share = cmp.Or(r.Timeout, optionsOf(c).Span("stonith-timeout")), fencing.Share(f.name, r.Target)
 	setup := f.setup(c, r.Target)
-	if r.Action != "on" && f.partner.Needs(r.Target) {
+	if r.Action != "on" && f.regime().Needs(r.Target) {
 		setup = setup.ByPower()
 	}
 	return fencing.Fence(ctx, setup, r, f.turns.Around(f.run))
@@ -188,7 +186,7 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 		var res resources.Result
 		if node == f.name {
 			res = f.here(ctx, call)
-		} else if err := f.peers.call(ctx, node, "/rpc/fence", call, &res); err != nil {
+		} else if err := f.peers.call(ctx, node, "/rpc/fence?reason="+url.QueryEscape(call.Reason), call, &res); err != nil {
 			res = resources.Result{Status: resources.StatusNotConnected, Reason: err.Error()}
 		}
 		if res.Status == resources.StatusNotInstalled || res.Status == resources.StatusNotConnected {
@@ -200,6 +198,26 @@ func (f *fences) run(ctx context.Context, call fencing.Call) (resources.Result, 
 	return tried, ""
 }
 
+// forDC runs a device for the DC. If that is the target, and no other DC can be elected without it, only this node learns of the success.
+func (f *fences) forDC(ctx context.Context, call fencing.Call) resources.Result {
+	if !f.regime().Needs(call.Target) || !f.setup(f.cib(), call.Target).Suffices(call) {
+		return f.here(ctx, call)
+	}
+	ctx, release := f.proofs.Outlast(ctx, call.Target)
+	defer release()
+	reason := cmp.Or(command.RecordOf(f.cib(), call.Target).FenceRequest(), call.Reason, "it was the DC, and ordered its own fencing")
+	e := fencing.Event{Target: call.Target, Action: call.Action, Client: ownClient, Origin: call.Target, Reason: reason, Requested: time.Now()}
+	prove := f.proofs.BeginFencing(call.Target, sourceOf(ownClient))
+	res := f.here(ctx, call)
+	if !fencing.HasFenced(ctx, call, res, f.run) {
+		prove(nil)
+		return res
+	}
+	f.history.Begin(e)(f.name, nil, time.Now())
+	prove(&command.Fencing{At: time.Now(), Cause: reason, By: alerts.By(e)})
+	return res
+}
+
 // here runs a device on this node.
 func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
 	if f.fencer == nil {
@@ -208,7 +226,7 @@ func (f *fences) here(ctx context.Context, call fencing.Call) resources.Result {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	res := f.fencer.Fence(ctx, call)
-	private := redact.Recorded(f.cib().Root(), nil) // fencing must not wait for an agent's metadata
+	private := redact.Recorded(f.lastKnown().Root(), nil) // fencing must not wait for an agent's metadata
 	res = redact.Result(res, redact.Among(call.Device.Params, private(resources.AgentID{Class: resources.ClassStonith, Type: call.Device.Agent})))
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		res = res.Late(call.Timeout, "stonith-timeout, or the device's pcmk_"+call.Action+"_timeout")

@@ -12,7 +12,6 @@ import (
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/fencing"
-	"systole/crm/partner"
 )
 
 // This file answers the API's requests about fencing. The DC answers them; other nodes pass them on.
@@ -28,7 +27,9 @@ func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent,
 		}
 		user := api.PeerFrom(ctx).User
 		f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
-		done, delegate := f.fenceNode(ctx, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
+		lasting, release := f.proofs.Outlast(ctx, r.Target)
+		defer release()
+		done, delegate := f.fenceNode(lasting, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
 		if !done.OK {
 			f.note(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
 			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
@@ -45,18 +46,19 @@ func (f *fences) ConfirmFence(ctx context.Context, target string) error {
 	answers := &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is still responding, so it is not down: power it off first, then confirm again", target)}
 	e := fencing.Event{Target: target, Action: "off", Client: api.PeerFrom(ctx).User, Origin: f.name, Reason: "confirmed by hand", Requested: time.Now()}
 	confirmed := fmt.Sprintf("confirmed that node %s is off", target)
-	if f.partner.Needs(target) { // there is no DC to ask
-		err := f.partner.Confirm(ctx, target, command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
-		if err == partner.ErrAnswers {
+	if f.regime().Needs(target) { // there is no DC to ask
+		if _, heard := f.proofs.Heard(target); heard {
 			return answers
 		}
+		f.proofs.BeginFencing(target, sourceOf(e.Client))(&command.Fencing{At: e.Requested, Cause: e.Reason, By: alerts.By(e)})
+		err := f.proofs.AwaitAlone(ctx)
 		f.history.Begin(e)("a human", err, time.Now())
 		if err == nil {
 			f.note(ctx, target, false, confirmed)
 		}
 		return failed(err)
 	}
-	if waiting := refuseWaiting(f.partner); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
+	if waiting := f.refuseWaiting(); waiting != nil && !slices.Contains(command.NodeNames(f.cib()), target) {
 		return &api.Error{Code: api.CodeNoSuch, Message: fmt.Sprintf("node %s is not the other node of this pair. %v", target, waiting)}
 	}
 	_, err := ask(ctx, f.gateway, func() (struct{}, error) {

@@ -16,7 +16,6 @@ import (
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/options"
-	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/store"
 	"systole/crm/transport"
@@ -31,6 +30,7 @@ import (
 type heart struct {
 	*self
 	right     *right.Right
+	pulses    pulses
 	checker   *checker
 	departure *departure
 	rules     rules
@@ -223,7 +223,7 @@ func (h *heart) learn() {
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
 	policy := endPolicy(h.options, h.handsOff)
-	if h.partner.Ignores() {
+	if h.regime().KeepsRunning {
 		policy = lease.PolicyIgnore
 	}
 	h.right.Promise(lease.Record{
@@ -306,7 +306,7 @@ func (h *heart) follow() {
 	h.dc = h.store.DC()
 	now := h.clock()
 	end := time.Duration(0)
-	if h.dc.Apart || h.dc.Active && h.partner.MayPlan() {
+	if h.dc.Apart || h.dc.Active && !h.regime().PlansNothing {
 		end = h.store.LeaseEnd(h.dc.Term)
 	}
 	active := end > now
@@ -346,8 +346,8 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.learn()
 	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart})
 	h.beat()
-	if scope, _ := h.partner.Scope(); h.dc.Apart {
-		h.post(controller.NodeLost{Node: scope.Peer})
+	if h.dc.Apart {
+		h.post(controller.NodeLost{Node: h.regime().Needed})
 		return
 	}
 	hello := lease.Encode(lease.Hello{DC: h.name, Term: h.term})
@@ -428,7 +428,7 @@ func (h *heart) event(e lease.Event) controller.Event {
 // quorumWithout says whether the cluster can do without the node for a moment: it keeps its quorum, or it is a pair.
 func (h *heart) quorumWithout(node string) bool {
 	now := h.clock()
-	return h.partner.State() == pair.Together || h.store.Voters().MetWithout(node, func(voter string) bool {
+	return h.regime().SparesOne || h.store.Voters().MetWithout(node, func(voter string) bool {
 		_, at, heard := h.detector.Heard(voter)
 		return voter == h.name || heard && now-at < h.timing.DetectWithin
 	})

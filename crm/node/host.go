@@ -34,7 +34,7 @@ func (h *host) DC() (name string, here bool) {
 }
 
 // Waiting implements cluster.Host.
-func (h *host) Waiting() error { return refuseWaiting(h.partner) }
+func (h *host) Waiting() error { return h.refuseWaiting() }
 
 // Members implements cluster.Host. A node that was just started does not know the members before a DC has told it;
 // Members waits for that.
@@ -75,8 +75,10 @@ func (h *host) Drain(ctx context.Context) (stay func(), err error) {
 	stay, err = h.departure.drain(ctx, h.departure.abandoned)
 	if err != nil {
 		stay()
+		return stay, err
 	}
-	return stay, err
+	h.departure.resign(ctx)
+	return stay, nil
 }
 
 // HandOver implements cluster.Host.

@@ -13,7 +13,6 @@ import (
 	"systole/crm/command"
 	"systole/crm/events"
 	"systole/crm/lease"
-	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/wake"
 	"systole/resources/executor"
@@ -47,6 +46,7 @@ const (
 type departure struct {
 	*self
 	voters  *electorate
+	vote    vote
 	gateway *gateway
 	exec    *executor.Executor
 	right   *right.Right
@@ -71,7 +71,6 @@ func (d *departure) enter(s stage)   { d.stage.Store(int32(s)) }
 // afterwards.
 func (d *departure) Leave(ctx context.Context) error {
 	d.exec.Loaded(ctx) // before that, nothing seems to run here
-	d.resign(ctx)
 	escalation := optionsOf(d.cib()).Span("shutdown-escalation")
 	bounded, cancel := context.WithTimeoutCause(ctx, escalation, errors.New("the cluster did not move all resources to other nodes before the shutdown-escalation timeout"))
 	defer cancel()
@@ -91,17 +90,17 @@ func (d *departure) Leave(ctx context.Context) error {
 		d.right.Rest()
 	}
 	d.passVote(ctx)
-	d.resign(ctx) // the peer may have got its vote only now
 	return d.sayLeaving(ctx)
 }
 
 // resign gives this machine's vote to the other one of a pair. A DC hands over first: otherwise the peer would have to wait until its
-// promise has run out, and this node's lease would end meanwhile.
+// promise has run out, and this node's lease would end meanwhile. It must come after the stops: the DC takes the silence of a machine without a vote
+// for proof that they have succeeded.
 func (d *departure) resign(ctx context.Context) {
-	if d.partner.State() == pair.Together {
+	if d.regime().SparesOne {
 		d.handOver(ctx)
 	}
-	d.partner.Resign(ctx)
+	d.vote.Resign(ctx)
 }
 
 // passVote waits until the DC has given this node's vote to a node that has none, if there is one.
@@ -152,6 +151,7 @@ func (d *departure) remind(ctx context.Context) (quiet func()) {
 func (d *departure) leaveRunning(ctx context.Context) error {
 	d.log.Warn("the cluster is in maintenance, so all resources on this node keep running; the cluster will manage them again when the daemon is back")
 	d.deliverResults(ctx)
+	d.resign(ctx)
 	d.handOver(ctx)
 	return nil
 }
@@ -174,9 +174,11 @@ func (d *departure) drain(ctx context.Context, noDC func() bool) (stay func(), e
 			d.log.Warn("this node has cancelled its shutdown, but could not notify the DC; run \"crm node ready\"", "err", err)
 		}
 		d.enter(staying)
-		d.partner.Stay()
+		d.vote.Stay()
 	}
-	d.resign(ctx)
+	if d.regime().SparesOne { // now, so that the role does not change hands while the resources start
+		d.handOver(ctx)
+	}
 	d.log.Info("leaving: asking the DC to move all resources to other nodes")
 	heard, end := unless(ctx, noDC)
 	defer end()
@@ -251,6 +253,7 @@ func (d *departure) stopAlone(ctx context.Context) error {
 // sayLeaving gives up the DC's role, if this node has it, and tells the others that it leaves.
 func (d *departure) sayLeaving(ctx context.Context) error {
 	d.deliverResults(ctx)
+	d.resign(ctx)
 	d.handOver(ctx)
 	d.enter(announced)
 	for range lastBeats {
@@ -287,8 +290,7 @@ func (d *departure) run(ctx context.Context) {
 		return
 	case <-d.dismissed:
 	}
-	if d.partner.State() != pair.Unpaired {
-		d.resign(ctx)
+	if d.regime().Paired {
 		d.sayLeaving(ctx)
 	}
 	d.stop("the DC ordered this node to shut down")

@@ -38,8 +38,6 @@ import (
 	"systole/crm/events"
 	"systole/crm/fencing"
 	"systole/crm/lease"
-	"systole/crm/pair"
-	"systole/crm/partner"
 	"systole/crm/problem"
 	"systole/crm/right"
 	"systole/crm/store"
@@ -96,7 +94,7 @@ type Config struct {
 	// dead; nil means that there is none.
 	Guard right.Guard
 	// Wire lets a machine of a pair ask its networks; nil means that it cannot.
-	Wire partner.Wire
+	Wire Wire
 	// Watchdog is the time-out of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
@@ -182,7 +180,7 @@ type Node struct {
 	host       *host
 	api        backend
 	alerts     *alerts.Teller // nil without alerts
-	pairNews   *wake.Queue[pair.Report]
+	half
 }
 
 // Mount adds the handlers of crm/cluster. Call it before Run. It is separate from New because crm/cluster needs the
@@ -206,7 +204,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("store", n.store.Run)
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
-		n.keeper.Run, n.partner.Run, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
+		n.keeper.Run, n.runPair, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
 		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.fences.tellOfCancelled, n.api.lookout.run,
 	} {

@@ -150,11 +150,12 @@ func (in *intake) accept(ctx context.Context, m orderMessage) *refusal {
 
 // outOfScope refuses what a machine of a pair must not do without its peer.
 func (in *intake) outOfScope(m orderMessage) (refused *refusal) {
-	scope, apart := in.partner.Scope()
-	switch secluded := in.partner.State().Secluded(); {
-	case m.DC != in.name && (secluded || in.store.OnlyVoter()), secluded && !apart:
+	r := in.regime()
+	scope := r.Scope
+	switch {
+	case m.DC != in.name && (r.Secluded || in.store.OnlyVoter()), r.Secluded && scope == nil:
 		return &refusal{Reason: in.name + " is not replicating the DC's log at the moment", Later: true}
-	case apart:
+	case scope != nil:
 		in.configured.with(in.cib(), func(v *effective.View) {
 			if !scope.Allows(v, m.Op) {
 				refused = &refusal{Reason: "the resource may be running on " + scope.Peer}

@@ -47,7 +47,7 @@ func (o *overview) Status(ctx context.Context) (api.Status, error) {
 }
 
 func (o *overview) status(ctx context.Context) api.Status {
-	s := o.partner.Known(o.store.Snapshot())
+	s := o.known(o.store.Snapshot())
 	d := o.store.DC()
 	out := api.Status{
 		Cluster: o.cfg.Cluster, Node: o.name, Version: o.cfg.Version,

@@ -23,12 +23,52 @@ import (
 	"systole/crm/wake"
 )
 
-// This file connects crm/partner, the node's half of a pair, with the other parts.
+// This file connects crm/partner, the node's half of a pair, with the other parts. They ask only for the regime, and tell it what
+// they have to through the interfaces here.
 
-// newPartner makes the partner. It calls the parts that are made later only while the node runs.
-func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurry chan struct{}) *partner.Partner {
+// Wire is how a node asks its networks.
+type Wire = partner.Wire
+
+// half is the node's half of a pair.
+type half struct {
+	partner  *partner.Partner
+	pairNews *wake.Queue[pair.Report]
+}
+
+// pulses is told of all datagrams.
+type pulses interface {
+	Hear(from string, payload []byte) (taken bool)
+	Overhear(from string, incarnation uint64)
+}
+
+// vote is told when the daemon is about to end.
+type vote interface {
+	Resign(context.Context)
+	Pause(time.Duration) (apart bool)
+	Stay()
+}
+
+// proofs is told of all fencings.
+type proofs interface {
+	BeginFencing(node string, from pair.Source) (end func(*command.Fencing))
+	Outlast(ctx context.Context, node string) (_ context.Context, release func())
+	Heard(node string) (boot uint64, lately bool)
+	AwaitAlone(context.Context) error
+}
+
+// sourceOf says whose word a client's fencing is. A person's counts as a confirmation.
+func sourceOf(client string) pair.Source {
+	if client == ownClient {
+		return pair.Device
+	}
+	return pair.Administrator
+}
+
+// connectPair makes the partner. It calls the parts that are made later only while the node runs.
+func (n *Node) connectPair(marks partner.Marks, post func(controller.Event), hurry chan struct{}) {
 	cfg := &n.cfg
-	return partner.New(partner.Config{
+	n.pairNews = wake.NewQueue[pair.Report]()
+	n.partner = partner.New(partner.Config{
 		Name: n.name, Incarnation: n.incarnation, Timing: n.timing, Clock: n.clock, Log: n.log, Store: n.store, Fabric: cfg.Fabric,
 		Right: n.right, Executor: n.exec, Wire: cfg.Wire, Marks: marks, Without: cfg.rules.pair,
 		Call: func(ctx context.Context, node, path string, in, out any) error {
@@ -57,6 +97,13 @@ func (n *Node) newPartner(marks partner.Marks, post func(controller.Event), hurr
 		Hurry: func() { wake.Nudge(hurry) },
 		Tell:  n.pairNews.Post,
 	})
+	n.regime, n.known = n.partner.Regime, n.partner.Known
+}
+
+func (n *Node) runPair(ctx context.Context) { n.partner.Run(ctx) }
+
+func (n *Node) routePair(mux *http.ServeMux) {
+	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
 }
 
 // tellOfPair turns the pair's news into alerts and events.
@@ -87,11 +134,15 @@ func (n *Node) takeMeeting(r *http.Request, theirs partner.Side) (int, any) {
 }
 
 // Pair describes this node's pair; false if it is not in one.
-func (n *Node) Pair() (pair.Report, bool) { return n.partner.Report() }
+func (n *Node) Pair() (pair.Report, bool) {
+	r := n.regime()
+	return r.Report, r.Paired
+}
 
 // describePair adds the pair to a status.
 func (o *overview) describePair(s *api.Status) {
-	if r, paired := o.partner.Report(); paired {
+	regime := o.regime()
+	if r := regime.Report; regime.Paired {
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
 		s.Warnings = append(s.Warnings, r.Warnings()...)
 		if r.Trouble() {
@@ -118,24 +169,24 @@ func pairSentence(r pair.Report, c *cib.CIB) string {
 // discarded are sentences about configurations that this machine has given up.
 func (o *overview) discarded() (all []string) {
 	for _, path := range o.store.Discarded() {
-		all = append(all, "The two nodes ran independently while they were out of contact, so "+o.name+" discarded its configuration. A copy is saved in "+path+
+		all = append(all, o.name+" discarded its configuration, because the two nodes ran independently or "+o.name+" was restored from a snapshot. A copy is saved in "+path+
 			`: use "crm_diff" to compare the copy with the current configuration, reapply the changes that you need, and delete the file.`)
 	}
 	return all
 }
 
 // refuseWaiting returns an error while this machine of a pair waits for its peer or for proof, also after a boot alone.
-func refuseWaiting(p *partner.Partner) error {
-	if r, paired := p.Report(); paired && pair.Waits(r.Shown()) {
-		return &api.Error{Code: api.CodeQuorum, Message: r.Sentence()}
+func (s *self) refuseWaiting() error {
+	if r := s.regime(); r.Waits {
+		return &api.Error{Code: api.CodeQuorum, Message: r.Report.Sentence()}
 	}
 	return nil
 }
 
 // refuseApart returns an error while this machine of a pair can take no changes.
-func refuseApart(p *partner.Partner) error {
-	if r, _ := p.Report(); r.State.Apart() {
-		return &api.Error{Code: api.CodeQuorum, Message: r.Sentence()}
+func (s *self) refuseApart() error {
+	if r := s.regime(); r.RefusesChanges {
+		return &api.Error{Code: api.CodeQuorum, Message: r.Report.Sentence()}
 	}
 	return nil
 }

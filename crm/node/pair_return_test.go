@@ -98,7 +98,7 @@ func hitTwice(t *testing.T, options []string, first mishap, one string, after ti
 		time.Sleep(8 * time.Second)
 		c.repair()
 		c.until("they meet", func() bool {
-			return slices.Contains([]pair.State{pair.Meeting, pair.Newcomer, pair.Together}, c.nodes[one].partner.State())
+			return slices.Contains([]pair.State{pair.Meeting, pair.Newcomer, pair.Together}, c.nodes[one].regime().Report.State)
 		})
 		time.Sleep(after)
 		second.do(c, c.nodes[other])

@@ -67,13 +67,13 @@ func (n *testNode) knows(name string) bool { return n.CIB().Section("crm_config"
 
 func (n *testNode) reaches(s pair.State) {
 	n.c.t.Helper()
-	n.c.until(n.name+" is "+s.String(), func() bool { return n.partner.State() == s })
+	n.c.until(n.name+" is "+s.String(), func() bool { return n.regime().Report.State == s })
 }
 
 func (c *testCluster) together() {
 	c.t.Helper()
 	c.until("the two are together", func() bool {
-		return c.nodes["a"].partner.State() == pair.Together && c.nodes["b"].partner.State() == pair.Together && c.settled() && !c.dc().Store().DC().Apart
+		return c.nodes["a"].regime().Report.State == pair.Together && c.nodes["b"].regime().Report.State == pair.Together && c.settled() && !c.dc().Store().DC().Apart
 	})
 }
 
@@ -515,8 +515,8 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 		c.stays("db", "b")
 
 		c.sever()
-		time.Sleep(time.Second)
 		for _, turn := range [][2]*testNode{{b, a}, {a, b}} {
+			time.Sleep(time.Second)
 			if err := errors.Join(turn[0].confirm(turn[1].name), turn[0].leaveNote("by-"+turn[0].name)); err != nil {
 				t.Fatal(err)
 			}
@@ -871,14 +871,14 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 func TestPairIgnoresWordOfAnEarlierBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := couple(t, noFencing...)
-		succeeded := b.partner.Witness("a")
+		succeeded := b.partner.BeginFencing("a", pair.Device)
 		a.powerOff()
 		time.Sleep(time.Second)
 		a.start(nil)
 		c.together()
 		c.runsOn("db", "a")
 		c.sever()
-		succeeded(command.Fencing{At: time.Now()})
+		succeeded(&command.Fencing{At: time.Now()})
 		c.stays("db", "a")
 	})
 }

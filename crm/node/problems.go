@@ -65,8 +65,8 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	l.mu.Lock()
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(v.started) < startsWithin
 	l.mu.Unlock()
-	if r, paired := v.partner.Report(); paired {
-		f.Pair = &r
+	if r := v.regime(); r.Paired {
+		f.Pair = &r.Report
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
 	found = health.Find(f)
@@ -83,8 +83,8 @@ func (l *lookout) own() []problem.Problem {
 	all := slices.Concat(v.cfg.Problems(), l.teller.Undelivered(),
 		l.fault("disk", "The disk on node "+v.name+" is full or hung", v.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
-	if r, paired := v.partner.Report(); paired {
-		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Warnings()...)...)
+	if r := v.regime(); r.Paired {
+		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}

@@ -11,7 +11,6 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/lease"
-	"systole/crm/pair"
 	"systole/crm/status"
 )
 
@@ -31,7 +30,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 		s := h.store.Snapshot()
 		online := command.RecordOf(s.CIB, name).Online
 		switch {
-		case !h.store.DC().Active && asked && h.partner.State() != pair.Unpaired: // the peer's resignation begins a new term
+		case !h.store.DC().Active && asked && h.regime().Paired: // the peer's resignation begins a new term
 		case !h.store.DC().Active || h.store.DC().Apart:
 			return nil, &api.Error{Code: api.CodeNoDC, Message: "this node is no longer the DC: try again"}
 		case command.RecordOf(s.CIB, name).Silent():

@@ -9,7 +9,6 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/lease"
-	"systole/crm/pair"
 	"systole/crm/wake"
 )
 
@@ -36,10 +35,10 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 	defer cancel()
 	for follows := time.Now(); d.right.Remaining() <= pause-pause/8; {
 		switch voters := d.store.Voters(); {
-		case d.partner.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
+		case d.vote.Pause(pause), d.store.OnlyVoter(), d.nothingToLose():
 			d.log.Info("restarting without the DC's permission: no DC is responding to this node")
 			return nil
-		case len(voters) == 2 && voters.Has(d.name) && d.partner.State() == pair.Unpaired: // there is no quorum without it
+		case len(voters) == 2 && voters.Has(d.name) && !d.regime().Paired: // there is no quorum without it
 			if d.right.Remaining() > 0 {
 				d.Stay()
 				return errors.New("restarting this node would stop the cluster, because the cluster has only two voters and has not yet switched to two-node mode. To keep resources running, run \"crm maintenance on\", then \"systemctl restart systoled\", then \"crm maintenance off\"")
@@ -65,7 +64,7 @@ func (d *departure) Restart(ctx context.Context, pause time.Duration) error {
 // Stay withdraws the request for a restart grant, and gives back one that this node has.
 func (d *departure) Stay() {
 	d.askFor(0)
-	d.partner.Stay()
+	d.vote.Stay()
 }
 
 // askFor sets the restart grant that the beats ask for.

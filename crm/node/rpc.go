@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"systole/crm/api"
 )
@@ -25,6 +26,7 @@ func (c caller) call(ctx context.Context, node, path string, in, out any) error 
 		return fmt.Errorf("request %s to %s failed: %w", path, node, err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+node+path, bytes.NewReader(body))
+	path, _, _ = strings.Cut(path, "?") // for messages
 	if err != nil {
 		return fmt.Errorf("request %s to %s failed: %w", path, node, err)
 	}

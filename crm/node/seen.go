@@ -28,7 +28,7 @@ func (s sight) hasQuorum() bool { return s.store.DC().Active || s.right.Remainin
 // lost, or what this node has stopped because of it. So this function changes the copy: have-quorum is 0, dc-uuid is empty, nodes that
 // gossip does not hear are offline, and this node's resources are as its executor knows them. The histories of other nodes stay as they were.
 func (s sight) of(copied store.Snapshot) *cib.CIB {
-	c := s.partner.Known(copied).CIB
+	c := s.known(copied).CIB
 	if s.hasQuorum() {
 		return c
 	}

@@ -9,7 +9,7 @@ import (
 	"systole/crm/controller"
 	"systole/crm/lease"
 	"systole/crm/options"
-	"systole/crm/partner"
+	"systole/crm/pair"
 	"systole/crm/right"
 	"systole/crm/store"
 )
@@ -23,7 +23,10 @@ type self struct {
 	clock       lease.Clock
 	log         *slog.Logger
 	store       *store.Store
-	partner     *partner.Partner
+	// regime returns the rules under which the node works at this moment, as one of two or of a majority.
+	regime func() pair.Regime
+	// known completes a snapshot, for a daemon that has read its log but could not apply it.
+	known func(store.Snapshot) store.Snapshot
 }
 
 // cib returns this node's copy of the CIB.
@@ -31,7 +34,7 @@ func (s *self) cib() *cib.CIB { return s.store.Snapshot().CIB }
 
 // lastKnown returns the newest CIB that this node has. A daemon that starts without a majority has applied nothing of its log.
 func (s *self) lastKnown() *cib.CIB {
-	known := s.partner.Known(s.store.Snapshot())
+	known := s.known(s.store.Snapshot())
 	if known.Index == 0 {
 		if c, _, err := s.store.Tail(); err == nil {
 			return c
@@ -49,9 +52,9 @@ func optionsOf(c *cib.CIB) options.Options { return options.Read(c.Configuration
 // nextIncarnation returns the number of this run of the daemon. It is always higher than all earlier ones, even if the clock
 // was set back. The upper bits name the boot, the lower [controller.RestartBits] count the runs in it. A run takes
 // over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in
-// milliseconds, because a virtual machine may boot twice in a second.
-func (s *self) nextIncarnation(kept right.Kept, sameBoot bool) (uint64, error) {
-	recorded := s.record().Incarnation
+// milliseconds, because a virtual machine may boot twice in a second. outlived is a run that only another node remembers.
+func (s *self) nextIncarnation(kept right.Kept, sameBoot bool, outlived uint64) (uint64, error) {
+	recorded := max(s.record().Incarnation, outlived)
 	if sameBoot && kept.Incarnation >= recorded {
 		return kept.Incarnation + 1, nil
 	}

@@ -9,7 +9,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/fencing"
-	"systole/crm/partner"
 	"systole/crm/store"
 	"systole/crm/transport"
 )
@@ -64,7 +63,7 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathReload, handle(n.intake.takeReload))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))
-	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
+	n.routePair(mux)
 	mux.Handle("POST "+pathAttribute, handle(func(r *http.Request, w attrWish) (int, any) {
 		w.Update.User = r.FormValue("user")
 		return http.StatusOK, n.api.attributes.apply(w)
@@ -82,7 +81,8 @@ func (n *Node) rpcRoutes() http.Handler {
 	}))
 	mux.HandleFunc("POST /rpc/done", func(http.ResponseWriter, *http.Request) {}) // this release reads the same from the log
 	mux.Handle("POST /rpc/fence", handle(func(r *http.Request, call fencing.Call) (int, any) {
-		return http.StatusOK, n.api.fences.here(r.Context(), call)
+		call.Reason = r.FormValue("reason")
+		return http.StatusOK, n.api.fences.forDC(r.Context(), call)
 	}))
 	if n.admin.Peers != nil {
 		mux.Handle(n.admin.Prefix, n.admin.Peers)

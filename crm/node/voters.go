@@ -10,7 +10,6 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/pair"
 	"systole/crm/store"
 )
 
@@ -72,7 +71,7 @@ func (e *electorate) next(peers map[string]store.Peer) (store.MemberChange, bool
 			p.Leaving = r.Online && leaves(r) && !command.IsWitness(node) && !e.rules.keepsVote // a witness was placed for its vote, and would not get it back
 		} else {
 			_, removing := e.removing.Load(name)
-			p.Leaving = removing || leaves(r) || e.partner.Resigned(name)
+			p.Leaving = removing || leaves(r) || e.regime().Resigned == name
 		}
 		peers[name] = p
 	}
@@ -130,7 +129,7 @@ func (e *electorate) retire(ctx context.Context, name string) (release func(), e
 		return release, err
 	}
 	for _, s := range e.store.Servers() {
-		if s.Node == name && s.Voter && e.partner.State() == pair.Unpaired { // the other machine of a pair resigns by itself
+		if s.Node == name && s.Voter && !e.regime().Paired { // the other machine of a pair resigns by itself
 			return release, refusedVote(e.store.Demote(ctx, s.ID))
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"systole/crm/controller"
 	"systole/crm/events"
 	"systole/crm/lease"
-	"systole/crm/pair"
 	"systole/crm/partner"
 	"systole/crm/problem"
 	"systole/crm/right"
@@ -28,7 +27,7 @@ import (
 // New makes a node and opens its store. The node does nothing before Run.
 func New(cfg Config) (*Node, error) {
 	cfg.setDefaults()
-	n := &Node{cfg: cfg, pairNews: wake.NewQueue[pair.Report]()}
+	n := &Node{cfg: cfg}
 	if cfg.Alerts != nil {
 		n.alerts = alerts.NewTeller()
 	}
@@ -53,7 +52,11 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Right != nil {
 		kept, sameBoot = cfg.Right.Load() // a daemon that was only restarted takes over the rest of the lease
 	}
-	if n.incarnation, err = n.nextIncarnation(kept, sameBoot); err != nil {
+	outlived, err := partner.Outlived(st)
+	if err != nil {
+		return nil, err
+	}
+	if n.incarnation, err = n.nextIncarnation(kept, sameBoot, outlived); err != nil {
 		return nil, err
 	}
 	marks, err := partner.ReadMarks(st, n.incarnation)
@@ -116,13 +119,13 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
-	n.partner = n.newPartner(marks, post, hurry)
+	n.connectPair(marks, post, hurry)
 
 	electorate := &electorate{self: me, want: cfg.Voters, rules: cfg.rules}
-	n.departure = &departure{self: me, voters: electorate, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
+	n.departure = &departure{self: me, voters: electorate, vote: n.partner, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
 		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
 	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
-	n.heart = &heart{self: me, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
+	n.heart = &heart{self: me, pulses: n.partner, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
 		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
@@ -131,7 +134,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
 	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
-	fences := &fences{self: me, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
+	fences := &fences{self: me, proofs: n.partner, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: wake.NewQueue[command.Told]()}
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}

@@ -9,13 +9,14 @@ import (
 )
 
 func FuzzDecode(f *testing.F) {
-	f.Add(Pulse{Stamp: Stamp{7, 1}, State: Waiting, Weight: Weight{1, 2}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
+	f.Add(Pulse{Stamp: Stamp{7, 1}, State: Waiting, Standing: Standing{Weight: Weight{1, 2}}, Since: 3, Echo: Stamp{4, 5}, Deaf: time.Second}.Encode())
 	f.Add([]byte("P"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := Decode(b)
 		if err != nil {
 			return
 		}
+		p.Brief = false
 		again, err := Decode(p.Encode())
 		if err != nil || again != p || p.State.String() == "" {
 			t.Errorf("%+v became %+v, %v", p, again, err)
@@ -25,9 +26,14 @@ func FuzzDecode(f *testing.F) {
 
 // Other releases read this.
 func TestPulseOnTheWire(t *testing.T) {
-	p := Pulse{Stamp: Stamp{1, 2}, State: Resigned, Weight: Weight{3, 4}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8}
+	p := Pulse{Stamp: Stamp{1, 2}, State: Listening, Standing: Standing{Weight{3, 4}, true, false}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8,
+		NoTieBreaker: true, History: History{9, 10, 11, true}}
 	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
-	want := "P" + n(1) + n(2) + "\x0b" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
+	head := "P" + n(1) + n(2) + "\x09" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
+	want := head + "\x0d\x01\x00\x00\x01" + n(9) + n(10) + n(11) + "\x01"
+	if got, err := Decode([]byte(head)); !got.Brief || got.State != Alone || got.Weight != p.Weight || err != nil {
+		t.Errorf("a pulse of 1.0.0 is read as %+v, %v", got, err)
+	}
 	if got := p.Encode(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -67,39 +73,21 @@ func TestEar(t *testing.T) {
 		"an earlier release":      {func(e *Ear) { beats(e, 0) }, 400 * ms, 0, InTouch, true},
 		"gone back to one":        {func(e *Ear) { heard(e, 0, 2, 0); beats(e, 6) }, 400 * ms, 0, InTouch, true},
 	} {
-		e, f := NewEar(timing, 9, start), Facts{}
+		e := NewEar(timing, 9, start)
 		c.story(&e)
-		if e.Tell(start+c.at, c.grace, &f); f.Contact != c.contact || f.Older != c.older {
+		if f := e.Hearing(start+c.at, c.grace, Names{}); f.Contact != c.contact || f.Older != c.older {
 			t.Errorf("%s: contact %d, older %v; want %d, %v", name, f.Contact, f.Older, c.contact, c.older)
 		}
 	}
 }
 
 func TestEchoMustBeLaterThanAResignation(t *testing.T) {
-	e, f := NewEar(lease.Default(), 9, 0), Facts{}
+	e := NewEar(lease.Default(), 9, 0)
 	resigned, after := e.Next(0, Pulse{State: Resigned}), e.Next(0, Pulse{State: Newcomer})
 	for seq, echo := range []Stamp{{8, 100}, resigned.Stamp, after.Stamp} {
 		e.Hear(0, Pulse{Stamp: Stamp{5, uint64(seq + 1)}, Echo: echo})
-		if e.Tell(0, 0, &f); f.Current != (echo == after.Stamp) {
+		if f := e.Hearing(0, 0, Names{}); f.Current != (echo == after.Stamp) {
 			t.Errorf("the echo %v is current: %v", echo, f.Current)
-		}
-	}
-}
-
-func TestWhoFencesWhen(t *testing.T) {
-	if !First("b", Weight{1, 1}, "a", Weight{0, 9}) || !First("b", Weight{1, 2}, "a", Weight{1, 1}) || !First("a", Weight{}, "b", Weight{}) || First("b", Weight{}, "a", Weight{}) {
-		t.Error("the order is not: promoted resources, resources, the lower name")
-	}
-	s, timing := Settings{Delay: time.Minute}, lease.Default()
-	for r, want := range map[Race]time.Duration{
-		{First: true}:                   0,
-		{}:                              time.Minute,
-		{Dead: true}:                    0,
-		{Dead: true, Contact: OneWay}:   time.Minute,
-		{First: true, Contact: InTouch}: timing.Patience,
-	} {
-		if got := s.Wait(r, timing); got != want {
-			t.Errorf("%+v waits %v, want %v", r, got, want)
 		}
 	}
 }

@@ -7,8 +7,7 @@ import "fmt"
 // Report is one machine's view of the pair.
 type Report struct {
 	Node, Peer string
-	// Was is the state before State, in the report of a change.
-	State, Was State
+	State      State
 	Facts      Facts
 	// Failure is why the last attempt to fence the peer failed; "" if none has.
 	Failure string
@@ -36,6 +35,7 @@ const (
 // The states that people see.
 const (
 	ShownTogether    = "together"
+	ShownJoining     = "joining"
 	ShownWaiting     = "waiting"
 	ShownAlone       = "alone"
 	ShownProvisional = "alone without proof"
@@ -45,8 +45,10 @@ const (
 // Shown is the state that people see.
 func (r Report) Shown() string {
 	switch s := r.State; {
-	case s == Together, s == Newcomer && r.Facts.Contact == InTouch:
+	case s == Together:
 		return ShownTogether
+	case s == Newcomer && r.Facts.Contact == InTouch, s == Listening && !r.Facts.Forsaken():
+		return ShownJoining
 	case s.Sole():
 		return ShownAlone
 	case s == Provisional:
@@ -60,29 +62,40 @@ func (r Report) Shown() string {
 // Waits says whether a machine that shows this state goes on only with its peer, or with proof that the peer is off.
 func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownProvisional }
 
-// News says whether a change is worth an event and an alert.
-func (r Report) News() bool {
+// News says whether what has changed since a decision is worth an event and an alert.
+func (r Report) News(before Decision) bool {
+	was := before.State
+	if r.State == was {
+		booted := was == Newcomer || was == Listening
+		return booted && r.Facts.Forsaken() && !before.Facts.Forsaken()
+	}
 	switch r.State {
 	case Waiting:
-		return r.Was == Together
-	case Isolated, Yielded, Provisional, Overruled:
+		return was == Together
+	case Isolated, Yielded, Provisional, Overruled, Removed:
 		return true
 	case Alone:
-		return r.Was == Proven
+		return was == Proven || before.Facts.Forsaken()
 	case Together:
-		return r.Was == Alone || r.Was == Meeting && r.Node < r.Peer
+		return was == Alone || (was == Meeting && r.Node < r.Peer)
 	}
 	return false
 }
 
 // Trouble says whether a person must know.
 func (r Report) Trouble() bool {
-	return r.Shown() != ShownTogether && r.Shown() != ShownLeaving && !r.Facts.peerIs(Resigned)
+	switch r.Shown() {
+	case ShownTogether, ShownLeaving:
+		return false
+	case ShownJoining:
+		return r.Facts.Stuck
+	}
+	return !r.Facts.peerIs(Resigned)
 }
 
 // ByItself says whether a machine that waits will go on without a person.
 func (r Report) ByItself() bool {
-	return r.State == Meeting || r.State == Overruled || r.Facts.Fencing && r.Facts.Armed && r.State != Isolated
+	return r.State == Meeting || r.State == Overruled || r.State.mayFence(r.Facts)
 }
 
 // Sentence says where the pair stands, and what happens next or what a person can do.
@@ -92,7 +105,7 @@ func (r Report) Sentence() string {
 	switch {
 	case r.Failure != "":
 		next = "Fencing has failed (%[3]s) and is being retried. " + next
-	case f.Fencing && f.Armed && r.State != Isolated:
+	case r.State.mayFence(f):
 		next = `%[1]s will fence %[2]s. If the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	}
 	var text string
@@ -103,6 +116,16 @@ func (r Report) Sentence() string {
 		text = "%[1]s and %[2]s are in contact with each other. If %[2]s fails, %[1]s will not take over, because %[1]s cannot reach a tie-breaker."
 	case r.Shown() == ShownTogether:
 		text = "%[1]s and %[2]s are in contact with each other. " + Settings{Fencing: f.Fencing, Takeover: f.Takeover}.Outlook(r.Means)
+	case s == Listening:
+		text = r.whyListening(next)
+	case r.Shown() == ShownJoining && f.Stuck:
+		text = "%[1]s receives heartbeats from %[2]s but cannot join it, so nothing would fail over to %[1]s. " +
+			"Check the TCP connection between them, and the disks of both nodes."
+	case r.Shown() == ShownJoining:
+		text = "%[1]s is joining %[2]s, and cannot take over until it has caught up."
+	case s == Removed:
+		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " +
+			"To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
 	case s.Sole():
 		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
@@ -112,10 +135,11 @@ func (r Report) Sentence() string {
 	case s == Meeting:
 		text = "%[1]s is in contact with %[2]s again. Before normal operation resumes, any resource that is running on both nodes will be stopped on one of them."
 	case s == Overruled:
-		text = "%[1]s and %[2]s have each been running without the other. %[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s."
-	case s == Isolated:
+		text = "%[1]s will stop its resources, save a copy of its configuration and rejoin %[2]s, which has the newer cluster state. " +
+			"Either each has been running without the other, or %[1]s was restored from a snapshot."
+	case s == Isolated, s == Waiting && f.cutOff():
 		text = "%[1]s can reach neither %[2]s nor a tie-breaker (%[4]s), so it will not fence %[2]s, take over resources or accept configuration changes. "
-		if f.Takeover > Nothing {
+		if s == Isolated && f.Takeover > Nothing {
 			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
 		text += "Check the network on %[1]s. If that network is working, "
@@ -136,6 +160,20 @@ func (r Report) Sentence() string {
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
 	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers)
+}
+
+// whyListening is the format of the sentence of a machine that was alone before its boot. next is what a person can do.
+func (r Report) whyListening(next string) string {
+	const waits = "%[1]s starts nothing, because %[2]s may have taken over while %[1]s was off: "
+	switch f := r.Facts; {
+	case !f.Forsaken():
+		return "%[1]s has just booted, and is checking whether %[2]s has taken over in the meantime."
+	case f.Addresses == Answered:
+		return waits + "a virtual IP is in use on the network. Check the links between the two nodes first. " + next
+	case f.TieBreaker == Unanswered:
+		return waits + "neither %[2]s nor a tie-breaker (%[4]s) answers. Check the network on %[1]s first. " + next
+	}
+	return waits + "the network on %[1]s is not up. " + next
 }
 
 // Warnings are sentences about tie-breakers that would prevent a takeover, although nothing has failed yet.

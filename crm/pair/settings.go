@@ -2,14 +2,16 @@ package pair
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
-	"systole/crm/lease"
+	"systole/crm/cib"
+	"systole/crm/effective"
 	"systole/crm/options"
 )
 
-// This file reads the options of a pair, and has the times that follow from them. None of these times matters for proof.
+// This file reads the options of a pair.
 
 // Reach is what a machine takes without proof.
 type Reach uint8
@@ -31,8 +33,12 @@ type Settings struct {
 	Fencing     bool
 	Takeover    Reach
 	TieBreakers []string
-	// Delay is how long the lighter machine waits before it fences.
+	// Delay is how long each machine leaves the other to cut its power.
 	Delay time.Duration
+	// DeviceDelay is how long the devices wait before they fence the peer, PeerDeviceDelay before they fence this machine.
+	DeviceDelay, PeerDeviceDelay time.Duration
+	// Until is when a rule about the date changes an option; zero for never.
+	Until time.Time
 }
 
 // defaultDelay is longer than a management controller needs to cut the power.
@@ -50,27 +56,26 @@ func Read(o options.Options) Settings {
 	return s
 }
 
-// Race is what decides when a machine on a branch fences.
-type Race struct {
-	First bool
-	// Dead says that there are independent signs of the peer's death.
-	Dead    bool
-	Contact Contact
+// Configure returns the settings that are in force. In maintenance of the cluster nobody is fenced. A node in maintenance neither stops
+// nor starts anything, so neither machine takes or gives up anything without proof.
+func Configure(root *cib.Element, now time.Time) Settings {
+	configuration := root.Child("configuration")
+	o := options.Read(configuration, now)
+	s := Read(o)
+	switch {
+	case o.Maintenance():
+		s.Fencing, s.Takeover = false, Nothing
+	case s.Takeover > Nothing && nodeInMaintenance(root, now):
+		s.Takeover = Nothing
+	}
+	s.Until = o.Until
+	return s
 }
 
-// Wait is how long after parting the machine fences.
-func (s Settings) Wait(r Race, t lease.Timing) (wait time.Duration) {
-	if r.Contact == InTouch { // they try to meet first
-		wait = t.Patience
-	}
-	if !r.First && !(r.Dead && r.Contact == Silent) {
-		wait += s.Delay
-	}
-	return wait
+// nodeInMaintenance leaves the resources unread: there may be thousands, and a pulse must not be late.
+func nodeInMaintenance(root *cib.Element, now time.Time) bool {
+	configuration := root.Child("configuration")
+	nodes := configuration.WithChildren(slices.Collect(configuration.Each("nodes"))...)
+	v := effective.Read(root.ReplaceChild(slices.Index(root.Children(), configuration), nodes), now)
+	return slices.ContainsFunc(v.Nodes(), func(node effective.Attributes) bool { return effective.InMaintenance(node) })
 }
-
-// BootWait is how long a daemon that has just started listens for its peer before it serves addresses alone.
-func BootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
-
-// ClaimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
-func ClaimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }

@@ -27,33 +27,26 @@ func (p *Partner) readTail(ctx context.Context) {
 }
 
 // keepBranch begins the branch if there is none, and gives it the scope of the state.
-func (p *Partner) keepBranch(now time.Duration, s pair.State, f pair.Facts, n news, peer string) {
+func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 	was := p.scope // only the loop changes it
 	if was == nil {
 		if was = p.beginBranch(n, peer); was == nil {
 			return
 		}
 	}
-	giveUp := func(node string) time.Duration {
-		return command.RecordOf(p.cfg.Store.Snapshot().CIB, node).Promise.GiveUp
-	}
-	ripe := was.Takes == pair.Everything || now-p.barred >= p.cfg.Timing.DetectWithin+giveUp(peer)+p.ceded
-	scope := s.Scope(pair.Scope{Self: was.Self, Peer: peer, Own: was.Own}, f, ripe)
-	if scope.GivesUp > pair.Nothing {
-		p.ceded = max(p.ceded, giveUp(was.Self))
-	}
+	scope := d.State.Scope(pair.Scope{Self: was.Self, Peer: peer, Own: was.Own}, d.Facts, d.Ripe)
 	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp {
 		return
 	}
 	p.change(func() { p.scope = &scope })
-	p.jobs.keep("take", false, nil)
+	p.jobs.end("take")
 	p.jobs.keep("take", true, func(ctx context.Context) { p.take(ctx, scope) })
 }
 
 // beginBranch returns the first scope; nil if the log cannot be read.
 func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 	c, index := n.tail, n.tailAt
-	if p.cfg.Store.Stats().LastIndex != index || p.cfg.Store.Snapshot().Index > 0 {
+	if p.cfg.Store.LastIndex() != index || p.cfg.Store.Snapshot().Index > 0 {
 		var err error
 		if c, index, err = p.cfg.Store.Tail(); err != nil {
 			p.cfg.Log.Debug("this node cannot yet continue without its peer", "err", err)
@@ -118,7 +111,7 @@ func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 
 // endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.
 func (p *Partner) endBranch() {
-	p.jobs.keep("take", false, nil)
+	p.jobs.end("take")
 	if c := p.cfg.Store.EndBranch(); c != nil {
 		p.carried = changes(command.RecordOf(p.cfg.Store.Snapshot().CIB, p.cfg.Name), command.RecordOf(c, p.cfg.Name))
 	}
@@ -183,20 +176,10 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 	})
 }
 
-// Scope returns what this machine may run while it is on a branch; false if it is not.
-func (p *Partner) Scope() (pair.Scope, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.scope == nil {
-		return pair.Scope{}, false
-	}
-	return *p.scope, true
-}
-
 // Planner returns a planner that keeps to the scope of a branch.
 func (p *Partner) Planner(plan controller.Planner) controller.Planner {
 	return func(c *cib.CIB, now time.Time) (controller.Plan, error) {
-		if scope, apart := p.Scope(); apart {
+		if scope := p.Regime().Scope; scope != nil {
 			c = scope.Input(c, now)
 		}
 		return plan(c, now)

@@ -6,18 +6,23 @@ import (
 	"time"
 
 	"systole/crm/controller"
+	"systole/crm/pair"
 	"systole/crm/store"
 	"systole/crm/wake"
 )
 
-// This file keeps the marks that the next run of the daemon must know. Two of them hold for one boot only, so the disk has the number of that boot.
+// This file keeps the marks that the next run of the daemon must know. Some of them hold for one boot only, so the disk has the number of that boot.
 
 // The names of the store's notes.
 const (
-	noteArmed = "armed"
-	noteDirty = "dirty"
-	noteSince = "alone"
-	noteProbe = "probe" // only shows that the disk takes writes
+	noteArmed    = "armed"
+	noteDirty    = "dirty"
+	noteSince    = "alone"
+	noteWaited   = "waited"
+	noteFresh    = "proven"
+	noteShared   = "shared"
+	noteOutlived = "outlived"
+	noteProbe    = "probe" // only shows that the disk takes writes
 )
 
 // Marks are what earlier runs of the daemon have noted.
@@ -26,14 +31,52 @@ type Marks struct {
 	Armed bool
 	Dirty bool   // rule P9
 	Since uint64 // when this machine last went alone
+	pair.History
 }
 
 // ReadMarks reads the marks for a run of the daemon.
-func ReadMarks(s *store.Store, incarnation uint64) (Marks, error) {
-	armed, err1 := s.Note(noteArmed)
-	dirty, err2 := s.Note(noteDirty)
-	since, err3 := s.Note(noteSince)
-	return Marks{armed == controller.Boot(incarnation), dirty == controller.Boot(incarnation), since}, errors.Join(err1, err2, err3)
+func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
+	note := func(name string) uint64 {
+		n, failure := s.Note(name)
+		err = errors.Join(err, failure)
+		return n
+	}
+	boot := controller.Boot(incarnation)
+	m = Marks{Armed: note(noteArmed) == boot, Dirty: note(noteDirty) == boot, Since: note(noteSince)}
+	m.History = pair.History{Shared: note(noteShared), Waited: time.Duration(note(noteWaited)), Fresh: note(noteFresh) == boot}
+	if seat, _ := seatOf(s); seat == pair.Voter { // a snapshot has only what is committed
+		m.Shared = max(m.Shared, s.Snapshot().Index)
+	}
+	return m, err
+}
+
+// Outlived returns a run of the daemon that the peer knows, and that was lost when this machine was restored; 0 if there is none.
+func Outlived(s *store.Store) (uint64, error) { return s.Note(noteOutlived) }
+
+// markProof notes what decides between two machines that have both gone alone.
+func (p *Partner) markProof(waited time.Duration, now time.Time) error {
+	since := uint64(now.UnixNano())
+	p.change(func() {
+		p.marks.Since = since
+		p.marks.Waited, p.marks.Fresh = waited, true
+	})
+	return errors.Join(p.cfg.Store.SetNote(noteSince, since), p.cfg.Store.SetNote(noteWaited, uint64(waited)), p.mark(noteFresh, true))
+}
+
+// keepShared saves History.Shared when the two have come together, and after each change of the configuration.
+func (p *Partner) keepShared(ctx context.Context) {
+	for ctx.Err() == nil {
+		snap := p.cfg.Store.Snapshot()
+		if p.await(ctx, func() bool { return p.marks.Shared >= snap.Index }) {
+			p.insist(ctx, "saving the pair's state to disk", func() error { return p.cfg.Store.SetNote(noteShared, snap.Index) })
+		}
+		for next := snap; ctx.Err() == nil && next.CIB.Configuration() == snap.CIB.Configuration(); next = p.cfg.Store.Snapshot() {
+			select {
+			case <-next.Next:
+			case <-ctx.Done():
+			}
+		}
+	}
 }
 
 // mark writes a note that holds for this boot.
@@ -63,8 +106,8 @@ func (p *Partner) insist(ctx context.Context, what string, step func() error) bo
 // keepArmed keeps the mark on the disk as the loop wants it.
 func (p *Partner) keepArmed(ctx context.Context) {
 	for wanted := true; p.insist(ctx, "saving the pair's state to disk", func() error { return p.mark(noteArmed, wanted) }); wanted = !wanted {
-		p.change(func() { p.marks.Armed = wanted || p.wanted })
-		if !p.await(ctx, func() bool { return p.wanted != wanted }) {
+		p.change(func() { p.marks.Armed = wanted || p.decision.Duties.Arm })
+		if !p.await(ctx, func() bool { return p.decision.Duties.Arm != wanted }) {
 			return
 		}
 	}

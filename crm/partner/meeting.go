@@ -2,10 +2,12 @@ package partner
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"systole/crm/harm"
 	"systole/crm/pair"
+	"systole/crm/transport"
 	"systole/crm/wake"
 	"systole/resources"
 	"systole/resources/executor"
@@ -18,16 +20,23 @@ const PathMeet = "/rpc/pair/meet"
 
 // Side is one machine's part of a meeting.
 type Side struct {
-	Pulse pair.Pulse `json:"pulse"`
+	Head pair.Head  `json:"pulse"`
+	Tail *pair.Tail `json:"tail,omitempty"`
 	// Runs are the instances here that must not run, or not be promoted, on the other machine too.
 	Runs []string `json:"runs"`
 }
+
+func (s Side) pulse() pair.Pulse { return s.Head.Join(s.Tail) }
 
 // side fails if the disk takes no writes: such a machine cannot share a log.
 func (p *Partner) side() (Side, error) {
 	err := p.mark(noteProbe, true)
 	p.mu.Lock()
-	s := Side{Pulse: p.sent}
+	head, tail := p.sent.Split()
+	s := Side{Head: head, Tail: &tail}
+	if p.ear.Last.Brief { // it refuses a request with a field that it does not know
+		s.Tail = nil
+	}
 	p.mu.Unlock()
 	for _, a := range p.exclusive() {
 		s.Runs = append(s.Runs, a.ID)
@@ -55,52 +64,63 @@ func (p *Partner) Answer(ctx context.Context, from string, theirs Side) (Side, e
 	if !p.cfg.Executor.Loaded(ctx) { // before that, nothing seems to run here
 		return Side{}, executor.ErrClosed
 	}
-	p.hear(from, theirs.Pulse, (*pair.Ear).Learn)
+	p.hear(from, theirs.pulse(), (*pair.Ear).Learn)
 	return p.side()
 }
 
+// knock calls a silent peer again and again. One that has removed this machine sends no pulses, but refuses its certificate.
+func (p *Partner) knock(ctx context.Context, peer string) {
+	refused := func() bool {
+		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())
+		defer cancel()
+		conn, err := p.cfg.Fabric.Dial(asking, peer, transport.ProtoRPC)
+		if err == nil {
+			conn.Close()
+		}
+		return errors.Is(err, transport.ErrDisowned) || errors.Is(err, transport.ErrApart)
+	}
+	if wake.Until(ctx, retryAfter, refused) {
+		p.change(func() { p.disowned = true })
+	}
+}
+
 // meet talks with the peer again and again, and reports each outcome to the loop.
-func (p *Partner) meet(ctx context.Context, peer string) {
-	if !p.await(ctx, func() bool { return p.sent.State == p.state }) {
+func (p *Partner) meet(ctx context.Context, n pair.Names) {
+	if !p.await(ctx, func() bool { return p.sent.State == p.decision.State }) {
 		return
 	}
 	for pause := p.cfg.Timing.Beat; ; pause = min(2*pause, p.cfg.Timing.DetectWithin) {
-		talk := p.talkWith(ctx, peer)
-		p.change(func() {
-			if ctx.Err() == nil {
-				p.talk = talk
-			}
-		})
+		talk := p.talkWith(ctx, n)
+		p.tell(ctx, func() { p.talk = talk })
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
 	}
 }
 
-func (p *Partner) talkWith(ctx context.Context, peer string) pair.Talk {
+func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 	var theirs Side
 	mine, err := p.side()
 	if err == nil {
 		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())
-		err = p.cfg.Call(asking, peer, PathMeet, mine, &theirs)
+		err = p.cfg.Call(asking, n.Peer, PathMeet, mine, &theirs)
 		cancel()
 	}
 	if err != nil {
 		p.cfg.Log.Debug("could not rejoin the peer", "err", err)
 		return pair.Unreached
 	}
-	p.hear(peer, theirs.Pulse, (*pair.Ear).Learn)
+	p.hear(n.Peer, theirs.pulse(), (*pair.Ear).Learn)
 	twice := slices.DeleteFunc(p.exclusive(), func(a *executor.Active) bool { return !slices.Contains(theirs.Runs, a.ID) })
-	switch its := theirs.Pulse; {
-	case mine.Pulse.State != pair.Meeting || its.State.Apart() || its.State == pair.Proven:
-	case its.State == pair.Alone:
-		if p.cfg.Executor.StopAll(ctx, peer+" has continued alone") == nil {
+	switch n.Settle(mine.pulse(), theirs.pulse(), len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
+	case pair.ShareTheLog:
+		return pair.Settled
+	case pair.StopEverything:
+		if p.cfg.Executor.StopAll(ctx, n.Peer+" has continued alone") == nil {
 			return pair.Settled
 		}
-	case len(twice) == 0, p.cfg.Without == pair.SettleFirst:
-		return pair.Settled
-	case its.State != pair.Meeting || !pair.First(p.cfg.Name, mine.Pulse.Weight, peer, its.Weight):
-		p.stop(ctx, twice, peer)
+	case pair.StopDuplicates:
+		p.stop(ctx, twice, n.Peer)
 	}
 	return pair.Unsettled
 }

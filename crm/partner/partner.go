@@ -1,4 +1,4 @@
-// Package partner is a machine's half of a pair. It gathers the facts for crm/pair, which makes every decision, and carries out the duties: it sends
+// Package partner is a machine's half of a pair. It observes for crm/pair, which makes every decision, and carries out the duties: it sends
 // pulses, keeps a branch, fences the peer, goes alone and meets the peer again. crm/node runs it on every node; it sleeps unless the cluster has two nodes.
 //
 // Its loop must never wait for the disk or the network, because a late pulse may get this machine fenced. Whatever takes time is a job.
@@ -42,7 +42,7 @@ type Config struct {
 	// Call sends a request to another node, and fails unless a log could pass too. Commit proposes an entry until the log has it.
 	Call   func(ctx context.Context, node, path string, in, out any) error
 	Commit func(context.Context, command.Entry) error
-	// Fence runs the fence devices; after a success it calls what [Partner.Witness] has returned.
+	// Fence runs the fence devices; it calls [Partner.BeginFencing].
 	Fence func(ctx context.Context, target, reason string) error
 	// Post hands an event to the controller, Hurry has a beat sent, Tell reports to people. None of them may wait.
 	Post  func(controller.Event)
@@ -55,40 +55,40 @@ type Config struct {
 // Partner is safe for concurrent use.
 type Partner struct {
 	cfg     Config
-	began   time.Duration
-	again   chan struct{} // wakes the loop
-	writing chan struct{} // taken while the mark Dirty changes; not a mutex, because the disk may hang
-	moved   wake.Bell     // rings after each step
+	again   chan struct{}      // wakes the loop
+	writing chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
+	moved   wake.Bell          // rings after each step
+	end     context.CancelFunc // of the jobs' life
 
-	mu     sync.Mutex
-	ear    pair.Ear
-	marks  Marks
-	wanted bool // the mark Armed, as it should be on the disk
-	state  pair.State
-	facts  pair.Facts
-	duties pair.Duties
-	peer   string
-	sent   pair.Pulse
-	scope  *pair.Scope   // nil without a branch
-	news                 // from jobs and callers
-	pause  time.Duration // of a restart without a grant
-	// tieBreakers are the configured ones, silent those that have not answered while the two were together.
-	tieBreakers, silent []string
-	own                 string // a tie-breaker that is an address of this machine
+	mu          sync.Mutex
+	ear         pair.Ear
+	marks       Marks
+	decision    pair.Decision
+	peer        string
+	sent        pair.Pulse
+	scope       *pair.Scope   // nil without a branch
+	pause       time.Duration // of a restart without a grant
+	tieBreakers []string
+	rehearsed   rehearsed
+	news
 
 	loop
 }
 
-// news is what others have found out for the next step.
+// news is what jobs and callers have found out for the next step.
 type news struct {
 	leaving  bool
-	proof    *proof
+	disowned bool
 	talk     pair.Talk
-	sight    sight
-	announce bool
+	survey   pair.Survey
 	tail     *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt   uint64
-	failure  string // why the last fencing failed
+
+	proof        pair.Proof
+	fenced       command.Fencing // the record of that proof
+	fencings     int             // of the peer, that are running
+	attemptEnded bool
+	failure      string // why the last attempt failed
 }
 
 // view is the newest CIB that is known. After a start the log is applied only when there is a leader.
@@ -101,35 +101,33 @@ func (n *news) view(snap store.Snapshot) *cib.CIB {
 
 // loop is what only the loop's goroutine uses.
 type loop struct {
+	machine  pair.Machine
 	jobs     jobs
-	stepped  time.Duration // when the last step was made
-	parted   time.Duration // when the machine was last secluded
-	joined   time.Duration // when that last ended
-	barred   time.Duration // when rule P7 last kept it from taking anything
-	ceded    time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
-	worked   time.Duration // when the shared log last worked
-	applied  uint64        // its index then
-	weight   pair.Weight
-	proven   *proof
+	stepped  time.Duration        // when the last step was made
 	carried  []command.AttrChange // what the last branch has changed
 	settings settings
 }
 
-// New makes the partner. It does nothing before Run.
+// New makes the partner. The store must not run yet, because its log may be one that the peer must not get.
 func New(cfg Config) *Partner {
-	now := cfg.Clock()
-	p := &Partner{cfg: cfg, began: now, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), ear: pair.NewEar(cfg.Timing, cfg.Incarnation, now),
-		marks: cfg.Marks, wanted: cfg.Marks.Armed, duties: pair.Duties{Ignore: cfg.Marks.Armed}}
-	p.stepped, p.worked = now, now
+	p := &Partner{cfg: cfg, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), marks: cfg.Marks}
+	p.stepped = cfg.Clock()
+	p.ear = pair.NewEar(cfg.Timing, cfg.Incarnation, p.stepped)
+	p.jobs.running = map[string]context.CancelFunc{}
+	p.jobs.life, p.end = context.WithCancel(context.Background())
+	seat, peer := seatOf(cfg.Store)
+	p.peer = peer
+	p.machine, p.decision = pair.Start(cfg.Timing, seat, cfg.Marks.Armed, cfg.Without)
+	p.leave(pair.Decision{}, p.decision)
 	return p
 }
 
 // Run works until ctx is done.
 func (p *Partner) Run(ctx context.Context) {
+	context.AfterFunc(ctx, p.end)
 	if !p.cfg.Executor.Loaded(ctx) {
 		return
 	}
-	p.jobs.life = ctx
 	defer p.jobs.wait.Wait()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -145,7 +143,7 @@ func (p *Partner) Run(ctx context.Context) {
 func (p *Partner) sleep(ctx context.Context, timer <-chan time.Time) bool {
 	for {
 		next := p.cfg.Store.Snapshot().Next
-		if seat, _ := seatOf(p.cfg.Store); seat != p.facts.Seat { // only the loop changes the facts
+		if seat, _ := seatOf(p.cfg.Store); seat != p.decision.Facts.Seat { // only the loop changes the decision
 			return ctx.Err() == nil
 		}
 		select {
@@ -168,14 +166,27 @@ func (p *Partner) change(set func()) {
 	wake.Nudge(p.again)
 }
 
-// Hear takes a pulse. It never waits.
-func (p *Partner) Hear(from string, payload []byte) {
+// tell is change for a job, whose news no longer counts when it has been ended.
+func (p *Partner) tell(job context.Context, set func()) {
+	p.change(func() {
+		if job.Err() == nil {
+			set()
+		}
+	})
+}
+
+// Hear takes a datagram if it is a pulse. It never waits.
+func (p *Partner) Hear(from string, payload []byte) (taken bool) {
+	if !pair.IsPulse(payload) {
+		return false
+	}
 	pulse, err := pair.Decode(payload)
 	if err != nil {
 		p.cfg.Log.Debug("cannot decode a heartbeat from the other node of the pair", "from", from, "err", err)
-		return
+		return true
 	}
 	p.hear(from, pulse, (*pair.Ear).Hear)
+	return true
 }
 
 // unanswered is after how many pulses of the peer this machine sends one, whatever its own beat interval: the peer's detect-within may be much shorter.
@@ -184,7 +195,8 @@ const unanswered = 3
 func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.Duration, pair.Pulse)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.facts.Seat == pair.NoPair && from != "" {
+	f := p.decision.Facts
+	if f.Seat == pair.NoPair && from != "" {
 		p.peer = from
 	}
 	if from != p.peer {
@@ -193,9 +205,8 @@ func (p *Partner) hear(from string, pulse pair.Pulse, take func(*pair.Ear, time.
 	was := p.ear.Last.State
 	take(&p.ear, p.cfg.Clock(), pulse)
 	is := p.ear.Last.State
-	p.announce = p.announce || was != is && (was == pair.Meeting || was == pair.Overruled)
 	hurried := p.ear.Last.Seq >= p.sent.Echo.Seq+unanswered
-	if was != is || hurried || p.facts.Contact != pair.InTouch || p.facts.Seat == pair.NoPair && is != pair.Unpaired {
+	if was != is || hurried || f.Contact != pair.InTouch {
 		wake.Nudge(p.again)
 	}
 }
@@ -217,33 +228,11 @@ func (p *Partner) Known(snap store.Snapshot) store.Snapshot {
 	return snap
 }
 
-// State returns the present state.
-func (p *Partner) State() pair.State {
+// Regime returns the rules under which the node works now.
+func (p *Partner) Regime() pair.Regime {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state
-}
-
-// Ignores says whether this node must promise the policy ignore (rule P4).
-func (p *Partner) Ignores() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.duties.Ignore
-}
-
-// MayPlan says whether the leader of the shared log may act as DC (rules P9 and P10).
-func (p *Partner) MayPlan() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	dirty := p.marks.Dirty || p.ear.Last.Dirty && p.facts.Seat == pair.Voter && p.ear.Silence(p.cfg.Clock()) < p.cfg.Timing.DetectWithin
-	return !p.state.Secluded() && !dirty
-}
-
-// Resigned says whether a node is the peer, and has given its vote back.
-func (p *Partner) Resigned(node string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return node == p.peer && p.facts.Seat != pair.NoPair && p.facts.Contact != pair.Silent && p.ear.Last.State == pair.Resigned
+	return p.decision.Regime(p.report(), p.scope, p.marks.Dirty, p.ear.Last.Dirty && p.peerIsHeard())
 }
 
 // Resign gives this machine's vote to its peer, and returns when the peer has it or cannot take it. It lasts until [Partner.Stay].
@@ -251,10 +240,7 @@ func (p *Partner) Resign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Patience)
 	defer cancel()
 	p.change(func() { p.leaving = true })
-	p.await(ctx, func() bool {
-		f := p.facts
-		return f.Leaving && (f.Seat != pair.Voter || f.Older || f.Contact != pair.InTouch || p.state.Secluded() || p.state == pair.Resigned && f.Peer == pair.Resigned)
-	})
+	p.await(ctx, func() bool { return p.decision.ResignationIsOver() })
 }
 
 // Stay ends Resign, and Pause.
@@ -264,16 +250,16 @@ func (p *Partner) Stay() { p.change(func() { p.leaving, p.pause = false, 0 }) }
 func (p *Partner) Pause(span time.Duration) (apart bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.state.Apart() {
+	if p.decision.State.Apart() {
 		p.pause = span
 		p.hold()
 	}
-	return p.state.Apart()
+	return p.decision.State.Apart()
 }
 
 // hold needs the lock.
 func (p *Partner) hold() {
-	if p.duties.Hold {
+	if p.decision.Duties.Hold > pair.Nothing {
 		p.cfg.Right.Hold(max(p.cfg.Timing.NodeLease, p.pause))
 	} else {
 		p.cfg.Right.Hold(0)
@@ -298,19 +284,12 @@ func (p *Partner) await(ctx context.Context, holds func() bool) bool {
 	return false
 }
 
-// Report describes the pair to people; false if this node is not in one.
-func (p *Partner) Report() (pair.Report, bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.report(), p.state != pair.Unpaired
-}
-
 // report needs the lock.
 func (p *Partner) report() pair.Report {
-	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.state, Facts: p.facts, Failure: p.failure,
-		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: len(p.silent) > 0 && slices.Equal(p.silent, p.tieBreakers)}
-	if slices.Contains(p.tieBreakers, p.own) { // the option may have been corrected since the last check
-		r.Own = p.own
+	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure,
+		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.rehearsal().TieBreaker == pair.Unanswered}
+	if slices.Contains(p.tieBreakers, p.rehearsed.own) { // the option may have been corrected since the last check
+		r.Own = p.rehearsed.own
 	}
 	return r
 }

@@ -30,15 +30,6 @@ type Wire interface {
 	Has(host string) bool
 }
 
-// sight is what the network has answered.
-type sight struct {
-	tieBreaker pair.Answer
-	addresses  pair.Answer // for those that are not here
-	vacant     bool        // the peer had addresses, and nobody answers for them
-	claimed    bool        // somebody else answers for one that is here
-	stubborn   bool        // and has done so for longer than a peer needs to give way
-}
-
 // address is an address resource of the cluster.
 type address struct {
 	params      map[string]string
@@ -64,24 +55,10 @@ func (p *Partner) addresses(peer string) (all []address) {
 // look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
 func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 	t := p.cfg.Timing
-	quiet := p.cfg.Clock()    // when nobody else claimed an address
-	var trusted time.Duration // from when an answer of the tie-breaker counts again
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
-		s := sight{tieBreaker: p.ping(ctx, tieBreakers)} // first, because silence for an address means nothing without a network
-		if s.tieBreaker == pair.Unanswered {
-			trusted = p.cfg.Clock() + t.Patience
-		} else if p.cfg.Clock() < trusted { // the cable may be back, and the peer is not heard yet
-			s.tieBreaker = pair.Unanswered
-		}
-		if s.addresses, s.vacant, s.claimed = p.ask(ctx, p.addresses(peer)); !s.claimed {
-			quiet = p.cfg.Clock()
-		}
-		s.stubborn = p.cfg.Clock()-quiet > pair.ClaimWait(t)
-		p.change(func() {
-			if ctx.Err() == nil {
-				p.sight, p.announce = s, p.announce || s.claimed && p.cfg.Name < peer
-			}
-		})
+		s := pair.Survey{TieBreaker: p.ping(ctx, tieBreakers)} // first, because silence for an address means nothing without a network
+		s.Addresses, s.Vacant, s.Claimed = p.ask(ctx, p.addresses(peer))
+		p.tell(ctx, func() { p.survey = s })
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
@@ -90,6 +67,20 @@ func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 
 // rehearseEvery is the pause between two checks of the tie-breakers while the two are together.
 const rehearseEvery = 5 * time.Second
+
+// rehearsed is what rehearse has found.
+type rehearsed struct {
+	silent []string // the tie-breakers, if none has answered
+	own    string   // one that is an address of this machine
+}
+
+// rehearsal needs the lock.
+func (p *Partner) rehearsal() (s pair.Survey) {
+	if len(p.tieBreakers) > 0 && slices.Equal(p.rehearsed.silent, p.tieBreakers) {
+		s.TieBreaker = pair.Unanswered
+	}
+	return s
+}
 
 // rehearse finds out before a failure whether a tie-breaker answers. It reports a silence of two checks in a row, and an address of this machine.
 func (p *Partner) rehearse(ctx context.Context) {
@@ -103,14 +94,14 @@ func (p *Partner) rehearse(ctx context.Context) {
 			own = hosts[i]
 		}
 		p.mu.Lock()
-		p.own = own
+		p.rehearsed.own = own
 		switch {
 		case answer == pair.Answered:
-			missed, p.silent = nil, nil
+			missed, p.rehearsed.silent = nil, nil
 		case !slices.Equal(missed, hosts):
 			missed = hosts
 		case ctx.Err() == nil:
-			p.silent = hosts
+			p.rehearsed.silent = hosts
 		}
 		p.mu.Unlock()
 		if !wake.Sleep(ctx, rehearseEvery) {

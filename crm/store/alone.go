@@ -34,13 +34,6 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 	add := func(kind raft.LogType, data []byte) {
 		q.Entries = append(q.Entries, &raft.Log{Index: s.raft.LastIndex() + 1 + uint64(len(q.Entries)), Term: q.Term, Type: kind, Data: data, AppendedAt: time.Now()})
 	}
-	for _, e := range entries {
-		data, err := command.Encode(e)
-		if err != nil {
-			return fmt.Errorf("cannot continue alone: %w", err)
-		}
-		add(raft.LogCommand, data)
-	}
 	var c raft.Configuration
 	for _, v := range s.members().of {
 		if v.Suffrage = raft.Nonvoter; v.ID == s.id {
@@ -48,12 +41,56 @@ func (s *Store) GoAlone(ctx context.Context, entries ...command.Entry) error {
 		}
 		c.Servers = append(c.Servers, v)
 	}
-	add(raft.LogConfiguration, raft.EncodeConfiguration(c))
+	add(raft.LogConfiguration, raft.EncodeConfiguration(c)) // first: see BeforeServers
+	for _, e := range entries {
+		data, err := command.Encode(e)
+		if err != nil {
+			return fmt.Errorf("cannot continue alone: %w", err)
+		}
+		add(raft.LogCommand, data)
+	}
 	if err := s.gate.hand(ctx, &q); err != nil {
 		return fmt.Errorf("cannot continue alone: %w", err)
 	}
 	return s.gate.hand(context.WithoutCancel(ctx), &raft.TimeoutNowRequest{RPCHeader: header})
 }
+
+// BeforeServers returns the index of the entry before the newest change of the servers, and at least 1. It may read the whole log.
+func (s *Store) BeforeServers() (uint64, error) {
+	for index := s.LastIndex(); index > 0; index-- {
+		var l raft.Log
+		err := s.disk.GetLog(index, &l)
+		if errors.Is(err, raft.ErrLogNotFound) {
+			break
+		}
+		if err != nil {
+			return 0, fmt.Errorf("cannot read entry %d of the replicated log: %w", index, err)
+		}
+		if l.Type == raft.LogConfiguration {
+			return s.beforeNewest(index)
+		}
+	}
+	return s.beforeNewest(0)
+}
+
+// beforeNewest also looks at the snapshot, which may have replaced that entry or a newer one.
+func (s *Store) beforeNewest(index uint64) (uint64, error) {
+	snapshots, err := s.files.snaps.List()
+	if err != nil {
+		return 0, fmt.Errorf("cannot list the snapshots: %w", err)
+	}
+	for _, snapshot := range snapshots {
+		index = max(index, snapshot.ConfigurationIndex)
+	}
+	return max(index, 2) - 1, nil
+}
+
+// LastIndex is that of the log, committed or not.
+func (s *Store) LastIndex() uint64 { return s.raft.LastIndex() }
+
+// Withhold keeps this leader's log from the others, or ends that. Raft takes two entries of one index and term for equal, which those of a
+// restored disk need not be.
+func (s *Store) Withhold(on bool) { s.gate.withheld.Store(on) }
 
 // Unbound returns when this secluded node's promise to a leader has run out, so that no other node has a DC lease; false if ctx ends first.
 func (s *Store) Unbound(ctx context.Context) bool {

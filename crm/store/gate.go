@@ -21,6 +21,7 @@ var (
 	errNewer       = errors.New("this voter follows the leader of a newer term")
 	errMute        = errors.New("this node is no longer the leader, or its store has failed")
 	errDeaf        = errors.New("this node is running without its peer, so it does not accept a leader")
+	errWithheld    = errors.New("this node has not yet compared its history with that of its peer")
 	errStalled     = errors.New("a write to this node's disk is hanging: check the disk")
 	errNotReleased = errors.New("TimeoutNow refused: the lease that this voter granted to the leader is still valid")
 )
@@ -65,6 +66,7 @@ type gate struct {
 	lastIndex func() uint64 // of this node's log
 	leads     func(id raft.ServerID, term uint64) bool
 	onlyVoter func() bool
+	withheld  atomic.Bool // see Store.Withhold
 
 	// These fields join the log to a snapshot; see installed.go.
 	snapshotEnd      atomic.Pointer[position]
@@ -271,6 +273,9 @@ func (g *gate) intercept(rpc *raft.RPC, look func(raft.RPCResponse) raft.RPCResp
 func (g *gate) appendOnce(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	if g.stalled() {
 		return errStalled
+	}
+	if g.withheld.Load() {
+		return errWithheld
 	}
 	g.mu.Lock()
 	mute := g.shut() || q.Term <= g.silent

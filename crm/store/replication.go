@@ -113,6 +113,9 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	if g.stalled() {
 		return errStalled
 	}
+	if g.withheld.Load() {
+		return errWithheld
+	}
 	g.follow(id, q.Term, func(f *follower) { f.owes(g.clock()) })
 	err := g.NetworkTransport.InstallSnapshot(id, target(id, a), q, r, &counted{Reader: data, tell: func(read int64) {
 		g.follow(id, q.Term, func(f *follower) {

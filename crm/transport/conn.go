@@ -133,7 +133,7 @@ func verdictOf(err error) verdict {
 		return accepted
 	case errors.Is(err, ErrRevoked):
 		return refusedRevoked
-	case errors.Is(err, errApart):
+	case errors.Is(err, ErrApart):
 		return refusedBusy
 	}
 	return refusedCluster

@@ -37,8 +37,8 @@ var (
 	ErrDisowned = fmt.Errorf("the peer refuses this node: %w", ErrRevoked)
 	// ErrWrongNode means that the certificate is of this cluster, but of another node than the expected one.
 	ErrWrongNode = errors.New("the node at this address is not the expected one")
-
-	errApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
+	// ErrApart is why a node that has been disowned refuses all others.
+	ErrApart = errors.New("this node is no longer a member of the cluster, and cannot rejoin")
 )
 
 // NodeOf returns the node that a certificate was issued for, and the trust generation in which it was issued.
@@ -71,7 +71,7 @@ func (c *Credentials) Verify(cert *x509.Certificate) (name string, err error) {
 		return "", err
 	}
 	if c.Apart && cert != c.Certificate.Leaf {
-		return "", errApart
+		return "", ErrApart
 	}
 	if c.revoked(name, generation) {
 		return "", fmt.Errorf("%s: %w", name, ErrRevoked)

@@ -68,11 +68,15 @@ func (n *Node) dial(ctx context.Context, addr string, over Link, name string, p 
 		n.net.mu.Lock()
 		peer := n.net.nodes[addr]
 		through := n.net.open(n.addr, addr) && n.net.open(addr, n.addr) && n.net.spared(n.addr, addr, over, dials)
-		barred := n.addr != addr && (n.net.barred[n.addr] || n.net.barred[addr])
+		disowned := n.addr != addr && n.net.barred[n.addr]
+		revoked := n.addr != addr && n.net.barred[addr]
 		n.net.mu.Unlock()
 		if through && peer != nil {
-			if barred {
-				return nil, fmt.Errorf("the peer refuses this node: %w", transport.ErrRevoked)
+			if revoked {
+				return nil, transport.ErrRevoked
+			}
+			if disowned {
+				return nil, transport.ErrDisowned
 			}
 			if name != "" && name != peer.name {
 				return fail("the peer is " + peer.name + ", not " + name)

@@ -1,0 +1,51 @@
+package fencing
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"systole/crm/effective"
+	"systole/resources"
+)
+
+// This file has what two nodes that may fence each other must know of the devices.
+
+// Share is the random part of a fencing delay, computed from the two names. So two nodes that fence each other
+// wait differently, each knows the other's wait, and a simulation gives the same result each time.
+func Share(from, target string) float64 {
+	h := fnv.New32a()
+	fmt.Fprintf(h, "%s>%s", from, target)
+	return float64(h.Sum32()) / (1 << 32)
+}
+
+// PairDelay is how long the devices wait at most, in one attempt of a node to fence its peer.
+func PairDelay(v *effective.View, from, target string) (sum time.Duration) {
+	s := Read(v, target, []string{from}).ByPower()
+	for _, d := range s.Devices {
+		used := d.Knows(target) != No
+		if s.Topology {
+			used = slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Contains(l.Devices, d.ID) })
+		}
+		if used && len(d.Nodes) > 0 {
+			sum += d.Delay(target, Share(from, target)) + interval(d.Params["delay"]) // the agent's own
+		}
+	}
+	return sum
+}
+
+// Suffices says whether a call is meant to cut its target's power, and needs no other device for that.
+func (s Setup) Suffices(c Call) bool {
+	ways := s.ways(c.Device.ID)
+	cuts := c.Action == c.Device.Action("off") || c.Action == c.Device.Action("reboot")
+	alone := !s.Topology || slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Equal(l.Devices, []string{c.Device.ID}) })
+	return cuts && alone && len(ways) > 0 && !ways[0].storage
+}
+
+// HasFenced judges the result of a call that [Setup.Suffices] as [Fence] would. It is for a node that has run the device for the target itself.
+func HasFenced(ctx context.Context, c Call, res resources.Result, run Runner) bool {
+	f := fencing{Request: Request{Target: c.Target, Timeout: c.Timeout}, run: run}
+	return ok(res) && (c.Action == c.Device.Action("reboot") || !f.stillOn(ctx, c.Device))
+}

@@ -1,0 +1,223 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file turns observations and the time between them into facts, and those into a decision.
+
+// Observation is what a machine sees at one moment. It holds no conclusions.
+type Observation struct {
+	Names
+	Settings Settings
+
+	Seat Seat
+	// Armed and Dirty are the marks as they are on the disk.
+	Armed, Dirty bool
+	History      History
+	// Since is [Pulse.Since].
+	Since uint64
+	// Applied and LastIndex are places in the log. Committed says that all of it is known to be committed.
+	Applied, LastIndex uint64
+	Committed          bool
+
+	// Leased says that a DC has granted a lease, for this Policy. MustSettle says that the end of the last one is not carried out yet.
+	Leased, MustSettle bool
+	Policy             lease.Policy
+	// Promise and PeerPromise are those in the log.
+	Promise, PeerPromise lease.Record
+	Runs                 Standing
+	Leaving              bool
+
+	Hearing
+	Talk           Talk
+	Links          int
+	AllLinksSilent bool
+	Disowned       bool
+	Survey         Survey
+	// Rehearsal is what the third hosts answered while the two were together.
+	Rehearsal Survey
+
+	// Proof has come since the last step. PeerBoot is the peer's newest boot that a pulse or the log has told of.
+	Proof    Proof
+	PeerBoot uint64
+	// AttemptEnded says that the attempt of [Duties.Fence] is over, DeviceBusy that any fencing of the peer is running here.
+	AttemptEnded, DeviceBusy bool
+}
+
+// Source is who says that the peer is off.
+type Source uint8
+
+// The sources.
+const (
+	Nobody Source = iota
+	Device
+	Administrator
+)
+
+// Proof is the word that the peer is off (rule P3).
+type Proof struct {
+	From Source
+	// Boot is the peer's newest boot that was known when the source was asked.
+	Boot uint64
+}
+
+// Decision is the outcome of a step.
+type Decision struct {
+	State  State
+	Facts  Facts
+	Duties Duties
+	// Ripe says that the peer has had its time to stop what this machine takes.
+	Ripe bool
+	// FenceWithin is how soon an attempt to fence must reach the device; after that the turn is too far gone.
+	FenceWithin time.Duration
+	// Announce asks for telling the network again that the addresses are here.
+	Announce bool
+	// Waited is History.Waited if the machine goes alone now. Shared is the new History.Shared.
+	Waited time.Duration
+	Shared uint64
+	// Pulse is the one to send, before [Ear.Next] has numbered it.
+	Pulse Pulse
+}
+
+// countdown is the time that is left of a wait.
+type countdown time.Duration
+
+// run lets time pass, or begins the wait again.
+func (c *countdown) run(elapsed time.Duration, restart bool, span time.Duration) {
+	*c = max(0, *c-countdown(elapsed))
+	if restart {
+		*c = countdown(span)
+	}
+}
+
+func (c countdown) over() bool { return c == 0 }
+
+// Machine is what one run of a daemon remembers from step to step. Copies of it are independent, and can be compared.
+type Machine struct {
+	timing  *lease.Timing
+	without Rule
+
+	state    State
+	peer     State // as last heard
+	standing Standing
+	compared bool
+	parted   time.Duration // for how long it has been secluded
+
+	boot        countdown     // the peer may be booting too
+	invitation  countdown     // the peer may say what it runs
+	branchLease countdown     // a lease may be the rest of a branch's
+	stalled     time.Duration // for how long the shared log has not worked
+	applied     uint64        // its index when it last did
+
+	takeover takeover
+	race     race
+}
+
+// Start makes the machine of a daemon that finds this seat and mark on its disk, and its decision until the first step.
+func Start(t lease.Timing, seat Seat, armed bool, without Rule) (Machine, Decision) {
+	m := Machine{timing: &t, without: without, state: initial(seat, armed), boot: countdown(bootWait(t)), race: newRace()}
+	duties := Duties{Arm: armed, Ignore: armed || seat == OnlyVoter, Withhold: seat == OnlyVoter}
+	return m, Decision{State: m.state, Duties: duties}
+}
+
+// bootWait is how long a daemon that has just started listens for its peer before it serves alone.
+func bootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.DetectWithin) }
+
+// Greeting is the pulse of a daemon that has not read its log yet, and so cannot make a step.
+func (m *Machine) Greeting(o Observation) Pulse {
+	p := m.pulse(o)
+	p.Standing = o.Runs
+	p.Echo = Stamp{} // it has acted on nothing
+	if p.State == Unpaired {
+		p.State = Newcomer
+	}
+	return p
+}
+
+// Step decides, some time after the last step. If the state has changed, the next step should follow at once.
+func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
+	was := m.state
+	f := Facts{
+		Seat: o.Seat, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, Talk: o.Talk,
+		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Without: m.without,
+	}
+	m.judgeLog(elapsed, o, &f)
+	m.judgePeer(elapsed, o, &f)
+	m.takeover.judgeNetwork(elapsed, o, &f, *m.timing)
+	m.state = was.After(f)
+	ripe := m.takeover.ripens(elapsed, m.state, f, o, *m.timing)
+
+	if !was.Secluded() {
+		m.standing = o.Runs
+		m.standing.HasThirdHost = len(o.Settings.TieBreakers) > 0 || (o.Links > 1 && o.Rehearsal.Neighbour == Answered)
+		m.race = newRace()
+		m.parted, elapsed = 0, 0
+	}
+	m.parted += elapsed
+	f.Due = m.race.step(elapsed, m.state.mayFence(f), o, *m.timing)
+
+	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
+	d.FenceWithin = o.Settings.turns(*m.timing).opening
+	if !f.Armed {
+		d.Waited = afterABoot
+	}
+	if m.state == Together && f.Covered && f.peerIs(Together) {
+		d.Shared = max(d.Shared, o.Applied)
+	}
+	peerHasStopped := f.Peer != m.peer && (m.peer == Meeting || m.peer == Overruled)
+	d.Announce = peerHasStopped || m.takeover.reclaims(elapsed, o, *m.timing)
+	m.peer = f.Peer
+	return d
+}
+
+// judgeLog finds out whether the shared log works for this machine.
+func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
+	m.boot.run(elapsed, false, 0)
+	m.branchLease.run(elapsed, m.state.Apart(), m.timing.NodeLease)
+	leased := o.Leased && !m.state.Secluded() && m.branchLease.over()
+	f.Covered = leased && o.Committed && o.Policy == lease.PolicyIgnore
+	f.Idle = m.boot.over() && !leased && !o.MustSettle
+
+	shouldWork := m.state == Together || (m.state == Newcomer && o.Contact == InTouch)
+	works := leased && (o.Committed || o.Applied != m.applied)
+	m.stalled += elapsed
+	if works || !shouldWork {
+		m.stalled, m.applied = 0, o.Applied
+	}
+	f.Stuck = m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
+}
+
+// judgePeer weighs what the peer says, and what others say of it.
+func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
+	if o.Seat == NoPair {
+		m.compared = true // whoever joins now brings no history
+		return
+	}
+	f.Contact, f.Disowned = o.Contact, o.Disowned
+	f.Current, f.Older = o.Current, o.Older
+	f.Peer, f.PeerBusy = o.Heard.stateFor(o.History), o.Heard.Busy
+
+	knowsBoth := o.Heard.Seq > 0 && (o.Seat != OnlyVoter || o.History.Fork != 0)
+	m.compared = m.compared || o.Older || (knowsBoth && o.Contact != Silent)
+	f.Compared = m.compared
+	f.Superseded = o.superseded(m.pulse(o))
+
+	m.invitation.run(elapsed, m.state == Listening, m.timing.Patience)
+	unrecorded := f.Peer.Secluded() || o.Heard.Dirty
+	f.PeerReturns = o.Contact != Silent && unrecorded && !m.invitation.over()
+
+	if o.PeerBoot <= o.Proof.Boot || m.without == VoidProof {
+		f.Fenced = o.Proof.From == Device
+		f.Confirmed = o.Proof.From == Administrator
+	}
+}
+
+func (m *Machine) pulse(o Observation) Pulse {
+	return Pulse{
+		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
+		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, Echo: o.Heard.Stamp,
+	}
+}

@@ -1,0 +1,61 @@
+package pair
+
+// This file has all that the rest of a node knows of the pair.
+
+// Regime is the rules under which a node works at one moment. The zero value is that of a cluster with a majority.
+type Regime struct {
+	// Paired says that the two-node rules are in force: votes are given back by resigning, and not moved by the DC.
+	Paired bool
+	// SparesOne says that the cluster goes on without either node, although it has no majority then.
+	SparesOne bool
+	// KeepsRunning says that the node must promise the policy ignore (rule P4).
+	KeepsRunning bool
+	// PlansNothing says that the leader of the shared log must not act as DC (rules P9 to P11).
+	PlansNothing bool
+	// Secluded says that the node follows no other DC.
+	Secluded bool
+	// Scope limits what it may run while it is the DC of a branch; nil otherwise.
+	Scope *Scope
+	// Waits says that it goes on only with another node, or with proof that that node is off.
+	Waits bool
+	// RefusesChanges says that no change of the configuration can be made until then.
+	RefusesChanges bool
+	// Needed is the node without which the log does not work; only cutting its power is proof. Resigned is one that has given its vote back.
+	Needed, Resigned string
+	// Report is for people.
+	Report Report
+}
+
+// Regime returns the one that follows from a decision. The marks of rule P9 count at once, and may be newer than the decision.
+func (d Decision) Regime(report Report, scope *Scope, dirty, peerDirty bool) Regime {
+	s := d.State
+	r := Regime{
+		Paired:         s != Unpaired,
+		SparesOne:      s == Together,
+		KeepsRunning:   d.Duties.Ignore,
+		PlansNothing:   s.Secluded() || s == Inviting || dirty || (peerDirty && d.Facts.Seat == Voter),
+		Secluded:       s.Secluded(),
+		Scope:          scope,
+		Waits:          s != Unpaired && Waits(report.Shown()),
+		RefusesChanges: s.Apart() || s.ousted() || (s == Listening && d.Facts.Forsaken()),
+		Report:         report,
+	}
+	if d.Facts.Seat != NoPair && !s.leads() {
+		r.Needed = report.Peer
+	}
+	if d.Facts.peerIs(Resigned) {
+		r.Resigned = report.Peer
+	}
+	return r
+}
+
+// Needs says whether a node is [Regime.Needed].
+func (r Regime) Needs(node string) bool { return node != "" && node == r.Needed }
+
+// ResignationIsOver says whether the peer has taken the vote of a machine that leaves, or cannot take it.
+func (d Decision) ResignationIsOver() bool {
+	f := d.Facts
+	bothLeave := d.State == Resigned && f.Peer == Resigned
+	peerCanTakeIt := f.Contact == InTouch && !f.Older && !d.State.Secluded() && !bothLeave
+	return f.Leaving && (f.Seat != Voter || !peerCanTakeIt)
+}

@@ -1,0 +1,92 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file has the waits before a machine takes, or gives up, anything without proof (rules P7 and P14).
+
+// takeover is what a machine remembers of the surveys.
+type takeover struct {
+	tieBreaker countdown // until its answers count again: the cable may be back, and the peer not heard yet
+	neighbour  countdown // likewise
+	carrier    countdown // likewise
+	// outlasted says that a tie-breaker has answered since the peer fell silent.
+	outlasted bool
+
+	claim    countdown // until the machine with the lower name gives way to another claimant
+	announce countdown // until it tells the network again meanwhile
+
+	allowed time.Duration // for how long rule P7 has held
+	ceded   time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
+	ripe    bool
+}
+
+// claimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
+func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
+
+// judgeNetwork fills in the facts that come from surveys.
+func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
+	s := o.Survey
+	if !s.done() {
+		*k = takeover{ceded: k.ceded}
+	}
+	k.tieBreaker.run(elapsed, s.TieBreaker == Unanswered, t.Patience)
+	k.neighbour.run(elapsed, s.Neighbour == Unanswered, t.Patience)
+	k.carrier.run(elapsed, s.NoCarrier, t.Patience)
+	switch {
+	case len(o.Settings.TieBreakers) == 0:
+		s.TieBreaker = Answered
+	case !k.tieBreaker.over():
+		s.TieBreaker = Unanswered
+	}
+	if !k.neighbour.over() {
+		s.Neighbour = Unanswered
+	}
+	s.NoCarrier = !k.carrier.over()
+	f.Survey = s
+
+	k.outlasted = o.Contact == Silent && (k.outlasted || s.TieBreaker == Answered)
+	f.Spared = k.spared(o)
+
+	k.claim.run(elapsed, !s.Claimed, claimWait(t))
+	f.Outclaimed = s.Claimed && (!o.lower() || k.claim.over())
+}
+
+// spared is rule P14.
+func (k *takeover) spared(o Observation) bool {
+	blameless := k.outlasted || o.Heard.NoTieBreaker
+	switch o.Settings.Takeover {
+	case Addresses:
+		return blameless
+	case Everything: // a living peer takes the data, unless this machine's addresses answer it
+		return blameless && o.Runs.HasAddress && o.Survey.Neighbour == Answered
+	}
+	return false
+}
+
+// reclaims says whether it is time to announce addresses that the other claimant should give up.
+func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing) bool {
+	due := o.Survey.Claimed && o.lower() && k.announce.over()
+	k.announce.run(elapsed, due, t.DetectWithin/2)
+	return due
+}
+
+// ripens says whether a machine in a state may take data: rule P7 has held without a break for the give-up bound.
+func (k *takeover) ripens(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
+	switch {
+	case f.Covered:
+		k.ceded = 0
+	case s == Isolated || s == Yielded:
+		k.ceded = max(k.ceded, o.Promise.GiveUp)
+	}
+	bound := t.DetectWithin + o.PeerPromise.GiveUp + k.ceded
+	k.allowed = min(k.allowed+elapsed, bound)
+	if !s.Apart() || !f.MayTake() {
+		k.allowed = 0
+	}
+	k.ripe = s == Provisional && (k.ripe || k.allowed == bound)
+	return k.ripe
+}
