@@ -55,6 +55,9 @@ func (c *cluster) pairWaits() {
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: fmt.Sprintf("Node %s has lost contact with its peer %s, and is waiting for proof that the peer is off", r.Node, r.Peer),
 		Cause:   r.Sentence(), Nodes: []string{r.Node, r.Peer}, Command: "stonith_admin --confirm " + r.Peer}
+	if r.Replaced() {
+		p.Summary, p.Command = fmt.Sprintf("Node %s runs nothing, because %s has continued without it", r.Node, r.Peer), ""
+	}
 	for _, v := range c.services {
 		if slices.ContainsFunc(v.instances, c.wanted) && !v.instances[0].FenceDevice && !c.servesOn(v, r.Node) {
 			p.Resources = append(p.Resources, v.name)

@@ -35,7 +35,7 @@ func (s State) Duties(f Facts) Duties {
 		Rehearse: s == Together,
 		Fence:    s.mayFence(f) && f.Due,
 		Meet:     (s.Apart() || s == Meeting) && f.Contact == InTouch,
-		Knock:    s != Unpaired && !s.ousted() && f.Contact == Silent,
+		Knock:    s != Unpaired && !s.ousted() && f.peerIsAbsent(),
 		Forget:   f.Dirty && !s.Secluded(),
 		StopAll:  s.ousted(),
 		Discard:  s == Overruled && !f.Busy && f.peerLeads(),

@@ -88,8 +88,14 @@ func (f Facts) peerIs(s State) bool { return f.Contact != Silent && f.Peer == s 
 // peerLeads says whether the peer is heard to be the only voter.
 func (f Facts) peerLeads() bool { return f.Contact != Silent && f.Peer.leads() }
 
-// Forsaken says that the peer has had its time to boot, and is not heard.
-func (f Facts) Forsaken() bool { return f.Idle && f.Contact == Silent }
+// peerIsAbsent says that the peer is silent, or in no pair: it has an empty store, or other company.
+func (f Facts) peerIsAbsent() bool { return f.Contact == Silent || f.Peer == Unpaired }
+
+// peerServesElsewhere says that the peer runs services in a cluster that is not this pair.
+func (f Facts) peerServesElsewhere() bool { return f.peerIs(Unpaired) && f.PeerBusy }
+
+// Forsaken says that the peer has had its time to boot, and is absent.
+func (f Facts) Forsaken() bool { return f.Idle && f.peerIsAbsent() }
 
 // cutOff says that this machine reaches neither its peer nor a tie-breaker.
 func (f Facts) cutOff() bool { return f.Contact != InTouch && f.TieBreaker == Unanswered }
@@ -119,7 +125,10 @@ func (f Facts) MayTake() bool {
 
 // mayResume is rule P11. Of two only voters that hear each other, one is overruled first.
 func (f Facts) mayResume() bool {
-	if f.Contact != Silent {
+	switch {
+	case f.peerServesElsewhere():
+		return false
+	case !f.peerIsAbsent():
 		return f.Compared && f.Peer != Listening && !f.Peer.Sole()
 	}
 	connected := (f.TieBreaker == Answered || f.Neighbour == Answered) && !f.NoCarrier

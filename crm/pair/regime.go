@@ -56,6 +56,6 @@ func (r Regime) Needs(node string) bool { return node != "" && node == r.Needed 
 func (d Decision) ResignationIsOver() bool {
 	f := d.Facts
 	bothLeave := d.State == Resigned && f.Peer == Resigned
-	peerCanTakeIt := f.Contact == InTouch && !f.Older && !d.State.Secluded() && !bothLeave
+	peerCanTakeIt := f.Contact == InTouch && !f.Older && !d.State.Secluded() && !f.Peer.ousted() && !bothLeave
 	return f.Leaving && (f.Seat != Voter || !peerCanTakeIt)
 }

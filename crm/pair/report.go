@@ -93,9 +93,14 @@ func (r Report) Trouble() bool {
 	return !r.Facts.peerIs(Resigned)
 }
 
+// Replaced says that the peer is known to run without this machine, so that nobody must confirm that it is off.
+func (r Report) Replaced() bool {
+	return r.State == Removed || (r.State == Overruled && r.Facts.Contact != Silent) || (r.State == Listening && r.Facts.peerServesElsewhere())
+}
+
 // ByItself says whether a machine that waits will go on without a person.
 func (r Report) ByItself() bool {
-	return r.State == Meeting || r.State == Overruled || r.State.mayFence(r.Facts)
+	return r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
 }
 
 // Sentence says where the pair stands, and what happens next or what a person can do.
@@ -124,8 +129,7 @@ func (r Report) Sentence() string {
 	case r.Shown() == ShownJoining:
 		text = "%[1]s is joining %[2]s, and cannot take over until it has caught up."
 	case s == Removed:
-		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " +
-			"To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
+		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " + joinAgain
 	case s.Sole():
 		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s == Provisional:
@@ -162,12 +166,16 @@ func (r Report) Sentence() string {
 	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers)
 }
 
+const joinAgain = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
+
 // whyListening is the format of the sentence of a machine that was alone before its boot. next is what a person can do.
 func (r Report) whyListening(next string) string {
 	const waits = "%[1]s starts nothing, because %[2]s may have taken over while %[1]s was off: "
 	switch f := r.Facts; {
 	case !f.Forsaken():
 		return "%[1]s has just booted, and is checking whether %[2]s has taken over in the meantime."
+	case f.peerServesElsewhere():
+		return "%[1]s starts nothing, because %[2]s has taken over while %[1]s was off, and the cluster's members have changed since. " + joinAgain
 	case f.Addresses == Answered:
 		return waits + "a virtual IP is in use on the network. Check the links between the two nodes first. " + next
 	case f.TieBreaker == Unanswered:

@@ -56,8 +56,7 @@ func Read(o options.Options) Settings {
 	return s
 }
 
-// Configure returns the settings that are in force. In maintenance of the cluster nobody is fenced. A node in maintenance neither stops
-// nor starts anything, so neither machine takes or gives up anything without proof.
+// Configure returns the settings that are in force. In maintenance of the cluster nobody is fenced.
 func Configure(root *cib.Element, now time.Time) Settings {
 	configuration := root.Child("configuration")
 	o := options.Read(configuration, now)
@@ -66,9 +65,15 @@ func Configure(root *cib.Element, now time.Time) Settings {
 	case o.Maintenance():
 		s.Fencing, s.Takeover = false, Nothing
 	case s.Takeover > Nothing && nodeInMaintenance(root, now):
-		s.Takeover = Nothing
+		s = s.withNodeInMaintenance()
 	}
 	s.Until = o.Until
+	return s
+}
+
+// withNodeInMaintenance lets neither machine take or give up anything without proof, because one of them stops and starts nothing.
+func (s Settings) withNodeInMaintenance() Settings {
+	s.Takeover = Nothing
 	return s
 }
 

@@ -48,7 +48,7 @@ func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, 
 	s.NoCarrier = !k.carrier.over()
 	f.Survey = s
 
-	k.outlasted = o.Contact == Silent && (k.outlasted || s.TieBreaker == Answered)
+	k.outlasted = o.Contact == Silent && (k.outlasted || (s.done() && s.TieBreaker == Answered))
 	f.Spared = k.spared(o)
 
 	k.claim.run(elapsed, !s.Claimed, claimWait(t))

@@ -68,7 +68,7 @@ func (p *Partner) Answer(ctx context.Context, from string, theirs Side) (Side, e
 	return p.side()
 }
 
-// knock calls a silent peer again and again. One that has removed this machine sends no pulses, but refuses its certificate.
+// knock calls an absent peer again and again. One that has removed this machine refuses its certificate.
 func (p *Partner) knock(ctx context.Context, peer string) {
 	refused := func() bool {
 		asking, cancel := context.WithTimeout(ctx, p.cfg.Timing.CheckWithin())

@@ -39,6 +39,9 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	p.ear.Resume(now, elapsed, p.decision)
 	o.Hearing = p.ear.Hearing(now, o.PeerPromise.Restart, o.Names)
 	p.mu.Unlock()
+	for _, a := range p.cfg.Executor.Active() {
+		o.Runs.Add(a.Op.Agent, a.Role == executor.RolePromoted)
+	}
 	if seat == pair.NoPair {
 		return o, n, elapsed
 	}
@@ -47,9 +50,6 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	o.Committed = p.cfg.Store.Committed()
 	o.Leased, o.Policy = p.cfg.Right.Granting()
 	o.MustSettle = p.cfg.Right.MustSettle()
-	for _, a := range p.cfg.Executor.Active() {
-		o.Runs.Add(a.Op.Agent, a.Role == executor.RolePromoted)
-	}
 	links := p.cfg.Fabric.Peer(peer)
 	o.Links = len(links.Links)
 	o.AllLinksSilent = links.AllSilent(time.Now().Add(-p.cfg.Timing.DetectWithin))

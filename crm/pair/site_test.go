@@ -1,0 +1,371 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file is the model that timed_test.go explores: two whole Machines, with their networks, fence devices, log, an address and a
+// database. Time passes in ticks, and a pulse takes one.
+
+const tick = time.Second
+
+var (
+	coarse    = lease.Timing{DetectWithin: tick, NodeLease: tick, Patience: 5 * tick}
+	siteNames = [2]string{"a", "b"}
+	gateway   = []string{"gateway"}
+)
+
+// layout is what does not change.
+type layout struct {
+	fencing     bool
+	takeover    Reach
+	tieBreaker  bool
+	links       int
+	deviceDelay [2]time.Duration // before each machine's attempt reaches the device
+	deviceTime  time.Duration    // from then until the power goes, whatever happens meanwhile
+	active      int              // the machine that has the site at first
+}
+
+// port is the state of a machine's network card, which carries all its links.
+type port uint8
+
+const (
+	forwarding port = iota
+	unplugged
+	blocked // it has a carrier
+	deaf    // a firewall lets nothing in but ARP
+)
+
+// service is one of two. Each is within the Reach of its number and above.
+type service = Reach
+
+const (
+	address  service = Addresses
+	database service = Everything
+)
+
+// disk is what outlasts a boot.
+type disk struct {
+	seat    Seat
+	end     uint64 // of the log
+	history History
+}
+
+type host struct {
+	disk
+	port     port
+	restored bool // its log lacks entries that it once had
+	shot     bool // a device has switched it off
+	session
+}
+
+// session is what a power cut ends.
+type session struct {
+	on, daemon, leaving bool
+	armed, dirty        bool
+	machine             Machine
+	duties              Duties
+	sent, heard         Pulse
+	talk                Talk
+	proof               Source
+	attempt             time.Duration // for how long it has been fencing
+	attemptEnded        bool
+	runs, own           [database + 1]bool
+}
+
+type site struct {
+	*layout
+	hosts       [2]host
+	commands    [2]time.Duration // until a device cuts each machine's power; 0 for never
+	cutLinks    int
+	segregated  bool // both reach the gateway, but no frame passes between them
+	gatewayMute bool // it drops pings
+	devicesFail bool
+	maintenance bool
+	snapshot    disk // of the active machine
+	excused     bool // something has happened after which docs/safety.md allows the database to run twice
+	mixed       bool // a restored log has been joined with the other
+	events      int  // that may still happen
+}
+
+func newSite(l layout) site {
+	s := site{layout: &l}
+	for i := range s.hosts {
+		s.hosts[i].disk = disk{seat: Voter, end: 1}
+		s.boot(i)
+	}
+	s.rest()
+	return s
+}
+
+func (s *site) boot(i int) {
+	h := &s.hosts[i]
+	machine, first := Start(coarse, h.seat, false, AllRules)
+	machine.timing = &coarse
+	h.session = session{on: true, daemon: true, machine: machine, duties: first.Duties}
+	h.shot, h.history.Fresh = false, false
+}
+
+func (s *site) powerOff(i int) { s.hosts[i].session = session{} }
+
+// restTicks is longer than any wait.
+const restTicks = 60
+
+func (s *site) rest() {
+	for range restTicks {
+		s.tick()
+	}
+}
+
+func (s *site) state(i int) State { return s.hosts[i].machine.state }
+
+func (s *site) passesFrames(i int) bool {
+	return s.hosts[i].port == forwarding || s.hosts[i].port == deaf
+}
+
+func (s *site) adjacent() bool { return s.passesFrames(0) && s.passesFrames(1) && !s.segregated }
+
+func (s *site) hears(i int) bool {
+	running := s.hosts[i].daemon && s.hosts[1-i].sent.Seq > 0
+	return running && s.adjacent() && s.cutLinks < s.links && s.hosts[i].port != deaf
+}
+
+func (s *site) inTouch() bool { return s.hears(0) && s.hears(1) }
+
+func (s *site) pings(i int) bool { return s.hosts[i].port == forwarding && !s.gatewayMute }
+
+// connected says whether raft's messages pass.
+func (s *site) connected() bool {
+	return s.inTouch() && !s.state(0).Secluded() && !s.state(1).Secluded()
+}
+
+func (s *site) shared() bool {
+	return s.connected() && s.hosts[0].seat == Voter && s.hosts[1].seat == Voter
+}
+
+func answer(yes bool) Answer {
+	if yes {
+		return Answered
+	}
+	return Unanswered
+}
+
+func (s *site) survey(i int) Survey {
+	me := s.hosts[i]
+	peerAnswers := s.adjacent() && s.hosts[1-i].runs[address]
+	v := Survey{
+		Neighbour: answer(s.passesFrames(i)),
+		NoCarrier: me.port == unplugged,
+		Addresses: answer(peerAnswers && !me.runs[address]),
+		Vacant:    me.heard.HasAddress && !peerAnswers && me.port != unplugged,
+		Claimed:   peerAnswers && me.runs[address],
+	}
+	if s.tieBreaker {
+		v.TieBreaker = answer(s.pings(i))
+	}
+	return v
+}
+
+func (s *site) observe(i int) Observation {
+	me := s.hosts[i]
+	o := Observation{
+		Names:    Names{siteNames[i], siteNames[1-i]},
+		Settings: Settings{Fencing: s.fencing, Takeover: s.takeover, Delay: 3 * tick, DeviceDelay: s.deviceDelay[i], PeerDeviceDelay: s.deviceDelay[1-i]},
+		Seat:     me.seat, Armed: me.armed, Dirty: me.dirty, History: me.history, Applied: me.end, LastIndex: me.end, Committed: true,
+		Leased: s.shared() || s.state(i) == Alone, Policy: lease.PolicyIgnore, PeerPromise: lease.Record{GiveUp: 2 * tick}, Leaving: me.leaving,
+		Hearing: Hearing{Heard: me.heard, Current: true}, Talk: me.talk, Links: s.links, AllLinksSilent: s.links > 1 && !s.hears(i),
+		Rehearsal: Survey{Neighbour: Answered}, Proof: Proof{From: me.proof}, AttemptEnded: me.attemptEnded,
+	}
+	if s.tieBreaker {
+		o.Settings.TieBreakers = gateway
+	}
+	if s.maintenance {
+		o.Settings = o.Settings.withNodeInMaintenance()
+	}
+	if s.hears(i) {
+		o.Heard, o.Contact = s.hosts[1-i].sent, OneWay
+	}
+	if s.inTouch() {
+		o.Contact = InTouch
+	}
+	if me.duties.Look {
+		o.Survey = s.survey(i)
+	}
+	o.Order = o.order(me.sent.Standing, o.Heard.Standing)
+	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Standing, o.Heard.Standing) {
+		o.Order = Order{Unsure: true, Opens: o.lower()}
+	}
+	o.Runs.HasAddress = me.runs[address]
+	for _, runs := range me.runs {
+		if runs {
+			o.Runs.Active++
+		}
+	}
+	return o
+}
+
+// tick lets both machines work at the same time, each on what the other was at its beginning.
+func (s *site) tick() {
+	s.runDevices()
+	before := *s
+	for i := range s.hosts {
+		if view := before; view.hosts[i].daemon {
+			view.work(i)
+			s.hosts[i] = view.hosts[i]
+			s.excused = s.excused || view.excused
+		}
+	}
+	for i := range s.hosts {
+		s.askDevice(i)
+		s.replicate(i)
+	}
+	s.schedule()
+}
+
+// work makes steps until the state stays, and there has been a survey.
+func (s *site) work(i int) {
+	me := &s.hosts[i]
+	for elapsed, again := tick, true; again && me.daemon; elapsed = 0 {
+		o, was := s.observe(i), s.state(i)
+		d := me.machine.Step(elapsed, o)
+		again = d.State != was || d.Duties.Look != me.duties.Look
+		me.machine.parted = 0 // they would grow for ever
+		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
+		me.heard, me.sent = o.Heard, d.Pulse
+		me.sent.Seq, me.sent.Echo = 1, Stamp{}
+		me.duties, me.armed = d.Duties, d.Duties.Arm
+		me.history.Shared = d.Shared
+		me.proof, me.attemptEnded = Nobody, false
+		me.talk = Untried
+		s.act(i, was, d)
+	}
+	if me.duties.Meet {
+		me.talk = s.meet(i)
+	}
+}
+
+func (s *site) act(i int, was State, d Decision) {
+	me := &s.hosts[i]
+	switch {
+	case d.State.Apart():
+		if !was.Apart() {
+			me.own = me.runs
+		}
+		s.runBranch(i, d.State.Scope(Scope{}, d.Facts, d.Ripe))
+	case d.State == Proven:
+		me.seat = OnlyVoter
+		me.history = History{Shared: me.history.Shared, Fork: me.end, Waited: d.Waited, Fresh: true}
+		me.end++
+	case d.ResignationIsOver():
+		s.powerOff(i)
+	case d.Duties.Discard:
+		me.disk, me.restored = disk{seat: Nonvoter}, false
+		s.boot(i)
+	case d.Duties.StopAll:
+		clear(me.runs[:])
+	case was == Listening && d.State == Alone:
+		blind := !s.adjacent() && me.port != unplugged && (!s.tieBreaker || s.passesFrames(i))
+		peer := s.hosts[1-i]
+		hidden := !s.hears(i) && peer.runs[database] && !peer.runs[address]
+		s.excused = s.excused || blind || hidden
+	}
+}
+
+func (s *site) runBranch(i int, scope Scope) {
+	me := &s.hosts[i]
+	if s.maintenance && i == s.active {
+		return
+	}
+	for _, v := range []service{address, database} {
+		runs := scope.GivesUp < v && (me.runs[v] || me.own[v] || scope.Takes >= v)
+		me.dirty = me.dirty || runs != me.runs[v]
+		me.runs[v] = runs
+	}
+}
+
+func (s *site) meet(i int) Talk {
+	me, peer := &s.hosts[i], s.hosts[1-i]
+	rest := me.runs
+	for v := range rest {
+		rest[v] = rest[v] && !peer.runs[v]
+	}
+	switch (Names{siteNames[i], siteNames[1-i]}).Settle(me.sent, peer.sent, rest != me.runs) {
+	case StopEverything:
+		clear(me.runs[:])
+		return Settled
+	case ShareTheLog:
+		return Settled
+	case StopDuplicates:
+		me.runs, me.dirty = rest, true
+	}
+	return Unsettled
+}
+
+func (s *site) askDevice(i int) {
+	me := &s.hosts[i]
+	switch {
+	case !me.duties.Fence:
+		me.attempt = 0
+		return
+	case me.attempt != s.deviceDelay[i]:
+	case s.devicesFail:
+		me.attemptEnded = true
+	default:
+		s.commands[1-i] = s.deviceTime
+	}
+	me.attempt += tick
+}
+
+func (s *site) runDevices() {
+	for i, left := range s.commands {
+		s.commands[i] = max(0, left-tick)
+		if left != tick {
+			continue
+		}
+		s.hosts[i].shot = s.hosts[i].on
+		s.powerOff(i)
+		if by := &s.hosts[1-i]; by.duties.Fence {
+			by.proof, by.attemptEnded = Device, true
+		}
+	}
+}
+
+// replicate is what raft does if machine i leads.
+func (s *site) replicate(i int) {
+	me, peer := &s.hosts[i], &s.hosts[1-i]
+	if s.shared() || s.state(i).leads() {
+		me.dirty = false
+	}
+	switch {
+	case !s.connected(), me.seat == Nonvoter, me.duties.Withhold, peer.seat == OnlyVoter:
+	case me.seat == Voter:
+		if me.end > peer.end {
+			peer.seat, peer.end = Voter, me.end
+			peer.restored = false
+		}
+	case peer.seat == Voter || peer.end != me.end:
+		s.mixed = s.mixed || me.restored
+		peer.seat, peer.end = Nonvoter, me.end
+		peer.restored, peer.dirty = false, false
+	case peer.leaving:
+	default:
+		me.seat, peer.seat = Voter, Voter
+		me.end++
+		peer.end++
+		me.history.Fork = 0
+	}
+}
+
+// schedule is the DC: it starts what it does not know to run.
+func (s *site) schedule() {
+	for _, i := range []int{s.active, 1 - s.active} {
+		me, peer := &s.hosts[i], s.hosts[1-i]
+		together := s.shared() && s.state(i) == Together && !me.leaving
+		for _, v := range []service{address, database} {
+			probed := s.connected() && peer.runs[v]
+			me.runs[v] = me.runs[v] || ((together || s.state(i) == Alone) && !probed)
+		}
+	}
+}
