@@ -273,12 +273,12 @@ func (p *Planner) after(sc Scenario) ([]fate, []seat, error) {
 
 // wholly plans for the whole cluster.
 func (s *Study) wholly(sc Scenario) ([]seat, error) {
+	if s.lacksProof(sc) {
+		return s.withoutProof(sc)
+	}
 	root, err := s.happen(s.root, sc)
 	if err != nil {
 		return nil, err
-	}
-	if s.lacksProof(sc) {
-		root = s.withinReach(root, sc.Lost[0])
 	}
 	after := placed(scheduler.Schedule(root, s.now, scheduler.Options{PlanOnly: true}))
 	out := make([]seat, len(s.present.names))

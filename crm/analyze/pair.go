@@ -4,43 +4,74 @@ import (
 	"slices"
 
 	"systole/crm/cib"
+	"systole/crm/command"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/pair"
+	"systole/crm/simulate"
+	"systole/crm/status"
 )
 
-// This file keeps the survivor of a pair that cannot fence to what two-node-takeover allows.
+// This file plays the takeover of a pair that cannot fence, with the scope that the survivor would have.
 
-// lacksProof says whether a scenario leaves one machine of a pair, which must leave something to a person.
+// lacksProof says whether a scenario leaves one machine of a pair without proof that the other is off.
 func (s *Study) lacksProof(sc Scenario) bool {
-	return s.pair != nil && s.pair.Takeover != pair.Everything && len(s.nodes) == 2 && len(sc.Lost) == 1 &&
-		(!s.pair.Fencing || slices.Contains(s.options.Unfenceable, sc.Lost[0]))
+	oneOfTwo := s.pair != nil && len(s.nodes) == 2 && len(sc.Lost) == 1
+	return oneOfTwo && (!s.pair.Fencing || slices.Contains(s.options.Unfenceable, sc.Lost[0]))
 }
 
-// withinReach bans from the survivor what it neither has nor may take. The scheduler then finds what depends on that.
-func (s *Study) withinReach(root *cib.Element, lost string) *cib.Element {
-	v, survivor := effective.Read(root, s.now), without(s.nodes, []string{lost})[0]
-	var bans []*cib.Element
-	for _, name := range s.present.names {
-		r, configured := v.Resource(name)
-		if !configured || r.Kind == model.Primitive && s.pair.Takeover.Covers(v, r) {
-			continue
+// withoutProof returns the seats after such a scenario.
+func (s *Study) withoutProof(sc Scenario) ([]seat, error) {
+	root, err := s.happen(s.root, Scenario{Failed: sc.Failed, On: sc.On})
+	if err != nil {
+		return nil, err
+	}
+	c, err := cib.FromRoot(root)
+	if err != nil {
+		return nil, err
+	}
+	scope := s.survivor(sc.Lost[0])
+	c, _ = command.Apply(c, scope.Take(c, s.now))
+	rounds := simulate.Settle(scope.Input(c, s.now).Root(), s.now, settleRounds)
+	roles := rolesOn(status.Unpack(rounds[len(rounds)-1].CIB, s.now), scope.Self)
+
+	v := effective.Read(root, s.now)
+	seats := make([]seat, len(s.present.names))
+	for i, name := range s.present.names {
+		seats[i].name = i
+		promoted, runs := scope.Own[name] // a bundle stays as it is, because no scope allows its containers to start
+		if r, ok := v.Resource(name); ok && r.Kind == model.Primitive {
+			runs = roles[name] > status.RoleStopped
+			promoted = roles[name] == status.RolePromoted
 		}
-		ban := cib.New("rsc_location", "id", "without-proof-"+name, "rsc", name, "node", survivor, "score", "-INFINITY")
-		if _, cloned := v.Cloned(r); cloned {
-			ban = ban.With("rsc", r.Outermost().ID)
+		if runs {
+			seats[i].nodes = []string{scope.Self}
 		}
-		switch at := s.present.at[name]; {
-		case !slices.Contains(at.nodes, survivor):
-			bans = append(bans, ban)
-		case len(at.promoted) > 0 && !slices.Contains(at.promoted, survivor):
-			bans = append(bans, ban.With("role", "Promoted"))
+		if promoted {
+			seats[i].promoted = []string{scope.Self}
 		}
 	}
-	conf := root.Child("configuration")
-	banned := conf.Append(cib.New("constraints").WithChildren(bans...))
-	if old := conf.Child("constraints"); old != nil {
-		banned = conf.ReplaceChild(slices.Index(conf.Children(), old), old.WithChildren(slices.Concat(old.Children(), bans)...))
+	return seats, nil
+}
+
+// survivor returns the scope of the machine that is left.
+func (s *Study) survivor(lost string) pair.Scope {
+	scope := pair.Scope{Self: without(s.nodes, []string{lost})[0], Peer: lost, Own: map[string]bool{}, Takes: s.pair.Takeover}
+	for name, at := range s.present.at {
+		if slices.Contains(at.nodes, scope.Self) {
+			scope.Own[name] = slices.Contains(at.promoted, scope.Self)
+		}
 	}
-	return root.ReplaceChild(slices.Index(root.Children(), conf), banned)
+	return scope
+}
+
+// rolesOn returns the highest role of each primitive that is active on a node.
+func rolesOn(s *status.Status, node string) map[string]status.Role {
+	roles := map[string]status.Role{}
+	n, _ := s.Node(node)
+	for _, i := range n.Active {
+		r := &s.Resources[i]
+		roles[r.BaseID] = max(roles[r.BaseID], r.Role)
+	}
+	return roles
 }

@@ -1,0 +1,21 @@
+package analyze
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPairForecastIsTheTakeover(t *testing.T) {
+	const site = "primitive vip IPaddr2\nprimitive db mysql\nlocation l /.*/ 100: a\nproperty two-node-takeover=addresses\n"
+	for more, want := range map[string]string{
+		"group g vip db":                          "db",
+		"group g db vip":                          "db vip",
+		"order o Mandatory: db vip":               "db",
+		"clone dbs db\ncolocation c inf: vip dbs": "",
+	} {
+		_, r := study(t, cluster(t, []string{"a", "b"}, site+more), Options{Depth: 1})
+		if got := strings.Join(r.of(t, "loss of a").Stops, " "); got != want {
+			t.Errorf("%q: %q stops, want %q", more, got, want)
+		}
+	}
+}
