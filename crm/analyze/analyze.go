@@ -127,7 +127,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 		}
 	}
 	if s.members == 2 && !o.KeepQuorum {
-		s.pair = new(pair.Read(options.Read(root.Child("configuration"), now)))
+		s.pair = new(pair.Configure(root, now))
 		if s.pair.Takeover != pair.Everything { // time proves nothing
 			s.waits = nil
 		}

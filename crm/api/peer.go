@@ -35,6 +35,11 @@ type Peer struct {
 	Caller string
 }
 
+// LocalRoot says that root, or the daemon's own user, asks on the local socket.
+func (p Peer) LocalRoot() bool {
+	return p.Node == "" && !p.Account && (p.UID == 0 || p.UID == os.Getuid())
+}
+
 // Called is how the history names who asks.
 func (p Peer) Called() string {
 	name := cmp.Or(p.User, "hacluster")

@@ -91,6 +91,8 @@ type ProposeReply struct {
 	Output  string `json:"output,omitempty"`  // XML some operations answer with
 	Version string `json:"version,omitempty"` // after the entry
 	Index   uint64 `json:"index,omitempty"`
+	// Notice is a sentence for the user if only one node of a pair has the change so far.
+	Notice string `json:"notice,omitempty"`
 }
 
 // CIBReply is a read of the CIB.
@@ -344,6 +346,17 @@ type FenceRequest struct {
 	Delay     Millis `json:"delay_ms,omitempty"`
 	Tolerance Millis `json:"tolerance_ms,omitempty"` // a successful fencing that is not older than this is enough
 	Reason    string `json:"reason,omitempty"`
+	// Correction is accepted only from root, and only for the peer of a pair that waits.
+	Correction *FenceCorrection `json:"correction,omitempty"`
+}
+
+// FenceCorrection replaces parameters of a fence device for one fencing. The values are not stored or logged.
+type FenceCorrection struct {
+	// Device may be empty if only one device can fence the target.
+	Device string            `json:"device,omitempty"`
+	Params map[string]string `json:"params,omitempty"`
+	// Secrets are parameters whose values are also removed from the agent's messages.
+	Secrets map[string]string `json:"secrets,omitempty"`
 }
 
 // FenceEvent is one fencing, asked for or done.

@@ -24,8 +24,9 @@ type Device struct {
 	// KeptFrom are the nodes that it is banned from by constraints about no other resource.
 	KeptFrom []string `json:"Banned"`
 
-	exact   bool // see sameNode
-	storage bool // it only cuts its target off from shared disks
+	corrected bool // see Correction
+	exact     bool // see sameNode
+	storage   bool // it only cuts its target off from shared disks
 }
 
 // Knows says whether a device can fence a target by its configuration.

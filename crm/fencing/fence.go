@@ -38,6 +38,8 @@ type Request struct {
 	Delay time.Duration
 	// Share in [0, 1) draws the random part of pcmk_delay_max.
 	Share float64
+	// Correction must name its device, if it has any parameters.
+	Correction Correction
 	// Reason is for the records of the node that runs a device.
 	Reason string
 }
@@ -49,7 +51,8 @@ var ErrNoDevice = errors.New("no fence device can fence the node; configure a de
 // down (or, for "on", up). It blocks for as long as delays and retries take.
 // delegate is the node that ran the last successful device.
 func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string, err error) {
-	f := fencing{Request: r, setup: s, run: run, wait: r.Delay}
+	s = r.Correction.apply(s)
+	f := fencing{Request: r, setup: s, run: r.Correction.hiding(run), wait: r.Delay}
 	if r.Action == "on" {
 		switch used, err := f.unfence(ctx); {
 		case err != nil:

@@ -22,6 +22,9 @@ func (t *Turns) Around(run Runner) Runner {
 		if c.Action == actionMetadata { // the agent answers that without its device
 			return run(ctx, c)
 		}
+		if c.Device.corrected { // the turn may be held by an attempt that hangs on the wrong address
+			return run(ctx, c)
+		}
 		for freed := t.take(c.Device); freed != nil; freed = t.take(c.Device) {
 			select {
 			case <-freed:

@@ -33,6 +33,9 @@ func (a *attributes) UpdateAttr(ctx context.Context, u api.AttrUpdate) error {
 	if u.Node != a.name && !slices.Contains(command.NodeNames(a.cib()), u.Node) { // at boot the CIB may not have this node yet
 		return &api.Error{Code: api.CodeNoSuch, Message: "node " + u.Node + " is not in this cluster"}
 	}
+	if err := a.refuseAttribute(u); err != nil {
+		return err
+	}
 	in := attrs.Update{Key: attrs.Key{Node: u.Node, Name: u.Name}, Set: u.Set, Value: u.Value, DampenOnly: u.DampenOnly, Private: u.Private, User: api.PeerFrom(ctx).User}
 	if u.Dampen != nil {
 		d := u.Dampen.Duration()

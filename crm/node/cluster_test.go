@@ -78,6 +78,7 @@ type world struct {
 	reason string                     // what these calls say
 	hang   string                     // the call that only its time-out ends
 	meta   string                     // metadata of every agent
+	login  func(fencing.Call) error   // whether the fence device lets its agent in; may be nil
 	device func(target string)        // what the fence device does before it answers; may be nil
 	mute   atomic.Bool                // the fence device acts, but does not answer
 	during func(resources.Op)         // what an agent does first; may be nil
@@ -155,6 +156,11 @@ func (w *world) Kill(_ context.Context, op resources.Op) error {
 func (w *world) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	if c.Action == "status" {
 		return resources.Result{Code: 2} // off
+	}
+	if w.login != nil {
+		if err := w.login(c); err != nil {
+			return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
+		}
 	}
 	if w.device != nil {
 		w.device(c.Target)

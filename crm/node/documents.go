@@ -21,6 +21,7 @@ type documents struct {
 	gateway    *gateway
 	configured *configured
 	sight      sight
+	amend      func(context.Context, command.Entry) (command.Reply, error) // changes a branch
 }
 
 // CIB implements api.Backend. Unless local is true, it fetches the DC's copy: that is faster than waiting until this
@@ -83,6 +84,9 @@ func (d *documents) fresh(ctx context.Context, part func(*cib.CIB) *cib.Element,
 		}, there)
 		return err == nil || api.PeerFrom(ctx).Node != ""
 	})
+	if err != nil && waitsAlone(d.regime()) {
+		return r, refusedApart(errors.New("cannot read the CIB (crm status and cibadmin -l -Q show this node's own copy)"), d.regime())
+	}
 	if err != nil {
 		remedy := lostQuorum
 		if dc := d.store.DC().Leader; dc != "" && dc != d.name && unanswered(err) {
@@ -114,8 +118,9 @@ func (d *documents) Propose(ctx context.Context, p api.Proposal) (api.ProposeRep
 		_, reply := command.Apply(c, live)
 		return replyOf(proposal{Reply: reply}), nil
 	}
-	if err := d.refuseApart(); err != nil {
-		return api.ProposeReply{}, err
+	regime := d.regime()
+	if regime.RefusesChanges || waitsAlone(regime) {
+		return d.proposeApart(ctx, e, regime)
 	}
 	out, err := d.gateway.write(ctx, e)
 	if err != nil {

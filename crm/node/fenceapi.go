@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"systole/crm/alerts"
@@ -18,26 +19,86 @@ import (
 
 // Fence fences a node and returns when that is done or has failed.
 func (f *fences) Fence(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
+	r.Action = cmp.Or(r.Action, "reboot")
+	switch {
+	case r.Action != "on" && f.awaitsProof(r.Target):
+		return f.fencePeer(ctx, r)
+	case r.Correction != nil:
+		return api.FenceEvent{}, &api.Error{Code: api.CodeUsage,
+			Message: "a device can be corrected for one fencing only while a pair waits for that node: change the device's configuration instead"}
+	}
 	return ask(ctx, f.gateway, func() (api.FenceEvent, error) {
-		r.Action = cmp.Or(r.Action, "reboot")
-		for _, e := range f.history.List(r.Target) { // stonith_admin --tolerance: the target may be running again since
-			if r.Tolerance > 0 && e.State == fencing.Success && e.Action == r.Action && time.Since(e.Completed) <= r.Tolerance.Duration() {
-				return e, nil
-			}
+		if e, ok := f.tolerated(r); ok {
+			return e, nil
 		}
-		user := api.PeerFrom(ctx).User
-		f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
-		lasting, release := f.proofs.Outlast(ctx, r.Target)
-		defer release()
-		done, delegate := f.fenceNode(lasting, fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration()}, user, r.Reason)
-		if !done.OK {
-			f.note(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
-			return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
-		}
-		f.post(done)
-		return api.FenceEvent{Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
-			Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
+		return f.fenceOnRequest(ctx, r, fencing.Correction{})
 	}, func(ctx context.Context, dc *api.Client) (api.FenceEvent, error) { return dc.Fence(ctx, r) })
+}
+
+// awaitsProof says that a node is the peer of a pair that waits, so there is no other DC to ask.
+func (f *fences) awaitsProof(node string) bool {
+	r := f.regime()
+	_, heard := f.proofs.Heard(node)
+	return r.Waits && r.Needs(node) && (r.Scope != nil || !heard)
+}
+
+// fencePeer returns when this machine has gone alone.
+func (f *fences) fencePeer(ctx context.Context, r api.FenceRequest) (api.FenceEvent, error) {
+	if e, ok := f.tolerated(r); ok {
+		return e, nil
+	}
+	correction, err := f.correction(ctx, r)
+	if err != nil {
+		return api.FenceEvent{}, err
+	}
+	e, err := f.fenceOnRequest(ctx, r, correction)
+	if err != nil {
+		return e, err
+	}
+	return e, failed(f.proofs.AwaitAlone(ctx))
+}
+
+// correction checks that of a request. It is for root only, because a changed address gets the device's secrets.
+func (f *fences) correction(ctx context.Context, r api.FenceRequest) (c fencing.Correction, err error) {
+	if r.Correction == nil {
+		return c, nil
+	}
+	caller := api.PeerFrom(ctx)
+	if !caller.LocalRoot() {
+		return c, &api.Error{Code: api.CodePrivilege, Message: fmt.Sprintf("user %s may not correct a fence device: run as root", caller.User)}
+	}
+	c = fencing.Correction(*r.Correction)
+	if c.Device, err = c.DeviceIn(f.setup(f.lastKnown(), r.Target), r.Target); err != nil {
+		return c, &api.Error{Code: api.CodeUsage, Message: err.Error()}
+	}
+	f.note(ctx, r.Target, false, fmt.Sprintf("replaced %s of fence device %s for one fencing", strings.Join(c.Names(), ", "), c.Device))
+	return c, nil
+}
+
+// tolerated finds a fencing that is recent enough for stonith_admin --tolerance. The target may be running again since.
+func (f *fences) tolerated(r api.FenceRequest) (api.FenceEvent, bool) {
+	for _, e := range f.history.List(r.Target) {
+		if r.Tolerance > 0 && e.State == fencing.Success && e.Action == r.Action && time.Since(e.Completed) <= r.Tolerance.Duration() {
+			return e, true
+		}
+	}
+	return api.FenceEvent{}, false
+}
+
+func (f *fences) fenceOnRequest(ctx context.Context, r api.FenceRequest, correction fencing.Correction) (api.FenceEvent, error) {
+	user := api.PeerFrom(ctx).User
+	f.note(ctx, r.Target, false, fmt.Sprintf("asked for node %s to be fenced (%s)", r.Target, r.Action))
+	lasting, release := f.proofs.Outlast(ctx, r.Target)
+	defer release()
+	request := fencing.Request{Target: r.Target, Action: r.Action, Timeout: r.Timeout.Duration(), Delay: r.Delay.Duration(), Correction: correction}
+	done, delegate := f.fenceNode(lasting, request, user, r.Reason)
+	if !done.OK {
+		f.note(ctx, r.Target, true, fmt.Sprintf("asked for node %s to be fenced (%s), but fencing failed: %s", r.Target, r.Action, done.Reason))
+		return api.FenceEvent{}, &api.Error{Code: api.CodeError, Message: done.Reason}
+	}
+	f.post(done)
+	return api.FenceEvent{Target: r.Target, Action: r.Action, State: fencing.Success, Delegate: delegate,
+		Client: user, Origin: f.name, Reason: r.Reason, Completed: time.Now()}, nil
 }
 
 // ConfirmFence notes that, according to an administrator, a node is off. This is the only way to prove it without a
@@ -90,6 +151,9 @@ func (f *fences) note(ctx context.Context, target string, warning bool, did stri
 }
 
 func (f *fences) FenceHistory(ctx context.Context, target string) ([]api.FenceEvent, error) {
+	if waitsAlone(f.regime()) {
+		return append([]api.FenceEvent{}, f.history.List(target)...), nil
+	}
 	return ask(ctx, f.gateway, func() ([]api.FenceEvent, error) {
 		return append([]api.FenceEvent{}, f.history.List(target)...), nil
 	}, func(ctx context.Context, dc *api.Client) ([]api.FenceEvent, error) {
@@ -110,7 +174,7 @@ func (f *fences) ForgetFenceHistory(ctx context.Context, target string) error {
 
 // FenceDevices lists the devices that may be able to fence a target; all without one.
 func (f *fences) FenceDevices(_ context.Context, target string) ([]api.FenceDevice, error) {
-	c := f.cib()
+	c := f.lastKnown()
 	setup := f.setup(c, target)
 	level := map[string]int{}
 	for _, l := range setup.Levels {

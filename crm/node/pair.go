@@ -183,14 +183,6 @@ func (s *self) refuseWaiting() error {
 	return nil
 }
 
-// refuseApart returns an error while this machine of a pair can take no changes.
-func (s *self) refuseApart() error {
-	if r := s.regime(); r.RefusesChanges {
-		return &api.Error{Code: api.CodeQuorum, Message: r.Report.Sentence()}
-	}
-	return nil
-}
-
 // noWire is the Wire of a node that cannot ask its networks.
 type noWire struct{}
 

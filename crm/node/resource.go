@@ -21,6 +21,9 @@ import (
 // This file answers the API's requests about resources: cleanup, refresh, and declaring a failure.
 
 func (d *documents) Resource(ctx context.Context, r api.ResourceRequest) (api.ResourceReply, error) {
+	if r.Node == "" && d.regime().Scope != nil { // the peer cannot be probed
+		r.Node = d.name
+	}
 	c := d.cib()
 	nodes := []string{r.Node}
 	if r.Node == "" {

@@ -146,7 +146,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	sight := sight{me, n.right, n.exec, cfg.Gossip}
 	n.api = backend{
 		attributes: &attributes{self: me, gateway: n.gateway, due: make(chan struct{}, 1)},
-		documents:  &documents{self: me, gateway: n.gateway, configured: configured, sight: sight},
+		documents:  &documents{self: me, gateway: n.gateway, configured: configured, sight: sight, amend: n.partner.Amend},
 		overview:   &overview{self: me, cfg: cfg, gateway: n.gateway, right: n.right, heart: n.heart, unmanaged: unmanaged, sight: sight, news: news, snapshot: &n.driver.snapshot},
 		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}

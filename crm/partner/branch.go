@@ -30,12 +30,12 @@ func (p *Partner) readTail(ctx context.Context) {
 func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 	was := p.scope // only the loop changes it
 	if was == nil {
-		if was = p.beginBranch(n, peer); was == nil {
+		if was = p.beginBranch(d.Facts, n, peer); was == nil {
 			return
 		}
 	}
-	scope := d.State.Scope(pair.Scope{Self: was.Self, Peer: peer, Own: was.Own}, d.Facts, d.Ripe)
-	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp {
+	scope := d.State.Scope(*was, d.Facts, d.Ripe)
+	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp && scope.Contested == was.Contested {
 		return
 	}
 	p.change(func() { p.scope = &scope })
@@ -44,7 +44,7 @@ func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 }
 
 // beginBranch returns the first scope; nil if the log cannot be read.
-func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
+func (p *Partner) beginBranch(f pair.Facts, n news, peer string) *pair.Scope {
 	c, index := n.tail, n.tailAt
 	if p.cfg.Store.LastIndex() != index || p.cfg.Store.Snapshot().Index > 0 {
 		var err error
@@ -59,6 +59,11 @@ func (p *Partner) beginBranch(n news, peer string) *pair.Scope {
 		if last := record.History(a.ID).Last(); a.Role >= executor.RoleStarted || last.Running() || last.Action() == resources.ActionStart {
 			scope.Own[a.ID] = a.Role == executor.RolePromoted
 		}
+	}
+	earlier := p.amended()
+	if earlier.Boot != 0 {
+		c, _ = command.Apply(c, p.replaying(c, earlier.Amendments))
+		*scope = scope.Resume(earlier.Own, effective.Read(c.Root(), time.Now()), f)
 	}
 	if p.dirty() {
 		for _, e := range p.forgetting(c) {
@@ -94,19 +99,31 @@ func (p *Partner) markDirty() error {
 // take records as stopped what this machine takes from its peer, and has the controller plan for a new scope.
 func (p *Partner) take(ctx context.Context, scope pair.Scope) {
 	p.insist(ctx, "taking over from "+scope.Peer, func() error {
-		c := p.cfg.Store.Snapshot().CIB
-		taken := controller.Silenced{Node: scope.Peer, Resources: scope.Taken(c, effective.Read(c.Root(), time.Now()))}
-		if len(taken.Resources) == 0 {
+		stops := scope.Take(p.cfg.Store.Snapshot().CIB, time.Now())
+		if len(stops.Results) == 0 {
 			return nil
-		}
-		stops := controller.Entries(taken, p.entry(""))[0]
-		for i := range stops.Results {
-			stops.Results[i].Reason = "assumed to be stopped; two-node-takeover allows this without proof"
 		}
 		_, err := p.cfg.Store.ProposeAs(ctx, 0, true, stops)
 		return err
 	})
 	p.cfg.Post(controller.Reconsider{Cause: "the set of resources that this machine may run without " + scope.Peer + " has changed"})
+	if scope.GivesUp > pair.Nothing {
+		p.planAfterRelease(ctx, scope)
+	}
+}
+
+// planAfterRelease has the controller plan again when all that is given up has stopped.
+func (p *Partner) planAfterRelease(ctx context.Context, scope pair.Scope) {
+	snap := p.cfg.Store.Snapshot()
+	released := scope.Released(effective.Read(snap.CIB.Root(), time.Now()))
+	for ; !released(snap.CIB); snap = p.cfg.Store.Snapshot() {
+		select {
+		case <-snap.Next:
+		case <-ctx.Done():
+			return
+		}
+	}
+	p.cfg.Post(controller.Reconsider{Cause: "the resources that " + scope.Peer + " may take over have stopped"})
 }
 
 // endBranch throws the branch away, and keeps the attributes that agents have set meanwhile.
@@ -153,6 +170,9 @@ func (p *Partner) forget(ctx context.Context, carried []command.AttrChange) {
 		attributes := p.entry(command.KindAttrs)
 		attributes.Attrs = &command.Attrs{Node: p.cfg.Name, Changes: carried}
 		if err := p.cfg.Commit(ctx, attributes); err != nil {
+			return err
+		}
+		if err := p.commitAmendments(ctx); err != nil {
 			return err
 		}
 		c, _, err := p.cfg.Store.Tail()

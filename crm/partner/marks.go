@@ -32,6 +32,8 @@ type Marks struct {
 	Dirty bool   // rule P9
 	Since uint64 // when this machine last went alone
 	pair.History
+
+	amended amended
 }
 
 // ReadMarks reads the marks for a run of the daemon.
@@ -46,6 +48,9 @@ func ReadMarks(s *store.Store, incarnation uint64) (m Marks, err error) {
 	m.History = pair.History{Shared: note(noteShared), Waited: time.Duration(note(noteWaited)), Fresh: note(noteFresh) == boot}
 	if seat, _ := seatOf(s); seat == pair.Voter { // a snapshot has only what is committed
 		m.Shared = max(m.Shared, s.Snapshot().Index)
+	}
+	if err == nil {
+		m.amended, err = readAmended(s, boot)
 	}
 	return m, err
 }

@@ -54,11 +54,12 @@ type Config struct {
 
 // Partner is safe for concurrent use.
 type Partner struct {
-	cfg     Config
-	again   chan struct{}      // wakes the loop
-	writing chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
-	moved   wake.Bell          // rings after each step
-	end     context.CancelFunc // of the jobs' life
+	cfg      Config
+	again    chan struct{}      // wakes the loop
+	writing  chan struct{}      // taken while the mark Dirty changes; not a mutex, because the disk may hang
+	amending chan struct{}      // likewise for the amendments; taken before writing
+	moved    wake.Bell          // rings after each step
+	end      context.CancelFunc // of the jobs' life
 
 	mu          sync.Mutex
 	ear         pair.Ear
@@ -110,7 +111,7 @@ type loop struct {
 
 // New makes the partner. The store must not run yet, because its log may be one that the peer must not get.
 func New(cfg Config) *Partner {
-	p := &Partner{cfg: cfg, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), marks: cfg.Marks}
+	p := &Partner{cfg: cfg, again: make(chan struct{}, 1), writing: make(chan struct{}, 1), amending: make(chan struct{}, 1), marks: cfg.Marks}
 	p.stepped = cfg.Clock()
 	p.ear = pair.NewEar(cfg.Timing, cfg.Incarnation, p.stepped)
 	p.jobs.running = map[string]context.CancelFunc{}

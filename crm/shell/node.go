@@ -17,6 +17,7 @@ import (
 	"systole/crm/cluster"
 	record "systole/crm/command"
 	"systole/crm/display"
+	"systole/crm/effective"
 	"systole/crm/exit"
 	"systole/crm/pair"
 	"systole/crm/quorum"
@@ -149,7 +150,11 @@ func (c *call) untilReboot(ctx context.Context, nodes []string, name, value stri
 func nodeRelease(comment, name string) func(context.Context, *call) error {
 	forGood := nodeSwitch(comment, name, "off")
 	return func(ctx context.Context, c *call) error {
-		if err := c.unawaited(func() error { return forGood(ctx, c) }); err != nil || c.set.dryRun {
+		err := c.unawaited(func() error { return forGood(ctx, c) })
+		if exit.Of(err) == exit.Quorum && c.onlyTemporary(ctx, name) {
+			err = nil
+		}
+		if err != nil || c.set.dryRun {
 			return err
 		}
 		nodes, err := c.nodesNamed(ctx)
@@ -171,6 +176,23 @@ func nodeRelease(comment, name string) func(context.Context, *call) error {
 		}
 		return c.await(ctx, c.src, base.Root())
 	}
+}
+
+// onlyTemporary says that a pair waits, and that its configuration does not switch an attribute on for any of the nodes named.
+func (c *call) onlyTemporary(ctx context.Context, name string) bool {
+	nodes, err := c.nodesNamed(ctx)
+	if err != nil || !c.src.PairWaits(ctx) {
+		return false
+	}
+	base, err := c.src.ReadLocal(ctx)
+	if err != nil {
+		return false
+	}
+	v := effective.Read(base.Root(), c.now())
+	return !slices.ContainsFunc(nodes, func(node string) bool {
+		e := change.Node(base.Root(), node)
+		return e == nil || cib.True(v.Values(e, "instance_attributes")[name])
+	})
 }
 
 // releaseNow takes away what would have lasted until the node restarts, and names what
@@ -290,7 +312,12 @@ func tellAddresses(c *call, all []nodeAddress) error {
 
 // nodeFence has the cluster fence a node.
 func nodeFence(ctx context.Context, c *call) error {
-	base, err := c.src.Read(ctx)
+	waits := c.src.PairWaits(ctx)
+	read := c.src.Read
+	if waits { // there may be no DC
+		read = c.src.ReadLocal
+	}
+	base, err := read(ctx)
 	if err != nil {
 		return err
 	}
@@ -312,6 +339,9 @@ func nodeFence(ctx context.Context, c *call) error {
 	if !c.set.force && c.typed && c.ask("Fencing will kill everything running on "+c.args[0]+". Continue (y/n)? ") != "y" {
 		return exit.Errorf(exit.Usage, "not fenced")
 	}
+	if waits {
+		return c.fencePeer(ctx, base.Root())
+	}
 	err = c.awaiting(ctx, func() error {
 		return c.tool(ctx, "crm_attribute", tools.CrmAttribute, "-t", "status", "-N", c.args[0], "-n", "terminate", "-v", "true")
 	}, fenced(c.args[0]))
@@ -321,14 +351,30 @@ func nodeFence(ctx context.Context, c *call) error {
 	return err
 }
 
-// refuseFencing returns an error if a pair is apart, because nothing would carry the request out. Without -F it also returns one if
+// fencePeer runs the devices itself, because the scheduler of a pair that waits fences nobody.
+func (c *call) fencePeer(ctx context.Context, before *cib.Element) error {
+	if err := c.noDryRun(); err != nil {
+		return err
+	}
+	option := "--reboot"
+	if status.Unpack(before, c.now()).Options.FenceAction == "off" {
+		option = "--fence"
+	}
+	if err := c.tool(ctx, "stonith_admin", tools.StonithAdmin, option, c.args[0]); err != nil {
+		return err
+	}
+	c.info("%s was fenced, and this node is now running alone", c.args[0])
+	return c.await(ctx, c.src, before)
+}
+
+// refuseFencing returns an error if a pair is apart and the node is not the peer. Without -F it also returns one if
 // the cluster has a quorum, and has none without the node.
 func (c *call) refuseFencing(ctx context.Context, node string) error {
 	st, err := c.daemonStatus(ctx)
 	switch {
 	case err != nil:
 		return err
-	case st.Pair != nil && pair.Waits(st.Pair.State):
+	case st.Pair != nil && pair.Waits(st.Pair.State) && node != st.Pair.Peer:
 		return exit.Errorf(exit.Quorum, "this command cannot fence %s while the two nodes are out of contact. %s", node, st.Pair.Sentence)
 	case c.set.force:
 		return nil
@@ -373,6 +419,9 @@ func nodeClearstate(ctx context.Context, c *call) error {
 		}
 		if !c.set.force && c.ask("Is "+n.Name+" really down? If it is still running resources, data will be corrupted. (y/n) ") != "y" {
 			return exit.Errorf(exit.Unsafe, "not confirmed; make sure that %s is powered off, then repeat with crm -F", n.Name)
+		}
+		if st.Pair != nil { // that also names the risk which remains
+			return c.change(ctx, "stonith_admin", tools.StonithAdmin, "--confirm", n.Name)
 		}
 		return c.awaiting(ctx, func() error { return source.Coded(client.ConfirmFence(ctx, n.Name)) })
 	}

@@ -20,6 +20,7 @@ type proposal struct {
 // -w. after is nil unless the change was made or foreseen; an error beside it is about the consequences.
 func (sh *Shell) store(ctx context.Context, to *source.Source, p proposal) (after *cib.CIB, err error) {
 	p.DryRun = sh.set.dryRun
+	p.Notice = func(text string) { sh.warn("%s", text) }
 	var refused error
 	before, after, err := to.Update(ctx, p.Change, func(root *cib.Element) (*cib.Element, error) {
 		next, err := p.edit(root)

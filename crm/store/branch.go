@@ -13,7 +13,7 @@ import (
 )
 
 // This file lets a machine of a pair work without its peer and without the log (crm/pair/DESIGN.md). Nothing of a branch
-// reaches a disk, so it must never take a change of the configuration.
+// reaches a disk, so it takes a change of the configuration only from a caller who has saved it.
 
 // branch is a copy of the CIB that only this node changes.
 type branch struct {
@@ -93,7 +93,32 @@ func (s *Store) ProposeAs(ctx context.Context, term uint64, apart bool, e comman
 	return s.proposeToLog(ctx, e)
 }
 
-func (b *branch) apply(e command.Entry) (command.Reply, error) {
+// Amend applies an entry to the branch although it changes the configuration. The caller must get that change into the log later.
+func (s *Store) Amend(e command.Entry) (command.Reply, error) {
+	b := s.branch.Load()
+	if b == nil {
+		return command.Reply{}, &NotLeaderError{}
+	}
+	return b.take(e, true)
+}
+
+// TextNote is [Store.Note] for a text; empty if there is none.
+func (s *Store) TextNote(name string) ([]byte, error) {
+	text, err := s.files.stable.Get([]byte("systole:note:" + name))
+	if isNotFound(err) {
+		return nil, nil
+	}
+	return text, err
+}
+
+// SetTextNote writes a text to the disk.
+func (s *Store) SetTextNote(name string, text []byte) error {
+	return s.disk.write(func() error { return s.files.stable.Set([]byte("systole:note:"+name), text) })
+}
+
+func (b *branch) apply(e command.Entry) (command.Reply, error) { return b.take(e, false) }
+
+func (b *branch) take(e command.Entry, saved bool) (command.Reply, error) {
 	if err := b.prepare(e); err != nil {
 		return command.Reply{}, err
 	}
@@ -104,7 +129,7 @@ func (b *branch) apply(e command.Entry) (command.Reply, error) {
 	}
 	before := b.snap.CIB
 	after, reply := command.Apply(before, e)
-	if after.Configuration() != before.Configuration() {
+	if after.Configuration() != before.Configuration() && !saved {
 		return command.Reply{}, ErrApart
 	}
 	b.snap.CIB = after

@@ -185,7 +185,21 @@ func (c *secretCall) keep(old string, value []byte) error {
 	return c.replace(old, secret.Reference)
 }
 
+// renewsAlone says that a pair waits, and that the CIB refers to the secret already. After a boot alone, only this node's copy can be read.
+func (c *secretCall) renewsAlone() bool {
+	if !c.src.PairWaits(c.Ctx) {
+		return false
+	}
+	doc, err := c.src.ReadLocal(c.Ctx)
+	if err != nil {
+		return false
+	}
+	values, _ := c.values(doc.Root())
+	return slices.Contains(values, secret.Reference)
+}
+
 func (c *secretCall) set(args []string) error {
+	c.apart = c.apart || c.renewsAlone()
 	if !c.apart {
 		doc, err := c.src.Read(c.Ctx)
 		if err != nil {
@@ -214,14 +228,19 @@ func (c *secretCall) value(args []string) (cluster.Secret, error) {
 	if len(args) == 1 && args[0] != "-" {
 		return []byte(args[0]), nil
 	}
+	return c.readSecret(c.key.Parameter + " of " + c.key.Resource)
+}
+
+// readSecret prompts for a value without showing it, or reads all of standard input.
+func (p *program) readSecret(name string) (cluster.Secret, error) {
 	var b []byte
 	var err error
-	if f, ok := c.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprintf(c.Err, "Value of %s of %s: ", c.key.Parameter, c.key.Resource)
-		b, err = cli.Password(c.Ctx, f)
-		fmt.Fprintln(c.Err)
+	if f, ok := p.In.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		fmt.Fprintf(p.Err, "Value of %s: ", name)
+		b, err = cli.Password(p.Ctx, f)
+		fmt.Fprintln(p.Err)
 	} else {
-		b, err = io.ReadAll(io.LimitReader(c.In, maxTyped+1))
+		b, err = io.ReadAll(io.LimitReader(p.In, maxTyped+1))
 		b = bytes.TrimSuffix(bytes.TrimSuffix(b, []byte("\n")), []byte("\r"))
 	}
 	if err == nil && len(b) == 0 {

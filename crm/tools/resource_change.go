@@ -15,7 +15,8 @@ import (
 
 // edit commits a change of the CIB for crm_resource.
 func (a *resourceCall) edit(p *program, f func(root *cib.Element) (*cib.Element, error)) error {
-	_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, f)
+	notice := func(text string) { p.IO.Errorf("%s", text) }
+	_, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource", Notice: notice}, f)
 	return err
 }
 

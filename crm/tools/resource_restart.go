@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,10 +58,15 @@ func (a *resourceCall) restart(p *program) error {
 		return err
 	}
 	h, top := stopped(p, r.BaseID), &s.Resources[s.Top(r.Index)]
-	if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
+	if st, ok := p.src.WaitingPair(p.Ctx); ok { // a stop reaches only this node then, and a ban is refused
+		a.node = cmp.Or(a.node, st.Node)
+		if a.node != st.Node {
+			return exit.Errorf(exit.Quorum, "%s cannot be restarted on %s. %s", a.resource, a.node, st.Pair.Sentence)
+		}
+	} else if a.node != "" && (top.Kind == model.Clone || top.Kind == model.Bundle) {
 		h = banned(top.ID, a.node)
 	}
-	if err := a.edit(p, h.begin); err != nil {
+	if _, _, err := p.src.Update(p.Ctx, source.Change{Client: "crm_resource"}, h.begin); err != nil {
 		return err
 	}
 	p.Printf("Waiting for %s to stop\n", a.resource)

@@ -3,12 +3,10 @@ package tools
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"systole/crm/api"
 	"systole/crm/cib"
@@ -23,6 +21,8 @@ type stonithCall struct {
 	timeout, tolerance, delay time.Duration
 	agent, tag                string
 	params                    map[string]string
+	fromEnv                   []string // the names of those params that come from the environment
+	device, secret            string
 	cleanup, quiet            bool
 }
 
@@ -33,8 +33,8 @@ var StonithAdmin = call.Tool{
 	Notes:    "\nExample: confirm that a node is powered off, after checking it yourself\n  stonith_admin --confirm a\n",
 	Optional: []string{"-H", "--history"},
 	Commands: []call.Command{
-		{Name: "reboot", Short: "B", Help: "fence a `node` by rebooting it", Takes: "tolerance delay"},
-		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay"},
+		{Name: "reboot", Short: "B", Help: "fence a `node` by rebooting it", Takes: "tolerance delay device option env-option secret-option"},
+		{Name: "fence", Short: "F", Help: "fence a `node`", Takes: "tolerance delay device option env-option secret-option"},
 		{Name: "unfence", Short: "U", Help: "unfence a `node`", Takes: "tolerance delay"},
 		{Name: "confirm", Short: "C", Help: "confirm that a `node` is powered off, after checking it yourself"},
 		{
@@ -53,8 +53,10 @@ var StonithAdmin = call.Tool{
 	Flags: func(fs *pflag.FlagSet) call.Work {
 		a := &stonithCall{}
 		fs.StringVarP(&a.agent, "agent", "a", "", "the fence agent")
-		options := fs.StringArrayP("option", "o", nil, "pass the option `NAME=VALUE` to the agent")
-		fromEnv := fs.StringArrayP("env-option", "e", nil, "pass an option to the agent, taking its value from the environment variable OCF_RESKEY_`NAME`")
+		options := fs.StringArrayP("option", "o", nil, "pass the option `NAME=VALUE` to the agent; while a pair waits, -B and -F use it instead of the configured value")
+		fs.StringArrayVarP(&a.fromEnv, "env-option", "e", nil, "pass an option to the agent, taking its value from the environment variable OCF_RESKEY_`NAME`")
+		fs.StringVar(&a.secret, "secret-option", "", "like -o, but prompt for the value of `NAME`, or read it from standard input")
+		fs.StringVar(&a.device, "device", "", "the `device` that the options are for, if several can fence the node")
 		timeout := fs.StringP("timeout", "t", "", "timeout of the operation")
 		tolerance := fs.String("tolerance", "", "succeed without fencing if the node was fenced less than this long ago")
 		delay := fs.StringP("delay", "y", "", "time to wait before fencing")
@@ -63,7 +65,7 @@ var StonithAdmin = call.Tool{
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "omit the entry count from lists; with -H, print only the time of the last fencing")
 		fs.StringVarP(&a.tag, "tag", "T", "", "name of the requester, recorded in the history")
 		return onCluster(func(p *program, _ []string) error {
-			for _, name := range *fromEnv {
+			for _, name := range a.fromEnv {
 				value := p.Getenv("OCF_RESKEY_" + name)
 				if value == "" {
 					return exit.Errorf(exit.Usage, "--env-option %s: the variable OCF_RESKEY_%[1]s is not set", name)
@@ -118,15 +120,9 @@ func (a *stonithCall) run(p *program, command, param string) error {
 	}
 	switch command {
 	case "reboot", "fence", "unfence":
-		_, err := client.Fence(p.Ctx, api.FenceRequest{Target: param, Action: fenceActions[command], Reason: a.tag,
-			Timeout: api.FromDuration(a.timeout), Tolerance: api.FromDuration(a.tolerance), Delay: api.FromDuration(a.delay)})
-		return source.Coded(err)
+		return a.fence(p, client, fenceActions[command], param)
 	case "confirm":
-		err := client.ConfirmFence(p.Ctx, param)
-		if f, ok := p.Err.(*os.File); err == nil && !a.quiet && ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
-			fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", param)
-		}
-		return source.Coded(err)
+		return a.confirm(p, client, param)
 	case "history":
 		return a.history(p, client, param)
 	case "list-targets":

@@ -13,6 +13,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/exit"
+	"systole/crm/pair"
 )
 
 // Source reads and writes one CIB. It is safe for concurrent use. Its errors
@@ -70,6 +71,21 @@ func (s *Source) Client() (*api.Client, error) {
 		return nil, exit.Errorf(exit.Disconnect, "this command needs the running cluster, but %s is set to %s; unset that variable", s.variable(), s.place.Path)
 	}
 	return s.client, nil
+}
+
+// PairWaits says whether the daemon is one of a pair, and waits for its peer or for proof. It is false if the daemon does not answer.
+func (s *Source) PairWaits(ctx context.Context) bool {
+	_, waits := s.WaitingPair(ctx)
+	return waits
+}
+
+// WaitingPair is [Source.PairWaits] with the daemon's status.
+func (s *Source) WaitingPair(ctx context.Context) (api.Status, bool) {
+	if s.client == nil {
+		return api.Status{}, false
+	}
+	st, err := s.client.Status(ctx)
+	return st, err == nil && st.Pair != nil && pair.Waits(st.Pair.State)
 }
 
 func (s *Source) variable() string {
@@ -185,6 +201,8 @@ type Change struct {
 	Client, Comment string
 	// DryRun checks only.
 	DryRun bool
+	// Notice, if not nil, gets what the daemon has to say about a change that it has made.
+	Notice func(string)
 }
 
 // Write makes the change and returns the version after it, and what the
@@ -206,6 +224,8 @@ func (s *Source) Write(ctx context.Context, c Change) (version, output string, e
 		return "", "", Coded(err)
 	case reply.Code != 0:
 		return reply.Version, reply.Output, exit.Errorf(exit.Code(reply.Code), "%s", reply.Message)
+	case reply.Notice != "" && c.Notice != nil:
+		c.Notice(reply.Notice)
 	}
 	return reply.Version, reply.Output, nil
 }

@@ -1,0 +1,67 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/exit"
+	"systole/crm/pair"
+)
+
+// This file answers an administrator's changes while a machine of a pair waits for its peer.
+
+// waitsAlone says that the machine has no DC and does not hear its peer, as after a boot alone.
+func waitsAlone(r pair.Regime) bool { return r.Waits && r.Scope == nil && r.Report.Facts.Forsaken() }
+
+// proposeApart makes a change that the machine can take by itself, and refuses any other.
+func (d *documents) proposeApart(ctx context.Context, e command.Entry, r pair.Regime) (api.ProposeReply, error) {
+	live, _, err := command.Live(d.cib(), e, d.gateway.members())
+	if err != nil {
+		return api.ProposeReply{}, refusedApart(pair.ErrNeedsPeer, r)
+	}
+	reply, err := d.amend(ctx, live)
+	if err != nil {
+		return api.ProposeReply{}, refusedApart(err, r)
+	}
+	out := replyOf(proposal{Reply: reply})
+	if reply.Code == exit.OK {
+		out.Notice = fmt.Sprintf("the change is in effect on %s only; it will apply to the whole cluster when %s is back or is known to be off, "+
+			"and is lost if %[1]s reboots before then", d.name, r.Report.Peer)
+	}
+	return out, nil
+}
+
+// refusedApart adds to the reason for a refusal where the pair stands, and what does work.
+func refusedApart(why error, r pair.Regime) error {
+	text := r.Report.Sentence()
+	if !errors.Is(why, pair.ErrNeedsPeer) {
+		text = why.Error() + ". " + text
+	}
+	if r.Scope != nil {
+		text += fmt.Sprintf(` Meanwhile, "crm resource stop", "start", "restart" and "cleanup" work for the resources on %s.`, r.Report.Node)
+	}
+	if r.Report.Facts.Fencing && r.Needed != "" {
+		text += fmt.Sprintf(` To fence %s with a corrected address or password, run "stonith_admin --reboot %[1]s" `+
+			`with "--option ip=ADDRESS" or "--secret-option password".`, r.Needed)
+	}
+	return &api.Error{Code: api.CodeQuorum, Message: text}
+}
+
+// refuseAttribute returns an error if a branch must not take a transient attribute.
+func (a *attributes) refuseAttribute(u api.AttrUpdate) error {
+	r := a.regime()
+	if r.Scope == nil {
+		return nil
+	}
+	value := ""
+	if u.Value != nil {
+		value = *u.Value
+	}
+	if err := pair.RefuseAttribute(u.Node, u.Name, value, pair.Read(optionsOf(a.cib())).Takeover); err != nil {
+		return refusedApart(err, r)
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package pair
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"systole/crm/effective"
+)
+
+func TestWhatABranchAmends(t *testing.T) {
+	const app = "primitive app ocf:own:app "
+	before := onPaper(t, "a", "primitive db mysql\nclone dbs db meta promotable=true")
+	for _, c := range []struct {
+		on           string
+		takeover     Reach
+		change, want string
+	}{
+		{"a", Nothing, app + "meta target-role=Stopped", "{app target-role  Stopped}"},
+		{"b", Nothing, app + "meta target-role=Stopped", "app was not running on b"},
+		{"a", Nothing, app + "params x=1 meta target-role=Stopped", "needs both nodes"},
+		{"a", Nothing, app + "meta target-role=Stopped priority=1", "needs both nodes"},
+		{"a", Addresses, app + "meta is-managed=false", "{app is-managed  false}"},
+		{"a", Everything, app + "meta maintenance=true", "both nodes must know"},
+		{"b", Nothing, "clone dbs db meta promotable=true target-role=Stopped", "{dbs target-role  Stopped}"},
+		{"b", Nothing, "clone dbs db meta promotable=true target-role=Promoted", "dbs was not promoted on b"},
+		{"a", Nothing, "node a attributes standby=on", "{ standby  on}"},
+		{"b", Nothing, "node a attributes standby=on", "needs both nodes"},
+		{"a", Nothing, "property maintenance-mode=true", "needs both nodes"},
+	} {
+		scope, after := scopeOn(before, c.on), reconfigured(t, before.Root(), c.change)
+		made, err := scope.Amend(nil, before, after, c.takeover, paperTime)
+		if got := fmt.Sprint(made, err); !strings.Contains(got, c.want) {
+			t.Errorf("%q on %s: got %s, want %s", c.change, c.on, got, c.want)
+		}
+		if err != nil {
+			continue
+		}
+		scope.Own = nil
+		if left, err := scope.Amend(made, after, before, c.takeover, paperTime); err != nil || len(left) > 0 {
+			t.Errorf("undoing %q leaves %v, %v", c.change, left, err)
+		}
+	}
+}
+
+func TestALaterBranchOwnsOnlyWhatThePeerCannotHave(t *testing.T) {
+	c := onPaper(t, "a", "")
+	for want, f := range map[string]Facts{
+		"map[app:false vip:false]": {Armed: true},
+		"map[app:false]":           {Armed: true, Takeover: Addresses},
+		"map[]":                    {},
+	} {
+		scope := Scope{Own: map[string]bool{}}.Resume(scopeOn(c, "a").Own, effective.Read(c.Root(), paperTime), f)
+		if got := fmt.Sprint(scope.Own); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

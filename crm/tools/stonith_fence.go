@@ -1,0 +1,85 @@
+package tools
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"systole/crm/api"
+	"systole/crm/cli/source"
+	"systole/crm/exit"
+	"systole/crm/redact"
+)
+
+// This file has the commands of stonith_admin that prove a node to be off.
+
+// fence runs the fence devices for a node.
+func (a *stonithCall) fence(p *program, client *api.Client, action, target string) error {
+	correction, err := a.correction(p)
+	if err != nil {
+		return err
+	}
+	_, err = client.Fence(p.Ctx, api.FenceRequest{Target: target, Action: action, Reason: a.tag, Correction: correction,
+		Timeout: api.FromDuration(a.timeout), Tolerance: api.FromDuration(a.tolerance), Delay: api.FromDuration(a.delay)})
+	if err == nil && correction != nil {
+		names := slices.Concat(slices.Sorted(maps.Keys(correction.Params)), slices.Sorted(maps.Keys(correction.Secrets)))
+		fmt.Fprintf(p.Err, "Node %s was fenced, but the configuration still has the old value of %s: "+
+			"correct it now with \"crm resource param\" or \"crm resource secret\".\n", target, strings.Join(names, ", "))
+	}
+	return source.Coded(err)
+}
+
+// correction gathers the parameters for this one fencing; nil if there are none.
+func (a *stonithCall) correction(p *program) (*api.FenceCorrection, error) {
+	if len(a.params) == 0 && a.secret == "" {
+		if a.device != "" {
+			return nil, exit.Errorf(exit.Usage, "--device names the device to correct, so it needs --option, --env-option or --secret-option")
+		}
+		return nil, nil
+	}
+	if a.secret == "" && a.device == "" && !p.src.PairWaits(p.Ctx) { // scripts may pass them, as Pacemaker ignores them
+		p.Ignore("--option and --env-option, because they correct a device only while a pair waits for its peer")
+		return nil, nil
+	}
+	c := &api.FenceCorrection{Device: a.device, Params: map[string]string{}, Secrets: map[string]string{}}
+	for name, value := range a.params {
+		switch {
+		case slices.Contains(a.fromEnv, name):
+			c.Secrets[name] = value
+		case redact.Named(name):
+			return nil, exit.Errorf(exit.Usage, "other users can read the command line, so --option does not take %s: use --secret-option %[1]s", name)
+		default:
+			c.Params[name] = value
+		}
+	}
+	if strings.Contains(a.secret, "=") {
+		return nil, exit.Errorf(exit.Usage, "--secret-option takes only the name; type the value at the prompt, or pass it on standard input")
+	}
+	if a.secret != "" {
+		value, err := p.readSecret(a.secret)
+		if err != nil {
+			return nil, err
+		}
+		c.Secrets[a.secret] = string(value)
+	}
+	return c, nil
+}
+
+// confirm passes on an administrator's word that a node is off.
+func (a *stonithCall) confirm(p *program, client *api.Client, target string) error {
+	if err := client.ConfirmFence(p.Ctx, target); err != nil || a.quiet {
+		return source.Coded(err)
+	}
+	if f, ok := p.Err.(*os.File); ok && term.IsTerminal(int(f.Fd())) { // scripts expect no output
+		fmt.Fprintf(f, "Node %s is now recorded as powered off.\n", target)
+	}
+	if st, err := client.Status(p.Ctx); err == nil && st.Pair != nil {
+		fmt.Fprintf(p.Err, "Connect %[1]s to the network before you switch it on: if it was running alone when it went down, and boots where it hears "+
+			"neither %[2]s nor the virtual IPs (while it reaches a tie-breaker, or has none), it starts its services again.\n", target, st.Node)
+	}
+	return nil
+}
