@@ -254,26 +254,32 @@ func (m *memoryNote) Save(less time.Duration) { m.less.Store(int64(less)) }
 // grow starts n nodes a, b, c … with resources r1, r2 …
 func grow(t *testing.T, n, rsc int, options ...string) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, net: fabric.New(1), born: time.Now(), nodes: map[string]*testNode{},
-		world: &world{active: map[string]map[string]bool{}, open: map[string]bool{}, failOn: map[string]resources.Code{}}}
 	var names []string
 	for i := range n {
 		names = append(names, string(rune('a'+i)))
 	}
+	return growNamed(t, names, rsc, options)
+}
+
+// growNamed is grow with given names. The first node is DC.
+func growNamed(t *testing.T, names []string, rsc int, options []string) *testCluster {
+	t.Helper()
+	c := &testCluster{t: t, net: fabric.New(1), born: time.Now(), nodes: map[string]*testNode{},
+		world: &world{active: map[string]map[string]bool{}, open: map[string]bool{}, failOn: map[string]resources.Code{}}}
 	t.Cleanup(c.end)
 	for i, name := range names {
 		nd := &testNode{c: c, name: name, disk: store.NewMemory()}
 		c.nodes[name] = nd
 		if i == 0 {
 			nd.start(testCIB(names, rsc, options))
-			c.until("a leads", func() bool { return nd.Store().DC().Active })
+			c.until(name+" leads", func() bool { return nd.Store().DC().Active })
 			continue
 		}
 		nd.start(nil)
-		if err := c.nodes["a"].Store().AddNonvoter(t.Context(), nd.Store().ID(), nd.addr()); err != nil {
+		if err := c.nodes[names[0]].Store().AddNonvoter(t.Context(), nd.Store().ID(), nd.addr()); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.nodes["a"].Store().Promote(t.Context(), nd.Store().ID()); err != nil {
+		if err := c.nodes[names[0]].Store().Promote(t.Context(), nd.Store().ID()); err != nil {
 			t.Fatal(err)
 		}
 	}

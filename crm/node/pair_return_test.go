@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"systole/crm/pair"
@@ -89,9 +88,9 @@ func TestPairSwapsItsCables(t *testing.T) {
 
 // hitTwice repairs a first mishap, and lets the second happen some time after the two have begun to meet.
 func hitTwice(t *testing.T, options []string, first mishap, one string, after time.Duration, second mishap, other string) {
-	synctest.Test(t, func(t *testing.T) {
+	bothWays(t, func(t *testing.T, names naming) {
 		t.Logf("%s of %s, and after %v %s of %s", first.name, one, after, second.name, other)
-		c, _, _ := couple(t, options...)
+		c, _, _ := names.couple(t, options...)
 		c.switches()
 		c.net.SetFaults(fabric.Faults{Delay: time.Millisecond, Jitter: 5 * time.Millisecond})
 		first.do(c, c.nodes[one])
@@ -114,8 +113,8 @@ func hitTwice(t *testing.T, options []string, first mishap, one string, after ti
 
 // The log still shows on the peer what this machine has taken, when the peer dies during their meeting.
 func TestPairLeavesWhileAMeetingBreaks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takesAll...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
 		c.repair()
@@ -127,8 +126,8 @@ func TestPairLeavesWhileAMeetingBreaks(t *testing.T) {
 
 func TestPairReloadsBothAtOnce(t *testing.T) {
 	for after := range 12 {
-		synctest.Test(t, func(t *testing.T) {
-			c, _, _ := couple(t)
+		bothWays(t, func(t *testing.T, names naming) {
+			c, a, _ := names.couple(t)
 			dc, began := c.dc(), time.Now()
 			var both sync.WaitGroup
 			both.Go(func() { reload.do(c, dc) })
@@ -136,7 +135,7 @@ func TestPairReloadsBothAtOnce(t *testing.T) {
 			both.Go(func() { reload.do(c, c.others(dc)[0]) })
 			both.Wait()
 			c.together()
-			if took := time.Since(began); took > 20*time.Second || c.world.count("start db a") != 1 {
+			if took := time.Since(began); took > 20*time.Second || c.world.count("start db "+a.name) != 1 {
 				t.Errorf("the reloads took %v, calls: %v", took, c.world.calls)
 			}
 		})
@@ -145,14 +144,14 @@ func TestPairReloadsBothAtOnce(t *testing.T) {
 
 // The log has no give-up bound for what the peer has taken on its branch, and the peer needs its time to stop that.
 func TestPairWaitsForWhatItHasCeded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takesAll...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.SetFaults(fabric.Faults{Delay: 5 * time.Millisecond})
 		c.repair()
 		a.reaches(pair.Meeting)
 		cableOut.do(c, b)
-		if took := c.until("db on a", func() bool { return slices.Contains(c.world.where("db"), "a") }); took < 2*time.Second {
+		if took := c.until("db on a", func() bool { return slices.Contains(c.world.where("db"), a.name) }); took < 2*time.Second {
 			t.Errorf("db was taken after %v, before its stop timeout of 2s was over", took)
 		}
 	})
@@ -160,34 +159,34 @@ func TestPairWaitsForWhatItHasCeded(t *testing.T) {
 
 // A peer that is heard again, but does not hear, must not keep this machine from repairing what it has taken.
 func TestPairLooksAfterWhatItHasTaken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takesAll...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takesAll...)
 		c.unplug(a, b)
 		c.net.HealAll()
 		c.net.Cut(b.addr(), a.addr())
-		c.stays("db", "b")
-		c.world.change(func() { delete(c.world.active["db"], "b") })
-		c.until("db runs again", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
+		c.stays("db", b.name)
+		c.world.change(func() { delete(c.world.active["db"], b.name) })
+		c.until("db runs again", func() bool { return slices.Equal(c.world.where("db"), []string{b.name}) })
 	})
 }
 
 // The lighter machine stops an address that it has had all along. Until the log has that, no DC may probe the other and find it running twice.
 func TestPairPlansOnlyAfterTheStopsOfAMeeting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
-		c.configure("constraints", `<rsc_location id="more-b" rsc-pattern="db|web" node="b" score="INFINITY"/>`)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
+		c.configure("constraints", `<rsc_location id="more-b" rsc-pattern="db|web" node="`+b.name+`" score="INFINITY"/>`)
 		c.configure("resources", watchedAs("web", "Slow"))
-		c.runsOn("db", "b")
-		c.runsOn("web", "b")
+		c.runsOn("db", b.name)
+		c.runsOn("web", b.name)
 		time.Sleep(time.Second)
 		b.unplugged.Store(true)
 		c.sever()
 		c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
-		probed := c.world.count("monitor vip a")
+		probed := c.world.count("monitor vip " + a.name)
 		c.net.HealAll()
 		c.together()
-		c.stays("vip", "b")
-		if c.world.count("stop vip b") != 0 || c.world.count("monitor vip a") == probed {
+		c.stays("vip", b.name)
+		if c.world.count("stop vip "+b.name) != 0 || c.world.count("monitor vip "+a.name) == probed {
 			t.Errorf("b must keep vip, and %s must be probed again: %v", a.name, c.world.calls)
 		}
 	})

@@ -22,17 +22,34 @@ import (
 	"systole/resources"
 )
 
-// couple starts a pair with an address, vip, and a database, db, both on a. It returns when the two are together.
+// naming has the names of the machines that a test calls a and b. Names break ties, so a test could pass by its names alone.
+type naming struct{ a, b string }
+
+// bothWays runs a test in virtual time, and again with the names swapped.
+func bothWays(t *testing.T, test func(*testing.T, naming)) {
+	for _, names := range []naming{{"a", "b"}, {"b", "a"}} {
+		t.Run(names.a+names.b, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, names) })
+		})
+	}
+}
+
 func couple(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
 	t.Helper()
-	c = grow(t, 2, 0, options...)
-	a, b = c.nodes["a"], c.nodes["b"]
+	return naming{"a", "b"}.couple(t, options...)
+}
+
+// couple starts a pair with an address, vip, and a database, db, both on a. It returns when the two are together.
+func (names naming) couple(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
+	t.Helper()
+	c = growNamed(t, []string{names.a, names.b}, 0, options)
+	a, b = c.nodes[names.a], c.nodes[names.b]
 	c.together()
-	c.configure("constraints", `<rsc_location id="vip-a" rsc-pattern="vip|db" node="a" score="1"/>`)
+	c.configure("constraints", `<rsc_location id="vip-a" rsc-pattern="vip|db" node="`+a.name+`" score="1"/>`)
 	c.configure("resources", watchedAs("vip", "IPaddr2"))
 	c.configure("resources", watchedAs("db", "Slow"))
-	c.runsOn("vip", "a")
-	c.runsOn("db", "a")
+	c.runsOn("vip", a.name)
+	c.runsOn("db", a.name)
 	time.Sleep(time.Second)
 	return c, a, b
 }
@@ -120,8 +137,8 @@ func takeover(reach string, more ...string) []string {
 var takesAll = takeover("everything", "two-node-tiebreaker", "192.0.2.1")
 
 func TestPairSurvivesEachPowerCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		for _, turn := range [][2]*testNode{{a, b}, {b, a}} {
 			dead, left := turn[0], turn[1]
 			dead.powerOff()
@@ -144,8 +161,8 @@ func TestPairSurvivesEachPowerCut(t *testing.T) {
 }
 
 func TestPairLeavesInGoodOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		for _, turn := range [][2]*testNode{{b, a}, {a, b}, {b, a}} {
 			gone, left := turn[0], turn[1]
 			if err := gone.Leave(t.Context()); err != nil {
@@ -166,8 +183,8 @@ func TestPairLeavesInGoodOrder(t *testing.T) {
 
 // A DC that resigned before it had handed over would leave nobody to renew its lease, while the peer waits for its promise to run out.
 func TestPairDCLeavesWithoutAPause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		if c.dc() == b {
 			b.handOver(t.Context())
 			c.until("a is DC", func() bool { return c.dc() == a && c.settled() })
@@ -176,7 +193,7 @@ func TestPairDCLeavesWithoutAPause(t *testing.T) {
 		if err := a.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c.runsOn("vip", "b")
+		c.runsOn("vip", b.name)
 		if took := time.Since(began); took > a.Node.timing.DetectWithin/4 {
 			t.Errorf("the address has moved after %v", took)
 		}
@@ -184,16 +201,16 @@ func TestPairDCLeavesWithoutAPause(t *testing.T) {
 }
 
 func TestPairCutIsWonByTheActiveMachine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.switches()
 		c.sever()
-		c.stays("db", "a")
+		c.stays("db", a.name)
 		a.reaches(pair.Alone)
 		b.start(nil)
 		c.sever()
-		c.stays("db", "a")
-		if c.world.count("fence b") != 1 || c.world.count("fence a") != 0 {
+		c.stays("db", a.name)
+		if c.world.count("fence "+b.name) != 1 || c.world.count("fence "+a.name) != 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
 		c.net.HealAll()
@@ -202,61 +219,61 @@ func TestPairCutIsWonByTheActiveMachine(t *testing.T) {
 }
 
 func TestPairWaitsWithoutProof(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		c.sever()
-		c.stays("vip", "a")
-		if err := a.leaveNote("x"); err == nil || !strings.Contains(err.Error(), "stonith_admin --confirm b") {
+		c.stays("vip", a.name)
+		if err := a.leaveNote("x"); err == nil || !strings.Contains(err.Error(), "stonith_admin --confirm "+b.name) {
 			t.Errorf("a change while waiting: %v", err)
 		}
-		c.world.change(func() { delete(c.world.active["db"], "a") })
-		c.runsOn("db", "a")
-		c.stays("db", "a")
+		c.world.change(func() { delete(c.world.active["db"], a.name) })
+		c.runsOn("db", a.name)
+		c.stays("db", a.name)
 		c.net.HealAll()
 		c.together()
-		c.stays("db", "a")
-		if got := c.world.count("start db a"); got != 2 {
+		c.stays("db", a.name)
+		if got := c.world.count("start db " + a.name); got != 2 {
 			t.Errorf("db was started %d times", got)
 		}
 
-		if err := b.confirm("a"); err == nil {
+		if err := b.confirm(a.name); err == nil {
 			t.Error("a machine that answers was confirmed to be off")
 		}
 		a.powerOff()
 		c.stays("db")
-		if err := b.confirm("a"); err != nil {
+		if err := b.confirm(a.name); err != nil {
 			t.Fatal(err)
 		}
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		c.neverTwice()
 	})
 }
 
 func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.configure("configuration", `<alerts><alert id="mail" path="/bin/mail"/></alerts>`)
 		a.powerOff()
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		if err := b.leaveNote("later"); err != nil {
 			t.Fatal(err)
 		}
 		b.powerOff()
 		a.start(nil)
 		c.stays("db")
-		if c.world.count("fence b") != 0 {
+		if c.world.count("fence "+b.name) != 0 {
 			t.Error("a machine that has just booted has fenced its peer")
 		}
 		if s, err := a.Backend().Status(t.Context()); err != nil || len(s.Nodes) != 2 || s.Pair.State != "waiting" {
 			t.Errorf("its status is %+v, %v", s, err)
 		}
 		var told string
-		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not synchronized with b since booting") {
+		if c.world.change(func() { told = strings.Join(c.world.alerts, "\n") }); !strings.Contains(told, "has not synchronized with "+b.name+" since booting") {
 			t.Errorf("it has told nobody that it waits:\n%s", told)
 		}
 		a.powerOff()
 		b.start(nil)
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		a.start(nil)
 		c.together()
 		if !a.knows("later") {
@@ -266,10 +283,10 @@ func TestPairDoesNotRunOnAnOldLog(t *testing.T) {
 }
 
 func TestPairTakesAddresses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		c.sever()
-		c.stays("vip", "a")
+		c.stays("vip", a.name)
 		c.net.HealAll()
 		c.together()
 
@@ -282,36 +299,36 @@ func TestPairTakesAddresses(t *testing.T) {
 			t.Errorf("b is %s", r.Shown())
 		}
 		a.start(nil)
-		c.stays("vip", "b")
+		c.stays("vip", b.name)
 		c.together()
-		c.runsOn("db", "a")
+		c.runsOn("db", a.name)
 		c.neverTwice()
 
 		b.kill() // only the daemon
-		c.runsOn("vip", "a")
+		c.runsOn("vip", a.name)
 		c.neverTwice()
 	})
 }
 
 func TestPairBootsAloneWithAddresses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		a.powerOff()
 		b.powerOff()
 		b.start(nil)
-		c.runsOn("vip", "b")
+		c.runsOn("vip", b.name)
 		c.stays("db")
 		a.start(nil)
 		c.together()
-		c.runsOn("db", "a")
+		c.runsOn("db", a.name)
 		c.neverTwice()
 	})
 }
 
 func TestPairMeetsAgain(t *testing.T) {
 	for _, heals := range []string{"both networks", "only the clients' network"} {
-		synctest.Test(t, func(t *testing.T) {
-			c, a, b := couple(t, takeover("addresses")...)
+		bothWays(t, func(t *testing.T, names naming) {
+			c, a, b := names.couple(t, takeover("addresses")...)
 			b.unplugged.Store(true)
 			c.sever()
 			c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
@@ -323,12 +340,16 @@ func TestPairMeetsAgain(t *testing.T) {
 			if took := c.until("vip on one", func() bool { return len(c.world.where("vip")) == 1 }); took > 2*halfSecond().DetectWithin {
 				t.Errorf("%s: two have answered for %v", heals, took)
 			}
-			c.stays("vip", "a")
+			keeper := a // the heavier one
+			if heals != "both networks" {
+				keeper = c.nodes["a"] // they cannot compare weights
+			}
+			c.stays("vip", keeper.name)
 			c.net.HealAll()
 			c.together()
-			c.stays("vip", "a")
-			if a.announced.Load() == 0 || c.world.count("start db a") != 1 {
-				t.Errorf("%s: %d announcements, calls %v", heals, a.announced.Load(), c.world.calls)
+			c.stays("vip", keeper.name)
+			if keeper.announced.Load() == 0 || c.world.count("start db "+a.name) != 1 {
+				t.Errorf("%s: %d announcements, calls %v", heals, keeper.announced.Load(), c.world.calls)
 			}
 		})
 	}
@@ -338,11 +359,11 @@ func TestPairMeetsAgain(t *testing.T) {
 func TestPairTakesNothingWhenItsCableIsBack(t *testing.T) {
 	for _, lag := range []time.Duration{0, 150 * time.Millisecond, 400 * time.Millisecond, 750 * time.Millisecond} {
 		for _, addresses := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
-				c, a, b := couple(t, takesAll...)
+			bothWays(t, func(t *testing.T, names naming) {
+				c, a, b := names.couple(t, takesAll...)
 				if !addresses {
 					c.configure("constraints", `<rsc_location id="no-vip" rsc="vip"><rule id="no-vip-r" score="-INFINITY"><expression id="no-vip-e" attribute="#uname" operation="defined"/></rule></rsc_location>`)
-					c.stays("db", "a")
+					c.stays("db", a.name)
 				}
 				c.unplug(a, b)
 				time.Sleep(lag)
@@ -350,7 +371,7 @@ func TestPairTakesNothingWhenItsCableIsBack(t *testing.T) {
 				time.Sleep(time.Second) // until ARP is asked again
 				c.net.HealAll()
 				c.together()
-				c.stays("db", "b")
+				c.stays("db", b.name)
 				c.neverTwice()
 			})
 		}
@@ -370,8 +391,8 @@ func TestPairLeavesRightAfterAMeeting(t *testing.T) {
 	for _, moment := range []pair.State{pair.Meeting, pair.Together} {
 		for _, jitter := range []time.Duration{0, 7 * time.Millisecond} {
 			t.Run(fmt.Sprint(moment, jitter), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					c, a, b := couple(t, takesAll...)
+				bothWays(t, func(t *testing.T, names naming) {
+					c, a, b := names.couple(t, takesAll...)
 					c.unplug(a, b)
 					a.unplugged.Store(false)
 					c.net.SetFaults(fabric.Faults{Delay: 2 * time.Millisecond, Jitter: jitter})
@@ -381,8 +402,8 @@ func TestPairLeavesRightAfterAMeeting(t *testing.T) {
 						t.Fatal(err)
 					}
 					b.powerOff()
-					c.runsOn("db", "a")
-					c.runsOn("vip", "a")
+					c.runsOn("db", a.name)
+					c.runsOn("vip", a.name)
 					a.reaches(pair.Alone)
 					c.neverTwice()
 				})
@@ -392,26 +413,26 @@ func TestPairLeavesRightAfterAMeeting(t *testing.T) {
 }
 
 func TestPairTieBreaker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t, takesAll...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takesAll...)
 		a.unplugged.Store(true)
 		c.sever()
-		c.until("all on b", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) })
-		c.stays("vip", "b")
-		if slices.Contains(c.world.twice, "start db b") {
+		c.until("all on b", func() bool { return slices.Equal(c.world.where("db"), []string{b.name}) })
+		c.stays("vip", b.name)
+		if slices.Contains(c.world.twice, "start db "+b.name) {
 			t.Error("the database has run twice")
 		}
 		a.unplugged.Store(false)
 		c.net.HealAll()
 		c.together()
-		c.stays("db", "b")
+		c.stays("db", b.name)
 	})
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t, "two-node-tiebreaker", "192.0.2.1")
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, "two-node-tiebreaker", "192.0.2.1")
 		c.switches()
 		a.unplugged.Store(true)
 		c.sever()
-		if took := c.until("db on b", func() bool { return slices.Equal(c.world.where("db"), []string{"b"}) }); took > time.Second {
+		if took := c.until("db on b", func() bool { return slices.Equal(c.world.where("db"), []string{b.name}) }); took > time.Second {
 			t.Errorf("the takeover took %v", took)
 		}
 		c.neverTwice()
@@ -421,12 +442,12 @@ func TestPairTieBreaker(t *testing.T) {
 // A mistyped tie-breaker turns failover off. The administrator must hear of that before the failure, and be shown a way out after it.
 func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 	for _, wayOut := range []string{"confirm", "reboot"} {
-		synctest.Test(t, func(t *testing.T) {
-			c, a, b := couple(t, "two-node-tiebreaker", "192.0.2.1")
+		bothWays(t, func(t *testing.T, names naming) {
+			c, a, b := names.couple(t, "two-node-tiebreaker", "192.0.2.1")
 			c.switches()
 			warned := func() bool {
 				all, _ := a.Backend().Problems(t.Context())
-				return slices.ContainsFunc(all, func(p problem.Problem) bool { return p.SeenBy == "b" && strings.Contains(p.Cause, "192.0.2.1") })
+				return slices.ContainsFunc(all, func(p problem.Problem) bool { return p.SeenBy == b.name && strings.Contains(p.Cause, "192.0.2.1") })
 			}
 			b.unplugged.Store(true)
 			for range 40 {
@@ -435,7 +456,7 @@ func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 				}
 			}
 			b.unplugged.Store(false)
-			c.stays("db", "a")
+			c.stays("db", a.name)
 
 			b.unplugged.Store(true)
 			c.until("the warning", warned)
@@ -449,19 +470,19 @@ func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 			}
 			a.powerOff()
 			b.reaches(pair.Isolated)
-			if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "192.0.2.1") || !strings.Contains(r.Sentence(), "stonith_admin --"+wayOut+" a") {
+			if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "192.0.2.1") || !strings.Contains(r.Sentence(), "stonith_admin --"+wayOut+" "+a.name) {
 				t.Errorf("b says: %s", r.Sentence())
 			}
 			var err error
 			if wayOut == "confirm" {
-				err = b.confirm("a")
+				err = b.confirm(a.name)
 			} else {
-				_, err = b.Backend().Fence(api.WithPeer(t.Context(), api.Peer{User: "root"}), api.FenceRequest{Target: "a"})
+				_, err = b.Backend().Fence(api.WithPeer(t.Context(), api.Peer{User: "root"}), api.FenceRequest{Target: a.name})
 			}
 			if err != nil {
 				t.Fatal(wayOut, err)
 			}
-			c.runsOn("db", "b")
+			c.runsOn("db", b.name)
 		})
 	}
 }
@@ -481,8 +502,8 @@ func TestPairWarnsOfATieBreakerOnOneOfItsMachines(t *testing.T) {
 
 func TestPairRestartsItsDaemons(t *testing.T) {
 	for _, options := range [][]string{nil, takeover("addresses")} {
-		synctest.Test(t, func(t *testing.T) {
-			c, a, b := couple(t, options...)
+		bothWays(t, func(t *testing.T, names naming) {
+			c, a, b := names.couple(t, options...)
 			for _, n := range []*testNode{a, b, a} {
 				if err := n.Restart(t.Context(), 30*time.Second); err != nil {
 					t.Fatal(err)
@@ -490,10 +511,10 @@ func TestPairRestartsItsDaemons(t *testing.T) {
 				n.kill()
 				time.Sleep(5 * time.Second)
 				n.daemon(nil)
-				c.stays("vip", "a")
+				c.stays("vip", a.name)
 				c.together()
 			}
-			if c.world.count("start db a") != 1 || c.world.count("fence a")+c.world.count("fence b") != 0 {
+			if c.world.count("start db "+a.name) != 1 || c.world.count("fence "+a.name)+c.world.count("fence "+b.name) != 0 {
 				t.Errorf("calls: %v", c.world.calls)
 			}
 		})
@@ -501,18 +522,18 @@ func TestPairRestartsItsDaemons(t *testing.T) {
 }
 
 func TestPairAfterAFalseConfirmation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		c.sever()
 		time.Sleep(time.Second)
-		if err := b.confirm("a"); err != nil {
+		if err := b.confirm(a.name); err != nil {
 			t.Fatal(err)
 		}
 		c.until("db on both", func() bool { return len(c.world.where("db")) == 2 })
 		c.net.HealAll()
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		c.together()
-		c.stays("db", "b")
+		c.stays("db", b.name)
 
 		c.sever()
 		for _, turn := range [][2]*testNode{{b, a}, {a, b}} {
@@ -526,12 +547,12 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 		time.Sleep(time.Second)
 		b.kill()
 		b.daemon(nil)
-		if err := a.Host().Admit(t.Context(), cluster.Entrant{Name: "b", Addr: b.addr(), RaftID: b.Store().ID()}); err != nil {
+		if err := a.Host().Admit(t.Context(), cluster.Entrant{Name: b.name, Addr: b.addr(), RaftID: b.Store().ID()}); err != nil {
 			t.Fatal(err)
 		}
 		c.together()
-		c.stays("db", "a")
-		if !b.knows("by-a") || b.knows("by-b") {
+		c.stays("db", a.name)
+		if !b.knows("by-"+a.name) || b.knows("by-"+b.name) {
 			t.Error("b does not have the configuration of a")
 		}
 	})
@@ -539,15 +560,15 @@ func TestPairAfterAFalseConfirmation(t *testing.T) {
 
 // A machine whose disk hangs could not go on alone, so it must not shoot the one that can.
 func TestPairWithAHungDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.world.device = func(target string) { a.disk.Hang(false); c.nodes[target].powerOff() }
 		a.disk.Fill(true) // the writes that hang fail in the end
 		a.disk.Hang(true)
 		defer a.disk.Hang(false)
 		c.sever()
-		c.runsOn("db", "b")
-		if c.world.count("fence b") != 0 {
+		c.runsOn("db", b.name)
+		if c.world.count("fence "+b.name) != 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
 	})
@@ -555,8 +576,8 @@ func TestPairWithAHungDisk(t *testing.T) {
 
 // The branch refuses all entries then. Virtual time stands still if the DC tries again without a pause.
 func TestPairWaitsWithAFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		a.powerOff()
 		b.powerOff()
 		b.start(nil)
@@ -564,17 +585,17 @@ func TestPairWaitsWithAFullDisk(t *testing.T) {
 		b.disk.Fill(true)
 		time.Sleep(5 * time.Second)
 		b.disk.Fill(false)
-		c.runsOn("vip", "b")
+		c.runsOn("vip", b.name)
 	})
 }
 
-// A machine that is alone does not ask the network. So the other one must give way, although its name is the lower one.
+// A machine that is alone does not ask the network. So the other one must give way, even if its name is the lower one.
 func TestPairYieldsToAMachineThatIsAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		a.powerOff()
 		time.Sleep(time.Second)
-		if err := b.confirm("a"); err != nil {
+		if err := b.confirm(a.name); err != nil {
 			t.Fatal(err)
 		}
 		a.unplugged.Store(true)
@@ -585,7 +606,7 @@ func TestPairYieldsToAMachineThatIsAlone(t *testing.T) {
 		if took := c.until("vip on one", func() bool { return len(c.world.where("vip")) == 1 }); took > 7*halfSecond().DetectWithin {
 			t.Errorf("two have answered for %v", took)
 		}
-		c.stays("vip", "b")
+		c.stays("vip", b.name)
 	})
 }
 
@@ -609,8 +630,8 @@ func TestPairHasOneDCWhileOneResigns(t *testing.T) {
 }
 
 func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		b.unplugged.Store(true)
 		c.sever()
 		c.until("vip on both", func() bool { return len(c.world.where("vip")) == 2 })
@@ -624,9 +645,9 @@ func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
 		a.state.slow = 100 * time.Millisecond // until then it does not know what it runs, and must not say "nothing"
 		a.daemon(nil)
 		b.daemon(nil)
-		c.stays("db", "a")
+		c.stays("db", a.name)
 		c.together()
-		if got := c.world.where("vip"); !slices.Equal(got, []string{"a"}) || c.world.count("stop vip a") != 0 {
+		if got := c.world.where("vip"); !slices.Equal(got, []string{a.name}) || c.world.count("stop vip "+a.name) != 0 {
 			t.Errorf("vip is on %v, calls %v", got, c.world.calls)
 		}
 	})
@@ -634,8 +655,8 @@ func TestPairMeetsAfterARestartOnABranch(t *testing.T) {
 
 // They can still meet by TCP. If that counted as contact, they would part and meet for ever, and nobody would fence.
 func TestPairWithoutUDPFromOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.switches()
 		c.net.Impair(a.addr(), fabric.NoDatagramsOut)
 		c.until("one is alone", func() bool { return a.store.OnlyVoter() || b.store.OnlyVoter() })
@@ -643,26 +664,26 @@ func TestPairWithoutUDPFromOne(t *testing.T) {
 }
 
 func TestPairGoesOnAlthoughTheLogCallsItLost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, takeover("addresses")...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, takeover("addresses")...)
 		c.net.SetFaults(fabric.Faults{Delay: time.Millisecond}) // the DC's correction does not arrive any more
-		lost := command.NodeUpdate{Node: "b", NodeID: "2", Standing: command.Standing{Expected: true, Unproven: true}}
+		lost := command.NodeUpdate{Node: b.name, NodeID: "2", Standing: command.Standing{Expected: true, Unproven: true}}
 		if _, err := a.store.Propose(t.Context(), lost.Entries(a.gateway.entry(""))[0]); err != nil {
 			t.Fatal(err)
 		}
 		c.sever()
 		a.powerOff()
-		c.runsOn("vip", "b")
-		if err := b.confirm("a"); err != nil {
+		c.runsOn("vip", b.name)
+		if err := b.confirm(a.name); err != nil {
 			t.Fatal(err)
 		}
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 	})
 }
 
 func TestPairChangesDetectWithin(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		for _, n := range []*testNode{b, a} {
 			n.timing, _ = lease.Derive(20 * time.Second)
 			if err := n.Restart(t.Context(), 30*time.Second); err != nil {
@@ -670,51 +691,51 @@ func TestPairChangesDetectWithin(t *testing.T) {
 			}
 			n.kill()
 			n.daemon(nil)
-			c.stays("db", "a")
+			c.stays("db", a.name)
 			c.together()
 		}
-		if c.world.count("fence a")+c.world.count("fence b") != 0 {
+		if c.world.count("fence "+a.name)+c.world.count("fence "+b.name) != 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
 	})
 }
 
 func TestPairWithABrokenDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.switches()
 		a.disk.Fill(true)
 		if b.leaveNote("x") == nil {
 			t.Fatal("a change was acknowledged that only one disk has")
 		}
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		c.neverTwice()
 	})
 }
 
 // While the two wait, each repairs its own instance of a clone and its own group, although that depends on a resource of the peer.
 func TestPairRepairsInPlace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		c.configure("resources", `<group id="g">`+watchedAs("g1", "Slow")+watchedAs("g2", "Slow")+`</group>`)
 		c.configure("resources", `<clone id="everywhere"><meta_attributes id="e-m"><nvpair id="e-n" name="notify" value="true"/></meta_attributes>`+watchedAs("each", "Slow")+`</clone>`)
 		c.configure("constraints", `<rsc_order id="db-g" first="db" then="g"/>`)
 		c.until("all run", func() bool { return len(c.world.where("g2")) == 1 && c.settled() })
-		if got := c.world.where("g1"); got[0] != "b" {
+		if got := c.world.where("g1"); got[0] != b.name {
 			t.Fatalf("the group is on %v, with what it depends on", got)
 		}
 		c.sever()
 		a.reaches(pair.Waiting)
 		b.reaches(pair.Waiting)
-		c.stays("g2", "b")
+		c.stays("g2", b.name)
 		c.world.change(func() { clear(c.world.active["each:0"]); clear(c.world.active["each:1"]); clear(c.world.active["g1"]) })
 		c.until("all run again", func() bool {
-			return len(c.world.where("each:0"))+len(c.world.where("each:1")) == 2 && c.world.count("start g2 b") == 2 && len(c.world.where("g2")) == 1
+			return len(c.world.where("each:0"))+len(c.world.where("each:1")) == 2 && c.world.count("start g2 "+b.name) == 2 && len(c.world.where("g2")) == 1
 		})
 		c.net.HealAll()
 		c.together()
-		c.stays("g1", "b")
-		if c.world.count("start g1 b") != 2 || c.world.count("start db a") != 1 {
+		c.stays("g1", b.name)
+		if c.world.count("start g1 "+b.name) != 2 || c.world.count("start db "+a.name) != 1 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
 	})
@@ -722,44 +743,44 @@ func TestPairRepairsInPlace(t *testing.T) {
 
 // A resource that is between two machines when they part is started by neither.
 func TestPairPartsDuringAMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, _, _ := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, _, b := names.couple(t, noFencing...)
 		c.world.change(func() { c.world.slow = time.Second })
-		c.configure("constraints", `<rsc_location id="to-b" rsc="db" node="b" score="1000"/>`)
+		c.configure("constraints", `<rsc_location id="to-b" rsc="db" node="`+b.name+`" score="1000"/>`)
 		time.Sleep(900 * time.Millisecond)
 		c.sever()
 		time.Sleep(5 * time.Second)
-		if got := c.world.where("db"); slices.Contains(got, "b") {
+		if got := c.world.where("db"); slices.Contains(got, b.name) {
 			t.Errorf("db is on %v", got)
 		}
 		c.net.HealAll()
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 		c.neverTwice()
 	})
 }
 
 func TestPairWhileTheDeviceFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
-		c.world.change(func() { c.world.failOn["fence a"] = resources.ErrGeneric })
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
+		c.world.change(func() { c.world.failOn["fence "+a.name] = resources.ErrGeneric })
 		a.powerOff()
 		c.stays("db")
-		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "stonith_admin --confirm a") || r.Failure == "" {
+		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "stonith_admin --confirm "+a.name) || r.Failure == "" {
 			t.Errorf("b says: %s", r.Sentence())
 		}
 		c.world.change(func() { clear(c.world.failOn) })
-		c.runsOn("db", "b")
+		c.runsOn("db", b.name)
 	})
 }
 
 func TestPairInMaintenanceFencesNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, _, _ := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.configure("crm_config", `<cluster_property_set id="m"><nvpair id="m-m" name="maintenance-mode" value="true"/></cluster_property_set>`)
 		time.Sleep(time.Second)
 		c.sever()
-		c.stays("db", "a")
-		if c.world.count("fence a")+c.world.count("fence b") > 0 {
+		c.stays("db", a.name)
+		if c.world.count("fence "+a.name)+c.world.count("fence "+b.name) > 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
 	})
@@ -767,15 +788,15 @@ func TestPairInMaintenanceFencesNobody(t *testing.T) {
 
 // Both machines could cut each other off from a disk, and both would live on.
 func TestPairTakesNoStorageFencingForProof(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, _ := names.couple(t)
 		ctx := api.WithPeer(t.Context(), api.Peer{User: "root"})
 		provides := `<primitive id="power"><meta_attributes id="p-m"><nvpair id="p-p" name="provides" value="unfencing"/></meta_attributes></primitive>`
 		if r, err := a.Backend().Propose(ctx, api.Proposal{Operations: []api.CIBOperation{{Op: "modify", Section: "resources", XML: provides}}}); err != nil || r.Code != 0 {
 			t.Fatal(r, err)
 		}
 		time.Sleep(5 * time.Second)
-		c.runsOn("db", "a")
+		c.runsOn("db", a.name)
 		a.powerOff()
 		c.stays("db")
 	})
@@ -783,10 +804,10 @@ func TestPairTakesNoStorageFencingForProof(t *testing.T) {
 
 // The small requests of a meeting pass, but the log does not.
 func TestPairWithAWrongMTU(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, _ := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		c.switches()
-		c.net.Impair("b:1", fabric.SmallPackets)
+		c.net.Impair(b.addr(), fabric.SmallPackets)
 		large := "x"
 		for range 200 { // entries are compressed
 			large += rand.Text()
@@ -795,14 +816,14 @@ func TestPairWithAWrongMTU(t *testing.T) {
 			t.Fatal("a large change was committed")
 		}
 		a.reaches(pair.Alone)
-		c.stays("db", "a")
+		c.stays("db", a.name)
 	})
 }
 
 // Whatever a DC plans, the machine itself refuses what it must not do without its peer.
 func TestPairRefusesOrdersOutOfScope(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
 		c.sever()
 		time.Sleep(time.Second)
 		start := resources.Op{Action: resources.ActionStart, Instance: "db", Resource: "db"}
@@ -824,18 +845,18 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 		lose      func(c *testCluster, b *testNode)
 		reboots   bool
 	}{
-		{"power cut", "b rebooted and came back before the fence device answered", func(_ *testCluster, b *testNode) { b.powerOff() }, true},
-		{"cut cable", "b responded again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
-		{"on request", "b rebooted and came back before the fence device answered", func(c *testCluster, b *testNode) {
+		{"power cut", " rebooted and came back before the fence device answered", func(_ *testCluster, b *testNode) { b.powerOff() }, true},
+		{"cut cable", " responded again before the fence device answered", func(c *testCluster, _ *testNode) { c.sever() }, false},
+		{"on request", " rebooted and came back before the fence device answered", func(c *testCluster, b *testNode) {
 			dc := c.dc()
-			dc.driver.fence(controller.Fence{Target: "b", Action: "reboot"})
+			dc.driver.fence(controller.Fence{Target: b.name, Action: "reboot"})
 			time.Sleep(100 * time.Millisecond)
 			b.powerOff()
 		}, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c, a, b := couple(t)
+			bothWays(t, func(t *testing.T, names naming) {
+				c, a, b := names.couple(t)
 				c.world.mute.Store(true)
 				tc.lose(c, b)
 				a.reaches(pair.Waiting)
@@ -846,8 +867,8 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 				c.net.HealAll()
 				c.together()
 				time.Sleep(2 * time.Second)
-				list := a.api.fences.history.List("b")
-				if len(list) == 0 || list[0].Reason != tc.why {
+				list := a.api.fences.history.List(b.name)
+				if len(list) == 0 || list[0].Reason != b.name+tc.why {
 					t.Errorf("history: %+v", list)
 				}
 				for _, e := range list {
@@ -857,7 +878,7 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 				}
 				for _, n := range []*testNode{a, b} {
 					story := strings.Join(n.story(t), "\n")
-					if !strings.Contains(story, "Fencing of b (reboot) was cancelled: "+tc.why) || strings.Contains(story, "was fenced") {
+					if !strings.Contains(story, "Fencing of "+b.name+" (reboot) was cancelled: "+b.name+tc.why) || strings.Contains(story, "was fenced") {
 						t.Errorf("the events on %s:\n%s", n.name, story)
 					}
 				}
@@ -869,23 +890,23 @@ func TestPairCancelsFencingWhenThePeerIsBack(t *testing.T) {
 
 // The device answers so late that its target has booted and is in the pair again.
 func TestPairIgnoresWordOfAnEarlierBoot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t, noFencing...)
-		succeeded := b.partner.BeginFencing("a", pair.Device)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t, noFencing...)
+		succeeded := b.partner.BeginFencing(a.name, pair.Device)
 		a.powerOff()
 		time.Sleep(time.Second)
 		a.start(nil)
 		c.together()
-		c.runsOn("db", "a")
+		c.runsOn("db", a.name)
 		c.sever()
 		succeeded(&command.Fencing{At: time.Now()})
-		c.stays("db", "a")
+		c.stays("db", a.name)
 	})
 }
 
 func TestPairTakesNoWatchdogForProof(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		for _, n := range []*testNode{a, b} {
 			n.kill()
 			n.watchdog = time.Second
@@ -898,7 +919,7 @@ func TestPairTakesNoWatchdogForProof(t *testing.T) {
 			t.Fatal(r, err)
 		}
 		c.together()
-		c.runsOn("db", "a")
+		c.runsOn("db", a.name)
 		a.powerOff()
 		c.stays("db")
 		if r, _ := b.Pair(); !strings.Contains(r.Sentence(), "only a device that cuts the power") {
@@ -908,15 +929,15 @@ func TestPairTakesNoWatchdogForProof(t *testing.T) {
 }
 
 func TestPairWitnessFencesNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, _, b := couple(t)
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.couple(t)
 		b.kill()
 		b.witness = true
 		b.daemon(nil)
 		time.Sleep(5 * time.Second)
 		c.together()
-		c.world.change(func() { c.world.failOn["fence b"] = resources.ErrGeneric })
+		c.world.change(func() { c.world.failOn["fence "+b.name] = resources.ErrGeneric })
 		c.sever()
-		c.stays("db", "a")
+		c.stays("db", a.name)
 	})
 }
