@@ -109,6 +109,9 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 			w.start(t, m, u)
 		}
 	case resources.ActionStop:
+		if here && k == disk && m.jammed {
+			return resources.ErrGeneric
+		}
 		w.stop(t, m, op.Instance)
 		delete(m.copies, t)
 	case resources.ActionPromote:

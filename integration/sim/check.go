@@ -39,7 +39,7 @@ func (c *cluster) watch(ctx context.Context) {
 			}
 			if m.leads() {
 				// Ask the first again: in a hand-over its lease may have ended just now.
-				if leased != nil && leased.leads() && !c.world.isMisled() {
+				if leased != nil && leased.leads() && !c.world.mayFork() {
 					c.fail("%s and %s hold a DC lease at the same time", leased.name, n)
 				}
 				leased = m
@@ -58,7 +58,8 @@ func (c *cluster) watch(ctx context.Context) {
 			if reached[d] == snap.Index {
 				continue
 			}
-			if reached[d] = snap.Index; c.world.isMisled() {
+			if reached[d] = snap.Index; c.world.mayFork() {
+				clear(bytes) // the log that wins may use these indexes again
 				continue
 			}
 			text = snap.CIB.Root().AppendXML(text[:0])

@@ -26,9 +26,10 @@ type Options struct {
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
-	story  story // happens in place of the faults, the clients and the administrator
-	mode   *mode // of a pair; nil takes one by the seed
-	voters int   // how many nodes vote; 0 is all
+	story   story // happens in place of the faults, the clients and the administrator
+	mode    *mode // of a pair; nil takes one by the seed
+	voters  int   // how many nodes vote; 0 is all
+	swapped bool  // the names are given out in reverse order; the seed decides for a pair without a story
 
 	breakM func(*transport.MeshOptions) // breaks a rule of the links
 	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
@@ -67,8 +68,9 @@ type cluster struct {
 	register register
 	quiet    atomic.Bool // the clients wait
 
-	mu       sync.Mutex
-	problems []string
+	mu        sync.Mutex
+	problems  []string
+	discarded []*cib.CIB // what overruled machines have saved
 }
 
 // Run simulates one seed. It must be called in a testing/synctest bubble.
@@ -124,6 +126,7 @@ func (c *cluster) close() {
 		m.relieve()
 		m.guard.timer.Stop()
 	}
+	c.world.commands.Wait()
 }
 
 func newCluster(o Options) *cluster {
@@ -152,6 +155,13 @@ func newCluster(o Options) *cluster {
 	var names []string
 	for i := range n {
 		names = append(names, string(rune('a'+i)))
+	}
+	if n == 2 && o.story == nil {
+		round := o.Seed / 3 / uint64(len(modes)) // so that each mode gets both orders
+		o.swapped = (o.Seed+round)%2 == 0
+	}
+	if o.swapped {
+		slices.Reverse(names)
 	}
 	c.roll.Store(&names)
 	all := append(slices.Clone(names), spare)

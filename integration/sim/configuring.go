@@ -66,7 +66,11 @@ func online(a *admin, ctx context.Context) (string, error) { return a.nodeAttr(c
 // nodeAttr sets a permanent attribute of some node.
 func (a *admin) nodeAttr(ctx context.Context, name, value string) (string, error) {
 	node := some(a, a.c.names())
-	return fmt.Sprintf("%s of %s is %s", name, node, value), a.edit(ctx, func(root *cib.Element) *cib.Element {
+	return fmt.Sprintf("%s of %s is %s", name, node, value), a.setNodeAttr(ctx, node, name, value)
+}
+
+func (a *admin) setNodeAttr(ctx context.Context, node, name, value string) error {
+	return a.edit(ctx, func(root *cib.Element) *cib.Element {
 		n := change.Node(root, node)
 		if n == nil {
 			return root

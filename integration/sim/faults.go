@@ -49,6 +49,14 @@ const (
 	deadCard      fault = "cut off from the peer and the clients"
 	clientsBack   fault = "the clients' network healed"
 	orderly       fault = "orderly reboot"
+	cablesPulled  fault = "no carrier"
+	switchReboot  fault = "the switch reboots"
+	divided       fault = "both reach only the gateway"
+	pingsDropped  fault = "the gateway drops pings"
+	deafness      fault = "deaf on all networks"
+	deviceLag     fault = "fencing cannot be called back"
+	deviceDelay   fault = "a delay of the fencing device"
+	nodeWork      fault = "node maintenance begins or ends"
 )
 
 var faultWeights = []struct {
@@ -59,6 +67,7 @@ var faultWeights = []struct {
 	{weather, 4}, {hungDisk, 3}, {slowDisk, 2}, {agents, 2}, {devices, 2}, {handOver, 2}, {restartVoters, 4}, {lateAnswer, 2}, {slowVote, 2}, {lostSilence, 3}, {lateOrder, 2}, {lostMove, 2}, {lostSource, 2},
 	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
 	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
+	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -98,8 +107,10 @@ func (c *cluster) knows(f fault) bool {
 		return c.links > 1
 	case cloned: // a copy hears no peer, so it would take what it may without proof
 		return c.links > 1 && c.takeover == pair.Nothing
-	case offside, deadCard, clientsBack, orderly:
+	case offside, deadCard, clientsBack, orderly, cablesPulled, switchReboot, divided, pingsDropped, deafness, nodeWork:
 		return c.paired()
+	case deviceLag, deviceDelay:
+		return c.paired() && c.fencing
 	case restartVoters, lateAnswer, slowVote, lateOrder, stricter:
 		return !c.paired()
 	}
@@ -148,8 +159,24 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 	case offside:
 		victim.plug(false)
 	case deadCard:
-		victim.plug(false)
+		victim.cutOff()
+	case cablesPulled:
+		victim.pullCables()
+	case switchReboot:
+		c.rebootSwitch(time.Duration(c.rng.IntN(7000))*time.Millisecond, c.rng.IntN(2) == 0)
+	case divided:
+		c.divideClients()
 		c.net.Isolate(victim.addr())
+	case pingsDropped:
+		c.dropPings()
+	case deafness:
+		victim.deafen()
+	case deviceLag:
+		c.world.setDevices(deviceFaults{fails: float64(c.rng.IntN(2)) / 2, lag: time.Duration(500+c.rng.IntN(2000)) * time.Millisecond})
+	case deviceDelay:
+		return c.delayFencing(ctx, other, time.Duration(c.rng.IntN(6))*time.Second) == nil
+	case nodeWork:
+		return c.setMaintenance(ctx, other, c.rng.IntN(3) > 0) == nil
 	case clientsBack:
 		c.plugAll()
 	case orderly:

@@ -42,6 +42,11 @@ type machine struct {
 	copies  map[thing]bool     // databases that run here, promoted or not
 	orphans map[string]*orphan // by the mark of the operation
 
+	noCarrier bool
+	jammed    bool // its disks cannot be stopped
+	shot      shot // the last one that has cut its power
+	hitAt     time.Time
+
 	run struct { // the files in /run: a power cut deletes them
 		state runState
 		kept  runKeeper
@@ -154,6 +159,7 @@ func (m *machine) powerOff() {
 	w.mu.Lock()
 	m.on, m.guard.open = false, false
 	m.falls++
+	m.jammed = false
 	m.guard.timer.Stop()
 	m.pdu, m.copies = false, make(map[thing]bool)
 	for _, on := range w.uses {
@@ -239,7 +245,7 @@ func (m *machine) start(first *cib.CIB) {
 		Store:    sc,
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
 		Harmless: func(a resources.AgentID) bool { return kindOf(a.Type) == address },
-		Fencer:   fencer{c.world}, Guard: m.guard, Wire: wire{m},
+		Fencer:   fencer{m, time.Now(), m.nextTiming().DetectWithin}, Guard: m.guard, Wire: wire{m},
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
 		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
 		Stop: func(cause string) { c.trace.add(m.name, "asked to stop: %s", cause); dismissed.Store(true) },
@@ -258,7 +264,7 @@ func (m *machine) start(first *cib.CIB) {
 	go func() {
 		err := n.Run(ctx)
 		if d.ended <- err; m.up() == d {
-			m.died(err)
+			m.died(d, err)
 		}
 	}()
 	m.mu.Lock()
@@ -271,10 +277,14 @@ func (m *machine) start(first *cib.CIB) {
 	}
 }
 
-// died handles a daemon that has ended by itself. Only a failed write is a reason for that, or a false confirmation.
-func (m *machine) died(err error) {
+// died handles a daemon that has ended by itself. Only a failed write is a reason for that, or a log that has lost against the peer's.
+func (m *machine) died(d *daemon, err error) {
 	m.c.trace.add(m.name, "the daemon ends: %v", err)
-	if errors.Is(err, store.ErrDiscarded) && m.c.world.isMisled() {
+	if errors.Is(err, store.ErrDiscarded) && m.c.world.mayFork() {
+		saved := d.CIB()
+		m.c.mu.Lock()
+		m.c.discarded = append(m.c.discarded, saved)
+		m.c.mu.Unlock()
 		m.mu.Lock()
 		m.stranger = true
 		m.mu.Unlock()

@@ -43,10 +43,7 @@ func (c *cluster) paired() bool { return len(c.names()) == 2 }
 
 // together says whether both machines of a pair say so.
 func (c *cluster) together() bool {
-	return !slices.ContainsFunc(c.names(), func(n string) bool {
-		d := c.machines[n].up()
-		return d == nil || d.state() != pair.Together
-	})
+	return !slices.ContainsFunc(c.names(), func(n string) bool { return !c.machines[n].is(pair.Together) })
 }
 
 // peer returns the other machine of a pair.
@@ -62,16 +59,41 @@ func (m *machine) plug(in bool) {
 	m.offside = !in
 }
 
+// loseCarrier cuts a machine off from the clients' network in a way that its kernel notices.
+func (m *machine) loseCarrier() {
+	m.c.world.mu.Lock()
+	defer m.c.world.mu.Unlock()
+	m.offside, m.noCarrier = true, true
+}
+
+// divideClients lets each machine reach the gateway, but not the addresses of the other.
+func (c *cluster) divideClients() {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	c.world.divided = true
+}
+
+// dropPings makes the gateway answer only ARP.
+func (c *cluster) dropPings() {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	c.world.dropsPings = true
+}
+
+// plugAll ends all faults of the clients' network.
 func (c *cluster) plugAll() {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	c.world.divided, c.world.dropsPings = false, false
 	for _, m := range c.machines {
-		m.plug(true)
+		m.offside, m.noCarrier = false, false
 	}
 }
 
 // answering lists the machines that answer for an address on the clients' network. The caller holds the lock.
 func (w *world) answering(t thing) (all []*machine) {
 	for name := range w.uses[t] {
-		if m := w.machines[name]; w.heard(t, m) && !m.offside {
+		if m := w.machines[name]; w.heard(t, m) && !m.offside && !w.divided {
 			all = append(all, m)
 		}
 	}
@@ -100,7 +122,7 @@ func (wire) Has(string) bool { return false }
 func (x wire) Ping(ctx context.Context, _ string) bool {
 	w := x.m.c.world
 	w.mu.Lock()
-	offside := x.m.offside
+	offside := x.m.offside || w.dropsPings
 	w.mu.Unlock()
 	if offside {
 		<-ctx.Done()
@@ -110,19 +132,17 @@ func (x wire) Ping(ctx context.Context, _ string) bool {
 
 // mayShare says whether a thing may be in use on two machines, as long as they are not together. The caller holds the lock.
 func (w *world) mayShare(t thing) bool {
-	return w.misled || w.takeover == pair.Everything || w.takeover == pair.Addresses && t.kind == address
+	return w.misled || covers(w.takeover, t.kind)
+}
+
+func covers(r pair.Reach, k kind) bool {
+	return r == pair.Everything || r == pair.Addresses && k == address
 }
 
 func (w *world) permitSharing(on bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.misled = on
-}
-
-func (w *world) isMisled() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.misled
 }
 
 // claimedFor is how long two machines may answer for an address on one network under any faults. It is the bound of crm/pair/DESIGN.md for the
@@ -133,12 +153,15 @@ const claimedFor = 8*2*time.Second + 6*time.Second
 // has the addresses for which they do.
 func (c *cluster) watchPair(since map[thing]time.Time) {
 	w := c.world
-	if w.takeover == pair.Nothing {
-		return
-	}
 	together := !c.paired() || c.together()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if together {
+		w.lastTogether = time.Now()
+	}
+	if w.takeover == pair.Nothing {
+		return
+	}
 	for t, on := range w.uses {
 		if together && len(on) > 1 {
 			w.single(t, "the two are together")

@@ -1,15 +1,24 @@
 package sim
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"systole/crm/pair"
 )
 
-var withAddresses = &mode{takeover: pair.Addresses}
+var (
+	withFencing         = &mode{fencing: true}
+	withAddresses       = &mode{takeover: pair.Addresses}
+	withEverything      = &mode{takeover: pair.Everything, tieBreaker: true}
+	fencingAndGateway   = &mode{fencing: true, tieBreaker: true}
+	addressesAndGateway = &mode{takeover: pair.Addresses, tieBreaker: true}
+)
 
-// pairStories are told once by TestPair. The mutants of the pair's rules use them too.
+// pairStories are told by TestPair. The mutants of the pair's rules use them too.
 var pairStories = map[string]Options{
 	"boots without contact":      {Nodes: 2, mode: &mode{fencing: true, takeover: pair.Addresses}, story: twoClaimants(true, true, false)},
 	"cut cable":                  {Nodes: 2, mode: withAddresses, story: cutCable},
@@ -19,13 +28,57 @@ var pairStories = map[string]Options{
 	"the idle DC leaves":         {Nodes: 2, mode: &mode{}, story: idleGoes(true, true)},
 	"a hung disk":                {Nodes: 2, mode: &mode{fencing: true}, story: brokenPeer(diskHangs, true, false)},
 	"one of three leaves":        {Nodes: 3, story: changeMembers(true, false)},
+
+	"a fence race":                    {Nodes: 2, Links: 1, mode: withFencing, story: fenceRace(activeOne, idleOne, 0)},
+	"a delay protects the idle one":   {Nodes: 2, Links: 1, mode: withFencing, story: fenceRace(activeOne, idleOne, 5*time.Second)},
+	"a delay protects the active one": {Nodes: 2, mode: fencingAndGateway, story: fenceRace(idleOne, activeOne, 5*time.Second)},
+	"both look dead":                  {Nodes: 2, mode: fencingAndGateway, story: bothLookDead(activeOne)},
+	"the switch reboots":              {Nodes: 2, mode: fencingAndGateway, story: switchReboots(activeOne, false)},
+	"a distant switch reboots":        {Nodes: 2, mode: fencingAndGateway, story: switchReboots(idleOne, true)},
+	"the idle one loses its link":     {Nodes: 2, Links: 1, mode: withFencing, story: lostCarrier(idleOne, idleOne)},
+	"the idle one loses both links":   {Nodes: 2, Links: 2, mode: withFencing, story: lostCarrier(activeOne, idleOne)},
+	"the active one loses its link":   {Nodes: 2, Links: 1, mode: withFencing, story: lostCarrier(activeOne, activeOne)},
+	"the active one loses both links": {Nodes: 2, Links: 2, mode: withFencing, story: lostCarrier(idleOne, activeOne)},
+	"the active one is deaf":          {Nodes: 2, mode: addressesAndGateway, story: deafActive(activeOne)},
+	"the gateway drops pings":         {Nodes: 2, mode: addressesAndGateway, story: gatewayDropsPings(activeOne, activeOne)},
+	"node maintenance":                {Nodes: 2, mode: withEverything, story: nodeMaintenance(activeOne, activeOne)},
+
+	"the first to leave boots first": {Nodes: 2, mode: withAddresses, story: bothShutDown(activeOne, false)},
+	"the last to leave boots first":  {Nodes: 2, mode: withAddresses, story: bothShutDown(activeOne, true)},
+	"a stop fails in a shutdown":     {Nodes: 2, mode: &mode{}, story: failedShutdown(activeOne)},
+	"a stop fails on the DC":         {Nodes: 2, mode: withFencing, story: failedStop(activeOne)},
+	"a stop fails on the other one":  {Nodes: 2, mode: fencingAndGateway, story: failedStop(idleOne)},
+
+	"an old proof":                 {Nodes: 2, mode: withFencing, story: trueConfirmation(activeOne, soundNetwork)},
+	"an old proof and a late port": {Nodes: 2, mode: fencingAndGateway, story: trueConfirmation(activeOne, latePort)},
+	"an old proof and no carrier":  {Nodes: 2, mode: withFencing, story: trueConfirmation(idleOne, lateCarrier)},
+	"a removed machine boots":      {Nodes: 2, mode: withFencing, story: trueConfirmation(activeOne, wasRemoved)},
+	"a restored disk":              {Nodes: 2, mode: &mode{}, story: restore{dc: activeOne, restored: idleOne, taken: whileAlone}.tell},
 }
 
 // TestPair tells the stories to clusters that have had no other faults. SYSTOLE_SIM_SEED varies them.
 func TestPair(t *testing.T) {
 	for name, o := range pairStories {
-		o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
-		t.Run(name, func(t *testing.T) {
+		tellBothWays(t, name, o)
+	}
+}
+
+// TestRestore tells some variants of the restored disk, and all with SYSTOLE_LONG.
+func TestRestore(t *testing.T) {
+	for i, r := range restores(activeOne, idleOne) {
+		if i%13 != 5 && os.Getenv("SYSTOLE_LONG") == "" {
+			continue
+		}
+		name := fmt.Sprintf("taken %s, peer alone %v, off %v, confirmed %v, clock behind %v", r.taken, r.peerAlone, r.peerOff, r.confirmed, r.clockBehind)
+		tellBothWays(t, name, Options{Nodes: 2, mode: &mode{}, story: r.tell})
+	}
+}
+
+// tellBothWays tells a story, and again with the names swapped.
+func tellBothWays(t *testing.T, name string, o Options) {
+	o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
+	for _, o.swapped = range []bool{false, true} {
+		t.Run(fmt.Sprint(name, ", swapped ", o.swapped), func(t *testing.T) {
 			if r := bubble(t, o); len(r.Problems) > 0 {
 				t.Errorf("%s:\n%s\n\n%s", r.Mode, strings.Join(r.Problems, "\n"), r.Trace)
 			}

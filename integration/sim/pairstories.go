@@ -30,7 +30,29 @@ func (c *cluster) anyPairStory(withDC bool) story {
 	default:
 		all = append(all, cutCable, activeReturns(withDC), twoClaimants(withDC, either, c.rng.IntN(2) == 0))
 	}
-	return draw(c, all)
+	return draw(c, append(all, c.storiesWithRoles(draw(c, roles), draw(c, roles), either)...))
+}
+
+// storiesWithRoles lists those stories about an active and an idle machine that fit the mode.
+func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
+	all := []story{lostCarrier(dc, victim), bothShutDown(dc, either), draw(c, restores(dc, victim)).tell}
+	finds := []homecoming{soundNetwork, lateCarrier, wasRemoved}
+	if c.tieBreaker {
+		all = append(all, switchReboots(dc, either), deafActive(dc), gatewayDropsPings(dc, victim))
+		finds = append(finds, latePort)
+	}
+	if c.fencing {
+		all = append(all, failedStop(dc), fenceRace(dc, victim, time.Duration(c.rng.IntN(8))*time.Second))
+	} else {
+		all = append(all, nodeMaintenance(dc, victim))
+	}
+	if c.fencing && c.takeover == pair.Nothing {
+		all = append(all, bothLookDead(dc))
+	}
+	if c.reach() < pair.Everything {
+		all = append(all, failedShutdown(dc))
+	}
+	return append(all, trueConfirmation(dc, draw(c, finds)))
 }
 
 // stick makes resources stay where they are.

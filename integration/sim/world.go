@@ -29,6 +29,12 @@ type world struct {
 	fence       deviceFaults
 	count       map[string]int
 	misled      bool // the administrator has confirmed something false, so anything may run twice
+	forked      bool // see permitFork
+
+	divided, dropsPings bool // faults of the clients' network
+
+	lastTogether time.Time      // of a pair
+	commands     sync.WaitGroup // those that fence devices have accepted
 }
 
 // use says which resource uses a thing on one machine.
@@ -200,6 +206,12 @@ func (w *world) note(what string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.count[what]++
+}
+
+func (w *world) counted(what string) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.count[what]
 }
 
 // trace keeps the last events. They are printed when a run fails.
