@@ -152,10 +152,13 @@ func changes(from, to command.NodeRecord) (all []command.AttrChange) {
 }
 
 // forgetting returns the entries that delete this machine's history. That of a lost node cannot be deleted, and no DC would
-// record that this one is back while it is dirty. So it says that itself.
+// record that this one is back while it is dirty. So it says that itself. So does one that has left and runs something again:
+// the DC would not wait for its probes.
 func (p *Partner) forgetting(c *cib.CIB) (entries []command.Entry) {
 	id := command.NodeID(c, p.cfg.Name)
-	if r := command.RecordOf(c, p.cfg.Name); !r.Online && !r.Silent() {
+	r := command.RecordOf(c, p.cfg.Name)
+	rightlySilent := r.Silent() && len(p.cfg.Executor.Active()) == 0
+	if !r.Online && !rightlySilent {
 		entries = command.NodeUpdate{Node: p.cfg.Name, NodeID: id, Standing: command.Standing{Online: true, Expected: true}}.Entries(p.entry(""))
 	}
 	return append(entries, command.ForgetAll(id, p.entry("")))

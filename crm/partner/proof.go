@@ -33,14 +33,18 @@ func (p *Partner) BeginFencing(node string, from pair.Source) (end func(*command
 }
 
 // Outlast returns the context for fencing a node on somebody's request. The death of the peer ends the DC's term and its connections,
-// before the device has answered. So the end of ctx takes effect only when the peer is heard, or no longer needed.
+// before the device has answered. So the end of ctx takes effect only when the peer is heard afterwards, or is no longer needed.
 func (p *Partner) Outlast(ctx context.Context, node string) (_ context.Context, release func()) {
 	if !p.Regime().Needs(node) {
 		return ctx, func() {}
 	}
 	lasting, cancel := context.WithCancelCause(p.jobs.life)
 	stop := context.AfterFunc(ctx, func() {
-		p.await(lasting, func() bool { return p.ear.Silence(p.cfg.Clock()) < 2*p.cfg.Timing.Beat || p.decision.State.Sole() })
+		drained := p.cfg.Clock() + p.cfg.Timing.Beat // its last pulse may be on its way
+		p.await(lasting, func() bool {
+			now := p.cfg.Clock()
+			return now-p.ear.Silence(now) > drained || p.decision.State.Sole()
+		})
 		cancel(context.Cause(ctx))
 	})
 	return lasting, func() {
