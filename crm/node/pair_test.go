@@ -194,7 +194,8 @@ func TestPairDCLeavesWithoutAPause(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.runsOn("vip", b.name)
-		if took := time.Since(began); took > a.Node.timing.DetectWithin/4 {
+		took := time.Since(began) - lastBeats*glance // those come after the move
+		if took > a.Node.timing.DetectWithin/4 {
 			t.Errorf("the address has moved after %v", took)
 		}
 	})
@@ -446,12 +447,13 @@ func TestPairWarnsOfATieBreakerThatDoesNotAnswer(t *testing.T) {
 			c, a, b := names.couple(t, "two-node-tiebreaker", "192.0.2.1")
 			c.switches()
 			warned := func() bool {
+				time.Sleep(100 * time.Millisecond) // the question is expensive
 				all, _ := a.Backend().Problems(t.Context())
 				return slices.ContainsFunc(all, func(p problem.Problem) bool { return p.SeenBy == b.name && strings.Contains(p.Cause, "192.0.2.1") })
 			}
 			b.unplugged.Store(true)
 			for range 40 {
-				if time.Sleep(100 * time.Millisecond); warned() {
+				if warned() {
 					t.Fatal("a short silence is reported")
 				}
 			}

@@ -281,7 +281,8 @@ func (m *machine) start(first *cib.CIB) {
 func (m *machine) died(d *daemon, err error) {
 	m.c.trace.add(m.name, "the daemon ends: %v", err)
 	if errors.Is(err, store.ErrDiscarded) && m.c.world.mayFork() {
-		saved := d.CIB()
+		saved, _, err := d.Store().Tail() // as Discard does; a disk in memory has no files
+		m.c.must(err)
 		m.c.mu.Lock()
 		m.c.discarded = append(m.c.discarded, saved)
 		m.c.mu.Unlock()

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,7 +67,7 @@ func TestPair(t *testing.T) {
 // TestRestore tells some variants of the restored disk, and all with SYSTOLE_LONG.
 func TestRestore(t *testing.T) {
 	for i, r := range restores(activeOne, idleOne) {
-		if i%13 != 5 && os.Getenv("SYSTOLE_LONG") == "" {
+		if i%13 != 5 && !long() {
 			continue
 		}
 		name := fmt.Sprintf("taken %s, peer alone %v, off %v, confirmed %v, clock behind %v", r.taken, r.peerAlone, r.peerOff, r.confirmed, r.clockBehind)
@@ -74,10 +75,21 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// tellBothWays tells a story, and again with the names swapped.
+// contests are the stories in which a name could decide who wins.
+var contests = []string{
+	"boots without contact", "two claimants meet", "false confirmations", "a fence race", "a delay protects the idle one", "both look dead",
+	"the active one loses its link", "an old proof", "a restored disk",
+}
+
+func long() bool { return os.Getenv("SYSTOLE_LONG") != "" }
+
+// tellBothWays tells a story. It tells it again with the names swapped if it is a contest, or with SYSTOLE_LONG.
 func tellBothWays(t *testing.T, name string, o Options) {
 	o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
 	for _, o.swapped = range []bool{false, true} {
+		if o.swapped && !long() && !slices.Contains(contests, name) {
+			continue
+		}
 		t.Run(fmt.Sprint(name, ", swapped ", o.swapped), func(t *testing.T) {
 			if r := bubble(t, o); len(r.Problems) > 0 {
 				t.Errorf("%s:\n%s\n\n%s", r.Mode, strings.Join(r.Problems, "\n"), r.Trace)

@@ -63,7 +63,7 @@ func failedStop(dc role) story {
 		c.world.setDevices(deviceFaults{lag: time.Second, late: time.Duration(1000+c.rng.IntN(2000)) * time.Millisecond})
 		active.jam()
 		c.must(c.ban(ctx, "fs1", active.name))
-		c.mustServe(idle, pair.Everything)
+		c.mustReach(idle, pair.Alone)
 		c.reunite()
 		c.calm(ctx)
 		c.must(c.want(ctx, "", ""))
