@@ -166,8 +166,8 @@ verify-all: ## all areas, with one table of verdicts at the end (root)
 sim: ## whole clusters in virtual time under seeded faults (SEED= COUNT= NODES=)
 	SYSTOLE_SIM_SEED=$(SEED) SYSTOLE_SIM_COUNT=$(COUNT) SYSTOLE_SIM_NODES=$(NODES) go test -count=1 -timeout 2h -run 'TestSim$$' -v ./integration/sim
 
-sim-mutants: ## break the product on purpose; each break must turn the simulation red
-	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v ./integration/sim
+sim-mutants: ## break the product on purpose; each break must turn the simulation or a test of the pair red
+	go test -tags mutants -count=1 -timeout 2h -run 'TestMutants$$' -v ./integration/sim ./crm/pair
 
 chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= TIME=60s)
 	@bin/systole-demo chaos $(if $(SEED),--seed $(SEED)) --time $(TIME)

@@ -83,6 +83,25 @@ func TestOneFencingAtATime(t *testing.T) {
 	}
 }
 
+func TestWhoMustNotFence(t *testing.T) {
+	for who, change := range map[string]func(*Observation){
+		"has booted since they were together": func(o *Observation) { o.Armed = false },
+		"reaches no tie-breaker":              func(o *Observation) { o.Settings.TieBreakers, o.Survey.TieBreaker = gateway, Unanswered },
+	} {
+		if got := after(eitherName[0], change, func(d Decision) bool { return d.Duties.Fence }); got != never {
+			t.Errorf("a machine that %s fences after %v", who, got)
+		}
+	}
+}
+
+func TestDirtyMachineKeepsItsVote(t *testing.T) {
+	for dirty, want := range map[bool]State{false: Resigning, true: Together} {
+		if got := Together.After(Facts{Seat: Voter, Armed: true, Contact: InTouch, Peer: Together, Leaving: true, Dirty: dirty}); got != want {
+			t.Errorf("dirty: %v; it is %v, want %v", dirty, got, want)
+		}
+	}
+}
+
 func TestWeight(t *testing.T) {
 	service, device := resources.AgentID{Class: resources.ClassOCF, Type: "mysql"}, resources.AgentID{Class: resources.ClassStonith}
 	var primary, busy, idle Standing
