@@ -146,7 +146,7 @@ type Status struct {
 // PairStatus is the state of a two-node cluster, as seen by the node that was queried.
 type PairStatus struct {
 	Peer string `json:"peer"`
-	// State is one of "together", "waiting", "alone", "alone without proof" or "leaving".
+	// State is one of "together", "joining", "waiting", "alone", "alone without proof" or "leaving".
 	State string `json:"state"`
 	// Sentence is a human-readable description of the state, including what the next failure would cause or what an
 	// administrator can do.

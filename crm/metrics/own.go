@@ -38,7 +38,7 @@ var (
 	handshakes     = counter("systole_failed_handshakes_total", "The number of incoming cluster connections that were refused or failed their handshake since the daemon started.")
 	certificate    = gauge("systole_certificate_end_timestamp_seconds", "The expiry time of a node's certificate, in seconds since 1970.", "node")
 	linkUp         = gauge("systole_link_up", "Whether this node can reach another node at the given address, using both TCP and full-sized UDP packets.", "node", "address")
-	pairState      = gauge("systole_pair_state", "The state of this node in a two-node cluster (together, waiting, alone, alone without proof, leaving): 1 for the current state, 0 for the others. Only two-node clusters report this metric.", "state")
+	pairState      = gauge("systole_pair_state", "The state of this node in a two-node cluster (together, joining, waiting, alone, alone without proof, leaving): 1 for the current state, 0 for the others. Only two-node clusters report this metric.", "state")
 	beatAge        = gauge("systole_beat_age_seconds", "Time since the DC last heard from each node; reported only by the DC.", "node")
 )
 

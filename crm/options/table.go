@@ -96,7 +96,7 @@ var (
 		truth("have-watchdog", "false", "Whether the nodes have watchdog devices; the cluster sets this property itself"),
 		truth("concurrent-fencing", "true", "Whether several nodes may be fenced at the same time"),
 		long(truth("startup-fencing", "true", "Whether to fence nodes that have not been seen since the cluster started"), "If false, such a node is not fenced even though it may still be running resources, so data can be corrupted."),
-		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node running the highest-priority resources"), "The delay applies only when no more than half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, one node waits this long (5s if this option is 0) before it fences its peer. The node that waits is the one with fewer promoted resources or, in a tie, with fewer resources overall."),
+		long(span("priority-fencing-delay", "0", "Extra delay before fencing the node running the highest-priority resources"), "The delay applies only when no more than half of the nodes are online; a node that must be fenced does not count as online. In a two-node cluster, the nodes take turns to fence each other, and each turn lasts this long (5s if this option is 0)."),
 		span("cluster-delay", "60s", "Time allowed for messages between nodes, in addition to the action's own timeout"),
 		long(number("batch-limit", "0", "Maximum number of concurrent actions in the whole cluster"), "0 means that only load-threshold and node-action-limit apply; -1 means no limit at all."),
 		number("migration-limit", "-1", "Maximum number of concurrent live migrations per node; -1 means no limit"),
