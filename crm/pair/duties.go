@@ -24,7 +24,7 @@ type Duties struct {
 
 // Duties returns the duties of a state that [State.After] does not change for these facts.
 func (s State) Duties(f Facts) Duties {
-	outsideTheLog := s.Secluded() || (s == Newcomer && f.Dirty)
+	outsideTheLog := s.Secluded() || (s == Newcomer && (f.Dirty || f.JustClean))
 	aboutToArm := s == Newcomer && f.Seat == Voter
 	bootsAlone := s == Newcomer && f.Forsaken() && f.Takeover > Nothing
 	d := Duties{

@@ -39,6 +39,8 @@ type Facts struct {
 	Seat Seat
 	// Armed is the mark of rule P2 as it is on the disk, Dirty that of rule P9.
 	Armed, Dirty bool
+	// JustClean says that it was dirty until a moment ago, so that no DC may have granted it a lease yet.
+	JustClean bool
 	// Covered says that this machine has a lease from the DC, that its seat is committed, and that the policy ignore is in force.
 	Covered bool
 	// Stuck says that the shared log has not worked for too long.

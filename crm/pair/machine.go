@@ -109,6 +109,7 @@ type Machine struct {
 	boot        countdown     // the peer may be booting too
 	invitation  countdown     // the peer may say what it runs
 	branchLease countdown     // a lease may be the rest of a branch's
+	firstLease  countdown     // a DC that has waited for the end of being dirty may grant one
 	stalled     time.Duration // for how long the shared log has not worked
 	applied     uint64        // its index when it last did
 
@@ -180,6 +181,8 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 	leased := o.Leased && !m.state.Secluded() && m.branchLease.over()
 	f.Covered = leased && o.Committed && o.Policy == lease.PolicyIgnore
 	f.Idle = m.boot.over() && !leased && !o.MustSettle
+	m.firstLease.run(elapsed, o.Dirty && m.state == Newcomer, m.timing.NodeLease)
+	f.JustClean = !m.firstLease.over()
 
 	shouldWork := m.state == Together || (m.state == Newcomer && o.Contact == InTouch)
 	works := leased && (o.Committed || o.Applied != m.applied)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -69,6 +70,23 @@ func TestRestore(t *testing.T) {
 		}
 		name := fmt.Sprintf("taken %s, peer alone %v, off %v, confirmed %v, clock behind %v", r.taken, r.peerAlone, r.peerOff, r.confirmed, r.clockBehind)
 		tellBothWays(t, name, Options{Nodes: 2, mode: &mode{}, story: r.tell})
+	}
+}
+
+// TestDrawnStories lets seeds choose the mode, the story and its roles. Without the random faults that is cheap.
+func TestDrawnStories(t *testing.T) {
+	drawn := func(c *cluster, ctx context.Context) {
+		draw(c, c.storiesWithRoles(draw(c, roles), draw(c, roles), c.rng.IntN(2) == 0))(c, ctx)
+	}
+	count := uint64(1)
+	if long() {
+		count = 96
+	}
+	for i := range setting(t, "SYSTOLE_SIM_COUNT", count) {
+		seed := setting(t, "SYSTOLE_SIM_SEED", 1) + i
+		if r := bubble(t, Options{Seed: seed, Nodes: 2, swapped: seed%2 == 0, story: drawn}); len(r.Problems) > 0 {
+			t.Errorf("seed %d, %s:\n%s\n\n%s", seed, r.Mode, strings.Join(r.Problems, "\n"), r.Trace)
+		}
 	}
 }
 
