@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -60,6 +61,9 @@ type rightFile struct {
 	// written in one piece. Above the policy, which is one byte, stands the usual length of a
 	// lease: a release that does not know it reads the policy alone.
 	mapped *rightWords
+
+	mu     sync.Mutex
+	spared sparedRecord // as it was last saved
 }
 
 type rightWords [4]uint64
@@ -74,6 +78,7 @@ func (f *rightFile) Load() (right.Kept, bool) {
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
 	k := right.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
+	k.Spared = f.loadSpared(k.Incarnation)
 	return k, k.Incarnation > 0 // or a daemon was killed before it wrote
 }
 
@@ -84,10 +89,11 @@ func (f *rightFile) Save(k right.Kept) error {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
+	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared})
 	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}
-	return nil
+	return err
 }
 
 func (f *rightFile) open() error {

@@ -62,13 +62,13 @@ func (d *daemon) watchdogTime() time.Duration {
 }
 
 // whileStarting feeds the watchdog during a start, which may take longer than its timeout: as long as the last run's lease or restart
-// grant lasts, or without a limit if nothing has run since the boot.
+// grant lasts, or without a limit if nothing has run since the boot, or if a reset would protect no data.
 func (d *daemon) whileStarting(start func() error) error {
 	if d.watchdog == nil {
 		return start()
 	}
 	last, ran := d.right().Load()
-	may := func() bool { return !ran || store.Boottime() < last.End }
+	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End }
 	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 
@@ -100,5 +100,5 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 // mayLive says whether the watchdog is to be fed: the node has its lease, or has
 // promised to go on without, or nothing runs here that could hurt.
 func (d *daemon) mayLive() bool {
-	return d.node.Remaining() > 0 || d.node.Ignoring() || len(d.node.Executor().Active()) == 0
+	return d.node.Remaining() > 0 || !d.node.NeedsReset()
 }

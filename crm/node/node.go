@@ -270,7 +270,12 @@ func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }
 
 // WatchdogCounts says whether the cluster may rely on this node's watchdog. Then the watchdog must not be switched off.
 func (n *Node) WatchdogCounts() bool {
-	return n.record().Watchdog > 0 && !n.Ignoring() && len(n.exec.Active()) > 0
+	return n.record().Watchdog > 0 && n.NeedsReset()
+}
+
+// NeedsReset says whether the watchdog must reset this machine if it has no lease, to end what runs here now.
+func (n *Node) NeedsReset() bool {
+	return !n.Ignoring() && !n.right.Spared().Data && len(n.exec.Unspared()) > 0
 }
 
 // Tell sends an alert about an event that only this node knows about. It never waits.

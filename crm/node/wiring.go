@@ -117,6 +117,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Incarnation, e.Fresh = strconv.FormatUint(n.incarnation, 10), n.incarnation&(1<<controller.RestartBits-1) == 0
 	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}).report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
+	e.Spared = n.right.Spares
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
 	n.connectPair(marks, post, hurry)

@@ -39,6 +39,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	}
 	r := New(cfg, kept.Incarnation, kept.Policy, kept)
 	e.Incarnation, e.Lease = strconv.FormatUint(kept.Incarnation, 10), r
+	e.Spared = r.Spares
 	e.Sink = func(ctx context.Context, _ []executor.Report) error {
 		<-ctx.Done()
 		return context.Cause(ctx)
@@ -48,7 +49,7 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
-	needed := !k.exec.Loaded(ctx) || len(k.exec.Active()) > 0
+	needed := !k.exec.Loaded(ctx) || len(k.exec.Unspared()) > 0
 	if needed {
 		cfg.Log.Warn("the daemon has died and this node's lease has expired; the deputy process is now applying no-quorum-policy to this node's resources")
 	}
@@ -59,6 +60,22 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 		case <-time.After(k.pause()):
 		}
 	}
+	if kept.Spared.Resources != "" {
+		k.awaitSpared(ctx)
+	}
 	cancel()
 	return <-ended
+}
+
+// awaitSpared waits until each spared resource has been without an operation once. The end of the executor would kill a
+// start or a stop that the daemon has left behind.
+func (k *Keeper) awaitSpared(ctx context.Context) {
+	idle := map[string]bool{}
+	for busy := true; busy && wake.Sleep(ctx, lookAgain); {
+		busy = false
+		for _, a := range k.exec.Active() {
+			idle[a.ID] = idle[a.ID] || a.InFlight == ""
+			busy = busy || !idle[a.ID]
+		}
+	}
 }

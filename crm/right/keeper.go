@@ -71,7 +71,7 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	if s.end == 0 {
 		return time.Hour
 	}
-	if k.since != s.end || k.done.Proves() && len(k.exec.Active()) > 0 { // a live migration may arrive late
+	if k.since != s.end || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy
 	}
 	if !k.right.fulfils(k.done, s.policy) {
@@ -134,7 +134,7 @@ const LeaseEnded = "the node lease ended"
 // stop stops, or demotes, what runs here. What is still there when its time is over is killed, and
 // stopped once more, since killing leaves parts: without fencing another node starts it soon.
 func (k *Keeper) stop(ctx context.Context, due time.Duration, demote bool) error {
-	all := k.exec.StopAll
+	all := k.exec.StopUnspared
 	if demote {
 		all = k.exec.DemoteAll
 	}
@@ -170,7 +170,11 @@ func (k *Keeper) delivered(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookAgain)
 	defer cancel()
-	err := k.exec.Settled(ctx)
+	await := k.exec.Settled
+	if len(k.exec.Active()) > len(k.exec.Unspared()) { // the operations of spared resources go on
+		await = k.exec.Delivered
+	}
+	err := await(ctx)
 	if err != nil {
 		<-ctx.Done() // the executor may have ended
 	}

@@ -71,6 +71,8 @@ type Kept struct {
 	Index uint64
 	// Held says that End and Policy are those of [Right.Hold]. It is not saved: the caller of [New] knows it.
 	Held bool
+	// Spared is what the policy leaves alone. It is zero unless the right is held.
+	Spared lease.Spared
 }
 
 // Right is this node's right to run resources, shared by those who must ask for
@@ -90,6 +92,7 @@ type Right struct {
 	stricter    time.Duration // when the policy last changed without a lease
 	ticked      time.Duration // the end at the last tick
 	held        time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
+	spared      lease.Spared  // see Spare
 	resting     bool          // see Rest
 }
 
@@ -102,7 +105,8 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 	r := &Right{cfg: cfg, incarnation: incarnation, moved: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
 	if kept != (Kept{}) {
-		if kept.Held {
+		if kept.Held || kept.Spared != (lease.Spared{}) {
+			r.spared = kept.Spared
 			r.held, kept.Policy = kept.End, lease.PolicyIgnore
 		}
 		r.lease.Adopt(kept.End, kept.Usual, kept.Policy)
@@ -163,7 +167,7 @@ func (r *Right) Granting() (bool, lease.Policy) {
 }
 
 // Hold is for a machine of a pair, which has promised ignore although its peer may take over without proof. The right then lasts for the span
-// from now, and everything stops if Hold is not called again in time. 0 ends that.
+// from now, and all that is not spared stops if Hold is not called again in time. 0 ends that.
 func (r *Right) Hold(span time.Duration) {
 	r.change(func() {
 		if r.held = 0; span > 0 {
@@ -171,6 +175,17 @@ func (r *Right) Hold(span time.Duration) {
 		}
 	})
 }
+
+// Spare sets what the end of a held right leaves alone. It has no effect on a lease that a DC relies on.
+func (r *Right) Spare(s lease.Spared) {
+	r.change(func() { r.spared = s })
+}
+
+// Spared is what the end of the right would leave alone now.
+func (r *Right) Spared() lease.Spared { return r.look().spared }
+
+// Spares says whether an instance is part of that.
+func (r *Right) Spares(instance string) bool { return r.Spared().Has(instance) }
 
 // Held says whether [Right.Hold] is in effect, perhaps from an earlier run of the daemon.
 func (r *Right) Held() bool {
@@ -242,6 +257,10 @@ func (r *Right) Promise(p lease.Record, index uint64) {
 	r.lease.Promise(p)
 	if r.state().policy != before.policy && r.ended() && !before.policy.Proves() {
 		r.stricter = r.cfg.Clock()
+	}
+	if r.state().spared != before.spared && r.ended() { // what was spared must stop before a beat promises that
+		r.stricter = r.cfg.Clock()
+		r.done = lease.NoPolicy
 	}
 	after := r.state()
 	r.mu.Unlock()
@@ -325,6 +344,7 @@ type standing struct {
 	policy lease.Policy
 	index  uint64 // of the CIB of the newest policy promised
 	rests  bool
+	spared lease.Spared
 }
 
 // Tick is called every beat where no grant comes, now and then elsewhere: an end that has
@@ -359,10 +379,12 @@ func (r *Right) look() standing {
 // state needs the lock.
 func (r *Right) state() standing {
 	end, policy := r.lease.End(), r.lease.Policy()
+	var spared lease.Spared
 	if r.held > 0 && policy == lease.PolicyIgnore {
+		spared = r.spared
 		end, policy = max(end, r.held), lease.PolicyStop
 	}
-	return standing{end, max(end, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting}
+	return standing{end, max(end, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared}
 }
 
 func (r *Right) wake() { wake.Nudge(r.moved) }
@@ -373,7 +395,7 @@ func (r *Right) tell(s standing) {
 	r.cfg.Ending.Set(max(0, s.end-r.cfg.Clock()))
 	if r.cfg.Store != nil {
 		// Losing the record costs adoption of the lease after a crash, nothing else.
-		_ = r.cfg.Store.Save(Kept{Incarnation: r.incarnation, End: s.due, Usual: s.usual, Policy: s.policy, Index: s.index})
+		_ = r.cfg.Store.Save(Kept{Incarnation: r.incarnation, End: s.due, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared})
 	}
 }
 
@@ -381,7 +403,7 @@ func (r *Right) tell(s standing) {
 func (r *Right) renew(s standing) {
 	switch {
 	case r.cfg.Guard == nil:
-	case s.rests || s.policy.Keeps():
+	case s.rests || s.policy.Keeps() || s.spared.Addresses:
 		r.cfg.Guard.Renew(Forever)
 	default:
 		r.cfg.Guard.Renew(max(0, s.end-r.cfg.Clock()))

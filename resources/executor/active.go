@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"slices"
 	"time"
 
 	"systole/resources"
@@ -28,7 +29,12 @@ func (e *Executor) Active() []*Active {
 	return nil
 }
 
-// active makes that list. It is made after each event, so entries that have not changed are used again.
+// Unspared is Active without the resources of Config.Spared.
+func (e *Executor) Unspared() []*Active {
+	return slices.DeleteFunc(slices.Clone(e.Active()), func(a *Active) bool { return e.cfg.Spared(a.ID) })
+}
+
+// active makes the list of Active. It is made after each event, so entries that have not changed are used again.
 func (m *machine) active() []*Active {
 	as := make([]*Active, 0, len(m.sorted))
 	for _, r := range m.ordered() {

@@ -57,6 +57,9 @@ type Config struct {
 	// Guarded says whether the resources of an agent are addresses that fall silent with the lease. Without a lease, StopAll removes
 	// them at once, not in their turn. nil means that there are none.
 	Guarded func(resources.AgentID) bool
+	// Spared says whether an instance may go on without a lease. Its running operations then end as usual, and StopUnspared and Kill
+	// leave it alone. It must not wait. nil spares nothing.
+	Spared func(instance string) bool
 	// Parallel is how many operations may run at the same time; 0 means DefaultParallel. The stops of StopAll do not
 	// count.
 	Parallel int
@@ -98,6 +101,9 @@ type call struct {
 // New makes an executor. It does nothing before Run.
 func New(cfg Config) *Executor {
 	cfg.Parallel = cmp.Or(cfg.Parallel, DefaultParallel)
+	if cfg.Spared == nil {
+		cfg.Spared = noneSpared
+	}
 	return &Executor{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),
 		calls: make(chan call), loaded: make(chan struct{}), closed: make(chan struct{}),
@@ -147,13 +153,18 @@ func (e *Executor) answered(ctx context.Context, accept func(*machine, time.Time
 // goes on after a failure. Waiting orders are dropped; running operations are interrupted, except stops. If resources may
 // still run at the end, the error names them. When ctx is done, StopAll returns, and the stops go on.
 func (e *Executor) StopAll(ctx context.Context, reason string) error {
-	return e.policy(ctx, reason, false)
+	return e.policy(ctx, policyRun{reason: reason})
+}
+
+// StopUnspared is StopAll for the end of the lease: the resources of Config.Spared keep running, with their operations.
+func (e *Executor) StopUnspared(ctx context.Context, reason string) error {
+	return e.policy(ctx, policyRun{reason: reason, sparing: true})
 }
 
 // DemoteAll is for no-quorum-policy=demote. It demotes promoted instances and stops everything that is not an instance of a
 // promotable clone. Otherwise it works like StopAll.
 func (e *Executor) DemoteAll(ctx context.Context, reason string) error {
-	return e.policy(ctx, reason, true)
+	return e.policy(ctx, policyRun{reason: reason, demote: true})
 }
 
 // Kill ends by force, all at once, what a StopAll or DemoteAll has not stopped yet. Call StopAll or DemoteAll again
@@ -177,15 +188,15 @@ func (e *Executor) Kill(ctx context.Context, demote bool) error {
 	return errors.Join(errs...)
 }
 
-func (e *Executor) policy(ctx context.Context, reason string, demote bool) error {
-	e.log.Warn("stopping resources without instructions from the DC", "reason", reason, "demote", demote)
+func (e *Executor) policy(ctx context.Context, p policyRun) error {
+	e.log.Warn("stopping resources without instructions from the DC", "reason", p.reason, "demote", p.demote)
 	done := make(chan error, 1)
 	if err := e.ask(ctx, func(m *machine, now time.Time) {
 		silent := e.cfg.Guarded
 		if e.leased() {
 			silent = nil
 		}
-		m.stopAll(reason, demote, silent, now, func(err error) { done <- err })
+		m.stopAll(p, silent, now, func(err error) { done <- err })
 	}); err != nil {
 		return err
 	}

@@ -56,6 +56,7 @@ func (e *Executor) Run(ctx context.Context) error {
 		events: make(chan func(time.Time)), running: map[*job]context.CancelCauseFunc{}, watching: map[string]watch{},
 	}
 	l.m.vouches = e.cfg.Vouches
+	l.m.spared = e.cfg.Spared
 	if e.cfg.State != nil {
 		data, err := e.cfg.State.Load()
 		if err == nil && len(data) > 0 {
@@ -219,7 +220,7 @@ func (l *loop) await(ctx context.Context, outlived func(context.Context) error, 
 		return nil
 	}
 	l.log.Info("an operation that began before the daemon restarted is still running: waiting for it to finish", "rsc", id)
-	if !l.leased() {
+	if !l.leased() && !l.cfg.Spared(id) {
 		ended, cancel := context.WithCancel(ctx)
 		cancel()
 		ctx = ended

@@ -30,6 +30,7 @@ type machine struct {
 	policy    *policyRun
 	idle      chan struct{} // callers of Settled wait for it; nil without any
 	vouches   func(resources.AgentID) bool
+	spared    func(instance string) bool
 
 	launch    []*job    // to begin
 	interrupt []*job    // to end early
@@ -94,7 +95,7 @@ type standing struct {
 
 func newMachine(incarnation string, parallel int) *machine {
 	return &machine{
-		parallel: parallel, incarnation: incarnation,
+		parallel: parallel, incarnation: incarnation, spared: noneSpared,
 		resources: map[string]*resource{}, keys: keyRing{known: map[string]bool{}},
 	}
 }
@@ -334,7 +335,7 @@ func (m *machine) next() (at time.Time, ok bool) {
 // done handles the result of a job. unleased says that the lease had ended by then. In that case a resource that was
 // just started is stopped again, and the result of a monitor is not reported.
 func (m *machine) done(j *job, res resources.Result, unleased bool, now time.Time) {
-	outlived := unleased && activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
+	outlived := unleased && !m.spared(j.res.id) && activatesHere(j.run.Action) && res.Status != resources.StatusCancelled
 	r := j.res
 	r.current = nil
 	if j.cause == "" {

@@ -139,7 +139,7 @@ func (p *play) take(n int) {
 }
 
 func (p *play) policy(demote bool) {
-	p.m.stopAll("policy", demote, nil, p.now, func(error) {})
+	p.m.stopAll(policyRun{reason: "policy", demote: demote}, nil, p.now, func(error) {})
 }
 
 // crash is a SIGKILL after the record was written, as it is before any effect.
@@ -169,7 +169,7 @@ func (p *play) drain() {
 	p.adopted = false
 	p.run()
 	stopped := false
-	p.m.stopAll("end", false, nil, p.now, func(err error) {
+	p.m.stopAll(policyRun{reason: "end"}, nil, p.now, func(err error) {
 		if stopped = true; err != nil {
 			p.t.Fatalf("stop of all: %v", err)
 		}

@@ -17,32 +17,37 @@ var errNotStopped = errors.New("the resource may still be running")
 // last first. They are stopped one at a time, because a resource may need those that were started before it. Guarded addresses
 // have a lane of their own once the lease has ended: they are silent already, and must be gone before anything wakes them.
 type policyRun struct {
-	reason string
-	demote bool
-	lanes  [2][]string // guarded addresses, and all others
-	tried  map[string]resources.Action
-	errs   []error
-	reply  []func(error)
+	reason  string
+	demote  bool
+	sparing bool        // it leaves spared resources alone
+	lanes   [2][]string // guarded addresses, and all others
+	tried   map[string]resources.Action
+	errs    []error
+	reply   []func(error)
 }
 
-// stopAll begins a policyRun. If one is under way, it continues that; a StopAll replaces a DemoteAll.
+// stopAll begins a policyRun. If one is under way, it continues that; the stricter of the two counts.
 // silent says which resources the guard has silenced; nil means none.
-func (m *machine) stopAll(reason string, demote bool, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
-	p := &policyRun{reason: reason, demote: demote, tried: map[string]resources.Action{}}
+func (m *machine) stopAll(p policyRun, silent func(resources.AgentID) bool, now time.Time, reply func(error)) {
+	p.tried = map[string]resources.Action{}
 	if m.policy != nil {
 		p.reply = m.policy.reply
-		p.demote = demote && m.policy.demote
+		p.demote = p.demote && m.policy.demote
+		p.sparing = p.sparing && m.policy.sparing
 	}
 	p.reply = append(p.reply, reply)
-	m.policy = p
+	m.policy = &p
 	for _, r := range slices.Backward(m.ordered()) {
+		if m.passesOver(r) {
+			continue
+		}
 		lane := 1
 		if silent != nil && silent(r.op.Agent) {
 			lane = 0
 		}
 		p.lanes[lane] = append(p.lanes[lane], r.id)
 	}
-	m.dropQueue("not run: "+reason, now)
+	m.dropQueue("not run: "+p.reason, now)
 	for _, id := range slices.Concat(p.lanes[:]...) {
 		r := m.resources[id]
 		if r == nil {
@@ -53,20 +58,27 @@ func (m *machine) stopAll(reason string, demote bool, silent func(resources.Agen
 		}
 		m.dropMonitors(r)
 		if j := r.current; j != nil && j.cause == "" && j.order.Op.Action != resources.ActionStop {
-			j.abandoned = "interrupted: " + reason
+			j.abandoned = "interrupted: " + p.reason
 			m.interrupt = append(m.interrupt, j)
 		}
 	}
 	m.policyStep(now)
 }
 
-// dropQueue removes all waiting operations and reports them as cancelled.
+// passesOver says whether the policyRun leaves a resource alone.
+func (m *machine) passesOver(r *resource) bool { return m.policy.sparing && m.spared(r.id) }
+
+func noneSpared(string) bool { return false }
+
+// dropQueue removes the waiting operations of the policyRun's resources, and reports them as cancelled.
 func (m *machine) dropQueue(why string, now time.Time) {
 	waiting := m.queue
 	m.queue = nil
 	for _, j := range waiting {
 		m.touch(j.res)
 		switch {
+		case m.passesOver(j.res):
+			m.queue = append(m.queue, j)
 		case j.monitor != nil:
 			j.monitor.job = nil
 		case j.answer != nil:
@@ -128,7 +140,7 @@ func (m *machine) policyDone(r *resource, now time.Time) bool {
 
 // unstopped returns the resources that a policyRun would still have to stop or demote.
 func (m *machine) unstopped(demote bool) []*Active {
-	return slices.DeleteFunc(m.active(), func(a *Active) bool { return policyAction(m.resources[a.ID], demote) == "" })
+	return slices.DeleteFunc(m.active(), func(a *Active) bool { return m.spared(a.ID) || policyAction(m.resources[a.ID], demote) == "" })
 }
 
 // policyAction returns what a policyRun must do with a resource; "" for nothing.

@@ -19,6 +19,7 @@ import (
 // outlives executors as services outlive the daemon.
 type world struct {
 	vouches func(resources.AgentID) bool
+	spared  func(instance string) bool
 	t       *testing.T
 	mu      sync.Mutex
 	up      map[string]resources.Code   // what a monitor answers, by resource and parameters; absent: not running
@@ -198,6 +199,7 @@ type node struct {
 func (w *world) boot(incarnation string, state Store, parallel int) *node {
 	cfg := Config{
 		Node: "a", Incarnation: incarnation, State: state, Parallel: parallel, Lease: &w.lease, Sink: w.sink, Fresh: incarnation == "i1", Outlived: w.outlived, Kill: w.kill, Vouches: w.vouches,
+		Spared: w.spared,
 		Lookup: func(id resources.AgentID) (resources.Agent, error) {
 			if id.Type == "Missing" {
 				return nil, errors.New("agent ocf:x:Missing is not installed")

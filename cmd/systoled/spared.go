@@ -1,0 +1,53 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+
+	"systole/crm/lease"
+)
+
+// This file keeps what the end of the lease spares in a file beside the lease, because release 1.0.0 reads the lease only at its present size.
+
+// sparedRecord is the content of that file. It counts only for the lease of its incarnation, since an earlier release leaves the file behind.
+type sparedRecord struct {
+	Incarnation uint64
+	Spared      lease.Spared
+}
+
+func (f *rightFile) sparedPath() string { return f.path + "-spared" }
+
+// loadSpared spares nothing if the file is missing or damaged.
+func (f *rightFile) loadSpared(incarnation uint64) lease.Spared {
+	data, err := os.ReadFile(f.sparedPath())
+	if err != nil {
+		return lease.Spared{}
+	}
+	var r sparedRecord
+	if json.Unmarshal(data, &r) != nil || r.Incarnation != incarnation {
+		return lease.Spared{}
+	}
+	return r.Spared
+}
+
+// saveSpared writes the record if it has changed. After a failure the old one is removed, because it may spare too much.
+func (f *rightFile) saveSpared(r sparedRecord) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r == f.spared {
+		return nil
+	}
+	data, _ := json.Marshal(r) // it has only numbers and text
+	next := f.sparedPath() + ".new"
+	err := os.WriteFile(next, data, 0o600)
+	if err == nil {
+		err = os.Rename(next, f.sparedPath())
+	}
+	if err != nil {
+		f.spared = sparedRecord{}
+		return errors.Join(err, os.Remove(f.sparedPath()))
+	}
+	f.spared = r
+	return nil
+}
