@@ -401,8 +401,11 @@ func (d *daemon) warnings(ctx context.Context) []string {
 	if err := d.reachable(); err != nil {
 		out = append(out, "Other nodes may be unable to reach this one: "+err.Error()+".")
 	}
-	if d.admin == nil || d.node.Store().Snapshot().Index == 0 { // it would wait for the list of members
+	if d.admin == nil {
 		return out
+	}
+	if d.node.Store().Snapshot().Index == 0 { // the others would wait for the list of members
+		return append(out, d.admin.JoinWarnings()...)
 	}
 	return slices.Concat(out, d.admin.Warnings(ctx), d.dlm.Warnings())
 }
@@ -515,10 +518,29 @@ func (d *daemon) enter(ctx context.Context) error {
 			return nil
 		}
 	}
-	return d.admin.Enter(ctx, cluster.Entrant{
-		Name: d.id.Node, Addr: d.fabric.Addr(), RaftID: id, Version: release.Version(), Protocol: cluster.Protocol,
+	return d.admin.Enter(ctx, d.entrant())
+}
+
+// enterAgain asks once more while this node has neither a vote nor a lease. A pair takes a third node out again if it does not get its
+// vote, and the log of that node may never say so.
+func (d *daemon) enterAgain(ctx context.Context) {
+	s := d.node.Store()
+	servers := s.Servers()
+	i := slices.IndexFunc(servers, func(v store.Server) bool { return v.ID == s.ID() })
+	established := i >= 0 && (servers[i].Voter || len(s.Voters()) != 2)
+	if established || d.node.Remaining() > 0 {
+		return
+	}
+	if err := d.admin.Enter(ctx, d.entrant()); err != nil {
+		d.log.Debug("this node was not admitted again", "err", err) // the status explains a removal
+	}
+}
+
+func (d *daemon) entrant() cluster.Entrant {
+	return cluster.Entrant{
+		Name: d.id.Node, Addr: d.fabric.Addr(), RaftID: d.node.Store().ID(), Version: release.Version(), Protocol: cluster.Protocol,
 		Witness: d.conf.Witness || d.id.Witness,
-	})
+	}
 }
 
 // toolDir is where agents find crm_attribute and its kin: beside this program.

@@ -63,12 +63,13 @@ func (d *daemon) keepLinks(ctx context.Context) error {
 			return nil
 		}
 		_ = d.wire.ListenAlso(d.fabric.Own()[1:]) // logged at the start; the other nodes report the link as down
+		d.enterAgain(ctx)
 	}
 }
 
-// problems are the broken links, and what the standby checks have found.
+// problems are the broken links, a join that waits, and what the standby checks have found.
 func (d *daemon) problems() []problem.Problem {
-	return slices.Concat(d.admin.LinkProblems(), d.standby.Problems())
+	return slices.Concat(d.admin.LinkProblems(), d.admin.JoinProblems(), d.standby.Problems())
 }
 
 // tellLinks makes a line in the log, an alert and an event of each change of the links.

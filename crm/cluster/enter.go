@@ -27,6 +27,7 @@ const enterInterval = time.Second
 // trying again cannot fix is returned: an *[api.Error], or one that wraps
 // transport.ErrRevoked.
 func (s *Server) Enter(ctx context.Context, e Entrant) error {
+	defer s.waiting.Store(nil)
 	hint := ""
 	said := ""
 	for {
@@ -48,6 +49,7 @@ func (s *Server) Enter(ctx context.Context, e Entrant) error {
 			if err == nil && r.Admitted {
 				return nil
 			}
+			s.noteWaiting(err)
 			if r.DC != "" && r.DC != hint {
 				hint = r.DC
 				last = nil
@@ -110,6 +112,9 @@ func (s *Server) admit(ctx context.Context, e Entrant) (enterReply, error) {
 	}
 	if s.elsewhere(e.Name, e.Addr) {
 		return enterReply{}, refuse(api.CodeTemporary, "node %s is still responding at an address other than %s; check whether this machine is a clone of that node", e.Name, e.Addr)
+	}
+	if _, leaves := s.removing.Load(e.Name); leaves {
+		return enterReply{}, errChanging
 	}
 	if err := s.o.Host.Admit(ctx, e); err != nil {
 		return enterReply{}, err
@@ -249,6 +254,8 @@ func (s *Server) takeOut(ctx context.Context, node string) (Report, error) {
 		return Report{}, errChanging
 	}
 	defer s.changing.Unlock()
+	s.removing.Store(node, nil)
+	defer s.removing.Delete(node)
 	if err := s.o.Host.Remove(ctx, node); err != nil {
 		return Report{}, err
 	}

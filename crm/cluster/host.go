@@ -49,7 +49,8 @@ type Host interface {
 	Stop(cause string)
 
 	// Admit (DC) puts the node into the CIB and into raft as a non-voter. A
-	// known name with another raft id replaces the old raft server.
+	// known name with another raft id replaces the old raft server. A third node that
+	// could not vote is refused with api.CodeTemporary.
 	Admit(ctx context.Context, e Entrant) error
 	// Silence (DC) returns when a node is proved to run nothing, which may take minutes: it empties
 	// one that is online. Until release is called the node is given nothing to run. A node of which

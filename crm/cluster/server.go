@@ -45,6 +45,8 @@ type Server struct {
 	removed   atomic.Bool                                     // the other nodes refuse this one
 	disowned  atomic.Bool                                     // one of them has gone on without this one; see disowned.go
 	broken    atomic.Pointer[map[linkKey]transport.LinkState] // the links that WatchLinks has reported
+	waiting   atomic.Pointer[string]                          // why this node is not admitted yet; see waiting.go
+	removing  sync.Map                                        // the node that is being taken out, and must not enter before it is revoked
 	reloading sync.Mutex                                      // keeps Reload calls in the order of what they hand over
 }
 

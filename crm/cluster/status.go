@@ -71,6 +71,10 @@ func (s *Server) status(ctx context.Context, _ struct{}) (Status, error) {
 		st.Warnings = []string{fmt.Sprintf("Node %s was removed from the cluster, and the other nodes refuse its connections. Stop systoled, delete %s, and join again with a new token.", id.Node, s.o.Dir.Path())}
 		return st, nil
 	}
+	st.Warnings = s.JoinWarnings()
+	if st.Warnings != nil { // the rest would describe a cluster that this node is not part of
+		return st, nil
+	}
 	st.Warnings = append(warnings(st, trust, s.o.Dir.Certificate(), s.o.Now()), s.linkWarnings()...)
 	return st, nil
 }
@@ -150,7 +154,7 @@ func warnings(st Status, t Trust, cert *x509.Certificate, now time.Time) []strin
 		add("%d nodes have joined, but only two of them have a vote, so losing either of those two may stop the cluster. Bring the non-voting nodes online so that they get a vote, or remove them from the cluster.", joined)
 	}
 	for _, name := range st.Outside {
-		add("Node %s has not finished joining. Start systoled there, or cancel the join with: crm cluster remove %s", name, name)
+		add("Node %s has not finished joining. Start systoled there if it is not running, or cancel the join with: crm cluster remove %s", name, name)
 	}
 	if left := cert.NotAfter.Sub(now); left < warnBefore {
 		add("The certificate for node %s expires on %s and could not be renewed; see the systoled log. The cluster will keep working even after the certificate expires.", st.Node, cert.NotAfter.UTC().Format(time.DateOnly))

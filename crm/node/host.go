@@ -12,6 +12,7 @@ import (
 	"systole/crm/cluster"
 	"systole/crm/command"
 	"systole/crm/exit"
+	"systole/crm/store"
 	"systole/crm/wake"
 )
 
@@ -24,6 +25,8 @@ type host struct {
 	electorate *electorate
 	departure  *departure
 	heard      *hearings
+	vetting    *vetting
+	probation  probation
 	withhold   func(node string) (release func()) // its lease
 }
 
@@ -87,9 +90,19 @@ func (h *host) HandOver(ctx context.Context) error { return h.store.HandOver(ctx
 // Stop implements cluster.Host.
 func (h *host) Stop(cause string) { h.departure.stop(cause) }
 
-// Admit implements cluster.Host. It adds the node first to the CIB, so that it is known when its first beat
-// comes, then to raft.
+// Admit implements cluster.Host.
 func (h *host) Admit(ctx context.Context, e cluster.Entrant) error {
+	if slices.Contains(h.store.Servers(), store.Server{ID: e.RaftID, Node: e.Name, Addr: e.Addr}) {
+		return nil // a member without a vote asks whether it still is one
+	}
+	if err := h.refuseThird(ctx, e); err != nil {
+		return err
+	}
+	return h.enrol(ctx, e)
+}
+
+// enrol adds a node first to the CIB, so that it is known when its first beat comes, then to raft.
+func (h *host) enrol(ctx context.Context, e cluster.Entrant) error {
 	if err := h.configure(ctx, e); err != nil {
 		return err
 	}
@@ -190,6 +203,7 @@ func (h *host) keepVoters(ctx context.Context) {
 		} else if heard := h.heard.all(); heard != nil {
 			h.keepMembers(ctx)
 			h.electorate.adjust(ctx, heard)
+			h.keepPair(ctx, heard)
 		}
 	}
 }

@@ -25,6 +25,7 @@ type overview struct {
 	cfg       *Config // for what the daemon tells about itself
 	gateway   *gateway
 	right     *right.Right
+	vetting   *vetting
 	heart     *heart
 	sight     sight
 	unmanaged *unmanaged
@@ -55,7 +56,7 @@ func (o *overview) status(ctx context.Context) api.Status {
 		LeaseRemaining: api.FromDuration(o.right.Remaining()),
 		RestartGrant:   api.FromDuration(command.RecordOf(s.CIB, o.name).Promise.Restart),
 		Warnings:       o.warnings(ctx),
-		Faults:         append(o.store.DiskWarnings(), o.unmanaged.warnings()...),
+		Faults:         slices.Concat(o.store.DiskWarnings(), o.unmanaged.warnings(), o.vetting.warnings()),
 	}
 	if dc, term := o.right.DC(); o.right.Remaining() > 0 || d.Active {
 		out.DC, out.Term, out.Quorum = dc, term, true

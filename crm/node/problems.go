@@ -86,6 +86,9 @@ func (l *lookout) own() []problem.Problem {
 	if r := v.regime(); r.Paired {
 		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
+	if v.store.DC().Active { // the peer knows the same
+		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.vetting.warnings()...)...)
+	}
 	for _, name := range v.cfg.Fabric.Peers() {
 		n := api.NodeStatus{Name: name}
 		if v.heart.describe(&n); n.Trouble != "" {

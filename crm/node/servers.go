@@ -41,13 +41,16 @@ func (n *Node) membersOnly(next http.Handler) http.Handler {
 		peer := cmp.Or(transport.RequestPeer(r), api.PeerFrom(r.Context()).Node)
 		servers := n.store.Servers()
 		known := len(servers) == 0 || slices.ContainsFunc(servers, func(s store.Server) bool { return s.Node == peer })
-		if !known && r.URL.Path != pathOrder && r.URL.Path != pathOrders && (n.admin.Prefix == "" || !strings.HasPrefix(r.URL.Path, n.admin.Prefix)) {
+		if !known && !slices.Contains(openPaths, r.URL.Path) && (n.admin.Prefix == "" || !strings.HasPrefix(r.URL.Path, n.admin.Prefix)) {
 			respond(w, http.StatusForbidden, &api.Error{Code: api.CodePrivilege, Message: "node " + peer + " is not in the cluster yet"})
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
+
+// openPaths are the requests that a new node gets before its log names all members.
+var openPaths = []string{pathOrder, pathOrders, pathDisk}
 
 // Older releases know only the first.
 const (
@@ -60,6 +63,8 @@ func (n *Node) rpcRoutes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST "+pathOrder, handle(n.intake.takeOrder))
 	mux.Handle("POST "+pathOrders, handle(n.intake.takeOrders))
+	mux.Handle("POST "+pathVet, handle(n.host.vetting.takeVet))
+	mux.Handle("POST "+pathDisk, handle(n.host.vetting.takeDisk))
 	mux.Handle("POST "+pathArrival, handle(n.intake.takeArrival))
 	mux.Handle("POST "+pathReload, handle(n.intake.takeReload))
 	mux.Handle("POST "+pathCheck, handle(n.heart.checker.takeCheck))

@@ -31,7 +31,7 @@ func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) {
 	applied := e.store.Stats().Applied
 	peers := map[string]store.Peer{e.name: {}}
 	for name, h := range heard {
-		p := store.Peer{Behind: applied - min(applied, h.applied)}
+		p := store.Peer{Behind: applied - min(applied, h.applied), Untried: !e.follows(name)}
 		if h.age >= e.timing.DetectWithin {
 			p.Dead = h.age
 		}
@@ -54,6 +54,14 @@ func (e *electorate) adjust(ctx context.Context, heard map[string]hearing) {
 		}
 		e.log.Info("voters changed", "server", change.ID, "promote", change.Promote, "reason", change.Why)
 	}
+}
+
+// follows says whether a node has stored the whole log and hears the DC. Beats prove neither, and in a young cluster even an empty log is not far behind.
+func (e *electorate) follows(node string) bool {
+	if !e.store.Replication(e.store.DC().Term, node).Complete {
+		return false
+	}
+	return len(e.store.Servers()) == pairSize || command.RecordOf(e.cib(), node).Online // a pair copes with a peer that does not hear
 }
 
 // next returns the change that is due, given how the peers answer and what the CIB says about them.

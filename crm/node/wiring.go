@@ -152,6 +152,8 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		history:    history, fences: fences, intake: n.intake, inputs: inputs, agentList: agentList{cfg.Catalog},
 	}
 	n.api.lookout = &lookout{view: n.api.overview, history: history, teller: n.alerts, peers: fences.peers}
+	vetting := &vetting{self: me, fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), obstacles: map[string]obstacle{}}
+	n.api.overview.vetting = vetting
 	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
-		departure: n.departure, heard: heard, withhold: n.heart.withhold}
+		departure: n.departure, heard: heard, vetting: vetting, withhold: n.heart.withhold}
 }

@@ -15,9 +15,12 @@ type MemberChange struct {
 type Peer struct {
 	Dead    time.Duration // how long it has been lost; 0 if it is not lost
 	Behind  uint64        // how many entries it has not applied yet
+	Untried bool          // it has yet to show that it stores the log and hears the DC
 	Leaving bool          // it shuts down
 	DC      bool
 }
+
+func (p Peer) mayVote() bool { return p.Dead == 0 && !p.Leaving && !p.Untried && p.Behind <= caughtUp }
 
 // The rules of NextChange.
 const (
@@ -48,7 +51,7 @@ func NextChange(servers []Server, peers map[string]Peer, want int) (MemberChange
 			if p.Leaving && (leaving == nil || !p.DC) { // the DC last, because it must hand over first
 				leaving = &servers[i]
 			}
-		case known && p.Dead == 0 && !p.Leaving && p.Behind <= caughtUp && next == nil:
+		case known && p.mayVote() && next == nil:
 			next = &servers[i]
 		}
 	}

@@ -33,9 +33,18 @@ func (n *Node) Peer(node string) transport.Peer {
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()
 	if addr := n.net.homes[node]; addr != "" {
-		return transport.Peer{Links: []transport.Link{{Addr: addr, State: transport.LinkUnknown}}}
+		return transport.Peer{Links: []transport.Link{{Addr: addr, State: n.linkState(addr)}}}
 	}
 	return transport.Peer{}
+}
+
+// linkState is up if a probe by datagram would be answered. The caller holds the lock.
+func (n *Node) linkState(addr string) transport.LinkState {
+	passes := func(from, to string) bool { return n.net.open(from, to) && n.net.spared(from, to, 1, datagrams|large) }
+	if n.net.nodes[addr] != nil && !n.net.faults.NoUDP && passes(n.addr, addr) && passes(addr, n.addr) {
+		return transport.LinkUp
+	}
+	return transport.LinkUnknown
 }
 
 // Dial implements transport.Fabric.

@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/cluster"
+	"systole/crm/lease"
+	"systole/crm/transport"
+	"systole/crm/wake"
+)
+
+// This file checks a third node from both machines of a pair before it is admitted. The two-node rules end as soon as
+// raft has a third server, so that server must be able to vote at once.
+
+const (
+	pathVet  = "/rpc/vet"  // the DC asks the other machine to check an entrant
+	pathDisk = "/rpc/disk" // asks an entrant whether its disk takes writes
+)
+
+// obstacleLasts is how long an obstacle is shown after it was last found. An entrant that runs asks again every second.
+const obstacleLasts = time.Minute
+
+// vetting checks entrants, and remembers why they wait.
+type vetting struct {
+	*self
+	fabric transport.Fabric
+	// These are not the heart's: a failure with an entrant is no reason to doubt this node's own network.
+	peers   caller
+	checker *checker
+
+	mu        sync.Mutex
+	obstacles map[string]obstacle // by entrant
+}
+
+type obstacle struct {
+	text  string
+	found time.Time
+}
+
+// vetRequest has the obstacle that the DC has found, if any, so that the status of both machines can show it.
+type vetRequest struct {
+	Entrant  cluster.Entrant `json:"entrant"`
+	Obstacle string          `json:"obstacle,omitempty"`
+}
+
+// vet returns what keeps an entrant from working with this node or with its peer; "" if nothing does. known is an obstacle that needs no check.
+func (v *vetting) vet(ctx context.Context, e cluster.Entrant, peer, known string) string {
+	found := known
+	if found == "" {
+		found = v.examine(ctx, e)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*v.timing.Patience)
+	defer cancel()
+	err := v.peers.call(ctx, peer, pathVet, vetRequest{e, found}, nil)
+	refused, isRefusal := errors.AsType[*refusal](err)
+	switch {
+	case found != "", err == nil, errors.Is(err, errUnknownRequest): // release 1.0.0 cannot check
+	case isRefusal:
+		found = refused.Reason
+	default:
+		found = absentPeer(peer)
+	}
+	v.note(e.Name, found)
+	return found
+}
+
+func absentPeer(peer string) string {
+	return fmt.Sprintf(`node %s is not responding or has no vote yet; bring it online, or run "crm cluster remove %[1]s"`, peer)
+}
+
+// takeVet answers the DC's request.
+func (v *vetting) takeVet(r *http.Request, q vetRequest) (int, any) {
+	found := q.Obstacle
+	if found == "" {
+		found = v.examine(r.Context(), q.Entrant)
+	}
+	v.note(q.Entrant.Name, found)
+	if found != "" {
+		return http.StatusPreconditionFailed, &refusal{Reason: found, Later: true}
+	}
+	return http.StatusOK, struct{}{}
+}
+
+// examine tries TCP and UDP in both directions, and the entrant's disk.
+func (v *vetting) examine(ctx context.Context, e cluster.Entrant) string {
+	v.fabric.Introduce(e.Name, e.Addr)
+	_, port, _ := net.SplitHostPort(e.Addr)
+	_, ownPort, _ := net.SplitHostPort(v.fabric.Addr())
+	answer, trouble := v.checker.check(ctx, e.Name, v.timing.CheckWithin())
+	answersProbes := answer.Incarnation > 0 // releases before 1.0.0 answer neither checks nor probes
+	switch {
+	case trouble == lease.NoStreams:
+		return fmt.Sprintf("%s cannot connect to it at %s; open TCP and UDP port %s on %s, and check the MTU", v.name, e.Addr, port, e.Name)
+	case trouble == lease.NoWayBack:
+		return fmt.Sprintf("it cannot connect to %s at %s; open TCP and UDP port %s on %[1]s for %[4]s", v.name, v.fabric.Addr(), ownPort, e.Name)
+	case answersProbes && !v.linkComesUp(ctx, e.Name):
+		return fmt.Sprintf("it answers %s over TCP, but not over UDP; open UDP port %s on %s and UDP port %s on %[1]s", v.name, port, e.Name, ownPort)
+	case !v.diskWorks(ctx, e.Name):
+		return "it cannot write to its disk; check whether that disk is full, hung or broken"
+	}
+	return ""
+}
+
+// linkComesUp waits for the fabric's probes of a node.
+func (v *vetting) linkComesUp(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, v.timing.CheckWithin())
+	defer cancel()
+	return wake.Until(ctx, v.timing.Beat/4, func() bool {
+		return slices.ContainsFunc(v.fabric.Peer(node).Links, func(l transport.Link) bool { return l.State == transport.LinkUp })
+	})
+}
+
+func (v *vetting) diskWorks(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, v.timing.CheckWithin())
+	defer cancel()
+	err := v.peers.call(ctx, node, pathDisk, struct{}{}, nil)
+	return err == nil || errors.Is(err, errUnknownRequest)
+}
+
+// takeDisk answers on the entrant. It writes nothing while an earlier write hangs.
+func (v *vetting) takeDisk(*http.Request, struct{}) (int, any) {
+	if len(v.store.DiskWarnings()) > 0 || v.store.SetNote("vetted", 1) != nil {
+		return http.StatusPreconditionFailed, &refusal{Reason: "the disk is full, hung or broken", Later: true}
+	}
+	return http.StatusOK, struct{}{}
+}
+
+// note remembers the obstacle of an entrant; "" forgets it.
+func (v *vetting) note(node, text string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if text == "" {
+		delete(v.obstacles, node)
+		return
+	}
+	v.obstacles[node] = obstacle{text, time.Now()}
+}
+
+// warnings has a sentence for each entrant that waits.
+func (v *vetting) warnings() (out []string) {
+	members := v.store.Voters()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.DeleteFunc(v.obstacles, func(node string, o obstacle) bool { return members.Has(node) || time.Since(o.found) > obstacleLasts })
+	for _, node := range slices.Sorted(maps.Keys(v.obstacles)) {
+		out = append(out, fmt.Sprintf("Node %s cannot join yet, so the cluster remains a pair: %s.", node, v.obstacles[node].text))
+	}
+	return out
+}
