@@ -151,7 +151,7 @@ foreign: ## Debian's agents with real database servers, fence_scsi, Puppet and A
 	SYSTOLE_FOREIGN=1 go test -count=1 -timeout 60m $(if $(RUN),-run $(RUN)) $(TESTFLAGS) ./integration/namespaces/foreign
 
 upgrade: build ## from the released commits, built out of Git's history, to this one under load, and back
-	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
+	SYSTOLE_UPGRADE=1 go test -count=1 -timeout 20m -v -p 1 -run 'AllAtOnce|UpgradeMakesAPair|RollingUpgradeOfAPair|BesideOlderRelease' ./integration/namespaces/forming ./integration/namespaces/standby
 
 released: ## every command with every option, on the released programs and on today's (RUN=CommandLines/cibadmin for one tool)
 	SYSTOLE_RELEASED=1 go test -count=1 -timeout 30m -v $(if $(RUN),-run $(RUN)) ./integration/namespaces/released

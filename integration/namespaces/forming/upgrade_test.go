@@ -135,12 +135,7 @@ func (l *life) underLoad(what, bin string, change func()) {
 	}
 	for _, n := range l.c.Nodes {
 		l.runs(n, bin)
-		shown := l.crm(n, "configure", "show")
-		for _, name := range acknowledged {
-			if !strings.Contains(shown, name+"=") {
-				l.Errorf("%s: node %s lacks the acknowledged attribute %s", what, n.Name, name)
-			}
-		}
+		l.hasAttributes(n, acknowledged)
 	}
 	l.movePage(before.Body)
 	if v := l.c.Wire.Violations(); len(v) > 0 {
@@ -148,6 +143,17 @@ func (l *life) underLoad(what, bin string, change func()) {
 	}
 	if l.Failed() {
 		l.Fatal(l.logs())
+	}
+}
+
+// hasAttributes checks that a node has all acknowledged changes.
+func (l *life) hasAttributes(n *netlab.Node, acknowledged []string) {
+	l.Helper()
+	shown := l.crm(n, "configure", "show")
+	for _, name := range acknowledged {
+		if !strings.Contains(shown, name+"=") {
+			l.Errorf("node %s lacks the acknowledged attribute %s", n.Name, name)
+		}
 	}
 }
 
