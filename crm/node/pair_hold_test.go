@@ -80,5 +80,20 @@ func TestHeldLeaseSparesDataFromForce(t *testing.T) {
 			t.Error("the watchdog would reset the machine")
 		}
 		c.neverStopped("db", "a")
+		c.neverStopped("vip", "b")
+	})
+}
+
+// An address that must stay with the database cannot be taken, so not even the kernel guard touches it.
+func TestHeldLeaseSparesAnAnchoredAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, _ := couple(t, takeover("addresses")...)
+		c.configure("constraints", `<rsc_colocation id="with" rsc="vip" with-rsc="db" score="INFINITY"/>`)
+		time.Sleep(time.Second)
+		a.kill()
+		c.stays("vip", "a")
+		a.daemon(nil)
+		c.together()
+		c.neverStopped("vip", "a")
 	})
 }

@@ -39,9 +39,17 @@ func (p *Partner) side() (Side, error) {
 	}
 	p.mu.Unlock()
 	for _, a := range p.exclusive() {
-		s.Runs = append(s.Runs, a.ID)
+		if !p.silenced(a) {
+			s.Runs = append(s.Runs, a.ID)
+		}
 	}
 	return s, err
+}
+
+// silenced says whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
+func (p *Partner) silenced(a *executor.Active) bool {
+	r := p.cfg.Right
+	return harm.Of(a.Op.Agent) == harm.Address && r.MustSettle() && !r.Policy().Keeps() && !r.Spares(a.ID)
 }
 
 // exclusive lists the active resources that may exist only once, in the order in which they must stop: addresses, then the newest.

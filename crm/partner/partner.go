@@ -78,6 +78,7 @@ type Partner struct {
 
 // news is what jobs and callers have found out for the next step.
 type news struct {
+	spared   lease.Spared
 	leaving  bool
 	disowned bool
 	talk     pair.Talk
@@ -107,6 +108,7 @@ type loop struct {
 	stepped  time.Duration        // when the last step was made
 	carried  []command.AttrChange // what the last branch has changed
 	settings settings
+	sparing  sparing
 }
 
 // New makes the partner. The store must not run yet, because its log may be one that the peer must not get.

@@ -28,6 +28,7 @@ func (p *Partner) step() time.Duration {
 		p.cfg.Hurry()
 	}
 	p.carryOut(d, o, n)
+	p.keepSpared(pair.Taker{Name: o.Peer, Reach: d.Duties.Hold, Brief: o.Heard.Brief}, n.view(p.cfg.Store.Snapshot()))
 
 	peerExpectsOne := o.Heard.State != pair.Unpaired && p.silence() < p.cfg.Timing.Beat // it has not heard of a third node yet
 	if paired || peerExpectsOne {

@@ -176,9 +176,13 @@ func (r *Right) Hold(span time.Duration) {
 	})
 }
 
-// Spare sets what the end of a held right leaves alone. It has no effect on a lease that a DC relies on.
+// Spare sets what the end of a held right leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
 func (r *Right) Spare(s lease.Spared) {
-	r.change(func() { r.spared = s })
+	r.change(func() {
+		if !r.ended() {
+			r.spared = s
+		}
+	})
 }
 
 // Spared is what the end of the right would leave alone now.
