@@ -147,6 +147,10 @@ func (f *fences) note(ctx context.Context, target string, warning bool, did stri
 	if target != "" {
 		t.Nodes = []string{target}
 	}
+	if waitsAlone(f.regime()) { // this queue waits for a DC, or else logs the event
+		f.cancelled.Post(t)
+		return
+	}
 	f.remember(t)
 }
 

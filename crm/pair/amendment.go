@@ -128,7 +128,7 @@ func (s Scope) withoutSwitches(e *cib.Element) *cib.Element {
 	for _, child := range e.Children() {
 		var names []string
 		switch {
-		case child.Child("rule") != nil || child.Get("id-ref") != "":
+		case !plain(child):
 		case cib.IsResource(e.Name()) && child.Name() == "meta_attributes":
 			names = switches
 		case e.Name() == "node" && e.Get("uname") == s.Self && child.Name() == "instance_attributes":

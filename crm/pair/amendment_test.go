@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"systole/crm/cib"
 	"systole/crm/effective"
 )
 
@@ -53,6 +54,35 @@ func TestALaterBranchOwnsOnlyWhatThePeerCannotHave(t *testing.T) {
 		scope := Scope{Own: map[string]bool{}}.Resume(scopeOn(c, "a").Own, effective.Read(c.Root(), paperTime), f)
 		if got := fmt.Sprint(scope.Own); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestReplayChangesOnlyItsResource(t *testing.T) {
+	const app = "primitive app ocf:own:app "
+	for _, text := range []string{
+		app,
+		app + "meta target-role=Started priority=1",
+		app + "meta $id=m target-role=Started\nprimitive vip IPaddr2 meta $id-ref=m",
+		app + "meta $id-ref=m\nprimitive vip IPaddr2 meta $id=m 5: target-role=Started",
+	} {
+		c := reconfigured(t, onPaper(t, "a", "primitive db mysql\ngroup g db meta is-managed=false").Root(), text)
+		all := Amendments{
+			{Resource: "app", Name: targetRole, Value: "Stopped"}, {Resource: "g", Name: "is-managed"}, {Resource: "g", Name: "maintenance", Value: "on"},
+			{Resource: "deleted", Name: targetRole, Value: "Stopped"}, {Name: standby, Value: "on"},
+		}
+		patch := cib.Diff(c.Root(), all.Replay(c.Root(), "a", paperTime))
+		patch.Source, patch.Target = nil, nil
+		after, err := c.Apply([]cib.Op{{Kind: cib.OpPatch, Data: patch.XML()}}, nil, cib.Stamp{})
+		if err != nil {
+			t.Fatalf("%q: %v", text, err)
+		}
+		var got []string
+		for _, a := range scopeOn(c, "a").differences(effective.Read(c.Root(), paperTime), effective.Read(after.Root(), paperTime)) {
+			got = append(got, a.Resource+" "+a.Name+"="+a.Value)
+		}
+		if strings.Join(got, ",") != "app target-role=Stopped,g is-managed=,g maintenance=on, standby=on" {
+			t.Errorf("%q: got %q", text, got)
 		}
 	}
 }

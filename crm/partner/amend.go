@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"systole/crm/cib"
-	"systole/crm/cli/change"
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/exit"
@@ -121,33 +120,9 @@ func (p *Partner) commitAmendments(ctx context.Context) error {
 
 // replaying returns the entry that makes amendments in one version of a CIB.
 func (p *Partner) replaying(c *cib.CIB, all pair.Amendments) command.Entry {
-	e, root := p.entry(command.KindCIB), c.Root()
-	for _, a := range all {
-		owner, attr := p.placeOf(root, a)
-		switch {
-		case owner == nil: // the peer has deleted it
-		case a.Value == "":
-			root = change.With(root, owner, change.DeleteAll(owner, attr))
-		default:
-			root = change.Put(root, owner, attr, a.Value, nil, e.Time)
-		}
-	}
-	patch := cib.Diff(c.Root(), root)
+	e := p.entry(command.KindCIB)
+	patch := cib.Diff(c.Root(), all.Replay(c.Root(), p.cfg.Name, e.Time))
 	patch.Source, patch.Target = nil, nil
 	e.Change = &command.Change{Expected: new(c.Version()), Ops: []command.Op{{Kind: cib.OpPatch, Data: patch.XML().String()}}}
 	return e
-}
-
-func (p *Partner) placeOf(root *cib.Element, a pair.Amendment) (*cib.Element, change.Attr) {
-	if a.Resource != "" {
-		resource, _ := change.Resource(root, a.Resource)
-		attr := change.ResourceAttr("meta_attributes", a.Resource, a.Name)
-		attr.Private = true
-		return resource, attr
-	}
-	node := change.Node(root, p.cfg.Name)
-	if node == nil {
-		return nil, change.Attr{}
-	}
-	return node, change.NodeAttr(node.ID(), a.Name, false)
 }

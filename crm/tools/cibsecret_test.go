@@ -23,6 +23,8 @@ type keeper struct {
 	now *cib.CIB
 }
 
+func (*keeper) Status(context.Context) (api.Status, error) { return api.Status{}, nil }
+
 func (d *keeper) CIB(context.Context, bool) (api.CIBReply, error) {
 	return api.CIBReply{XML: d.now.String(), Version: d.now.Version().String(), Linearizable: true}, nil
 }

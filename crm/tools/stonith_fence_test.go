@@ -16,7 +16,7 @@ func (telling) ConfirmFence(context.Context, string) error { return nil }
 // Fence has a device whose password is sesame.
 func (telling) Fence(_ context.Context, r api.FenceRequest) (api.FenceEvent, error) {
 	if r.Correction != nil && r.Correction.Secrets["password"] != "sesame" {
-		return api.FenceEvent{}, fmt.Errorf("no login at %s", r.Correction.Params["ip"])
+		return api.FenceEvent{}, fmt.Errorf("%s: no login at %s", r.Correction.Device, r.Correction.Params["ip"])
 	}
 	return api.FenceEvent{}, nil
 }
@@ -32,7 +32,7 @@ func TestStonithAdminInAPair(t *testing.T) {
 	}{
 		{"alone", "--confirm b", "Connect b to the network before you switch it on", 0},
 		{"waiting", "-B b -o ip=bmc --secret-option password", "still has the old value of ip, password", 0},
-		{"waiting", "-F b -o ip=bmc", "no login at bmc", 1},
+		{"waiting", "-F b -o ip=bmc --device pdu", "pdu: no login at bmc", 1},
 		{"waiting", "-B b -o password=sesame", "use --secret-option password", 64},
 		{"waiting", "-B b --secret-option password=sesame", "only the name", 64},
 		{"waiting", "-B b --device pdu", "needs --option", 64},

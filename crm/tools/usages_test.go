@@ -113,7 +113,7 @@ var usages = map[string]usage{
 		},
 		values: "--timeout=60 --tolerance=5 --delay=5 --option=ip=1 --env-option=ip --output-as=xml",
 		modest: "quiet tag timeout",
-		idle:   map[string]string{"broadcast": "all nodes have the same history"},
+		idle:   map[string]string{"broadcast": "all nodes have the same history", "device": "needs a pair that waits: see TestStonithAdminInAPair"},
 	},
 	"cibadmin": {
 		lines: []string{
