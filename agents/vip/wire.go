@@ -1,12 +1,16 @@
 package vip
 
-import "context"
+import (
+	"context"
+
+	"systole/agents/internal/links"
+)
 
 // This file lets a machine of a pair ask who has an address, whichever agent runs it.
 
 // whereabouts reads only the parameters that say where an address belongs, because other agents have more than this one.
 func whereabouts(params map[string]string) (config, place, bool, error) {
-	c, err := read(map[string]string{"ip": params["ip"], "nic": params["nic"], "cidr_netmask": params["cidr_netmask"]})
+	c, err := read(map[string]string{"ip": params["ip"], "nic": params["nic"], "cidr_netmask": params["cidr_netmask"], "link_check": params["link_check"]})
 	if err != nil {
 		return c, place{}, false, err
 	}
@@ -21,6 +25,12 @@ func whereabouts(params map[string]string) (config, place, bool, error) {
 func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	c, p, _, err := whereabouts(params)
 	if err != nil {
+		return false, err
+	}
+	if !p.ethernet() {
+		return false, errNoEthernet
+	}
+	if err := links.Carrier(p.link); err != nil {
 		return false, err
 	}
 	who, err := c.holder(ctx, p, holders)

@@ -25,6 +25,7 @@ import (
 	"systole/agents/guard"
 	"systole/agents/ocf"
 	"systole/agents/process"
+	"systole/agents/vip"
 	"systole/conf"
 	"systole/conf/release"
 	"systole/crm/alerts"
@@ -79,6 +80,8 @@ type daemon struct {
 	vault    *secret.Vault
 	standby  *standby.Checker
 	again    atomic.Bool // the program is to be re-executed; see reload.go
+
+	networks vip.Networks
 }
 
 func (d *daemon) run(ctx context.Context) error {
@@ -240,7 +243,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 		Inputs: &inputDir{path: filepath.Join(d.conf.ClusterDir, "inputs"), keep: d.conf.Inputs},
 		Events: events.File(d.dir.EventsPath()),
 		Local:  local, Access: api.Access{UID: os.Getuid(), Group: d.conf.Group}, Directors: balancing.Everywhere,
-		Watchdog: d.watchdogTime(), Wire: wire{d.log},
+		Watchdog: d.watchdogTime(), Wire: wire{d.log, &d.networks},
 		Waiting: func(text string) { _, _ = sd.SdNotify(false, "STATUS="+text) },
 		Metrics: metrics.Handler(d.source), Realtime: realtime, Stop: func(cause string) { stop(ended(cause)) },
 	}
@@ -272,7 +275,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	asking := validate.NewServer(validate.ServerOptions{Local: validate.Local{Node: d.id.Node, Lookup: c.Lookup, Native: d.native},
 		Members: d.members, Peers: d.peerClient()})
 	packing := report.NewServer(report.ServerOptions{Local: report.Local{Node: d.id.Node, Version: release.Full(), Backend: d.node.Backend(), Private: d.node.Private, Log: report.DaemonLog}, Peers: d.peerClient()})
-	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log}}, Members: d.members, Peers: d.peerClient()}
+	machine := inspect.Server{Local: inspect.Local{Node: d.id.Node, Watchdog: d.watchdogTime() > 0, Wire: wire{d.log, &d.networks}}, Members: d.members, Peers: d.peerClient()}
 	files := &samefiles.Server{Node: d.id.Node, StateDir: d.conf.ClusterDir, RunDir: d.conf.RunDir, CIB: d.node.CIB, CatchUp: d.node.CatchUp,
 		Members: d.members, Peers: d.peerClient(), Log: d.log.With("part", "files")}
 	d.standby = standby.New(standby.Config{Node: d.id.Node, CIB: d.node.CIB, InTouch: func() bool { return d.node.Remaining() > 0 },

@@ -10,10 +10,22 @@ import (
 	"systole/agents/check"
 	"systole/agents/check/probe"
 	"systole/agents/vip"
+	"systole/crm/pair"
 )
 
 // wire is how a machine of a pair asks its real networks (partner.Wire).
-type wire struct{ log *slog.Logger }
+type wire struct {
+	log      *slog.Logger
+	networks *vip.Networks
+}
+
+func (w wire) Attachment(params map[string]string, hosts []string) pair.Attachment {
+	return pair.Attachment(w.networks.Of(params, hosts))
+}
+
+func (wire) Resolve(ctx context.Context, n pair.Neighbour) bool {
+	return vip.Resolve(ctx, n.Device, n.Host) == nil
+}
 
 func (wire) Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	return vip.Claimed(ctx, params)

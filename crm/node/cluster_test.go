@@ -56,7 +56,8 @@ type testNode struct {
 	note      *memoryNote
 	deputy    func() // ends it; nil without one
 	witness   bool
-	unplugged atomic.Bool  // from the addresses' network; see pair_test.go
+	unplugged atomic.Bool // from the addresses' network; see wire_test.go
+	wireSwitches
 	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
 	*Node

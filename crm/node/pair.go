@@ -182,13 +182,3 @@ func (s *self) refuseWaiting() error {
 	}
 	return nil
 }
-
-// noWire is the Wire of a node that cannot ask its networks.
-type noWire struct{}
-
-func (noWire) Claimed(context.Context, map[string]string) (bool, error) {
-	return false, errors.ErrUnsupported
-}
-func (noWire) Has(string) bool                   { return false }
-func (noWire) Announce(map[string]string)        {}
-func (noWire) Ping(context.Context, string) bool { return false }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -117,17 +116,6 @@ func (n *testNode) confirm(peer string) error {
 }
 
 const addressOfA = "192.0.2.11"
-
-// testWire answers from the world.
-type testWire struct{ n *testNode }
-
-func (w testWire) Claimed(_ context.Context, params map[string]string) (bool, error) {
-	others := slices.DeleteFunc(w.n.c.world.where(params["ip"]), func(node string) bool { return node == w.n.name || w.n.c.nodes[node].unplugged.Load() })
-	return len(others) > 0 && !w.n.unplugged.Load(), nil
-}
-func (w testWire) Has(host string) bool              { return w.n.name == "a" && host == addressOfA }
-func (w testWire) Announce(map[string]string)        { w.n.announced.Add(1) }
-func (w testWire) Ping(context.Context, string) bool { return !w.n.unplugged.Load() }
 
 func takeover(reach string, more ...string) []string {
 	return append([]string{"stonith-enabled", "false", "two-node-takeover", reach}, more...)

@@ -1,5 +1,7 @@
 package pair
 
+import "slices"
+
 // This file has what a machine finds out by asking its networks.
 
 // Answer is the outcome of a question to the network.
@@ -28,3 +30,59 @@ type Survey struct {
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }
+
+// Attachment is how a machine is connected to the network of an address, or to its default router.
+type Attachment struct {
+	// Device is "" if none leads there.
+	Device string
+	// Down says that the device is switched off or has no carrier.
+	Down, Loopback bool
+	// Neighbours are the tie-breakers and default routers that the device reaches directly.
+	Neighbours []string
+}
+
+// Uplinks are the attachments by which a machine serves its clients. A cable that leads only to the peer is not among them.
+type Uplinks []Attachment
+
+// ChooseUplinks takes those of the cluster's addresses, or else that of the default route.
+func ChooseUplinks(addresses []Attachment, defaultRoute Attachment) (u Uplinks) {
+	unplaced := false
+	for _, a := range addresses {
+		switch {
+		case a.Device == "":
+			unplaced = true
+		case !a.Loopback:
+			u = append(u, a)
+		}
+	}
+	switch {
+	case len(u) > 0:
+		return u
+	case defaultRoute.Device != "":
+		return Uplinks{defaultRoute}
+	case unplaced: // the network has not been set up
+		return Uplinks{{Down: true}}
+	}
+	return nil
+}
+
+// NoCarrier is [Survey.NoCarrier]. One network that works is enough.
+func (u Uplinks) NoCarrier() bool {
+	return len(u) > 0 && !slices.ContainsFunc(u, func(a Attachment) bool { return !a.Down })
+}
+
+// Neighbour is a third host, and the device that reaches it.
+type Neighbour struct{ Device, Host string }
+
+// Neighbours lists whom to ask for [Survey.Neighbour]. A virtual IP is no third host.
+func (u Uplinks) Neighbours(virtual []string) (all []Neighbour) {
+	for _, a := range u {
+		for _, host := range a.Neighbours {
+			n := Neighbour{a.Device, host}
+			if !slices.Contains(virtual, host) && !slices.Contains(all, n) {
+				all = append(all, n)
+			}
+		}
+	}
+	return all
+}

@@ -22,6 +22,10 @@ import (
 type Wire interface {
 	// Claimed says whether another station answers for the address. An error means that nobody could be asked.
 	Claimed(ctx context.Context, params map[string]string) (bool, error)
+	// Attachment describes the address's device, or the default route's if params is nil. hosts are possible neighbours.
+	Attachment(params map[string]string, hosts []string) pair.Attachment
+	// Resolve says whether a neighbour answers ARP or a neighbour solicitation before ctx ends.
+	Resolve(ctx context.Context, n pair.Neighbour) bool
 	// Announce tells the network that the address is here, if it is.
 	Announce(params map[string]string)
 	// Ping says whether a host answers before ctx ends.
@@ -55,13 +59,64 @@ func (p *Partner) addresses(peer string) (all []address) {
 // look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
 func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
 	t := p.cfg.Timing
+	grace := firstGrace
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
+		uplinks, neighbours := p.uplinks(p.addresses(peer), tieBreakers)
+		resolved := p.resolve(ctx, neighbours, grace)
 		s := pair.Survey{TieBreaker: p.ping(ctx, tieBreakers)} // first, because silence for an address means nothing without a network
-		s.Addresses, s.Vacant, s.Claimed = p.ask(ctx, p.addresses(peer))
+		addresses := p.addresses(peer)
+		s.Addresses, s.Vacant, s.Claimed = p.ask(ctx, addresses)
+		s.Neighbour = resolved()
+		after, _ := p.uplinks(addresses, nil)
+		s.NoCarrier = uplinks.NoCarrier() || after.NoCarrier()
+		grace = t.DetectWithin / 2
 		p.tell(ctx, func() { p.survey = s })
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
+	}
+}
+
+// firstGrace is how long the first survey waits for a neighbour: no longer than for a vacant address.
+const firstGrace = 20 * time.Millisecond
+
+// uplinks looks at this machine's devices, and sends nothing.
+func (p *Partner) uplinks(addresses []address, tieBreakers []string) (pair.Uplinks, []pair.Neighbour) {
+	var all []pair.Attachment
+	var virtual []string
+	for _, a := range addresses {
+		all = append(all, p.cfg.Wire.Attachment(a.params, tieBreakers))
+		virtual = append(virtual, a.params["ip"])
+	}
+	u := pair.ChooseUplinks(all, p.cfg.Wire.Attachment(nil, tieBreakers))
+	return u, u.Neighbours(virtual)
+}
+
+// resolve asks the neighbours in the background until result is called, and at least for grace. The first answer ends it.
+func (p *Partner) resolve(ctx context.Context, neighbours []pair.Neighbour, grace time.Duration) (result func() pair.Answer) {
+	if len(neighbours) == 0 {
+		return func() pair.Answer { return pair.Unasked }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	until := time.Now().Add(grace)
+	answered := make(chan struct{}, 1)
+	var all sync.WaitGroup
+	for _, n := range neighbours {
+		all.Go(func() {
+			if p.cfg.Wire.Resolve(ctx, n) {
+				wake.Nudge(answered)
+				cancel()
+			}
+		})
+	}
+	return func() pair.Answer {
+		wake.Sleep(ctx, time.Until(until))
+		cancel()
+		all.Wait()
+		if len(answered) > 0 {
+			return pair.Answered
+		}
+		return pair.Unanswered
 	}
 }
 
@@ -70,12 +125,14 @@ const rehearseEvery = 5 * time.Second
 
 // rehearsed is what rehearse has found.
 type rehearsed struct {
-	silent []string // the tie-breakers, if none has answered
-	own    string   // one that is an address of this machine
+	silent    []string // the tie-breakers, if none has answered
+	own       string   // one that is an address of this machine
+	neighbour pair.Answer
 }
 
 // rehearsal needs the lock.
 func (p *Partner) rehearsal() (s pair.Survey) {
+	s.Neighbour = p.rehearsed.neighbour
 	if len(p.tieBreakers) > 0 && slices.Equal(p.rehearsed.silent, p.tieBreakers) {
 		s.TieBreaker = pair.Unanswered
 	}
@@ -87,12 +144,16 @@ func (p *Partner) rehearse(ctx context.Context) {
 	var missed []string // those that were silent at the last check
 	for {
 		p.mu.Lock()
-		hosts := p.tieBreakers
+		hosts, peer := p.tieBreakers, p.peer
 		p.mu.Unlock()
+		_, neighbours := p.uplinks(p.addresses(peer), hosts)
+		resolved := p.resolve(ctx, neighbours, p.cfg.Timing.DetectWithin)
 		answer, own := p.ping(ctx, hosts), ""
 		if i := slices.IndexFunc(hosts, p.cfg.Wire.Has); i >= 0 {
 			own = hosts[i]
 		}
+		neighbour := resolved()
+		p.tell(ctx, func() { p.rehearsed.neighbour = neighbour })
 		p.mu.Lock()
 		p.rehearsed.own = own
 		switch {

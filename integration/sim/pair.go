@@ -100,36 +100,6 @@ func (w *world) answering(t thing) (all []*machine) {
 	return all
 }
 
-// wire implements partner.Wire.
-type wire struct{ m *machine }
-
-// askTime is how long a question to the network takes.
-const askTime = 30 * time.Millisecond
-
-func (x wire) Claimed(ctx context.Context, params map[string]string) (bool, error) {
-	w := x.m.c.world
-	w.mu.Lock()
-	claimed := !x.m.offside && slices.ContainsFunc(w.answering(thing{address, params[param[address]]}), func(m *machine) bool { return m != x.m })
-	w.mu.Unlock()
-	wait(ctx, askTime)
-	return claimed, ctx.Err()
-}
-
-func (wire) Announce(map[string]string) {}
-
-func (wire) Has(string) bool { return false }
-
-func (x wire) Ping(ctx context.Context, _ string) bool {
-	w := x.m.c.world
-	w.mu.Lock()
-	offside := x.m.offside || w.dropsPings
-	w.mu.Unlock()
-	if offside {
-		<-ctx.Done()
-	}
-	return wait(ctx, time.Millisecond)
-}
-
 // mayShare says whether a thing may be in use on two machines, as long as they are not together. The caller holds the lock.
 func (w *world) mayShare(t thing) bool {
 	return w.misled || covers(w.takeover, t.kind)

@@ -32,6 +32,7 @@ type world struct {
 	forked      bool // see permitFork
 
 	divided, dropsPings bool // faults of the clients' network
+	noRouter            bool // it has none
 
 	lastTogether time.Time      // of a pair
 	commands     sync.WaitGroup // those that fence devices have accepted

@@ -1,0 +1,181 @@
+package vip
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/internal/addrs"
+	"systole/agents/internal/frame"
+	"systole/agents/internal/links"
+)
+
+// This file lets a machine of a pair test its own connection to the network of an address.
+
+// Networks finds the devices of addresses. It remembers them, because a device that is switched off loses its routes.
+// The zero value is ready, and safe for concurrent use.
+type Networks struct{ devices sync.Map }
+
+// Attachment is how this machine is connected to a network.
+type Attachment struct {
+	// Device is "" if none leads there.
+	Device string
+	// Down says that the device fails the agent's link check.
+	Down, Loopback bool
+	// Neighbours are the hosts and default routers that the device reaches directly.
+	Neighbours []string
+}
+
+// Of returns the attachment for an IPaddr2 resource, or that of the default route if params is nil. hosts are possible neighbours.
+func (n *Networks) Of(params map[string]string, hosts []string) Attachment {
+	c, p := config{checkLink: true}, place{}
+	if params == nil {
+		p.link = defaultDevice()
+	} else {
+		c, p, _, _ = whereabouts(params) // without a place, the last one counts
+	}
+	if p.link == nil {
+		p.link = n.lostDevice(c.ip)
+	}
+	if p.link == nil {
+		return Attachment{}
+	}
+	n.devices.Store(c.ip, p.device())
+	return Attachment{Device: p.device(), Down: c.linked(p) != nil, Loopback: p.device() == loopback, Neighbours: p.neighbours(hosts)}
+}
+
+// lostDevice finds the device of an address that has no route: the last one, or one with an address in the same subnet.
+func (n *Networks) lostDevice(ip netip.Addr) (link netlink.Link) {
+	if name, ok := n.devices.Load(ip); ok {
+		link, _ = links.Find(name.(string)) // nil if it has gone
+		return link
+	}
+	if own, ok := addressNear(nil, ip); ok {
+		link, _ = netlink.LinkByIndex(own.LinkIndex) // likewise
+	}
+	return link
+}
+
+// addressNear returns an address of the device, or of any if that is nil, whose subnet contains ip.
+func addressNear(link netlink.Link, ip netip.Addr) (netlink.Addr, bool) {
+	all, _ := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, addrs.Family(ip)) }) // then there is none
+	for _, a := range all {
+		if a.Contains(ip.AsSlice()) {
+			return a, true
+		}
+	}
+	return netlink.Addr{}, false
+}
+
+// defaultRoutes lists their next hops in the kernel's order: IPv4 first, and then by metric.
+func defaultRoutes() (hops []*netlink.NexthopInfo) {
+	routes, _ := addrs.Dump(func() ([]netlink.Route, error) { return netlink.RouteList(nil, netlink.FAMILY_ALL) }) // then there is none
+	for _, r := range routes {
+		if r.Dst == nil || r.Dst.IP.IsUnspecified() {
+			hops = append(hops, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw})
+			hops = append(hops, r.MultiPath...)
+		}
+	}
+	return hops
+}
+
+func defaultDevice() netlink.Link {
+	for _, hop := range defaultRoutes() {
+		if link, err := netlink.LinkByIndex(hop.LinkIndex); err == nil {
+			return link
+		}
+	}
+	return nil
+}
+
+func (p place) neighbours(hosts []string) (near []string) {
+	if !p.ethernet() {
+		return nil
+	}
+	for _, host := range hosts {
+		ip, _ := netip.ParseAddr(host) // no subnet contains an invalid one
+		if _, ok := addressNear(p.link, ip); ok {
+			near = append(near, host)
+		}
+	}
+	for _, hop := range defaultRoutes() {
+		if hop.LinkIndex == p.index() && hop.Gw != nil && !slices.Contains(near, hop.Gw.String()) {
+			near = append(near, hop.Gw.String())
+		}
+	}
+	return near
+}
+
+// Resolve asks for a neighbour's MAC address until it answers or ctx ends. The kernel's cache plays no part.
+func Resolve(ctx context.Context, device, host string) error {
+	ip, err := netip.ParseAddr(host)
+	if err != nil {
+		return err
+	}
+	link, err := links.Find(device)
+	if err != nil {
+		return err
+	}
+	c, p := config{ip: ip.WithZone("")}, place{link: link}
+	if !p.ethernet() {
+		return errNoEthernet
+	}
+	s, err := openSocket(p, c.protocol())
+	if err != nil {
+		return err
+	}
+	defer func() { go s.close() }()
+	request, buf := p.request(c.ip), make([]byte, 2048)
+	var sent time.Time
+	for ctx.Err() == nil {
+		if time.Since(sent) > resolveEvery {
+			sent = time.Now()
+			if err := s.send(request); err != nil {
+				return err
+			}
+		}
+		b, err := s.receive(time.Now().Add(askWait/4), buf)
+		if err != nil || c.claimant(b, p, holders) != "" {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// resolveEvery keeps the requests below the rate at which switches with ARP inspection shut a port down.
+const resolveEvery = 250 * time.Millisecond
+
+var errNoEthernet = errors.New("the device is not an Ethernet device")
+
+func (c config) protocol() uint16 {
+	if c.ip.Is6() {
+		return frame.TypeIPv6
+	}
+	return frame.TypeARP
+}
+
+// request asks for a neighbour from the device's own address if possible, because a router may take a probe for a conflict.
+func (p place) request(ip netip.Addr) []byte {
+	var from netip.Addr
+	if own, ok := addressNear(p.link, ip); ok {
+		from, _ = netip.AddrFromSlice(own.IP)
+	}
+	if ip.Is4() {
+		request := frame.Probe(p.hw(), ip)
+		if from.IsValid() {
+			request.Sender = from.Unmap()
+		}
+		return request.Marshal()
+	}
+	request := frame.Detect(p.hw(), ip)
+	if from.IsValid() {
+		request.From = from
+		request.Link = p.hw()
+	}
+	return request.Marshal()
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"systole/crm/pair"
+)
+
+// noWire is the Wire of a node that cannot ask its networks.
+type noWire struct{}
+
+func (noWire) Claimed(context.Context, map[string]string) (bool, error) {
+	return false, errors.ErrUnsupported
+}
+func (noWire) Has(string) bool                              { return false }
+func (noWire) Announce(map[string]string)                   {}
+func (noWire) Ping(context.Context, string) bool            { return false }
+func (noWire) Resolve(context.Context, pair.Neighbour) bool { return false }
+
+// Attachment names a device, because a machine without any would count as unplugged.
+func (noWire) Attachment(map[string]string, []string) pair.Attachment {
+	return pair.Attachment{Device: "unknown"}
+}
