@@ -81,7 +81,8 @@ func TestThirdNodeWaitsUntilItWorks(t *testing.T) {
 					}
 				}
 				problems, _ := a.Backend().Problems(t.Context())
-				if !slices.ContainsFunc(problems, func(p problem.Problem) bool { return strings.Contains(p.Cause, story.says) }) {
+				blamesBeats := slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Subject == n.name })
+				if blamesBeats || !slices.ContainsFunc(problems, func(p problem.Problem) bool { return strings.Contains(p.Cause, story.says) }) {
 					t.Errorf("problems: %+v", problems)
 				}
 				a.powerOff()

@@ -89,7 +89,7 @@ func (l *lookout) own() []problem.Problem {
 	if v.store.DC().Active { // the peer knows the same
 		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.vetting.warnings()...)...)
 	}
-	for _, name := range v.cfg.Fabric.Peers() {
+	for _, name := range command.NodeNames(v.cib()) { // the DC answers no beats of a node that waits to join
 		n := api.NodeStatus{Name: name}
 		if v.heart.describe(&n); n.Trouble != "" {
 			all = append(all, l.fault(name, "Node "+name+" is responding, but is not working properly", n.Trouble)...)
