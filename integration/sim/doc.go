@@ -34,14 +34,17 @@
 // crash, all within 45 s (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
 // Every third seed is a pair (pair.go), with or without fencing, a tie-breaker and each value of two-node-takeover. It also has a network of
-// clients from which a machine can be cut off, orderly reboots, and an administrator who confirms what is true. The rules differ in this:
+// clients from which a machine can be cut off, a gateway, fence devices that cannot be called back, orderly reboots, and an administrator who
+// confirms what is true. Half of the pairs have their names swapped. The rules differ in this:
 //
 //   - what two-node-takeover covers may run twice, but not while the two are together, and two machines
 //     answer for an address on one network only for a limited time;
+//   - the two never switch each other off (devices.go);
 //   - the DC of a branch is no DC, and its CIB is its own;
 //   - after the last fault the two must be together again before the administrator does anything.
 //
-// Pairs have their own stories (pairstories.go). A cluster of two or three may also change its size (members.go).
+// Pairs have their own stories (pairstories.go), also about their networks (pairnetwork.go), shutdowns and failed stops (pairstops.go), and
+// old proofs and restored disks (pairforks.go). A cluster of two or three may also change its size (members.go).
 //
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //

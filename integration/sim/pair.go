@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"systole/crm/controller"
 	"systole/crm/pair"
 )
 
@@ -148,9 +149,15 @@ func (c *cluster) watchPair(since map[thing]time.Time) {
 	}
 }
 
-// reunite checks that a pair is together again after the last fault, before any person does something.
+// reunite checks that a pair is together again after the last fault, before any person does something. Only with a DC that plans does the
+// log have what was changed on the branches.
 func (c *cluster) reunite() {
-	if c.paired() && !c.failed() && !c.until(worksWithin, c.together) {
+	plans := func(n string) bool {
+		d := c.machines[n].up()
+		return d != nil && d.isDC() && d.Controller().State != controller.Off
+	}
+	reunited := func() bool { return c.together() && slices.ContainsFunc(c.names(), plans) }
+	if c.paired() && !c.failed() && !c.until(worksWithin, reunited) {
 		c.fail("the two are not together %v after the last fault: %s", worksWithin, c.describe())
 	}
 }
