@@ -39,6 +39,8 @@ var pairStories = map[string]Options{
 	"a distant switch reboots":        {Nodes: 2, mode: fencingAndGateway, story: switchReboots(idleOne, true)},
 	"the idle one loses its link":     {Nodes: 2, Links: 1, mode: withFencing, story: lostCarrier(idleOne, idleOne)},
 	"the idle one loses both links":   {Nodes: 2, Links: 2, mode: withFencing, story: lostCarrier(activeOne, idleOne)},
+	"the active one loses its link":   {Nodes: 2, Links: 1, mode: withFencing, story: lostCarrier(activeOne, activeOne)},
+	"the active one loses both links": {Nodes: 2, Links: 2, mode: withFencing, story: lostCarrier(idleOne, activeOne)},
 	"the active one is deaf":          {Nodes: 2, mode: addressesAndGateway, story: deafActive(activeOne)},
 	"the gateway drops pings":         {Nodes: 2, mode: addressesAndGateway, story: gatewayDropsPings(activeOne, activeOne)},
 	"node maintenance":                {Nodes: 2, mode: withEverything, story: nodeMaintenance(activeOne, activeOne)},
@@ -51,6 +53,7 @@ var pairStories = map[string]Options{
 
 	"an old proof":                 {Nodes: 2, mode: withFencing, story: trueConfirmation(activeOne, soundNetwork)},
 	"an old proof and a late port": {Nodes: 2, mode: fencingAndGateway, story: trueConfirmation(activeOne, latePort)},
+	"an old proof and no carrier":  {Nodes: 2, mode: withFencing, story: trueConfirmation(idleOne, lateCarrier)},
 	"a removed machine boots":      {Nodes: 2, mode: withFencing, story: trueConfirmation(activeOne, wasRemoved)},
 	"a restored disk":              {Nodes: 2, mode: &mode{}, story: restore{dc: activeOne, restored: idleOne, taken: whileAlone}.tell},
 }
@@ -93,7 +96,7 @@ func TestDrawnStories(t *testing.T) {
 // contests are the stories in which a name could decide who wins.
 var contests = []string{
 	"boots without contact", "two claimants meet", "false confirmations", "a fence race", "a delay protects the idle one", "both look dead",
-	"an old proof", "a restored disk",
+	"the active one loses its link", "an old proof", "a restored disk",
 }
 
 func long() bool { return os.Getenv("SYSTOLE_LONG") != "" }

@@ -35,11 +35,11 @@ func (c *cluster) anyPairStory(withDC bool) story {
 
 // storiesWithRoles lists those stories about an active and an idle machine that fit the mode.
 func (c *cluster) storiesWithRoles(dc, victim role, either bool) []story {
-	all := []story{lostCarrier(dc, idleOne), bothShutDown(dc, either), draw(c, restores(dc, victim)).tell}
-	finds := []homecoming{soundNetwork, wasRemoved}
+	all := []story{lostCarrier(dc, victim), bothShutDown(dc, either), draw(c, restores(dc, victim)).tell}
+	finds := []homecoming{soundNetwork, lateCarrier, wasRemoved}
 	if c.tieBreaker {
-		all = append(all, switchReboots(dc, either), deafActive(dc))
-		finds = append(finds, latePort, lateCarrier)
+		all = append(all, switchReboots(dc, either), deafActive(dc), gatewayDropsPings(dc, victim))
+		finds = append(finds, latePort)
 	}
 	if c.fencing {
 		all = append(all, failedStop(dc), fenceRace(dc, victim, time.Duration(c.rng.IntN(8))*time.Second))
