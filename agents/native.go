@@ -39,11 +39,12 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	cluster := record{cfg}
 	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
+	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
 		"Dummy":      dummy.New("Dummy", dummies),
 		"Filesystem": filesystem.New(filesystem.Config{Lease: cfg.Lease, Log: cfg.Log}),
-		"IPaddr2":    vip.New(vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp)}),
+		"IPaddr2":    vip.New(addresses),
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -36,6 +37,8 @@ type Config struct {
 	Lease resources.Lease
 	// Guard silences addresses when the lease ends; nil means there is none.
 	Guard resources.AddressGuard
+	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
+	IsProxy func(ip netip.Addr, mac string) bool
 	// Attribute sets a transient attribute of this node, or removes it when value is "";
 	// with a delay it does so later, unless it is set to something else before. Nil means that
 	// crm_attribute is run for it, as a script would: on a busy machine a process costs a

@@ -29,7 +29,7 @@ func (a *Agent) claim(ctx context.Context, c config, p place) (release func(), e
 	ctx, cancel := context.WithTimeout(ctx, yieldWithin)
 	defer cancel()
 	err = retry.Until(ctx, 10*time.Millisecond, func(ctx context.Context) error {
-		who, err := c.holder(ctx, p, holders)
+		who, err := a.rival(ctx, c, p, holders)
 		if who != "" {
 			err = fmt.Errorf("host %s has not released %v on %s; make sure that it receives this node's VRRP advertisements and has a lower priority", who, c.ip, p.device())
 		}

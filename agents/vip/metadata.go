@@ -33,7 +33,7 @@ var Metadata = resources.Metadata{
 		{Name: "arp_bg", Type: resources.ParamBoolean, Default: "true", Short: "Announce in the background",
 			Long: "If false, the start operation does not complete until the last announcement has been sent."},
 		{Name: "duplicate_check", Type: resources.ParamString, Default: "refuse", Short: "What to do when the address is in use",
-			Long: "Before adding the address, the agent spends up to 20 ms checking whether another host has it. With \"refuse\", the start fails if the address is in use. With \"warn\", the agent only logs a warning. With \"off\", the check is skipped."},
+			Long: "Before adding the address, the agent spends up to 20 ms checking whether another host has it. With \"refuse\", the start fails if the address is in use. With \"warn\", the agent only logs a warning. With \"off\", the check is skipped, and in a two-node cluster an ARP answer alone does not hold up a takeover."},
 		{Name: "link_check", Type: resources.ParamBoolean, Default: "true", Short: "Fail over when the link is down",
 			Long: "If true, the resource fails immediately when its device is down or has no carrier. The resource cannot restart on that node, so the address moves to another node. " +
 				"When the link is back, the node clears the resource's failures automatically. The carrier check is skipped for tun and tap devices, for empty bridges, and for bridges that contain only tun or tap devices. If this parameter is false, the device only has to exist."},

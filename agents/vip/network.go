@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -19,7 +20,10 @@ import (
 
 // Networks finds the devices of addresses. It remembers them, because a device that is switched off loses its routes.
 // The zero value is ready, and safe for concurrent use.
-type Networks struct{ devices sync.Map }
+type Networks struct {
+	devices sync.Map
+	proxies atomic.Pointer[map[netip.Addr][]string]
+}
 
 // Attachment is how this machine is connected to a network.
 type Attachment struct {

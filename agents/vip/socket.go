@@ -81,18 +81,14 @@ func (c config) holder(ctx context.Context, p place, count rivals) (string, erro
 	if !p.ethernet() {
 		return "", nil
 	}
-	protocol, ask := uint16(frame.TypeARP), frame.Probe(p.hw(), c.ip).Marshal
-	if c.ip.Is6() {
-		protocol, ask = frame.TypeIPv6, frame.Detect(p.hw(), c.ip).Marshal
-	}
-	s, err := openSocket(p, protocol)
+	s, err := openSocket(p, c.protocol())
 	if err != nil {
 		return "", err
 	}
 	defer func() { go s.close() }()
 	who, buf := "", make([]byte, 2048)
 	for range askMost {
-		if err := s.send(ask()); err != nil {
+		if err := s.send(c.probe(p, nil)); err != nil {
 			return "", fmt.Errorf("cannot send a probe for %v on %s: %w", c.ip, p.device(), err)
 		}
 		who = ""

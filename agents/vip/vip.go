@@ -38,6 +38,8 @@ type Config struct {
 	// together: this process ends with it.
 	Alone bool
 	Claim Claim // nil means that no address is shared with other routers
+	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
+	IsProxy func(ip netip.Addr, mac string) bool
 }
 
 // Agent is safe for concurrent use.
@@ -130,7 +132,7 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 
 // askFor refuses an address another station answers for.
 func (a *Agent) askFor(ctx context.Context, c config, p place) error {
-	who, err := c.holder(ctx, p, candidates)
+	who, err := a.rival(ctx, c, p, candidates)
 	if err != nil {
 		a.cfg.Log.Warn("cannot check whether another host has the address", "vip", c.ip, "dev", p.device(), "err", err)
 		return nil
@@ -142,7 +144,7 @@ func (a *Agent) askFor(ctx context.Context, c config, p place) error {
 		a.cfg.Log.Warn("address is in use by another host", "vip", c.ip, "dev", p.device(), "peer", who)
 		return nil
 	}
-	return fmt.Errorf("%v is in use on %s by %s; remove the address from that host", c.ip, p.device(), who)
+	return fmt.Errorf("%v is in use on %s by %s; remove the address from that host, or set duplicate_check=warn if it is an ARP proxy", c.ip, p.device(), who)
 }
 
 func (a *Agent) protect(ctx context.Context, c config, p place) error {

@@ -2,7 +2,12 @@ package vip
 
 import (
 	"context"
+	"net"
+	"slices"
 
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/internal/addrs"
 	"systole/agents/internal/links"
 )
 
@@ -27,14 +32,44 @@ func Claimed(ctx context.Context, params map[string]string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if !p.ethernet() {
-		return false, errNoEthernet
-	}
-	if err := links.Carrier(p.link); err != nil {
-		return false, err
-	}
 	who, err := c.holder(ctx, p, holders)
 	return who != "", err
+}
+
+// Stations returns all who answer for the address. verify also tests whether each answer is relayed. An error means that nobody could be asked.
+func Stations(ctx context.Context, params map[string]string, verify bool) ([]Station, error) {
+	c, p, _, err := whereabouts(params)
+	if err != nil {
+		return nil, err
+	}
+	if !p.ethernet() {
+		return nil, errNoEthernet
+	}
+	if err := links.Carrier(p.link); err != nil {
+		return nil, err
+	}
+	return c.stations(ctx, p, verify)
+}
+
+// MACs lists those that this machine may answer with, also after a bond has changed its port. It is empty if they cannot be read.
+func MACs() (all []string) {
+	devices, err := addrs.Dump(netlink.LinkList)
+	if err != nil {
+		return nil
+	}
+	for _, d := range devices {
+		macs := []net.HardwareAddr{d.Attrs().HardwareAddr}
+		if port, ok := d.Attrs().Slave.(*netlink.BondSlave); ok {
+			macs = append(macs, port.PermHardwareAddr)
+		}
+		for _, mac := range macs {
+			if len(mac) == len(decoy) {
+				all = append(all, mac.String())
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Announce tells the link once that the address is on this machine, if it is.

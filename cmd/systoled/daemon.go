@@ -306,6 +306,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 	d.agents = agents.New(agents.Config{
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
+		IsProxy: d.networks.IsProxy,
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,

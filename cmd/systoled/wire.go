@@ -31,6 +31,18 @@ func (wire) Claimed(ctx context.Context, params map[string]string) (bool, error)
 	return vip.Claimed(ctx, params)
 }
 
+func (wire) Stations(ctx context.Context, params map[string]string, verify bool) (all []pair.Station, err error) {
+	found, err := vip.Stations(ctx, params, verify)
+	for _, s := range found {
+		all = append(all, pair.Station(s))
+	}
+	return all, err
+}
+
+func (wire) MACs() []string { return vip.MACs() }
+
+func (w wire) SetProxies(macs map[string][]string) { w.networks.SetProxies(macs) }
+
 func (w wire) Announce(params map[string]string) {
 	if err := vip.Announce(params); err != nil {
 		w.log.Warn("the virtual IP could not be announced", "vip", params["ip"], "err", err)

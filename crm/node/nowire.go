@@ -10,9 +10,11 @@ import (
 // noWire is the Wire of a node that cannot ask its networks.
 type noWire struct{}
 
-func (noWire) Claimed(context.Context, map[string]string) (bool, error) {
-	return false, errors.ErrUnsupported
+func (noWire) Stations(context.Context, map[string]string, bool) ([]pair.Station, error) {
+	return nil, errors.ErrUnsupported
 }
+func (noWire) MACs() []string                               { return nil }
+func (noWire) SetProxies(map[string][]string)               {}
 func (noWire) Has(string) bool                              { return false }
 func (noWire) Announce(map[string]string)                   {}
 func (noWire) Ping(context.Context, string) bool            { return false }

@@ -77,6 +77,9 @@ func (n *Node) connectPair(marks partner.Marks, post func(controller.Event), hur
 			}
 			return n.gateway.rpc.call(ctx, node, path, in, out)
 		},
+		Query: func(ctx context.Context, node, path string, in, out any) error {
+			return n.gateway.rpc.call(ctx, node, path, in, out)
+		},
 		Commit: func(ctx context.Context, e command.Entry) error {
 			if _, err := n.gateway.proposeUntilDone(ctx, e); exit.Of(err) != exit.NoSuch {
 				return err
@@ -104,6 +107,7 @@ func (n *Node) runPair(ctx context.Context) { n.partner.Run(ctx) }
 
 func (n *Node) routePair(mux *http.ServeMux) {
 	mux.Handle("POST "+partner.PathMeet, handle(n.takeMeeting))
+	mux.Handle("POST "+partner.PathCard, handle(func(*http.Request, struct{}) (int, any) { return http.StatusOK, n.partner.Card() }))
 }
 
 // tellOfPair turns the pair's news into alerts and events.
@@ -145,6 +149,7 @@ func (o *overview) describePair(s *api.Status) {
 	if r := regime.Report; regime.Paired {
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
 		s.Warnings = append(s.Warnings, r.Warnings()...)
+		s.Warnings = append(s.Warnings, r.Notes()...)
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"systole/crm/pair"
@@ -14,6 +13,7 @@ type wireSwitches struct {
 	noCarrier  atomic.Bool // like unplugged, but the node notices it
 	dropsPings atomic.Bool // the tie-breaker answers only ARP
 	hasRouter  atomic.Bool
+	proxy      atomic.Pointer[pair.Station] // answers for every address
 }
 
 func (n *testNode) offside() bool { return n.unplugged.Load() || n.noCarrier.Load() }
@@ -21,13 +21,26 @@ func (n *testNode) offside() bool { return n.unplugged.Load() || n.noCarrier.Loa
 // testWire answers from the world.
 type testWire struct{ n *testNode }
 
-func (w testWire) Claimed(_ context.Context, params map[string]string) (bool, error) {
+func (w testWire) Stations(_ context.Context, params map[string]string, _ bool) (all []pair.Station, err error) {
 	if w.n.noCarrier.Load() {
-		return false, errors.New("no carrier")
+		return nil, errors.New("no carrier")
 	}
-	others := slices.DeleteFunc(w.n.c.world.where(params["ip"]), func(node string) bool { return node == w.n.name || w.n.c.nodes[node].offside() })
-	return len(others) > 0 && !w.n.offside(), nil
+	if w.n.offside() {
+		return nil, nil
+	}
+	if proxy := w.n.proxy.Load(); proxy != nil {
+		all = append(all, *proxy)
+	}
+	for _, node := range w.n.c.world.where(params["ip"]) {
+		if node != w.n.name && !w.n.c.nodes[node].offside() {
+			all = append(all, pair.Station{MAC: "mac-" + node})
+		}
+	}
+	return all, nil
 }
+
+func (w testWire) MACs() []string                 { return []string{"mac-" + w.n.name} }
+func (w testWire) SetProxies(map[string][]string) {}
 
 func (w testWire) Attachment(_ map[string]string, hosts []string) pair.Attachment {
 	if w.n.hasRouter.Load() {

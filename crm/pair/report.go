@@ -16,6 +16,8 @@ type Report struct {
 	Unanswered  bool
 	// Own is a tie-breaker that is an address of this machine; "" if none is.
 	Own string
+	// Proxied names the virtual IPs that the network answers for, as one text.
+	Proxied string
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
@@ -163,7 +165,7 @@ func (r Report) Sentence() string {
 	default:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
-	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers)
+	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers) + r.obstacle()
 }
 
 const joinAgain = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."

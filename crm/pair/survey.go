@@ -27,6 +27,10 @@ type Survey struct {
 	Vacant bool
 	// Claimed says that somebody else answers for an address of this machine.
 	Claimed bool
+	// InUse is an answer that has made Addresses Answered.
+	InUse Claim
+	// Masked says that the peer may not recognise this machine by any of its addresses.
+	Masked bool
 }
 
 func (s Survey) done() bool { return s.Addresses != Unasked }

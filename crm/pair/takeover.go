@@ -62,7 +62,7 @@ func (k *takeover) spared(o Observation) bool {
 	case Addresses:
 		return blameless
 	case Everything: // a living peer takes the data, unless this machine's addresses answer it
-		return blameless && o.Runs.HasAddress && o.Survey.Neighbour == Answered
+		return blameless && o.Runs.HasAddress && !o.Survey.Masked && o.Survey.Neighbour == Answered
 	}
 	return false
 }

@@ -42,6 +42,8 @@ type Config struct {
 	// Call sends a request to another node, and fails unless a log could pass too. Commit proposes an entry until the log has it.
 	Call   func(ctx context.Context, node, path string, in, out any) error
 	Commit func(context.Context, command.Entry) error
+	// Query is Call without the test of the connection.
+	Query func(ctx context.Context, node, path string, in, out any) error
 	// Fence runs the fence devices; it calls [Partner.BeginFencing].
 	Fence func(ctx context.Context, target, reason string) error
 	// Post hands an event to the controller, Hurry has a beat sent, Tell reports to people. None of them may wait.
@@ -71,6 +73,7 @@ type Partner struct {
 	pause       time.Duration // of a restart without a grant
 	tieBreakers []string
 	rehearsed   rehearsed
+	studied     studied
 	news
 
 	loop
@@ -120,6 +123,7 @@ func New(cfg Config) *Partner {
 	p.jobs.life, p.end = context.WithCancel(context.Background())
 	seat, peer := seatOf(cfg.Store)
 	p.peer = peer
+	p.recallSegment()
 	p.machine, p.decision = pair.Start(cfg.Timing, seat, cfg.Marks.Armed, cfg.Without)
 	p.leave(pair.Decision{}, p.decision)
 	return p
@@ -289,7 +293,7 @@ func (p *Partner) await(ctx context.Context, holds func() bool) bool {
 
 // report needs the lock.
 func (p *Partner) report() pair.Report {
-	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure,
+	r := pair.Report{Node: p.cfg.Name, Peer: p.peer, State: p.decision.State, Facts: p.decision.Facts, Failure: p.failure, Proxied: p.studied.text,
 		TieBreakers: strings.Join(p.tieBreakers, ", "), Unanswered: p.rehearsal().TieBreaker == pair.Unanswered}
 	if slices.Contains(p.tieBreakers, p.rehearsed.own) { // the option may have been corrected since the last check
 		r.Own = p.rehearsed.own

@@ -16,12 +16,16 @@ import (
 )
 
 // This file asks the network while the peer is silent (rule P7): does a tie-breaker answer, and who has the cluster's addresses?
-// While the two are together it asks only the tie-breakers, and only to warn people.
+// While the two are together it tries the third hosts.
 
 // Wire is this machine's view of its networks. params are those of an IPaddr2 resource.
 type Wire interface {
-	// Claimed says whether another station answers for the address. An error means that nobody could be asked.
-	Claimed(ctx context.Context, params map[string]string) (bool, error)
+	// Stations returns all who answer for the address; verify also tests whether each answer is relayed. An error means that nobody could be asked.
+	Stations(ctx context.Context, params map[string]string, verify bool) ([]pair.Station, error)
+	// MACs are those of this machine's devices.
+	MACs() []string
+	// SetProxies tells the agent whose answers to ignore when it starts an address. It never waits.
+	SetProxies(macs map[string][]string)
 	// Attachment describes the address's device, or the default route's if params is nil. hosts are possible neighbours.
 	Attachment(params map[string]string, hosts []string) pair.Attachment
 	// Resolve says whether a neighbour answers ARP or a neighbour solicitation before ctx ends.
@@ -57,20 +61,27 @@ func (p *Partner) addresses(peer string) (all []address) {
 }
 
 // look asks again and again: often at first, because the addresses of a dead daemon fall silent a moment after its pulses.
-func (p *Partner) look(ctx context.Context, peer string, tieBreakers []string) {
+func (p *Partner) look(ctx context.Context, peer string, settings pair.Settings) {
 	t := p.cfg.Timing
+	tieBreakers := settings.TieBreakers
 	grace := firstGrace
 	for pause := t.Beat / 2; ; pause = min(2*pause, t.DetectWithin) {
 		uplinks, neighbours := p.uplinks(p.addresses(peer), tieBreakers)
 		resolved := p.resolve(ctx, neighbours, grace)
-		s := pair.Survey{TieBreaker: p.ping(ctx, tieBreakers)} // first, because silence for an address means nothing without a network
+		tieBreaker := p.ping(ctx, tieBreakers) // first, because silence for an address means nothing without a network
 		addresses := p.addresses(peer)
-		s.Addresses, s.Vacant, s.Claimed = p.ask(ctx, addresses)
+		g := p.segment()
+		probes := p.ask(ctx, addresses, g, settings.Takeover)
+		s := g.Judge(probes, settings.Takeover)
+		s.TieBreaker = tieBreaker
 		s.Neighbour = resolved()
 		after, _ := p.uplinks(addresses, nil)
 		s.NoCarrier = uplinks.NoCarrier() || after.NoCarrier()
 		grace = t.DetectWithin / 2
-		p.tell(ctx, func() { p.survey = s })
+		p.tell(ctx, func() {
+			p.cfg.Wire.SetProxies(g.Excused(probes, settings.Takeover))
+			p.survey = s
+		})
 		if !wake.Sleep(ctx, pause) {
 			return
 		}
@@ -201,32 +212,38 @@ func (p *Partner) ping(ctx context.Context, hosts []string) pair.Answer {
 // askAtOnce is how many addresses are asked for at the same time.
 const askAtOnce = 64
 
-// ask asks for all addresses. One that cannot be asked for on this machine cannot be started here either, so it does not count.
-func (p *Partner) ask(ctx context.Context, addresses []address) (others pair.Answer, vacant, claimed bool) {
-	others = pair.Unanswered
-	var mu sync.Mutex
+// ask asks for all addresses.
+func (p *Partner) ask(ctx context.Context, addresses []address, g pair.Segment, reach pair.Reach) (probes []pair.Probe) {
 	for some := range slices.Chunk(addresses, askAtOnce) {
+		found := make([]pair.Probe, len(some))
 		var all sync.WaitGroup
-		for _, a := range some {
+		for i, a := range some {
 			all.Go(func() {
-				answered, err := p.cfg.Wire.Claimed(ctx, a.params)
-				mu.Lock()
-				defer mu.Unlock()
-				switch {
-				case err != nil:
-					p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
-				case a.here:
-					claimed = claimed || answered
-				case answered:
-					others = pair.Answered
-				default:
-					vacant = vacant || a.peers
+				probe := p.probe(ctx, a, true)
+				if g.NeedsPing(probe, reach) && !p.cfg.Wire.Has(probe.IP) { // a real server has it on its loopback device
+					ctx, cancel := context.WithTimeout(ctx, addressPingWait)
+					defer cancel()
+					probe.Pinged = p.ping(ctx, []string{probe.IP}) == pair.Answered
 				}
+				found[i] = probe
 			})
 		}
 		all.Wait()
+		probes = append(probes, found...)
 	}
-	return others, vacant && others == pair.Unanswered, claimed
+	return probes
+}
+
+// addressPingWait delays a takeover on a network that answers for a dead peer.
+const addressPingWait = 300 * time.Millisecond
+
+func (p *Partner) probe(ctx context.Context, a address, verify bool) pair.Probe {
+	stations, err := p.cfg.Wire.Stations(ctx, a.params, verify)
+	if err != nil {
+		p.cfg.Log.Debug("cannot check whether an address is in use on the network", "err", err)
+	}
+	unchecked := a.params["duplicate_check"] == "off"
+	return pair.Probe{IP: a.params["ip"], Here: a.here, Peers: a.peers, Unchecked: unchecked, Asked: err == nil, Stations: stations}
 }
 
 // announceAll wins the clients back after somebody else has had this machine's addresses.

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"systole/crm/pair"
@@ -15,17 +14,25 @@ type wire struct{ m *machine }
 // askTime is how long a question to the network takes.
 const askTime = 30 * time.Millisecond
 
-func (x wire) Claimed(ctx context.Context, params map[string]string) (bool, error) {
+func (x wire) Stations(ctx context.Context, params map[string]string, _ bool) (all []pair.Station, err error) {
 	if x.Attachment(params, nil).Down {
-		return false, errors.New("no carrier")
+		return nil, errors.New("no carrier")
 	}
 	w := x.m.c.world
 	w.mu.Lock()
-	claimed := !x.m.offside && slices.ContainsFunc(w.answering(thing{address, params[param[address]]}), func(m *machine) bool { return m != x.m })
+	for _, m := range w.answering(thing{address, params[param[address]]}) {
+		if m != x.m && !x.m.offside {
+			all = append(all, pair.Station{MAC: m.name})
+		}
+	}
 	w.mu.Unlock()
 	wait(ctx, askTime)
-	return claimed, ctx.Err()
+	return all, ctx.Err()
 }
+
+func (x wire) MACs() []string { return []string{x.m.name} }
+
+func (wire) SetProxies(map[string][]string) {}
 
 func (wire) Announce(map[string]string) {}
 

@@ -1,0 +1,161 @@
+package vip
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"systole/agents/internal/frame"
+)
+
+// This file tells a host that has an address from a network that answers in a host's name (RFC 9161).
+// A host answers a probe that is sent to its own MAC address, and ignores one that is sent to another. The network answers both or neither.
+
+// Station is a MAC address that an answer has named.
+type Station struct {
+	MAC string
+	// Relayed says that the answer has come from the network, so the station itself may be off.
+	Relayed bool
+}
+
+// decoy is a locally administered address that nobody has.
+var decoy = net.HardwareAddr{0x02, 's', 'y', 's', 't', 0}
+
+const (
+	verifyProbes = 2 // one may get lost
+	verifyWait   = 2 * askWait
+	verifyMost   = 8 // stations; the answers of further ones are believed
+)
+
+// stations collects all answers for the address. Without verify it sends only one frame.
+func (c config) stations(ctx context.Context, p place, verify bool) (all []Station, err error) {
+	s, err := openSocket(p, c.protocol())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { go s.close() }()
+	heard, err := c.tally(s, askWait, c.probe(p, nil))
+	if err != nil {
+		return nil, err
+	}
+	for i, mac := range slices.Sorted(maps.Keys(heard)) {
+		relayed := mac == p.hw().String()
+		if verify && !relayed && i < verifyMost {
+			if relayed, err = c.relayed(s, p, mac); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, Station{mac, relayed})
+	}
+	return all, ctx.Err()
+}
+
+func (c config) relayed(s *socket, p place, mac string) (bool, error) {
+	answers := func(to net.HardwareAddr) (int, error) {
+		heard, err := c.tally(s, verifyWait, slices.Repeat([][]byte{c.probe(p, to)}, verifyProbes)...)
+		return heard[mac], err
+	}
+	station, err := net.ParseMAC(mac)
+	if err != nil {
+		return false, err
+	}
+	direct, err := answers(station)
+	if err != nil || direct == 0 {
+		return true, err
+	}
+	astray, err := answers(decoy)
+	return astray >= direct, err
+}
+
+// probe asks one station for the address, or all if to is nil.
+func (c config) probe(p place, to net.HardwareAddr) (b []byte) {
+	if c.ip.Is6() {
+		b = frame.Detect(p.hw(), c.ip).Marshal()
+	} else {
+		b = frame.Probe(p.hw(), c.ip).Marshal()
+	}
+	copy(b, to) // a frame begins with its destination
+	return b
+}
+
+// tally sends probes, and counts the answers by the MAC address that they name.
+func (c config) tally(s *socket, wait time.Duration, probes ...[]byte) (map[string]int, error) {
+	for _, b := range probes {
+		if err := s.send(b); err != nil {
+			return nil, err
+		}
+	}
+	heard, buf := map[string]int{}, make([]byte, 2048)
+	deadline := time.Now().Add(wait)
+	for late := 0; late < lateFrames; {
+		b, err := s.receive(deadline, buf)
+		if b == nil {
+			return heard, err
+		}
+		if mac := c.named(b); mac != nil {
+			heard[mac.String()]++
+		}
+		if time.Now().After(deadline) {
+			late++
+		}
+	}
+	return heard, nil
+}
+
+// lateFrames is how many are read after the deadline: all that were queued, but a busy link must not keep the reader for ever.
+const lateFrames = 1024
+
+// named returns the MAC address in an answer for the address; nil for any other frame.
+func (c config) named(b []byte) net.HardwareAddr {
+	if a, err := frame.ParseARP(b); err == nil && a.Op == frame.Reply && a.Sender == c.ip {
+		return a.SenderHW
+	}
+	n, err := frame.ParseNeighbour(b)
+	switch {
+	case err != nil, !n.Advertise, n.Target != c.ip:
+		return nil
+	case n.Link != nil:
+		return n.Link
+	}
+	return n.Source
+}
+
+// SetProxies names, for each address, the stations that answer for it without having it. They do not keep it from starting.
+func (n *Networks) SetProxies(macs map[string][]string) {
+	proxies := map[netip.Addr][]string{}
+	for text, some := range macs {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			proxies[ip.Unmap()] = some
+		}
+	}
+	n.proxies.Store(&proxies)
+}
+
+// IsProxy is for [Config.IsProxy].
+func (n *Networks) IsProxy(ip netip.Addr, mac string) bool {
+	proxies := n.proxies.Load()
+	return proxies != nil && slices.Contains((*proxies)[ip], mac)
+}
+
+// rival is holder without the answers of the network. In doubt, an answer counts.
+func (a *Agent) rival(ctx context.Context, c config, p place, count rivals) (string, error) {
+	who, err := c.holder(ctx, p, count)
+	if who == "" {
+		return "", err
+	}
+	all, err := c.stations(ctx, p, true)
+	if err != nil || len(all) == 0 {
+		return who, nil
+	}
+	for _, s := range all {
+		proxy := a.cfg.IsProxy != nil && a.cfg.IsProxy(c.ip, s.MAC)
+		if !s.Relayed && !proxy {
+			return s.MAC, nil
+		}
+	}
+	a.cfg.Log.Info("ignoring the network's proxy answer for the address", "vip", c.ip, "dev", p.device(), "mac", who)
+	return "", nil
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"systole/crm/pair"
+)
+
+func TestPairBesideAnARPProxy(t *testing.T) {
+	for name, story := range map[string]func(c *testCluster, a, b *testNode){
+		"the idle one dies": func(c *testCluster, a, b *testNode) {
+			b.powerOff()
+			c.stays("vip", a.name)
+		},
+		"the active one dies": func(c *testCluster, a, b *testNode) {
+			a.powerOff()
+			c.runsOn("vip", b.name)
+			c.stays("vip", b.name)
+		},
+		"one boots alone": func(c *testCluster, a, b *testNode) {
+			a.powerOff()
+			b.powerOff()
+			b.start(nil)
+			c.runsOn("vip", b.name)
+		},
+		"the link is cut": func(c *testCluster, a, b *testNode) {
+			c.sever()
+			c.stays("vip", a.name)
+			if got := b.regime().Report.Sentence(); !strings.Contains(got, "mac-"+a.name+" answers for the virtual IP vip") {
+				c.t.Error(got)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, names naming) {
+				c, a, b := names.couple(t, takeover("addresses")...)
+				a.proxy.Store(&pair.Station{MAC: "router"})
+				b.proxy.Store(&pair.Station{MAC: "router"})
+				time.Sleep(7 * time.Second)
+				if r := b.regime().Report; r.Proxied != "vip (from router)" || r.Trouble() {
+					t.Errorf("while together: %+v", r)
+				}
+				story(c, a, b)
+			})
+		})
+	}
+}

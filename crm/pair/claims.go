@@ -1,0 +1,190 @@
+package pair
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// This file decides whether an answer for a virtual IP can be the peer's (rule P7). Routers and switches may answer too.
+
+// Station is a MAC address that an answer has named.
+type Station struct {
+	MAC string
+	// Relayed says that the answer has come from the network, so the station itself may be off.
+	Relayed bool
+}
+
+// Probe is what came of asking for one address.
+type Probe struct {
+	IP string
+	// Here and Peers say which machine runs it. Unchecked says that it has duplicate_check=off.
+	Here, Peers, Unchecked bool
+	// Asked is false if the question could not be sent.
+	Asked    bool
+	Stations []Station
+	// Pinged says that the address has answered a ping; see [Segment.NeedsPing].
+	Pinged bool
+}
+
+// Card is what a machine tells its peer about itself while the two are together.
+type Card struct {
+	// MACs are those of all its devices, Holds the virtual IPs that it has started.
+	MACs  []string `json:"macs"`
+	Holds []string `json:"holds"`
+	// Proxied are the virtual IPs for which it has seen the network answer.
+	Proxied []string `json:"proxied"`
+}
+
+// Segment is what a machine has learned about its network while the two were together. It is kept on the disk, and never changed in place.
+type Segment struct {
+	// Peer has the peer's MAC addresses. Release 1.0.0 does not tell them.
+	Peer []string `json:"peer"`
+	// Proxies are, for each address, the third hosts that have answered while one of the two held it.
+	Proxies map[string][]string `json:"proxies"`
+	// Current says that the peer has told its MAC addresses to this run of the daemon.
+	Current bool `json:"-"`
+	// Own has this machine's MAC addresses: one of its devices may answer another.
+	Own []string `json:"-"`
+}
+
+// mostProxies is how many are remembered for one address.
+const mostProxies = 8
+
+// Meet takes the peer's card. A station that turns out to be the peer is no proxy.
+func (g Segment) Meet(peer Card) Segment {
+	g.Peer = peer.MACs
+	g.Current = len(peer.MACs) > 0
+	kept := map[string][]string{}
+	for ip, macs := range g.Proxies {
+		kept[ip] = slices.DeleteFunc(slices.Clone(macs), g.isPeer)
+	}
+	g.Proxies = kept
+	return g
+}
+
+// Learn takes a probe for an address that one of the two held before and after it. proxied says that the network has answered.
+func (g Segment) Learn(p Probe) (_ Segment, proxied bool) {
+	for _, s := range p.Stations {
+		third := !g.isPeer(s.MAC) && !slices.Contains(g.Own, s.MAC) && (p.Here || g.Current)
+		if third {
+			g = g.withProxy(p.IP, s.MAC)
+		}
+		proxied = proxied || third || s.Relayed
+	}
+	return g, proxied
+}
+
+func (g Segment) isPeer(mac string) bool { return slices.Contains(g.Peer, mac) }
+
+func (g Segment) withProxy(ip, mac string) Segment {
+	known := g.Proxies[ip]
+	if slices.Contains(known, mac) {
+		return g
+	}
+	all := map[string][]string{}
+	maps.Copy(all, g.Proxies)
+	all[ip] = append([]string{mac}, known[:min(len(known), mostProxies-1)]...)
+	g.Proxies = all
+	return g
+}
+
+// mayBePeer believes an unknown station if the peer may have got a new device unnoticed, or if a mistake would cost data.
+func (g Segment) mayBePeer(p Probe, mac string, reach Reach) bool {
+	switch {
+	case g.isPeer(mac):
+		return true
+	case slices.Contains(g.Own, mac), slices.Contains(g.Proxies[p.IP], mac):
+		return false
+	}
+	risksData := reach == Everything && !p.Here
+	return risksData || (!g.Current && !p.Unchecked)
+}
+
+// claimant returns the station whose answer counts as the peer's; "" if there is none.
+func (g Segment) claimant(p Probe, reach Reach) string {
+	for _, s := range p.Stations {
+		doubtful := s.Relayed || (p.Unchecked && !p.Here)
+		if g.mayBePeer(p, s.MAC, reach) && (p.Pinged || !doubtful) {
+			return s.MAC
+		}
+	}
+	return ""
+}
+
+// NeedsPing says that an answer would count as the peer's only if the address answered a ping as well.
+func (g Segment) NeedsPing(p Probe, reach Reach) bool {
+	pinged := p
+	pinged.Pinged = true
+	return !p.Here && g.claimant(p, reach) == "" && g.claimant(pinged, reach) != ""
+}
+
+// Judge returns the part of a survey that is about the addresses. One that could not be asked for says nothing about the peer.
+func (g Segment) Judge(probes []Probe, reach Reach) Survey {
+	s := Survey{Addresses: Unanswered}
+	var holds, visible bool
+	for _, p := range probes {
+		mac := g.claimant(p, reach)
+		switch {
+		case !p.Asked:
+		case p.Here:
+			s.Claimed = s.Claimed || mac != ""
+			holds = true
+			visible = visible || (!p.Unchecked && len(p.Stations) == 0)
+		case mac == "":
+			s.Vacant = s.Vacant || p.Peers
+		case s.Addresses != Answered:
+			s.Addresses = Answered
+			s.InUse = Claim{p.IP, mac}
+		}
+	}
+	s.Vacant = s.Vacant && s.Addresses == Unanswered
+	s.Masked = holds && !visible
+	return s
+}
+
+// Excused lists the stations that must not keep an address from starting here: the known proxies, and third hosts that answer for what the peer ran.
+func (g Segment) Excused(probes []Probe, reach Reach) map[string][]string {
+	for _, p := range probes {
+		for _, s := range p.Stations {
+			if (p.Peers || p.Here) && !g.mayBePeer(p, s.MAC, reach) {
+				g = g.withProxy(p.IP, s.MAC)
+			}
+		}
+	}
+	return g.Proxies
+}
+
+// Describe makes [Report.Proxied] of the addresses that the network answers for.
+func (g Segment) Describe(proxied []string) string {
+	all := slices.Compact(slices.Sorted(slices.Values(proxied)))
+	for i, ip := range all {
+		if len(g.Proxies[ip]) > 0 {
+			all[i] += " (from " + g.Proxies[ip][0] + ")"
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// Claim is an answer for an address.
+type Claim struct{ IP, MAC string }
+
+// Notes are sentences about things that the pair copes with, so they call nobody.
+func (r Report) Notes() []string {
+	if r.Proxied == "" || r.State != Together {
+		return nil
+	}
+	return []string{"The network also answers ARP or neighbour solicitations for " + r.Proxied + ". " +
+		"A failover ignores these answers. If the network has no ARP proxy, look for a host with a duplicate address."}
+}
+
+// obstacle ends the sentence of a machine that an answer keeps waiting.
+func (r Report) obstacle() string {
+	c := r.Facts.InUse
+	wouldStart := r.Facts.Takeover > Nothing || r.State == Listening
+	if c == (Claim{}) || !wouldStart || r.Shown() != ShownWaiting {
+		return ""
+	}
+	return fmt.Sprintf(" %s is not taking over, because %s answers for the virtual IP %s and may be %s.", r.Node, c.MAC, c.IP, r.Peer)
+}
