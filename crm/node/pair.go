@@ -149,7 +149,6 @@ func (o *overview) describePair(s *api.Status) {
 	if r := regime.Report; regime.Paired {
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
 		s.Warnings = append(s.Warnings, r.Warnings()...)
-		s.Warnings = append(s.Warnings, r.Notes()...)
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}

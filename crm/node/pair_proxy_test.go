@@ -39,7 +39,7 @@ func TestPairBesideAnARPProxy(t *testing.T) {
 				a.proxy.Store(&pair.Station{MAC: "router"})
 				b.proxy.Store(&pair.Station{MAC: "router"})
 				time.Sleep(7 * time.Second)
-				if r := b.regime().Report; r.Proxied != "vip (from router)" || r.Trouble() {
+				if r := b.regime().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.Trouble() {
 					t.Errorf("while together: %+v", r)
 				}
 				story(c, a, b)

@@ -170,13 +170,13 @@ func (g Segment) Describe(proxied []string) string {
 // Claim is an answer for an address.
 type Claim struct{ IP, MAC string }
 
-// Notes are sentences about things that the pair copes with, so they call nobody.
-func (r Report) Notes() []string {
+// proxyNote ends the sentence of two that are together. It is no warning, because the pair copes with it.
+func (r Report) proxyNote() string {
 	if r.Proxied == "" || r.State != Together {
-		return nil
+		return ""
 	}
-	return []string{"The network also answers ARP or neighbour solicitations for " + r.Proxied + ". " +
-		"A failover ignores these answers. If the network has no ARP proxy, look for a host with a duplicate address."}
+	return " The network also answers ARP or neighbour solicitations for " + r.Proxied + "; a failover ignores these answers. " +
+		"If the network has no ARP proxy, look for a host with a duplicate address."
 }
 
 // obstacle ends the sentence of a machine that an answer keeps waiting.

@@ -165,7 +165,7 @@ func (r Report) Sentence() string {
 	default:
 		text = "%[1]s has lost contact with %[2]s, and has no proof that %[2]s is off. %[1]s keeps its resources running, but does not take over any others, and refuses configuration changes. " + next
 	}
-	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers) + r.obstacle()
+	return fmt.Sprintf(text+"%.0[3]s%.0[4]s", r.Node, r.Peer, r.Failure, r.TieBreakers) + r.proxyNote() + r.obstacle()
 }
 
 const joinAgain = "To use this machine again, stop systoled, empty the cluster directory, and join with a new token."
