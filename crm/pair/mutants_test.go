@@ -37,6 +37,7 @@ var mutants = []mutant{
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
 	{"devices have no delay", "race.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
 	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/pair.TestTwoThatAreSureAgreeOnTheOrder"},
+	{"a glimpse leaves it sure", "race.go", "o.Order.Unsure = true", "", "crm/pair.TestGlimpseOfThePeer"},
 	{"two fencings run at once", "race.go", " && !o.DeviceBusy", "", "crm/pair.TestOneFencingAtATime"},
 
 	{"a machine that has booted fences", "duties.go", "f.Armed || f.Without == ArmedFences", "true", "crm/pair.TestWhoMustNotFence"},

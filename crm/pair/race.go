@@ -122,6 +122,9 @@ type race struct {
 	pause     countdown
 	lastPause time.Duration
 	fencing   bool
+	// glimpsed says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
+	// was in touch, and counts the turns from then.
+	glimpsed bool
 }
 
 // newRace begins with a truce only if the two are in touch.
@@ -134,6 +137,12 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	r.allowed = min(r.allowed+elapsed, unsureRounds*t.round())
 	if r.contact == InTouch && o.Contact != InTouch { // the peer notices that at the same time
 		r.phase, r.allowed = 0, 0
+	}
+	if o.Contact > r.contact {
+		r.glimpsed = o.Contact == OneWay
+	}
+	if r.glimpsed && o.Contact == Silent {
+		o.Order.Unsure = true
 	}
 	networkIsBack := o.Contact > r.contact || (r.noCarrier && !o.Survey.NoCarrier)
 	r.contact, r.noCarrier = o.Contact, o.Survey.NoCarrier

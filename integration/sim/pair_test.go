@@ -35,6 +35,7 @@ var pairStories = map[string]Options{
 	"a delay protects the idle one":   {Nodes: 2, Links: 1, mode: withFencing, story: fenceRace(activeOne, idleOne, 5*time.Second)},
 	"a delay protects the active one": {Nodes: 2, mode: fencingAndGateway, story: fenceRace(idleOne, activeOne, 5*time.Second)},
 	"both look dead":                  {Nodes: 2, mode: fencingAndGateway, story: bothLookDead(activeOne)},
+	"only one is in touch":            {Nodes: 2, Links: 1, mode: fencingAndGateway, story: halfContact(activeOne, activeOne)},
 	"the switch reboots":              {Nodes: 2, mode: fencingAndGateway, story: switchReboots(activeOne, false)},
 	"a distant switch reboots":        {Nodes: 2, mode: fencingAndGateway, story: switchReboots(idleOne, true)},
 	"the idle one loses its link":     {Nodes: 2, Links: 1, mode: withFencing, story: lostCarrier(idleOne, idleOne)},

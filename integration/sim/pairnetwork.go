@@ -128,6 +128,30 @@ func bothLookDead(dc role) story {
 	}
 }
 
+// halfContact is the story of a switch that passes a pulse and its answer in the middle of an outage, so that only one machine is in touch
+// for a moment. Later both reach the gateway again, but not each other.
+func halfContact(dc, inTouch role) story {
+	return func(c *cluster, ctx context.Context) {
+		m, other := inTouch.of(c.cast(ctx, dc))
+		defer c.fencedTimes(1)()
+		blink := func(from, to *machine) {
+			c.net.Heal(from.addr(), to.addr())
+			time.Sleep(c.timing.Beat * 3 / 2)
+			c.net.Cut(from.addr(), to.addr())
+		}
+		m.plug(false)
+		other.plug(false)
+		c.part(m, []*machine{other})
+		time.Sleep(5 * time.Second) // one turn
+		blink(m, other)
+		blink(other, m)
+		time.Sleep(2 * time.Second)
+		c.plugAll()
+		c.divideClients()
+		c.mustWork(ctx, "only "+m.name+" was in touch")
+	}
+}
+
 // rebootSwitch takes all networks away for a while. TCP comes back later than UDP, because its retransmissions have backed off.
 func (c *cluster) rebootSwitch(away time.Duration, keepsCarrier bool) {
 	for _, n := range c.names() {
