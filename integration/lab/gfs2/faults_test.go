@@ -32,6 +32,7 @@ func TestPair(t *testing.T) {
 }
 
 func powerCut(s site, n *lab.Node) {
+	s.doom(n)
 	since := time.Now()
 	n.PowerCut()
 	s.recovered(n, since)
@@ -113,6 +114,7 @@ func locks(s site) {
 // freeze: a frozen node may go on at any moment, so it stays a member for as long as it cannot be fenced.
 func freeze(s site) {
 	frozen, other := s.Nodes[1], s.Nodes[0]
+	s.doom(frozen)
 	s.Lab.Switch.Set(lab.SwitchFails)
 	tried := len(s.Lab.Switch.Calls("off"))
 	s.must(frozen.Freeze())
@@ -148,6 +150,7 @@ func arm(s site, n *lab.Node) {
 // fenced too, as soon as the first is back and the two have a majority.
 func deathDuringRecovery(s site) {
 	last, second, first := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	s.doom(s.Nodes...)
 	arm(s, second)
 	first.PowerCut()
 	s.must(second.AwaitOff(s.Context()))
@@ -172,7 +175,9 @@ func deathDuringRecovery(s site) {
 
 // withdraw: GFS2 gives up on one node. That cannot unmount it, so it must be fenced, and people must be told why.
 func withdraw(s site) {
-	n, since := s.Nodes[2], time.Now()
+	n := s.Nodes[2]
+	s.doom(n)
+	since := time.Now()
 	_, err := n.Spawn(s.Context(), "", "sh", "-c", "echo 1 > /sys/fs/gfs2/lab:shared/withdraw")
 	s.must(err)
 	s.recovered(n, since)
@@ -194,6 +199,7 @@ func shutdown(s site) {
 
 // blackout: all journals are dirty, and the record has members that are all gone.
 func blackout(s site) {
+	s.doom(s.Nodes...)
 	for _, n := range s.Nodes {
 		n.PowerCut()
 	}

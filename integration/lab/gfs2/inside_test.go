@@ -20,38 +20,95 @@ const (
 	mountPoint = "/srv/shared"
 	// pause keeps the writers from using up the processors.
 	pause = 200 * time.Millisecond
+	// These files steer a node's writers until it reboots: they create no more files, and they do not pause.
+	doomedMark = "/run/doomed"
+	hurryMark  = "/run/hurry"
 )
 
 var programs = map[string]func() error{"write": write, "count": count, "read": read, "lock": lock, "die": die}
 
-// content is that of a file, made from its name. It is too large for the inode.
+// content is that of a record, made from its name. It is too large for the inode.
 func content(name string) string { return strings.Repeat(name+"\n", 5000/len(name)) }
 
-// write makes files in the directory that all nodes share, and prints the name of each when it is on the disk.
+// write stores records in the directory that all nodes share, and prints the name of each when it is on the disk. A record gets a new
+// file. Once the node is doomed, it is appended to the last file instead, and its name is a hard link. The name ends with the offset.
 func write() error {
-	dir, err := os.Open(mountPoint + "/files")
-	for ; err == nil; time.Sleep(pause) {
-		name := fmt.Sprintf("%s-%d", os.Args[2], time.Now().UnixNano())
-		var f *os.File
-		if f, err = os.Create(filepath.Join(dir.Name(), name)); err == nil {
-			_, err = f.WriteString(content(name))
-			if err = errors.Join(err, f.Sync(), f.Close(), dir.Sync()); err == nil {
-				fmt.Println("stored", name)
-			}
+	if err := os.Chdir(mountPoint + "/files"); err != nil {
+		return err
+	}
+	var file string
+	var offset int
+	for {
+		appends := file != "" && exists(doomedMark)
+		if !appends {
+			offset = 0
 		}
+		name := fmt.Sprintf("%s-%d@%d", os.Args[2], time.Now().UnixNano(), offset)
+		if !appends {
+			file = name
+		} else if err := os.Link(file, name); err != nil {
+			return err
+		}
+		if err := store(name); err != nil {
+			return err
+		}
+		offset += len(content(name))
+		fmt.Println("stored", name)
+		if appends {
+			fmt.Println("appended", name)
+		}
+		if !exists(hurryMark) {
+			time.Sleep(pause)
+		}
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// store appends a record to the file of its name, and syncs the file and the directory.
+func store(name string) error {
+	dir, err := os.Open(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(content(name))
+	return errors.Join(err, f.Sync(), f.Close(), dir.Sync())
+}
+
+// read checks the records whose names are its input.
+func read() error {
+	names, err := io.ReadAll(os.Stdin)
+	for name := range strings.FieldsSeq(string(names)) {
+		err = errors.Join(err, checkRecord(name))
 	}
 	return err
 }
 
-// read checks the files whose names are its input.
-func read() error {
-	names, err := io.ReadAll(os.Stdin)
-	for name := range strings.FieldsSeq(string(names)) {
-		if text, bad := os.ReadFile(mountPoint + "/files/" + name); bad != nil || string(text) != content(name) {
-			err = errors.Join(err, fmt.Errorf("%s has %d bytes (%v)", name, len(text), bad))
-		}
+func checkRecord(name string) error {
+	_, digits, _ := strings.Cut(name, "@")
+	offset, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil {
+		return err
 	}
-	return err
+	f, err := os.Open(mountPoint + "/files/" + name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	text := make([]byte, len(content(name)))
+	n, err := f.ReadAt(text, offset)
+	if string(text) != content(name) {
+		return fmt.Errorf("%s is wrong, and has %d bytes (%v)", name, n, err)
+	}
+	return nil
 }
 
 // count draws numbers from a file under a POSIX lock, and prints each when it is on the disk.

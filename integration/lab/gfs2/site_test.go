@@ -82,13 +82,10 @@ func newSite(t *testing.T, names ...string) site {
 		n.Memory, n.Disks = 384, []string{disk}
 		s.Nodes = append(s.Nodes, n)
 	}
-	self, err := os.Executable()
-	s.must(err)
-	there, err := l.Put(self)
-	s.must(err)
 	s.must(s.Form(t.Context()))
 	first := s.Nodes[0]
-	s.run(first, fmt.Sprintf("ln -s %s /lab/bin/%s && mkfs.gfs2 -q -O -K -p lock_dlm -t lab:shared -j %d -J 8 -r 32 /dev/ubdb", there, insideName, len(names)))
+	s.installPrograms()
+	s.run(first, fmt.Sprintf("mkfs.gfs2 -q -O -K -p lock_dlm -t lab:shared -j %d -J 8 -r 32 /dev/ubdb", len(names)))
 	s.must(s.Configure(t.Context(), first, s.fencing()+configuration))
 	s.mounted(first)
 	s.run(first, "cd "+mountPoint+" && mkdir files && printf %010d 0 > counter && sync")
@@ -97,6 +94,15 @@ func newSite(t *testing.T, names ...string) site {
 	}
 	s.progress(s.Nodes...)
 	return s
+}
+
+// installPrograms gives all nodes the programs of inside_test.go.
+func (s site) installPrograms() {
+	self, err := os.Executable()
+	s.must(err)
+	there, err := s.Lab.Put(self)
+	s.must(err)
+	s.run(s.Nodes[0], "ln -s "+there+" /lab/bin/"+insideName)
 }
 
 // act is a fault, with what must come of it. All nodes write before and after it.
@@ -135,7 +141,7 @@ func (s site) play(acts ...act) {
 	}
 	s.run(s.Nodes[0], "crm -w resource start everywhere")
 	s.intact(s.Nodes[0])
-	s.Logf("checked %d files and %d numbers", len(stored), len(drawn))
+	s.Logf("checked %d records and %d numbers", len(stored), len(drawn))
 }
 
 // intact reads all files that were stored so far.
@@ -174,6 +180,21 @@ func (s site) employ(n *lab.Node) {
 	s.mounted(n)
 	s.spawn(n, "write.log", "write", n.Name)
 	s.spawn(n, "count.log", "count")
+}
+
+// doom makes nodes that are about to die stop creating files. They still allocate blocks, add names to the shared directory and sync,
+// so a journal that is not replayed still shows. The other nodes go on creating.
+//
+// Linux 6.1 allocates an inode's block in one transaction and writes the inode in the next. A death between the two leaks the block,
+// also without Systole (TestKernelLeaksInodes). That is likely in deathDuringRecovery, where a creation waits there for a lock until its
+// node is fenced. checkDisk cannot excuse the leak, because a lost write would look the same.
+func (s site) doom(nodes ...*lab.Node) {
+	s.Helper()
+	for _, n := range nodes {
+		before := len(s.printed("appended", n))
+		s.run(n, "test ! -e "+doomedMark+" && touch "+doomedMark)
+		s.eventually(n.Name+" only appends", func() bool { return len(s.printed("appended", n)) > before })
+	}
 }
 
 func (s site) spawn(n *lab.Node, log string, args ...string) (pid int) {
