@@ -189,7 +189,8 @@ func TestTestsDoNotSleep(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if strings.Contains(string(text), "time.Sleep(") && !strings.Contains(string(text), `"testing/synctest"`) {
+		virtual := strings.Contains(string(text), `"testing/synctest"`) || strings.Contains(string(text), "bothWays(t,") // crm/node's wrapper of it
+		if strings.Contains(string(text), "time.Sleep(") && !virtual {
 			t.Errorf("%s sleeps: wait for a condition, or use testing/synctest", rel)
 		}
 		return nil
