@@ -37,7 +37,9 @@ func TestPairBesideAnARPProxy(t *testing.T) {
 				c, a, b := names.couple(t, takeover("addresses")...)
 				a.proxy.Store(&pair.Station{MAC: "router"})
 				b.proxy.Store(&pair.Station{MAC: "router"})
-				c.until("both have seen the proxy", func() bool { return a.regime().Report.Proxied != "" && strings.Contains(b.regime().Report.Proxied, "router") })
+				c.until("both have seen the proxy", func() bool {
+					return a.regime().Report.Proxied != "" && strings.Contains(b.regime().Report.Proxied, "router")
+				})
 				if r := b.regime().Report; !strings.Contains(r.Sentence(), "vip (from router)") || r.Trouble() {
 					t.Errorf("while together: %+v", r)
 				}
