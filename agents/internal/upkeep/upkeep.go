@@ -163,6 +163,8 @@ func (s Server) reopenLogs(ctx context.Context, m *memory, pid int) string {
 	}})
 	if reopened {
 		m.Logs = openLogs(pid, s.IsData)
+		rotatedAgain := func(id, name string) bool { return name != open[id] && rotatedName.MatchString(name) }
+		maps.DeleteFunc(m.Logs, rotatedAgain)
 		delete(m.Verdicts, reopenCheck)
 	}
 	return warning

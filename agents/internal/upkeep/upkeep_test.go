@@ -104,3 +104,30 @@ func FuzzReplacedModule(f *testing.F) {
 		}
 	})
 }
+
+func TestRotationWhileTheLogsAreReopened(t *testing.T) {
+	s, _ := started(t, func(context.Context) error { return nil })
+	name := s.Dir + "/access.log"
+	var log *os.File
+	opened := 0
+	s.Reopen = func(context.Context) (err error) {
+		before := log
+		defer before.Close()
+		log, err = os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+		opened++
+		if opened < 3 {
+			return errors.Join(err, os.Rename(name, name+".1"))
+		}
+		return err
+	}
+	if err := s.Reopen(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for range 4 {
+		s.Review(t.Context(), resources.Result{})
+	}
+	log.Close()
+	if opened != 3 {
+		t.Errorf("the log was opened %d times, want once at the start and once after each of two rotations", opened)
+	}
+}
