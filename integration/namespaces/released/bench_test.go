@@ -153,8 +153,8 @@ func words(line string) []string {
 	return all
 }
 
-// incidental is what depends on when a command ran, and in how many steps it wrote.
-var incidental = regexp.MustCompile(` (num_updates|cib-last-written|update-\w+)="[^"]*"|\b\d{10,11}\b|\d\d:\d\d:\d\d`)
+// incidental is what depends on when a command ran, how long it took, and in how many steps it wrote.
+var incidental = regexp.MustCompile(` (num_updates|cib-last-written|update-\w+)="[^"]*"|\b\d{10,11}\b|\d\d:\d\d:\d\d|[\d.]+ secs`)
 
 func timeless(text string) string { return incidental.ReplaceAllString(text, "") }
 
