@@ -114,6 +114,9 @@ func (r Report) Sentence() string {
 		next = "Fencing has failed (%[3]s) and is being retried. " + next
 	case r.State.mayFence(f):
 		next = `%[1]s will fence %[2]s. If the fence device has lost power too, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
+	case f.Fencing:
+		next = `To resolve this, bring %[2]s back, or run "stonith_admin --reboot %[2]s" on %[1]s. ` +
+			`If fencing fails, make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
 	}
 	var text string
 	switch s := r.State; {
@@ -149,7 +152,7 @@ func (r Report) Sentence() string {
 			text += "%[1]s stops " + takes[f.Takeover] + ". "
 		}
 		text += "Check the network on %[1]s. If that network is working, "
-		if f.Fencing && f.Armed {
+		if f.Fencing {
 			text += `fence %[2]s by running "stonith_admin --reboot %[2]s" on %[1]s. If fencing fails, `
 		}
 		text += `make sure that %[2]s is off and run "stonith_admin --confirm %[2]s" on %[1]s.`
