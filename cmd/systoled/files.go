@@ -78,7 +78,9 @@ func (f *rightFile) Load() (right.Kept, bool) {
 	}
 	word := func(i int) uint64 { return binary.NativeEndian.Uint64(b[8*i:]) }
 	k := right.Kept{Incarnation: word(0), End: time.Duration(word(1)), Usual: time.Duration(word(2) >> 8), Policy: lease.Policy(word(2)), Index: word(3)}
-	k.Spared = f.loadSpared(k.Incarnation)
+	beside := f.loadSpared(k.Incarnation)
+	k.Spared = beside.Spared
+	k.Reprieve = beside.Reprieve
 	return k, k.Incarnation > 0 // or a daemon was killed before it wrote
 }
 
@@ -89,7 +91,7 @@ func (f *rightFile) Save(k right.Kept) error {
 			return fmt.Errorf("cannot store the lease in %s: %w", f.path, err)
 		}
 	}
-	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared})
+	err := f.saveSpared(sparedRecord{k.Incarnation, k.Spared, k.Reprieve})
 	for i, word := range (rightWords{k.Incarnation, uint64(k.End), uint64(k.Usual)<<8 | uint64(k.Policy), k.Index}) {
 		atomic.StoreUint64(&f.mapped[i], word)
 	}

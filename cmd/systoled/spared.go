@@ -14,21 +14,22 @@ import (
 type sparedRecord struct {
 	Incarnation uint64
 	Spared      lease.Spared
+	Reprieve    lease.Reprieve
 }
 
 func (f *rightFile) sparedPath() string { return f.path + "-spared" }
 
 // loadSpared spares nothing if the file is missing or damaged.
-func (f *rightFile) loadSpared(incarnation uint64) lease.Spared {
+func (f *rightFile) loadSpared(incarnation uint64) sparedRecord {
 	data, err := os.ReadFile(f.sparedPath())
 	if err != nil {
-		return lease.Spared{}
+		return sparedRecord{}
 	}
 	var r sparedRecord
 	if json.Unmarshal(data, &r) != nil || r.Incarnation != incarnation {
-		return lease.Spared{}
+		return sparedRecord{}
 	}
-	return r.Spared
+	return r
 }
 
 // saveSpared writes the record if it has changed. After a failure the old one is removed, because it may spare too much.

@@ -68,7 +68,7 @@ func (d *daemon) whileStarting(start func() error) error {
 		return start()
 	}
 	last, ran := d.right().Load()
-	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End }
+	may := func() bool { return !ran || last.Spared.Data || store.Boottime() < last.End+last.Reprieve.Span }
 	return watchdog.Watchdog{Device: d.watchdog, May: may, Log: slog.New(slog.DiscardHandler)}.During(start)
 }
 
@@ -89,7 +89,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 			cancel()
 		}()
 	}
-	err := watchdog.Watchdog{Device: d.watchdog, May: d.mayLive, Counts: d.node.WatchdogCounts, Remaining: d.node.Remaining,
+	err := watchdog.Watchdog{Device: d.watchdog, May: d.mayLive, Counts: d.node.WatchdogCounts, Remaining: d.node.UntilDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !d.node.WatchdogCounts() {
 		err = os.Remove(d.watchdogNote())
@@ -97,8 +97,8 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 	return err
 }
 
-// mayLive says whether the watchdog is to be fed: the node has its lease, or has
+// mayLive says whether the watchdog is to be fed: the node has its lease or rides out, or has
 // promised to go on without, or nothing runs here that could hurt.
 func (d *daemon) mayLive() bool {
-	return d.node.Remaining() > 0 || !d.node.NeedsReset()
+	return d.node.UntilDue() > 0 || !d.node.NeedsReset()
 }

@@ -116,7 +116,7 @@ func membership(e Event, old, state command.NodeRecord) []Event {
 	e.Kind, e.Desc = Node, "member"
 	if !state.Online {
 		e.Desc = "lost"
-		if state.Dismissed() {
+		if state.Dismissed() && state.Fenced == old.Fenced {
 			e.Reason = "it was asked to leave"
 		}
 	}

@@ -152,6 +152,7 @@ func ReadRecord(state *cib.Element) NodeRecord {
 			r.Fenced.By = a.Value
 		}
 	}
+	r.Promise = withRideOut(r.Promise, state.Get(attrRideOut))
 	return r
 }
 
@@ -238,7 +239,8 @@ func (u NodeUpdate) Entries(stamp Entry) (entries []Entry) {
 	}}
 	if p := u.Promise; p.Policy != lease.NoPolicy {
 		n.Set[attrPolicy], n.Set[attrGiveUp] = p.Policy.String(), spanText(p.GiveUp)
-		n.Set[attrRestart], n.Set[attrLease] = spanText(p.Restart), spanText(p.Lease)
+		n.Set[attrRestart], n.Set[attrLease] = spanText(p.Restart), leaseText(p)
+		n.Set[attrRideOut] = rideOutText(p)
 	}
 	if f := u.Fenced; !f.At.IsZero() {
 		n.Set[attrFenced], n.Set[attrFencedBy] = secondText(f.At)+" "+f.Cause, f.By

@@ -86,6 +86,7 @@ type Controller struct {
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
 	faults        []string // and tellFaults
+	quick         quickSet
 
 	now     time.Time // of the Step under way
 	effects []Effect  // of the Step under way
@@ -130,6 +131,10 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeLoad:
 		m := c.member(e.Node)
 		m.load, m.loadAt = e.Load, c.now
+	case NodeSuspect:
+		c.nodeSuspect(e.Node)
+	case NodeLapsed:
+		c.member(e.Node).turn(lapses)
 	case NodeLost:
 		c.nodeLost(e)
 	case NodeSilenced:
@@ -150,7 +155,7 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case Hearing:
 		c.heard(e)
 	case LeaseWithheld:
-		c.watchdogWaits = append(c.watchdogWaits, &watchdogWait{LeaseWithheld: e, since: c.now})
+		c.awaitWatchdog(e)
 	case FenceDone:
 		c.fenced(e)
 	case Reconsider:

@@ -29,10 +29,8 @@ const (
 // suspect is the target of a fencing that the transition has reached and the DC has not ordered yet.
 type suspect struct {
 	Fence
-	// online says that the target is fenced although it answers: it could not stop a resource, or somebody asked for it.
-	online bool
-	doubt  doubt
-	until  time.Time // the end of asking
+	doubt doubt
+	until time.Time // the end of asking
 }
 
 // startFencing begins the action that fences or unfences a node.
@@ -49,7 +47,8 @@ func (c *Controller) startFencing(a *transition.Action) {
 		c.effects = append(c.effects, f)
 		return
 	}
-	c.run.suspects = append(c.run.suspects, &suspect{Fence: f, online: c.record(a.Node).Online})
+	f.ForSilence = !c.record(a.Node).Online
+	c.run.suspects = append(c.run.suspects, &suspect{Fence: f})
 	c.run.surveyAt = c.now
 	if m.life.present() {
 		c.spare(a.Node) // it is back, and the CIB does not show that yet
@@ -100,7 +99,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 	switch {
 	case s.doubt == asking && c.now.Before(s.until):
 		return asking
-	case s.doubt == asking && !s.online && h.hears(s.Target) && c.now.Before(s.until.Add(firstBeat)):
+	case s.doubt == asking && s.ForSilence && h.hears(s.Target) && c.now.Before(s.until.Add(firstBeat)):
 		return asking // it answers, but it is only spared when it is ready
 	case h.minority(c.node):
 		if s.doubt != outnumbered {
@@ -113,7 +112,7 @@ func (c *Controller) weigh(s *suspect, h Hearing) doubt {
 		s.until = c.now.Add(firstBeat)
 	case s.doubt == outnumbered: // the first beats of the others may be on their way
 		s.until = c.now.Add(h.DetectWithin)
-	case s.online || h.NoDoubt || !c.doubtful(s.Target, h):
+	case !s.ForSilence || h.NoDoubt || !c.doubtful(s.Target, h):
 		return decided
 	default:
 		c.log(Info, "checking the nodes once more before fencing, because several stopped responding at the same time, or because this DC was itself stalled", "target", s.Target)
@@ -128,16 +127,20 @@ func (c *Controller) spare(node string) {
 		return
 	}
 	for _, s := range c.run.suspects {
-		if s.Target != node || s.online || !c.run.Awaits(s.ID) {
-			continue
+		if s.Target == node && s.ForSilence && c.run.Awaits(s.ID) {
+			c.callOff(node, s.ID)
 		}
-		c.logEvent(Info, "not fenced: the node is responding", "target", node)
-		if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
-			c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
-		}
-		c.want("node " + node + " answers")
-		c.confirm(s.ID, transition.ActionFailed)
 	}
+}
+
+// callOff ends the action that was to fence a node. That is no failed attempt.
+func (c *Controller) callOff(node string, id transition.ActionID) {
+	c.logEvent(Info, "not fenced: the node is responding", "target", node)
+	if c.member(node).losses > 0 { // else it has just joined, and nobody was told that it is fenced
+		c.tell(command.Told{Kind: "fencing", Nodes: []string{node}, Text: "Node " + node + " is responding again, so it will not be fenced"})
+	}
+	c.want("node " + node + " answers")
+	c.confirm(id, transition.ActionFailed)
 }
 
 // doubtful says whether a node's silence may have another cause than the node: this DC was held up since it last heard

@@ -87,6 +87,9 @@ type Order struct {
 // Recall drops the orders that a node has not accepted yet: it is gone.
 type Recall struct{ Node string }
 
+// WatchPower has the fence devices asked whether a node is off, for as long as it is suspect.
+type WatchPower struct{ Node string }
+
 // Survey asks what the DC hears; the driver answers at once with [Hearing]. It also asks these nodes for a beat.
 type Survey struct{ Ask []string }
 
@@ -104,6 +107,8 @@ type Fence struct {
 	ID             transition.ActionID
 	Timeout, Delay time.Duration
 	Reason         string
+	// ForSilence says that the fencing is to be called off if the target comes back.
+	ForSilence bool
 }
 
 // SaveInput saves the input of a plan, so that "crm simulate" can repeat it.
@@ -140,6 +145,7 @@ const (
 func (Propose) effect()      {}
 func (Order) effect()        {}
 func (Recall) effect()       {}
+func (WatchPower) effect()   {}
 func (Survey) effect()       {}
 func (WatchdogDone) effect() {}
 func (Fence) effect()        {}

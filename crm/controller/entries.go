@@ -25,7 +25,7 @@ func Entries(ch Change, stamp command.Entry) []command.Entry {
 		e.Kind = command.KindResult
 		for _, r := range ch.Resources {
 			e.Results = append(e.Results, command.Result{Node: ch.Node, Call: -1, Resource: r, Operation: string(resources.ActionStop),
-				Key: transition.Key{UUID: NoTransition}.String(), Reason: "the node's lease has expired, so the resource is no longer active there", LastChange: stamp.Time})
+				Key: transition.Key{UUID: NoTransition}.String(), Reason: silencedReason, LastChange: stamp.Time})
 		}
 	case CancelPending:
 		e.Kind = command.KindResult

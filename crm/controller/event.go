@@ -54,7 +54,13 @@ type NodeLoad struct {
 	Load Load
 }
 
-// NodeLost: the node has not answered for the detection time, or it answers and does not work. That does not prove that it runs nothing.
+// NodeSuspect: the node has not answered for the detection time, but may still return within its ride-out.
+type NodeSuspect struct{ Node string }
+
+// NodeLapsed: the lease of a suspect node has ended.
+type NodeLapsed struct{ Node string }
+
+// NodeLost: the node has not answered for the detection time and its ride-out, or it answers and does not work. That does not prove that it runs nothing.
 type NodeLost struct {
 	Node string
 	// Trouble says in a sentence why the node counts as lost although it answers; "" if it is silent.
@@ -96,6 +102,7 @@ type FenceDone struct {
 	Action     transition.ActionID
 	OK         bool
 	On         bool // the target was switched on (unfencing), not off
+	CalledOff  bool // the target was back before a device was used
 	// Run is the last known incarnation of the target's daemon when the fencing began. The fencing has
 	// ended every run of that boot, but no run of a later boot. 0 means that it has ended all of them.
 	Run    uint64
@@ -143,6 +150,8 @@ func (CIBChanged) event()    {}
 func (NodeReady) event()     {}
 func (NodeRecord) event()    {}
 func (NodeLoad) event()      {}
+func (NodeSuspect) event()   {}
+func (NodeLapsed) event()    {}
 func (NodeLost) event()      {}
 func (NodeSilenced) event()  {}
 func (NodeProven) event()    {}

@@ -32,6 +32,12 @@ type attempts struct {
 // fenced notes the outcome of a fencing. A failure alone does not cause a new plan;
 // the next attempt or a new fact does.
 func (c *Controller) fenced(e FenceDone) {
+	if e.CalledOff {
+		if c.run != nil && e.Transition == c.transition {
+			c.callOff(e.Target, e.Action)
+		}
+		return
+	}
 	if !e.OK {
 		c.fenceFailed(e)
 		return

@@ -12,6 +12,8 @@ const (
 	dismissed             // it was told to leave and is gone, with or without a last word
 	left                  // it has stopped everything by itself and said so
 	claimed               // it left unmanaged resources behind, and a plan wants to start one of them elsewhere
+	suspected             // it does not answer, and the DC waits for its ride-out
+	lapsed                // it is suspected, and its lease has ended
 	lost                  // it does not answer or does not work, and may still run everything
 	silenced              // it is lost, and the addresses that its kernel guard silences are silent
 	proven                // it is lost, and its lease and its give-up bound are over
@@ -28,6 +30,8 @@ const (
 	stays                      // it withdraws its request to leave
 	leaves                     // [NodeLeft]
 	isClaimed                  // see behind.go
+	isSuspected                // [NodeSuspect]
+	lapses                     // [NodeLapsed]
 	isLost                     // [NodeLost]
 	isSilenced                 // [NodeSilenced]
 	silenceRefused             // the log did not take the record of what is silenced: that waits for the proof too
@@ -38,12 +42,14 @@ const (
 
 // transitions has the next state for each state and turn. A turn that is not listed changes nothing.
 var transitions = [lives]map[turn]life{
-	unheard:   {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isClaimed: claimed},
-	ready:     {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isToldToLeave: leaving},
-	leaving:   {joins: ready, isFenced: fenced, leaves: dismissed, isLost: dismissed, stays: ready},
+	unheard:   {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isClaimed: claimed, isSuspected: suspected},
+	ready:     {joins: ready, isFenced: fenced, leaves: left, isLost: lost, isToldToLeave: leaving, isSuspected: suspected},
+	leaving:   {joins: ready, isFenced: fenced, leaves: dismissed, isLost: dismissed, stays: ready, isSuspected: dismissed},
 	dismissed: {joins: ready, isFenced: fenced, isClaimed: claimed},
 	left:      {joins: ready, isFenced: fenced, isLost: lost, isClaimed: claimed},
 	claimed:   {joins: ready, isFenced: fenced},
+	suspected: {joins: ready, isFenced: fenced, leaves: left, isLost: lost, lapses: lapsed},
+	lapsed:    {joins: ready, isFenced: fenced, leaves: left, isLost: lost, silenceRefused: suspected},
 	lost:      {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isSilenced: silenced, isProven: proven},
 	silenced:  {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed, isLost: lost, silenceRefused: lost, isProven: proven},
 	proven:    {joins: ready, isFenced: fenced, leaves: left, isClaimed: claimed},
@@ -61,6 +67,9 @@ func (l life) after(t turn) life {
 // present says whether the member takes orders.
 func (l life) present() bool { return l == ready || l == leaving }
 
+// ridesOut says whether the member is silent, and not lost yet.
+func (l life) ridesOut() bool { return l == suspected || l == lapsed }
+
 // unproven says whether the member is lost and may still run something.
 func (l life) unproven() bool { return l == lost || l == silenced }
 
@@ -68,5 +77,5 @@ func (l life) unproven() bool { return l == lost || l == silenced }
 func (l life) takenDown() bool { return l == leaving || l == dismissed || l == fenced }
 
 func (l life) String() string {
-	return [lives]string{"unheard", "ready", "leaving", "dismissed", "left", "claimed", "lost", "silenced", "proven", "fenced"}[l]
+	return [lives]string{"unheard", "ready", "leaving", "dismissed", "left", "claimed", "suspected", "lapsed", "lost", "silenced", "proven", "fenced"}[l]
 }

@@ -28,13 +28,14 @@ func (c *Controller) forgetMisses(node string) {
 // planAroundMisses makes a plan, and returns it with its input. If the usual plan repeats a start that was missed, the input
 // has a ban for each miss. The misses of a resource that would then run less often are forgotten.
 func (c *Controller) planAroundMisses() (Plan, *cib.CIB, error) {
-	usual, err := c.ask(c.cib)
+	frozen := c.withSuspectsFrozen()
+	usual, err := c.ask(frozen)
 	if err != nil || len(c.misses) == 0 {
-		return usual, c.cib, err
+		return usual, frozen, err
 	}
 	maps.DeleteFunc(c.misses, func(b command.Ban, _ bool) bool { return c.record(b.Node).History(b.Resource).Last().Running() })
 	for want := c.gains(usual); c.repeatsMiss(usual); {
-		input := command.WithBans(c.cib, slices.Collect(maps.Keys(c.misses)))
+		input := command.WithBans(frozen, slices.Collect(maps.Keys(c.misses)))
 		p, err := c.ask(input)
 		if err != nil {
 			break
@@ -45,7 +46,7 @@ func (c *Controller) planAroundMisses() (Plan, *cib.CIB, error) {
 			return p, input, nil
 		}
 	}
-	return usual, c.cib, nil
+	return usual, frozen, nil
 }
 
 func (c *Controller) repeatsMiss(p Plan) bool {

@@ -24,8 +24,9 @@ type member struct {
 	load          Load
 	loadAt        time.Time // when the node said so
 
-	losses    int       // how often it was lost
-	lostAt    time.Time // when it was last lost
+	losses    int       // how often it was missed
+	lostAt    time.Time // when it was last missed
+	suspect   bool      // that was with [NodeSuspect], which nothing has followed yet
 	lossCause string    // what was seen of the last loss
 	proofBy   time.Time // when that loss will be proven; zero if waiting does not prove it
 	// ran is what a lost node may have been running; see owner.go.
@@ -37,6 +38,11 @@ type member struct {
 
 // turn is the only way to change a member's life.
 func (m *member) turn(t turn) { m.life = m.life.after(t) }
+
+func (m *member) miss(now time.Time) {
+	m.losses++
+	m.lostAt = now
+}
 
 // lifeOf is the state of a node, without making it a member.
 func (c *Controller) lifeOf(node string) life {
@@ -61,25 +67,31 @@ func (c *Controller) nodeReady(e NodeReady) {
 		c.logEvent(Info, "node is back", "node", e.Node)
 	}
 	c.noteReboot(e)
+	returns := m.life.ridesOut()
 	m.turn(joins)
+	m.suspect = false
 	m.incarnation, m.promise, m.quorumWithout, m.ran = e.Incarnation, e.Promise, e.QuorumWithout, nil
 	delete(c.fenceAttempts, e.Node)
 	c.forgetMisses(e.Node)
 	c.spare(e.Node)
-	c.cancelOldRecords(e.Node)
+	c.cancelOldRecords(e.Node, returns)
+	c.reprobeTaken(e.Node)
+	if returns {
+		c.want("node " + e.Node + " answers")
+	}
 }
 
 // cancelOldRecords cancels what earlier DCs recorded as pending on a node. The node has
 // acknowledged this term, so it refuses their orders from now on. An operation that was recorded
 // but not ordered will never run. One that was ordered writes its result itself, or the probe that
-// follows finds out what it did.
-func (c *Controller) cancelOldRecords(node string) {
+// follows finds out what it did. abandoned says that the same holds for the orders of this DC.
+func (c *Controller) cancelOldRecords(node string, abandoned bool) {
 	for h := range c.record(node).Histories() {
 		for op := range h.Operations() {
 			if !op.Pending() {
 				continue
 			}
-			if k, err := transition.ParseKey(op.Key()); err == nil && k.UUID == c.uuid {
+			if k, err := transition.ParseKey(op.Key()); err == nil && k.UUID == c.uuid && !abandoned {
 				continue
 			}
 			if op.Action() == resources.ActionMigrateTo {
@@ -94,8 +106,11 @@ func (c *Controller) cancelOldRecords(node string) {
 func (c *Controller) nodeLost(e NodeLost) {
 	m := c.member(e.Node)
 	m.turn(isLost)
-	m.losses, m.lostAt = m.losses+1, c.now
-	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it has not answered since "+c.now.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
+	if !m.suspect {
+		m.miss(c.now)
+	}
+	m.suspect = false
+	m.lossCause, m.proofBy = cmp.Or(e.Trouble, "it has not answered since "+m.lostAt.UTC().Format(time.TimeOnly)+" UTC"), time.Time{}
 	if e.Proof > 0 {
 		m.proofBy = c.now.Add(e.Proof + time.Second - 1)
 	}
@@ -144,7 +159,7 @@ func (c *Controller) abandon(node string) {
 // new about the node.
 func (c *Controller) desired(name string) (NodeState, bool) {
 	m := c.nodes[name]
-	if c.lifeOf(name) == unheard {
+	if c.lifeOf(name) == unheard || m.life.ridesOut() {
 		return NodeState{}, false
 	}
 	s := NodeState{command.NodeUpdate{Node: name, NodeID: command.NodeID(c.cib, name), Fenced: m.lastFenced}}
@@ -272,6 +287,9 @@ func (c *Controller) unprovenSoon() []string {
 	for name, m := range c.nodes {
 		if m.life.unproven() && !m.proofBy.IsZero() && !c.fencing() {
 			out = append(out, name+": lost, and may still be running resources")
+		}
+		if m.life.ridesOut() {
+			out = append(out, name+": not responding, but may return within ride-out")
 		}
 	}
 	slices.Sort(out)

@@ -161,6 +161,8 @@ func resultNews(r command.NodeRecord, resource string, op command.Operation) (o 
 		return says("%s of %s was not carried out on %s"), false
 	case unordered && !r.Online:
 		return loss(r.Name), true
+	case unordered && op.Reason() == silencedReason:
+		return origin{text: "node " + r.Name + " stopped responding", node: r.Name}, true
 	case unordered && done && code == resources.OK:
 		return origin{text: "node " + r.Name + " stopped or demoted its resources on its own", node: r.Name}, true
 	case done && code == key.TargetRC:

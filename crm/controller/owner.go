@@ -33,7 +33,7 @@ func (c *Controller) ownerGone(op resources.Op) bool {
 		default:
 			_, ours := c.ownKey(last.Key())
 			m := c.nodes[name]
-			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.life == silenced || m.life == proven) && m.ran[op.Instance]
+			had = had || ours && last.Action() == resources.ActionStop || m != nil && (m.life == lapsed || m.life == silenced || m.life == proven) && m.ran[op.Instance]
 		}
 	}
 	return had

@@ -81,12 +81,15 @@ func (c *Controller) leaveDevicesAt() (at time.Time) {
 }
 
 // sendRecorded has orders recorded as pending, and then sends them. If a node was lost meanwhile, its orders are not sent.
-// Their records stay, as if the orders had been lost on their way.
+// Their records stay, as if the orders had been lost on their way, unless the node is back already.
 func (c *Controller) sendRecorded(orders []Order) {
 	run := c.run
 	c.propose(Pending{Orders: orders}, func(ok bool) {
 		for _, o := range orders {
+			m := c.member(o.Node)
 			switch {
+			case ok && m.life.present() && m.losses != o.Losses:
+				c.cancelPending(o)
 			case c.run != run || !run.Awaits(o.Action):
 			case ok:
 				c.send(o)
@@ -113,6 +116,11 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 		c.proposeAction(a, ForgetHistory{NodeID: a.NodeID, Node: a.Node, Resource: a.Resource.ID})
 	case c.apart && a.Node != c.node && slices.Contains([]resources.Action{resources.ActionMonitor, resources.ActionCancel, resources.ActionNotify}, resources.Action(a.Task)):
 		c.confirm(a.ID, transition.Succeeded) // the absent peer must not hold up a restart here
+	case a.Task == transition.TaskCancel && c.lifeOf(a.Node).ridesOut():
+		c.confirm(a.ID, transition.Succeeded) // its monitors go on
+	case c.promotesBesideSuspect(a):
+		c.run.refused = true
+		c.confirm(a.ID, transition.ActionFailed)
 	case c.takesOrders(cmp.Or(a.Router, a.Node), a):
 		if o = c.order(a); o.Op.Action.MayActivate() {
 			return o, true
@@ -234,9 +242,13 @@ func (c *Controller) refused(e OrderRefused) {
 	c.run.refused = true
 	c.missed(o)
 	if o.Op.Action.MayActivate() { // the node did not begin it, so the pending record is wrong
-		c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, nil)
+		c.cancelPending(o)
 	}
 	c.confirm(e.Action, transition.ActionFailed)
+}
+
+func (c *Controller) cancelPending(o Order) {
+	c.propose(CancelPending{Node: o.Node, Resource: o.Op.Instance, Operation: string(o.Op.Action), Interval: o.Op.Interval, Key: o.Key.String()}, nil)
 }
 
 // cancelled ends an order that the node's own policy has cancelled.

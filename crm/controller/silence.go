@@ -12,22 +12,33 @@ import (
 // NoTransition is the UUID in the keys of results that do not belong to a transition.
 const NoTransition = "00000000-0000-0000-0000-000000000000"
 
+// silencedReason marks the record of a stop that the node has not reported.
+const silencedReason = "the node's lease has expired, so the resource is no longer active there"
+
 // writeSilence lets some resources of a lost node start elsewhere early. What the end of the lease has silenced is
 // recorded as stopped at once. Everything else, such as a systemd unit, may still be stopping and must wait until
 // the whole give-up bound has passed.
 func (c *Controller) writeSilence() {
 	for _, name := range command.NodeNames(c.cib) {
-		if c.lifeOf(name) != silenced || c.fencing() || slices.ContainsFunc(underWay[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
+		var ids []string
+		switch life := c.lifeOf(name); {
+		case life == lapsed:
+			ids = c.quickOn(c.record(name))
+		case life == silenced && !c.fencing():
+			ids = silencedOn(c.record(name))
+		}
+		if len(ids) == 0 || slices.ContainsFunc(underWay[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
 			continue
 		}
-		m, r := c.nodes[name], c.record(name)
-		if ids := silencedOn(r); len(ids) > 0 {
-			c.propose(Silenced{Node: name, Resources: ids}, func(ok bool) {
-				if !ok {
-					m.turn(silenceRefused)
-				}
-			})
-		}
+		m := c.nodes[name]
+		c.propose(Silenced{Node: name, Resources: ids}, func(ok bool) {
+			switch {
+			case !ok:
+				m.turn(silenceRefused)
+			case m.life.present():
+				c.reprobeTaken(name)
+			}
+		})
 	}
 }
 

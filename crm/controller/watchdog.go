@@ -21,6 +21,16 @@ import (
 type watchdogWait struct {
 	LeaseWithheld
 	since, until time.Time
+	// unleased is for how long the node had been without a grant by then.
+	unleased time.Duration
+}
+
+func (c *Controller) awaitWatchdog(e LeaseWithheld) {
+	w := &watchdogWait{LeaseWithheld: e, since: c.now}
+	if c.lifeOf(e.Target).unproven() {
+		w.unleased = c.now.Sub(c.nodes[e.Target].lostAt)
+	}
+	c.watchdogWaits = append(c.watchdogWaits, w)
 }
 
 // watchWatchdogs answers the waits that are over. When one is due, its length is computed again, because the record of the
@@ -31,6 +41,7 @@ func (c *Controller) watchWatchdogs() {
 			return false
 		}
 		wait, err := WatchdogWait(c.cib, s.Target, c.now)
+		wait -= min(s.unleased, lease.Stretch(c.record(s.Target).Promise.RideOut.Span))
 		if s.until = s.since.Add(wait); err == nil && c.now.Before(s.until) {
 			c.log(Info, "waiting for the target's watchdog", "target", s.Target, "wait", wait)
 			return false
@@ -45,7 +56,7 @@ var ErrDeposed = errors.New("this node is no longer DC")
 
 // WatchdogWait is how long the DC must wait after its last grant until the target's watchdog has surely reset it. It is
 // stonith-watchdog-timeout, or twice the watchdog's own timeout if that is longer or the option is negative: the
-// daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant adds to it.
+// daemon may have kept the watchdog quiet until its lease ended, and clocks differ. A restart grant and the ride-out add to it.
 func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, error) {
 	r := command.RecordOf(c, target)
 	text := options.Read(c.Configuration(), now).Text("stonith-watchdog-timeout")
@@ -58,5 +69,5 @@ func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, erro
 	case r.Promise.Policy == lease.PolicyIgnore:
 		return 0, fmt.Errorf("%s cannot be fenced by its watchdog, because no-quorum-policy=ignore or maintenance mode lets an isolated node keep running", target)
 	}
-	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart), nil
+	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart+r.Promise.RideOut.Span), nil
 }

@@ -42,6 +42,8 @@ type Request struct {
 	Correction Correction
 	// Reason is for the records of the node that runs a device.
 	Reason string
+	// Recheck is asked after the delays, until a device has acted. It may wait, and its error calls the fencing off. nil goes ahead.
+	Recheck func(context.Context) error
 }
 
 // ErrNoDevice: nothing is configured that can fence the target.
@@ -69,7 +71,7 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 		problems = append(problems, err)
 	}
 	for _, d := range s.Devices {
-		if s.Topology {
+		if s.Topology || f.calledOff != nil {
 			break
 		}
 		able, err := f.able(ctx, d)
@@ -84,6 +86,9 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 		}
 		problems = append(problems, err)
 	}
+	if f.calledOff != nil {
+		return "", f.calledOff
+	}
 	if problems == nil {
 		problems = append(unsure, ErrNoDevice)
 	}
@@ -93,10 +98,11 @@ func Fence(ctx context.Context, s Setup, r Request, run Runner) (delegate string
 // fencing is one request under way.
 type fencing struct {
 	Request
-	run      Runner
-	setup    Setup
-	wait     time.Duration // before the next device
-	delegate string
+	run       Runner
+	setup     Setup
+	wait      time.Duration // before the next device
+	delegate  string
+	calledOff error // by Recheck
 }
 
 // unfence gives the target its disks back. It uses every device that can cut the target off, whatever the topology says, and
@@ -252,12 +258,26 @@ func (f *fencing) named(ctx context.Context, id, action string) (err error) {
 	return err
 }
 
-// device tries one device as often as it is worth.
-func (f *fencing) device(ctx context.Context, d Device, action string) error {
+// await waits for the delays before a device, and makes sure that the fencing is still wanted.
+func (f *fencing) await(ctx context.Context, d Device) error {
+	if f.calledOff != nil {
+		return f.calledOff
+	}
 	if !wake.Sleep(ctx, f.wait+d.Delay(f.Target, f.Share)) {
 		return context.Cause(ctx)
 	}
 	f.wait = 0
+	if f.Recheck != nil && f.delegate == "" {
+		f.calledOff = f.Recheck(ctx)
+	}
+	return f.calledOff
+}
+
+// device tries one device as often as it is worth.
+func (f *fencing) device(ctx context.Context, d Device, action string) error {
+	if err := f.await(ctx, d); err != nil {
+		return err
+	}
 	call := Call{Device: d, Action: d.Action(action), Target: f.Target, Port: d.Port(f.Target), Timeout: d.Timeout(action, f.Timeout), Reason: f.Reason}
 	if d.storage && call.Action == "reboot" { // off and on again would give a running node its disks back
 		call.Action = d.Action("off")

@@ -14,6 +14,7 @@ import (
 const (
 	wireVersion byte = 2
 	kindBeat    byte = 'b'
+	kindStop    byte = 's' // a Beat; older releases would grant a lease, so they must not be able to read it
 	kindGrant   byte = 'g'
 	kindInterim byte = 'i' // a Grant; older releases would take up the policy, so they must not be able to read it
 	kindHello   byte = 'h'
@@ -23,7 +24,7 @@ const (
 
 // Five fields were added later: Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached. Each travels in an
 // extra Renewed message without names, just before the message that it belongs to. Older releases read this extra message as an
-// answer to somebody else and ignore it.
+// answer to somebody else and ignore it. Record.RideOut and Grant.RidesOut travel in the same way, but after their message.
 
 // maxName is the longest node name in a message; host names have at most 255 bytes. So
 // a message has at most 600 bytes, and two of them always fit into transport.MaxDatagram.
@@ -46,7 +47,11 @@ func (w *writer) message(m Message) {
 			w.message(unreached)
 		}
 		w.lease(m.Unanswered)
-		*w = append(*w, kindBeat)
+		kind := kindBeat
+		if m.Stopping {
+			kind = kindStop
+		}
+		*w = append(*w, kind)
 		w.name(m.Node)
 		w.number(m.Incarnation)
 		w.number(m.Seq)
@@ -57,6 +62,9 @@ func (w *writer) message(m Message) {
 		w.span(m.Record.GiveUp)
 		w.span(m.Record.Restart)
 		*w = append(*w, flag(m.Leaving))
+		if m.Record.RideOut.Supported {
+			w.message(rideOutExtra(m.Record.RideOut))
+		}
 	case Grant:
 		kind := kindGrant
 		if m.Interim {
@@ -69,6 +77,9 @@ func (w *writer) message(m Message) {
 		w.number(m.Incarnation)
 		w.number(m.Seq)
 		w.span(m.Length)
+		if m.RidesOut {
+			w.message(rideOutExtra(RideOut{}))
+		}
 	case Hello:
 		*w = append(*w, kindHello)
 		w.name(m.DC)
@@ -143,7 +154,7 @@ func Decode(b []byte) ([]Message, error) {
 		if r.bad {
 			return nil, fmt.Errorf("lease message of kind %q is malformed", kind)
 		}
-		messages = append(messages, m)
+		messages = appendOrMerge(messages, m)
 	}
 	return messages, nil
 }
@@ -151,10 +162,10 @@ func Decode(b []byte) ([]Message, error) {
 // message reads the fields of one message; nil when the kind is unknown.
 func (r *reader) message(kind byte) Message {
 	switch kind {
-	case kindBeat:
+	case kindBeat, kindStop:
 		return Beat{
 			Node: r.name(), Incarnation: r.number(), Seq: r.number(), Sent: r.span(), Term: r.number(), Applied: r.number(),
-			Record: Record{Policy: r.policy(), GiveUp: r.span(), Restart: r.span()}, Leaving: r.flag(),
+			Record: Record{Policy: r.policy(), GiveUp: r.span(), Restart: r.span()}, Leaving: r.flag(), Stopping: kind == kindStop,
 		}
 	case kindGrant, kindInterim:
 		return Grant{DC: r.name(), Term: r.number(), Node: r.name(), Incarnation: r.number(), Seq: r.number(), Length: r.span(), Interim: kind == kindInterim}
@@ -177,6 +188,32 @@ func (w *writer) lease(length time.Duration) {
 
 // unreached is the extra message for Beat.Unreached.
 var unreached = Renewed{Term: 1}
+
+// rideOutExtra is the extra message for Record.RideOut, and with the zero value for Grant.RidesOut.
+func rideOutExtra(r RideOut) Renewed { return Renewed{Term: 2, Sent: r.Span, Commit: r.Quick} }
+
+// appendOrMerge adds a message to a list, or to the last message if it is that one's rideOutExtra.
+func appendOrMerge(messages []Message, m Message) []Message {
+	extra, _ := m.(Renewed)
+	rideOut := RideOut{Supported: true, Span: extra.Sent, Quick: extra.Commit}
+	if len(messages) == 0 || extra != rideOutExtra(rideOut) {
+		return append(messages, m)
+	}
+	earlier := messages[:len(messages)-1]
+	switch last := messages[len(earlier)].(type) {
+	case Beat:
+		if !last.Record.RideOut.Supported {
+			last.Record.RideOut = rideOut
+			return append(earlier, last)
+		}
+	case Grant:
+		if !last.RidesOut && extra == rideOutExtra(RideOut{}) {
+			last.RidesOut = true
+			return append(earlier, last)
+		}
+	}
+	return append(messages, m)
+}
 
 // leaseOf returns the value in a message written by lease; ok is false for any other message.
 func leaseOf(m Message) (length time.Duration, ok bool) {

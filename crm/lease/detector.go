@@ -14,7 +14,7 @@ const (
 	// NodeReady: the node sends beats and has acknowledged the DC's term (rule D4). The event comes again
 	// after a loss and for every new incarnation.
 	NodeReady EventKind = iota + 1
-	// NodeLost: the DC has received no sign of life for the time D, or for the time of a restart grant. The node may still run
+	// NodeLost: the DC has received no sign of life for the time D, or for the time of a restart grant, and then for its ride-out. The node may still run
 	// its services.
 	NodeLost
 	// NodeProven: the node's lease and the give-up bound are over, so everything that may run only
@@ -28,9 +28,13 @@ const (
 	// NodeRecord: the caller must commit Event.Record for the node, then call Expect. Until then the node
 	// gets interim grants at most. The event is repeated when that takes long.
 	NodeRecord
+	// NodeSuspect: the node would be lost, but the DC waits for it (rule R4). NodeReady or NodeLost follows.
+	NodeSuspect
+	// NodeLapsed: the lease of a suspect node is over, so its quick resources may start elsewhere.
+	NodeLapsed
 )
 
-var eventNames = [...]string{"", "ready", "lost", "proven", "silenced", "left", "record"}
+var eventNames = [...]string{"", "ready", "lost", "proven", "silenced", "left", "record", "suspect", "lapsed"}
 
 func (k EventKind) String() string { return eventNames[k] }
 
@@ -40,7 +44,7 @@ type Event struct {
 	Node        string
 	Incarnation uint64
 	Record      Record        // of the newest beat
-	Silent      time.Duration // time since the last beat, for NodeLost and NodeProven
+	Silent      time.Duration // time since the last beat, also for the NodeReady of a suspect node that was ready before
 	Proof       time.Duration // time until NodeProven, for NodeLost; 0 when NodeProven will not come
 }
 
@@ -71,19 +75,21 @@ type watched struct {
 	asked  Record        // that new record
 	since  time.Duration // when it was last asked for
 
-	last  time.Duration // when the last sign of life was received, or the start of the term
-	cut   time.Duration // when a restart grant last ended, or the start of the term
-	beat  Beat          // the newest beat; its Seq is 0 before the first
-	fence uint64        // the last incarnation that was ended by fencing
-	ended uint64        // the newest incarnation that was heard before that
-	state nodeState
+	last    time.Duration // when the last sign of life was received, or the start of the term
+	readyAt time.Duration // when a beat last found the node ready; 0 for never
+	cut     time.Duration // when a restart grant last ended, or the start of the term
+	beat    Beat          // the newest beat; its Seq is 0 before the first
+	fence   uint64        // the last incarnation that was ended by fencing
+	ended   uint64        // the newest incarnation that was heard before that
+	state   nodeState
 	// acknowledged says that a beat has acknowledged the term. Until then a beat may be older than a grant of an earlier DC.
 	acknowledged bool
 	// standing is the verdict of Health.
 	standing Standing
-	// silenced says that NodeSilenced has come since the node was lost.
-	silenced bool
-	// losses counts how often the node was lost in this term.
+	// writtenOff and seenOff cut the ride-out short.
+	writtenOff, seenOff bool
+	stopping            stopNotice
+	// losses counts how often the node was missed in this term.
 	losses int
 	// recordBy is when the CIB must have the fencing that has made the state proven; 0 if none has.
 	recordBy time.Duration
@@ -94,10 +100,17 @@ type nodeState byte
 const (
 	waiting nodeState = iota // not yet heard in this term
 	ready
+	suspect
+	lapsed
 	lost
+	silenced
 	proven // until the CIB says gone
 	left
 )
+
+func (s nodeState) ridesOut() bool { return s == suspect || s == lapsed }
+
+func (s nodeState) missed() bool { return s != waiting && s != ready && s != left }
 
 // NewDetector makes the detector of a term. elected is when this node was elected, or later. former is the
 // previous DC, or "" when the log does not name it (crm/store: DC.Former). The services of a former DC may
@@ -203,17 +216,20 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 	if n == nil || b.Incarnation <= n.fence || !newer(b, n.beat) {
 		return nil, false
 	}
+	if b.Stopping {
+		return d.hearStopping(now, b, n, valid)
+	}
 	b.Record.Restart = min(max(b.Record.Restart, 0), MaxRestart)
 	acknowledged, first := n.acknowledged || b.Term >= d.term, n.beat.Seq == 0
 	if acknowledged && b.Record.Restart < n.record.Restart && (!n.acknowledged || b.Record.Restart < n.beat.Record.Restart) {
 		n.cut = now
 	}
 	b.Record.Lease = d.record(now, n)
-	if b.Incarnation != n.beat.Incarnation && n.state != proven && n.state != lost {
+	if b.Incarnation != n.beat.Incarnation && !n.state.missed() {
 		n.state = waiting // the daemon was started again
 	}
 	n.beat, n.acknowledged = b, acknowledged
-	hears := b.Term >= d.term && b.Unanswered == 0
+	hears := d.isHeardBy(b)
 	if (hears || first || d.timing.rules.deafLives) && n.standing != Broken || b.Leaving || !valid || b.Node == d.dc {
 		n.last = now
 	}
@@ -232,10 +248,11 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		return nil, false
 	}
 	if n.state != ready {
-		n.state = ready
-		d.say(NodeReady, n)
+		d.welcome(now, n)
 	}
+	n.readyAt = now
 	g := Grant{DC: d.dc, Term: d.term, Node: b.Node, Incarnation: b.Incarnation, Seq: b.Seq, Length: d.timing.NodeLease}
+	g.RidesOut = b.Record.RideOut.Supported
 	switch committed := d.commit(now, n); {
 	case n.gone || !valid:
 		return nil, false
@@ -247,6 +264,21 @@ func (d *Detector) Beat(now time.Duration, b Beat, valid bool) (answer Message, 
 		return nil, false // a later DC would not know how long to wait
 	}
 	return g, true
+}
+
+// isHeardBy says whether a beat shows that its node hears this DC.
+func (d *Detector) isHeardBy(b Beat) bool { return b.Term >= d.term && b.Unanswered == 0 }
+
+// welcome makes a node ready.
+func (d *Detector) welcome(now time.Duration, n *watched) {
+	e := Event{Kind: NodeReady, Node: n.beat.Node, Incarnation: n.beat.Incarnation, Record: n.beat.Record}
+	if n.state.ridesOut() && n.readyAt > 0 {
+		e.Silent = now - n.readyAt
+	}
+	d.events = append(d.events, e)
+	n.state = ready
+	n.seenOff = false
+	n.stopping = stopNotice{}
 }
 
 // record is the lease length that the CIB must have for a node: what this DC grants. While a longer lease of an earlier
@@ -323,105 +355,46 @@ func (d *Detector) Tick(now time.Duration) []Event {
 		if n.recordBy > 0 && now >= n.recordBy {
 			n.state, n.recordBy = waiting, 0
 		}
-		lostAt, provenAt := d.deadlines(name, n)
-		if n.state == proven || n.state == left || n.gone {
-			continue
-		}
-		e := Event{Node: name, Incarnation: n.beat.Incarnation, Silent: now - n.last}
-		if n.state != lost && now >= lostAt {
-			n.state = lost
-			n.losses++
-			n.silenced = false
-			e.Kind = NodeLost
-			if d.proves(n) {
-				e.Proof = max(provenAt-now, 1)
-			}
-			d.events = append(d.events, e)
-		}
-		if n.state != lost || !d.proves(n) {
-			continue
-		}
-		switch {
-		case now >= provenAt:
-			n.state = proven
-			e.Kind, e.Proof = NodeProven, 0
-			d.events = append(d.events, e)
-		case !n.silenced && now >= d.silencedAt(n, provenAt):
-			n.silenced = true
-			e.Kind, e.Proof = NodeSilenced, 0
-			d.events = append(d.events, e)
-		}
+		d.passDeadlines(now, name, n)
 	}
 	events := d.events
 	d.events = nil
 	return events
 }
 
-// deadlines returns when a node that stays silent counts as lost, and when it is proved silent.
-func (d *Detector) deadlines(name string, n *watched) (lostAt, provenAt time.Duration) {
-	giveUp := d.giveUp(n)
-	longest := d.longest(n)
-	if name == d.former && n.beat.Seq == 0 {
-		end := d.elected + d.timing.FormerDC
-		if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
-			end = d.elected + Stretch(longest)
+// passDeadlines takes a node through all states that are due.
+func (d *Detector) passDeadlines(now time.Duration, name string, n *watched) {
+	for {
+		next, ok := d.nextDeadline(name, n)
+		if !ok || now < next.at {
+			return
 		}
-		if d.told {
-			end = min(end, d.answered+Stretch(longest))
+		if !n.state.missed() {
+			n.losses++
 		}
-		if d.fencing {
-			// With fencing nothing waits for the end of a lease. The voters that elected this node had not
-			// heard the former DC for the time P, so P of the time D had already passed at the election.
-			return d.elected + d.timing.DetectWithin - d.timing.Promise, end + giveUp
+		n.state = next.state
+		e := Event{Kind: next.event, Node: name, Incarnation: n.beat.Incarnation, Silent: now - n.last}
+		if e.Kind == NodeLost && d.proves(n) {
+			e.Proof = max(d.policyDue(name, n)+d.giveUp(n)-now, 1)
 		}
-		return end + d.timing.GiveUp, end + giveUp
+		d.events = append(d.events, e)
 	}
-	restart, last := n.record.Restart, n.last
-	if restart > 0 && n.acknowledged && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
-		restart, last = 0, max(last, n.cut) // the node has given its restart grant back, even if that is never committed
-	}
-	lostAt = last + max(d.timing.DetectWithin, Stretch(restart))
-	// An earlier DC may have granted a longer lease until this DC was elected (rule N4). A node that
-	// comes back from a restart grant also keeps a lease of that length.
-	return lostAt, max(lostAt, n.cut+Stretch(max(longest, restart))) + giveUp
-}
-
-// silencedAt is when the addresses are silent that the kernel guard of a lost node silences.
-func (d *Detector) silencedAt(n *watched, provenAt time.Duration) time.Duration {
-	return provenAt - d.giveUp(n) + d.timing.GiveUp
-}
-
-// giveUp is the node's give-up bound. A longer one counts as soon as a beat reports it.
-func (d *Detector) giveUp(n *watched) time.Duration {
-	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
 }
 
 // Next is when the caller must call Tick even if no beat comes; false when that is not needed.
 func (d *Detector) Next() (time.Duration, bool) {
-	var next time.Duration
+	var earliest time.Duration
 	found := false
 	for name, n := range d.nodes {
-		if n.state == proven || n.state == left || n.gone {
-			continue
-		}
-		at, provenAt := d.deadlines(name, n)
-		if n.state == lost {
-			if !d.proves(n) {
-				continue
-			}
-			at = provenAt
-			if !n.silenced {
-				at = d.silencedAt(n, provenAt)
-			}
-		}
-		if !found || at < next {
-			next, found = at, true
+		if next, ok := d.nextDeadline(name, n); ok && (!found || next.at < earliest) {
+			earliest = next.at
+			found = true
 		}
 	}
-	return next, found
+	return earliest, found
 }
 
-// Losses is how often a node was lost in this term.
+// Losses is how often a node was missed in this term.
 func (d *Detector) Losses(node string) int {
 	if n := d.nodes[node]; n != nil {
 		return n.losses

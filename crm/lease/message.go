@@ -17,6 +17,8 @@ type Record struct {
 	// Lease is the longest lease that any DC may have granted this node, without restart grants. The DC
 	// fills it in. 0 means that the last lease came from an older release, which does not record it.
 	Lease time.Duration
+	// RideOut puts the policy off.
+	RideOut RideOut
 }
 
 // MaxRestart is the longest restart grant. While a node has one, the cluster does not notice that it has died.
@@ -35,6 +37,7 @@ type Beat struct {
 	Leaving     bool          // the node has stopped everything and leaves the cluster
 	Unanswered  time.Duration // how long the node has not heard the DC; 0 while answers come
 	Unreached   bool          // the node's requests to the DC fail or are slow; it asks for a check
+	Stopping    bool          // the node is carrying out its policy, and asks for no lease
 }
 
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the
@@ -47,6 +50,7 @@ type Grant struct {
 	Seq         uint64        // of that beat
 	Length      time.Duration // how long the lease lasts, from when the beat was sent: N, or a committed restart grant
 	Interim     bool          // the record in the beat is not committed yet: the node must not take up its policy
+	RidesOut    bool          // the DC has read the record's RideOut, which an earlier release does not
 }
 
 // Hello asks a node to acknowledge the DC's term with a beat, at once. A new DC sends it to every node, and in answer to

@@ -42,6 +42,8 @@ type NodeLease struct {
 	act         Policy        // what the node does when its lease ends; the DC may rely on it
 	askedSince  uint64        // first beat that carried promise.Policy
 	heard       time.Duration // when the last message of a DC came; 0 before the first
+	request     request
+	reprieve    Reprieve // in force
 }
 
 // asked is a beat that was sent.
@@ -111,7 +113,9 @@ func (n *NodeLease) Beat(now time.Duration, applied uint64) Beat {
 	if missed := now - n.heard; n.heard > 0 && !n.isDC && missed > n.timing.DetectWithin/2 {
 		unanswered = missed
 	}
-	return Beat{Unanswered: unanswered, Node: n.node, Incarnation: n.incarnation, Seq: n.seq, Sent: now, Term: n.term, Applied: applied, Record: n.promise}
+	record := n.promise
+	record.RideOut = n.request.record
+	return Beat{Unanswered: unanswered, Node: n.node, Incarnation: n.incarnation, Seq: n.seq, Sent: now, Term: n.term, Applied: applied, Record: record}
 }
 
 // Granted takes the answer to one of this node's beats and says whether the lease now lasts longer.
@@ -142,6 +146,7 @@ func (n *NodeLease) Granted(now time.Duration, g Grant) bool {
 	if g.Seq >= n.askedSince && !g.Interim {
 		n.act = n.promise.Policy
 	}
+	n.confirmReprieve(g)
 	if n.isDC {
 		return false
 	}

@@ -1,7 +1,5 @@
 package lease
 
-import "strings"
-
 // Spared is what the end of a lease leaves alone, because no other node may take it over. Only a machine of a pair
 // spares anything (crm/right/DESIGN.md). The zero value spares nothing, and values can be compared.
 type Spared struct {
@@ -14,12 +12,4 @@ type Spared struct {
 }
 
 // Has says whether a primitive, or an instance of one ("web:1"), is spared.
-func (s Spared) Has(instance string) bool {
-	primitive, _, _ := strings.Cut(instance, ":")
-	for id := range strings.FieldsSeq(s.Resources) {
-		if id == primitive {
-			return true
-		}
-	}
-	return false
-}
+func (s Spared) Has(instance string) bool { return Primitives(s.Resources).Has(instance) }

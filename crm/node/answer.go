@@ -59,6 +59,7 @@ func (h *heart) take(m lease.Message) {
 		h.contact = h.clock()
 		h.meter.granted(m.Seq, h.contact)
 		h.right.Granted(m)
+		h.noteGrant(m)
 	case lease.Hello:
 		if h.right.Hello(m) {
 			h.contact = 0 // beats go to all nodes until the new DC has answered

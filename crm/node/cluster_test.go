@@ -82,6 +82,7 @@ type world struct {
 	login  func(fencing.Call) error   // whether the fence device lets its agent in; may be nil
 	device func(target string)        // what the fence device does before it answers; may be nil
 	mute   atomic.Bool                // the fence device acts, but does not answer
+	saysOn atomic.Bool                // the fence device reports that every machine has power
 	during func(resources.Op)         // what an agent does first; may be nil
 	limit  time.Duration              // the timeout of the last fencing
 	alerts []string                   // "a mail: node b lost": who told whom what
@@ -155,6 +156,9 @@ func (w *world) Kill(_ context.Context, op resources.Op) error {
 
 // Fence implements Fencer: it switches a machine off.
 func (w *world) Fence(ctx context.Context, c fencing.Call) resources.Result {
+	if c.Action == "status" && w.saysOn.Load() {
+		return resources.Result{}
+	}
 	if c.Action == "status" {
 		return resources.Result{Code: 2} // off
 	}
@@ -292,6 +296,9 @@ func testCIB(nodes []string, rsc int, options []string) *cib.CIB {
 	b.WriteString(`<cib validate-with="pacemaker-3.7" epoch="1" num_updates="0" admin_epoch="0"><configuration><crm_config><cluster_property_set id="o">`)
 	for i := 0; i+1 < len(options); i += 2 {
 		fmt.Fprintf(&b, `<nvpair id="o-%s" name="%s" value="%s"/>`, options[i], options[i], options[i+1])
+	}
+	if !slices.Contains(options, "ride-out") { // these tests time what follows a loss; rideout_test.go has the wait before it
+		b.WriteString(`<nvpair id="o-ride-out" name="ride-out" value="0"/>`)
 	}
 	b.WriteString(`</cluster_property_set></crm_config><nodes>`)
 	for i, n := range nodes {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/division"
 	"systole/crm/effective"
+	"systole/crm/lease"
 	"systole/crm/model"
 	"systole/resources"
 )
@@ -15,10 +17,11 @@ import (
 // configured shares one effective view among the parts of the node. Orders, beats and the keeper ask about many resources many
 // times a second, so the view is made only when the configuration has changed. The zero value is ready.
 type configured struct {
-	mu      sync.Mutex // guards the rest: a view belongs to one goroutine at a time
-	view    *effective.View
-	stops   map[string]time.Duration // the answers of stopTimeout so far, by instance
-	managed map[string]bool          // those of isManaged
+	mu        sync.Mutex // guards the rest: a view belongs to one goroutine at a time
+	view      *effective.View
+	stops     map[string]time.Duration // the answers of stopTimeout so far, by instance
+	managed   map[string]bool          // those of isManaged
+	reprieves map[division.Layout]lease.Reprieve
 }
 
 // with lends the view of a CIB to a function that does not block.
@@ -28,6 +31,7 @@ func (k *configured) with(c *cib.CIB, use func(*effective.View)) {
 	var same bool
 	if k.view, same = k.view.Follow(c.Root(), time.Now()); !same {
 		k.stops, k.managed = map[string]time.Duration{}, map[string]bool{}
+		k.reprieves = map[division.Layout]lease.Reprieve{}
 	}
 	use(k.view)
 }

@@ -42,6 +42,8 @@ type driver struct {
 	apart bool // it is the DC of a branch
 	// proposals of the present term, in order.
 	proposals *wake.Queue[controller.Propose]
+	// watches ends the questions about the power of each suspect node.
+	watches map[string]context.CancelFunc
 }
 
 // run works until ctx is done.
@@ -92,12 +94,15 @@ func (d *driver) beforeStep(ctx context.Context, e controller.Event) {
 		d.endTerm("another term began")
 		d.term, d.end = context.WithCancelCause(ctx)
 		d.apart = e.Apart
+		d.watches = map[string]context.CancelFunc{}
 		d.courier.begin(d.term)
 		d.proposals = wake.NewQueue[controller.Propose]()
 		term, proposals := d.term, d.proposals
 		d.wait.Go(func() { d.commit(term, e, proposals) })
 	case controller.Deposed:
 		d.endTerm(e.Cause)
+	case controller.NodeReady:
+		d.endWatch(e.Node)
 	}
 }
 
@@ -129,6 +134,9 @@ func (d *driver) step(e controller.Event) {
 			d.fence(f)
 		case controller.Recall:
 			d.courier.recall(f.Node)
+			d.endWatch(f.Node)
+		case controller.WatchPower:
+			d.watchPower(f.Node)
 		case controller.Survey:
 			defer func() { d.step(d.survey(f.Ask)) }()
 		case controller.WatchdogDone:
@@ -147,13 +155,30 @@ func (d *driver) step(e controller.Event) {
 	}
 }
 
+func (d *driver) watchPower(node string) {
+	ctx, cancel := context.WithCancel(d.term)
+	d.watches[node] = cancel
+	d.wait.Go(func() { d.fences.watchPower(ctx, node) })
+}
+
+func (d *driver) endWatch(node string) {
+	if cancel, ok := d.watches[node]; ok {
+		cancel()
+		delete(d.watches, node)
+	}
+}
+
 // fence fences a node and hands the outcome to the controller as an event.
 func (d *driver) fence(f controller.Fence) {
 	term := d.term
 	d.wait.Go(func() {
 		ctx, release := d.fences.proofs.Outlast(term, f.Target)
 		defer release()
-		done, _ := d.fences.fenceNode(ctx, fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}, ownClient, f.Reason)
+		r := fencing.Request{Target: f.Target, Action: f.Action, Timeout: f.Timeout, Delay: f.Delay}
+		if f.ForSilence {
+			r.Recheck = func(ctx context.Context) error { return d.fences.heart.stillLost(ctx, f.Target) }
+		}
+		done, _ := d.fences.fenceNode(ctx, r, ownClient, f.Reason)
 		if done.Transition, done.Action = f.Transition, f.ID; term.Err() == nil {
 			d.events.Post(done)
 		}

@@ -72,6 +72,10 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	defer func() { prove(proof) }()
 	boot, heard := f.proofs.Heard(r.Target)
 	delegate, err := f.byDevices(ctx, f.lastKnown(), r)
+	if errors.Is(err, fencing.ErrNoDevice) && r.Recheck != nil { // before the watchdog too
+		err = cmp.Or(r.Recheck(ctx), err)
+	}
+	done.CalledOff = errors.Is(err, errBack)
 	switch {
 	case done.On:
 	case err == nil: // only a device: a watchdog does not reset a machine that has stopped everything
@@ -94,7 +98,7 @@ func (f *fences) fenceNode(ctx context.Context, r fencing.Request, client, reaso
 	end(delegate, err, time.Now())
 	if done.OK = err == nil; !done.OK {
 		done.Reason = err.Error()
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !done.CalledOff {
 			f.tell(alerts.NotFenced(e, err, time.Now())) // the log has only successful fencings, and this node must report the others
 		}
 	}

@@ -43,6 +43,7 @@ func StandIn(ctx context.Context, c Config) error {
 // bound connects the keeper's give-up bound with what the CIB says about it.
 type bound struct {
 	*self
+	right      *right.Right
 	keeper     *right.Keeper
 	configured *configured
 	departure  *departure

@@ -40,6 +40,9 @@ type heart struct {
 	unmanaged func() bool                // nothing that runs here is managed; it may take long
 	post      func(controller.Event)
 	changed   func() // the CIB is another one
+	remember  func(command.Told)
+
+	requestRideOut func() // it may take long
 
 	next  right.Alarm   // for this node's next beat
 	hurry chan struct{} // a promise has changed: send a beat at once
@@ -63,11 +66,12 @@ type heart struct {
 	term     uint64          // of the detector
 	looked   time.Duration   // on Clock, when the detector was last asked
 	contact  time.Duration   // on Clock, when the DC was last heard
-	replies  []reply         // to the beats that are being read
-	giveUp   time.Duration   // the bound to promise
-	handsOff bool            // the last answer of unmanaged
-	recheck  *time.Timer     // the detector's next deadline
-	nodes    []string        // configured, this one included
+	granted  granted
+	replies  []reply       // to the beats that are being read
+	giveUp   time.Duration // the bound to promise
+	handsOff bool          // the last answer of unmanaged
+	recheck  *time.Timer   // the detector's next deadline
+	nodes    []string      // configured, this one included
 	expected map[string]expectation
 	withheld map[string]int // by node: how many callers keep it from getting a lease
 }
@@ -155,6 +159,7 @@ func (h *heart) do(something func()) {
 
 // weigh is do with a new give-up bound. That takes the longer the more resources there are, so it is computed without the lock.
 func (h *heart) weigh(something func()) {
+	h.requestRideOut()
 	giveUp, handsOff := h.bound(), h.unmanaged()
 	h.do(func() {
 		h.giveUp, h.handsOff = giveUp, handsOff
@@ -199,8 +204,10 @@ func (h *heart) learn() {
 		if h.dc.Apart && name != h.name {
 			continue
 		}
-		now := expectation{command.RecordOf(h.snap.CIB, name).Promise, command.RecordOf(h.snap.CIB, name).Gone()}
+		r := command.RecordOf(h.snap.CIB, name)
+		now := expectation{r.Promise, r.Gone()}
 		h.detector.Expect(name, now.record, now.gone)
+		h.detector.WriteOff(name, !r.Online || !r.Expected || r.FenceRequest() != "")
 		if before, known := h.expected[name]; known && before != now && !now.gone {
 			// The node may get a lease now. Ask for a beat at once, so that it need not wait.
 			if name == h.name {
@@ -250,10 +257,12 @@ func (h *heart) beat() {
 		m, ok := h.detector.Beat(h.clock(), b, true)
 		if g, grant := m.(lease.Grant); ok && grant {
 			h.right.Granted(g)
+			h.noteGrant(g)
 		}
 		return
 	}
-	if h.right.MustSettle() {
+	b.Stopping = h.right.Stopping()
+	if h.right.MustSettle() && !b.Stopping {
 		return // the node must first do what it promised for the end of its lease, before it asks for a new one
 	}
 	msg := lease.Encode(b)
@@ -402,7 +411,14 @@ func (h *heart) publishHeard(now time.Duration) {
 // event turns an event of the detector into one of the controller.
 func (h *heart) event(e lease.Event) controller.Event {
 	switch e.Kind {
+	case lease.NodeSuspect:
+		return controller.NodeSuspect{Node: e.Node}
+	case lease.NodeLapsed:
+		return controller.NodeLapsed{Node: e.Node}
 	case lease.NodeReady:
+		if controller.Boot(e.Incarnation) == controller.Boot(command.RecordOf(h.snap.CIB, e.Node).Incarnation) {
+			h.tellHiccup(e.Node, e.Silent)
+		}
 		return controller.NodeReady{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}
 	case lease.NodeRecord:
 		return controller.NodeRecord{Node: e.Node, Incarnation: e.Incarnation, Promise: e.Record, QuorumWithout: h.quorumWithout(e.Node)}

@@ -26,6 +26,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -265,6 +266,9 @@ func (n *Node) Controller() controller.Snapshot { return *n.driver.snapshot.Load
 // Remaining is how long this node may still run resources.
 func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
 
+// UntilDue is Remaining and the ride-out after it.
+func (n *Node) UntilDue() time.Duration { return n.right.UntilDue() }
+
 // Ignoring says whether this node goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }
 
@@ -275,7 +279,9 @@ func (n *Node) WatchdogCounts() bool {
 
 // NeedsReset says whether the watchdog must reset this machine if it has no lease, to end what runs here now.
 func (n *Node) NeedsReset() bool {
-	return !n.Ignoring() && !n.right.Spared().Data && len(n.exec.Unspared()) > 0
+	spared := n.right.Spared()
+	mustStop := func(a *executor.Active) bool { return !spared.Has(a.ID) }
+	return !n.Ignoring() && !spared.Data && slices.ContainsFunc(n.exec.Active(), mustStop)
 }
 
 // Tell sends an alert about an event that only this node knows about. It never waits.

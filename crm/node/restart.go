@@ -77,7 +77,7 @@ func (d *departure) askFor(pause time.Duration) {
 // nothingToLose says that the lease, which a grant would prolong, is long gone, and that its end has nothing left to stop.
 func (d *departure) nothingToLose() bool {
 	span := d.timing.DetectWithin
-	return d.clock() >= d.right.End()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.right.Policy().Proves())
+	return d.clock() >= d.right.End()+d.right.RideOut()+span && time.Since(d.started) >= span && (len(d.exec.Unspared()) == 0 || !d.right.Policy().Proves())
 }
 
 // RestartObstacle says why the DC does not grant a restart now, as far as this node can tell.

@@ -118,6 +118,7 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	e.Sink = (&reporter{self: me, gateway: n.gateway, paramCache: params, unmanaged: unmanaged, harmless: cfg.harmless, secrets: map[string][]string{}}).report
 	e.Lease, e.Announce, e.Vouches = n.right, announcer{cfg.Fabric, rpc, cfg.rules}.announce, cfg.harmless
 	e.Spared = n.right.Spares
+	e.Lapses = n.right.Lapses
 	n.exec = executor.New(e)
 	n.keeper = right.NewKeeper(n.right, n.exec)
 	n.connectPair(marks, post, hurry)
@@ -125,16 +126,17 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	electorate := &electorate{self: me, want: cfg.Voters, rules: cfg.rules}
 	n.departure = &departure{self: me, voters: electorate, vote: n.partner, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
 		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
-	bound := &bound{self: me, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
+	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
+	bound := &bound{self: me, right: n.right, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
 	n.heart = &heart{self: me, pulses: n.partner, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
+		requestRideOut: bound.requestRideOut, remember: history.remember,
 		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
 		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
 
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
-	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	fences := &fences{self: me, proofs: n.partner, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
 		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: wake.NewQueue[command.Told]()}
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,

@@ -133,6 +133,14 @@ func (o Options) Span(name string) time.Duration {
 	return d
 }
 
+// RideOut is the option ride-out, for which 0 is a value of its own.
+func (o Options) RideOut() time.Duration {
+	if d, err := isotime.ParseInterval(o.Text("ride-out")); err == nil && d == 0 {
+		return 0
+	}
+	return o.Span("ride-out")
+}
+
 // Count is an option that is a number of times, up to INFINITY. What is not a number above zero counts as the default.
 func (o Options) Count(name string) int {
 	if n := score.ParseOr(o.values[Name(name)], 0); n > 0 {

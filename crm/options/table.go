@@ -73,6 +73,9 @@ var (
 		kept(span("join-integration-timeout", "3min", "How long a node may take to join"), "a node joins with its first heartbeat."),
 		kept(span("join-finalization-timeout", "30min", "How long the last step of joining may take"), "a node joins with its first heartbeat."),
 		kept(span("transition-delay", "0s", "How long to wait for further events before handling them together"), "the cluster does not wait for further events; a new event aborts the transition in progress."),
+		long(span("ride-out", "6s", "How long a node may be silent, beyond detect-within, before it is fenced and its resources are stopped"),
+			"A node that returns in time carries on. Virtual IPs, directors and other resources without data still move after detect-within if they may "+
+				"move without fencing. 0 treats every silent node as lost after detect-within."),
 		watchdogTimeout,
 		number("stonith-max-attempts", "10", "How many times in a row the cluster tries to fence a node. After that many failures, the cluster does not try again until the configuration changes or the next recheck is due"),
 		long(choice("two-node-takeover", "fenced", "Which resources a node in a two-node cluster may take over without proof that its peer is powered off", "fenced", "addresses", "everything"),

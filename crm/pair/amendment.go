@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"systole/crm/cib"
+	"systole/crm/division"
 	"systole/crm/effective"
 	"systole/crm/model"
 )
@@ -66,7 +67,7 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 			return nil, fmt.Errorf("with two-node-takeover=%s, both nodes must know whether this resource is managed", takeover)
 		}
 	}
-	made := s.differences(was.view, is.view)
+	made := s.differences(was.View, is.View)
 	if len(made) == 0 {
 		return nil, ErrNeedsPeer
 	}
@@ -83,18 +84,18 @@ func (s Scope) Amend(all Amendments, before, after *cib.CIB, takeover Reach, now
 
 // controls refuses an amendment that would have no effect here. A member goes with its group or clone, if that is amended too.
 func (s Scope) controls(d dependencies, a Amendment, made Amendments) error {
-	r, _ := d.view.Resource(a.Resource)
+	r, _ := d.View.Resource(a.Resource)
 	if slices.ContainsFunc(r.Within, func(outer *model.Resource) bool { return made.index(Amendment{Resource: outer.ID, Name: a.Name}) >= 0 }) {
 		return nil
 	}
-	here, promoted := s.primitives(d.view)
+	here, promoted := s.primitives(d.View)
 	role := "running"
 	if effective.ParseRole(a.Value) == effective.RolePromoted {
 		here = promoted
 		role = "promoted"
 	}
 	maps.Copy(here, d.movable(s.Takes, s.Self))
-	if !slices.ContainsFunc(primitivesIn(r.Resource), func(id string) bool { return here[id] }) {
+	if !slices.ContainsFunc(division.PrimitivesIn(r.Resource), func(id string) bool { return here[id] }) {
 		return fmt.Errorf("%s was not %s on %s when the nodes lost contact", a.Resource, role, s.Self)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/division"
 	"systole/crm/effective"
 	"systole/resources"
 )
@@ -21,28 +22,28 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 		return c
 	}
 	d := readDependencies(effective.Read(c.Root(), now))
-	own, promoted := s.primitives(d.view)
+	own, promoted := s.primitives(d.View)
 	givenUp := s.givenUp(d)
 	if command.RecordOf(c, s.Self).Attribute("shutdown") != "" { // what would be unmanaged here must stop too
 		s.Takes = Nothing
-		givenUp = d.where(func(r effective.Resource) bool { return Everything.Covers(d.view, r) })
+		givenUp = d.Where(func(r effective.Resource) bool { return Everything.Covers(d.View, r) })
 	}
 	hidden := s.inTheWayOnPeer(c, d)
-	stranded := d.colocated.from(hidden)
+	stranded := d.Colocated.From(hidden)
 	maps.Copy(hidden, s.inTheWayHere(c, d, givenUp))
 
 	startable := d.within(s.Takes)
 	meta := map[string][2]string{}
 	constraints := cmp.Or(c.Section("constraints"), cib.New("constraints"))
-	for _, id := range primitivesIn(d.view.Config.Resources...) {
-		r, _ := d.view.Resource(id)
+	for _, id := range division.PrimitivesIn(d.View.Config.Resources...) {
+		r, _ := d.View.Resource(id)
 		switch {
 		case startable[id] && !stranded[id]:
 		case givenUp[id]:
 			meta[id] = [2]string{"target-role", "Stopped"}
 		case !own[id]:
 			meta[id] = [2]string{"is-managed", "false"}
-		case d.view.Promotable(r) && !promoted[id]:
+		case d.View.Promotable(r) && !promoted[id]:
 			constraints = constraints.Append(cib.New("rsc_location", "id", "apart-"+id+"-ban",
 				"rsc", r.Outermost().ID, "role", "Promoted", "node", s.Self, "score", "-INFINITY"))
 		}
@@ -52,9 +53,9 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 
 	stamp := command.OwnEntry("", s.Self, now)
 	entries := s.freezePeer(c, stamp)
-	entries = append(entries, forget(c, d.view, s.Peer, givenUp, stamp)...) // it would be in maintenance with the peer, and never stop here
-	entries = append(entries, forget(c, d.view, s.Peer, hidden, stamp)...)
-	entries = append(entries, forget(c, d.view, s.Self, hidden, stamp)...)
+	entries = append(entries, forget(c, d.View, s.Peer, givenUp, stamp)...) // it would be in maintenance with the peer, and never stop here
+	entries = append(entries, forget(c, d.View, s.Peer, hidden, stamp)...)
+	entries = append(entries, forget(c, d.View, s.Self, hidden, stamp)...)
 	for _, e := range entries {
 		c, _ = command.Apply(c, e) // whatever is planned, Allows has the last word
 	}
@@ -67,11 +68,11 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 
 // inTheWayOnPeer returns the peer's resources that depend on one of this machine. The scheduler would wait for ever for them to stop.
 func (s Scope) inTheWayOnPeer(c *cib.CIB, d dependencies) ids {
-	here, _ := s.primitives(d.view)
+	here, _ := s.primitives(d.View)
 	maps.Copy(here, d.movable(s.Takes, s.Self))
-	dependents, there := d.dependents.from(here), mayRun(c, d.view, s.Peer)
-	return d.where(func(r effective.Resource) bool {
-		_, cloned := d.view.Cloned(r)
+	dependents, there := d.Dependents.From(here), mayRun(c, d.View, s.Peer)
+	return d.Where(func(r effective.Resource) bool {
+		_, cloned := d.View.Cloned(r)
 		return dependents[r.ID] && there[r.ID] && !here[r.ID] && !cloned && mayHide(r)
 	})
 }
@@ -79,18 +80,18 @@ func (s Scope) inTheWayOnPeer(c *cib.CIB, d dependencies) ids {
 // inTheWayHere keeps a resource that stays from stopping with a prerequisite that is given up. The scheduler never sees
 // both: first only the prerequisite, until that has stopped, and from then on only the resource.
 func (s Scope) inTheWayHere(c *cib.CIB, d dependencies, givenUp ids) ids {
-	own, _ := s.primitives(d.view)
-	dependents := d.dependents.from(givenUp)
-	kept := d.where(func(r effective.Resource) bool { return own[r.ID] && dependents[r.ID] && !givenUp[r.ID] && mayHide(r) })
+	own, _ := s.primitives(d.View)
+	dependents := d.Dependents.From(givenUp)
+	kept := d.Where(func(r effective.Resource) bool { return own[r.ID] && dependents[r.ID] && !givenUp[r.ID] && mayHide(r) })
 	switch {
 	case command.RecordOf(c, s.Self).Attribute("shutdown") != "":
 		return nil
-	case s.stillRuns(c, d.view, givenUp):
+	case s.stillRuns(c, d.View, givenUp):
 		return kept
 	}
-	prerequisites := d.prerequisites.from(kept)
-	return d.where(func(r effective.Resource) bool {
-		disabled := effective.TargetRole(d.view.Meta(r)) == effective.RoleStopped // then its dependents are meant to stop
+	prerequisites := d.Prerequisites.From(kept)
+	return d.Where(func(r effective.Resource) bool {
+		disabled := effective.TargetRole(d.View.Meta(r)) == effective.RoleStopped // then its dependents are meant to stop
 		return givenUp[r.ID] && prerequisites[r.ID] && !disabled && mayHide(r)
 	})
 }

@@ -89,8 +89,8 @@ func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
 // givenUp returns the primitives that must not run here.
 func (s Scope) givenUp(d dependencies) ids {
 	ceded := d.ceded(s.GivesUp, s.Peer)
-	return d.where(func(r effective.Resource) bool {
-		contested := s.Contested && harm.Of(r.Agent()) == harm.Address && s.GivesUp.Covers(d.view, r)
+	return d.Where(func(r effective.Resource) bool {
+		contested := s.Contested && harm.Of(r.Agent()) == harm.Address && s.GivesUp.Covers(d.View, r)
 		return ceded[r.ID] || contested
 	})
 }

@@ -29,13 +29,13 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	if cfg.Broken.Deserted || !ok || kept.End == 0 || kept.Policy.Keeps() || cfg.Note.Load() == LeaveAlone {
 		return nil
 	}
-	for left := kept.End - cfg.Clock(); left > 0; left = kept.End - cfg.Clock() {
-		if !wake.Sleep(ctx, min(left, lookAgain)) {
-			return context.Cause(ctx)
-		}
-		if now, _ := cfg.Store.Load(); now.Incarnation != kept.Incarnation || now.End > kept.End {
-			return nil // a daemon of an earlier release, which has no deputies, has taken over; it may have done so before the first look
-		}
+	due := kept.End + kept.Reprieve.Span
+	first := due
+	if kept.Reprieve.Quick != "" {
+		first = kept.End
+	}
+	if !inChargeAt(ctx, cfg, kept, first) {
+		return context.Cause(ctx)
 	}
 	r := New(cfg, kept.Incarnation, kept.Policy, kept)
 	e.Incarnation, e.Lease = strconv.FormatUint(kept.Incarnation, 10), r
@@ -49,6 +49,13 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() { ended <- k.exec.Run(ctx) }()
+	if cfg.Clock() < due {
+		k.rideOut(ctx)
+	}
+	if !inChargeAt(ctx, cfg, kept, due) {
+		cancel()
+		return <-ended
+	}
 	needed := !k.exec.Loaded(ctx) || len(k.exec.Unspared()) > 0
 	if needed {
 		cfg.Log.Warn("the daemon has died and this node's lease has expired; the deputy process is now applying no-quorum-policy to this node's resources")
@@ -65,6 +72,20 @@ func StandIn(ctx context.Context, cfg Config, e executor.Config) error {
 	}
 	cancel()
 	return <-ended
+}
+
+// inChargeAt waits for a moment. It returns false if ctx ends before, or if a daemon of an earlier release, which has no deputies, takes over.
+func inChargeAt(ctx context.Context, cfg Config, kept Kept, moment time.Duration) bool {
+	for left := moment - cfg.Clock(); left > 0; left = moment - cfg.Clock() {
+		if !wake.Sleep(ctx, min(left, lookAgain)) {
+			return false
+		}
+		now, _ := cfg.Store.Load()
+		if now.Incarnation != kept.Incarnation || now.End > kept.End {
+			return false
+		}
+	}
+	return true
 }
 
 // awaitSpared waits until each spared resource has been without an operation once. The end of the executor would kill a

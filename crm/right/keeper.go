@@ -21,7 +21,7 @@ type Keeper struct {
 
 	// Run's goroutine owns these.
 	done  lease.Policy  // what has been carried out since the lease ended
-	since time.Duration // that end
+	since time.Duration // the end of that ride-out
 	limit time.Duration // the instant at which force is used; 0 for none
 }
 
@@ -71,7 +71,10 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 	if s.end == 0 {
 		return time.Hour
 	}
-	if k.since != s.end || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
+	if k.cfg.Clock() < s.over {
+		return k.rideOut(ctx)
+	}
+	if k.since != s.over || k.done.Proves() && len(k.exec.Unspared()) > 0 { // a live migration may arrive late
 		k.done = lease.NoPolicy
 	}
 	if !k.right.fulfils(k.done, s.policy) {
@@ -81,7 +84,7 @@ func (k *Keeper) look(ctx context.Context) time.Duration {
 		if !k.act(ctx, s) {
 			return k.pause()
 		}
-		k.done, k.since, k.limit = s.policy, s.end, 0
+		k.done, k.since, k.limit = s.policy, s.over, 0
 	}
 	if !k.right.MustSettle() {
 		return lookAgain
@@ -121,6 +124,7 @@ func (k *Keeper) act(ctx context.Context, s standing) bool {
 	default:
 		err = k.stop(ctx, s.due, s.policy == lease.PolicyDemote)
 	}
+	k.right.stopFailed.Store(err != nil)
 	if err != nil && ctx.Err() == nil {
 		k.cfg.Log.Error("some resources may still be running here, so this node stays out of the cluster: stop them by hand, or reboot the machine",
 			"policy", s.policy.String(), "err", err)

@@ -9,6 +9,7 @@ package right
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/lease"
@@ -61,7 +62,7 @@ type Store interface {
 // Kept is what one run of the daemon saves for the next one.
 type Kept struct {
 	Incarnation uint64
-	// End is when the policy is due, on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
+	// End is on Config.Clock: the end of the lease, or the later moment at which the policy became stricter.
 	End time.Duration
 	// Usual is the usual length of this node's leases, without restart grants; 0 from an older release.
 	Usual time.Duration
@@ -73,6 +74,8 @@ type Kept struct {
 	Held bool
 	// Spared is what the policy leaves alone. It is zero unless the right is held.
 	Spared lease.Spared
+	// Reprieve says how long after End the policy is due.
+	Reprieve lease.Reprieve
 }
 
 // Right is this node's right to run resources, shared by those who must ask for
@@ -81,19 +84,23 @@ type Right struct {
 	cfg         Config
 	incarnation uint64
 	moved       chan struct{} // tells the keeper to look again
+	lapses      atomic.Uint64
+	stopFailed  atomic.Bool // the keeper's last attempt to carry out the policy
 
 	mu          sync.Mutex
 	lease       *lease.NodeLease
 	done        lease.Policy  // what has been carried out since the lease ended; NoPolicy for nothing
 	index       uint64        // of the CIB that promises were read from last
 	promised    lease.Policy  // what the beats say
-	policyIndex uint64        // of the first CIB with that policy
+	policyIndex uint64        // of the first CIB with that policy and ride-out
 	heldBack    time.Duration // since when a new policy waits for a lease; 0 if none does
 	stricter    time.Duration // when the policy last changed without a lease
 	ticked      time.Duration // the end at the last tick
 	held        time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
 	spared      lease.Spared  // see Spare
 	resting     bool          // see Rest
+	lapse       lapse
+	shed        time.Duration // the last end whose quick resources have stopped
 }
 
 // New makes the right of one run of the daemon, which promises the policy until it knows better. kept is what an earlier run
@@ -104,6 +111,7 @@ func New(cfg Config, incarnation uint64, policy lease.Policy, kept Kept) *Right 
 	}
 	r := &Right{cfg: cfg, incarnation: incarnation, moved: make(chan struct{}, 1), promised: policy,
 		lease: lease.NewNodeLease(cfg.Timing, cfg.Node, incarnation, lease.Record{Policy: policy, GiveUp: cfg.Timing.GiveUp})}
+	r.lease.AdoptReprieve(kept.Reprieve)
 	if kept != (Kept{}) {
 		if kept.Held || kept.Spared != (lease.Spared{}) {
 			r.spared = kept.Spared
@@ -126,17 +134,25 @@ func (r *Right) MustSettle() bool {
 	return r.unsettled()
 }
 
-func (r *Right) unsettled() bool { return r.ended() && !r.fulfils(r.done, r.state().policy) }
+func (r *Right) unsettled() bool {
+	return r.lapse.failed || (r.ended() && !r.fulfils(r.done, r.state().policy))
+}
 
 // fulfils says whether nothing is left to do for a policy when another one has been carried out.
 func (r *Right) fulfils(done, policy lease.Policy) bool {
 	return done == policy || done.Proves() || done != lease.NoPolicy && (policy == lease.PolicyIgnore || r.cfg.Broken.Once)
 }
 
-// ended says that there has been a lease, and that it is over. It needs the lock.
-func (r *Right) ended() bool {
+// expired says that there has been a lease, and that it is over. It needs the lock.
+func (r *Right) expired() bool {
 	end := r.state().end
 	return end > 0 && r.cfg.Clock() >= end
+}
+
+// ended says that the ride-out is over too. It needs the lock.
+func (r *Right) ended() bool {
+	s := r.state()
+	return s.end > 0 && r.cfg.Clock() >= s.over
 }
 
 // settle notes what has been carried out since the lease ended, and says whether it is still over.
@@ -147,6 +163,9 @@ func (r *Right) settle(done lease.Policy) bool {
 		return false
 	}
 	r.done = done
+	if done != lease.NoPolicy {
+		r.endLapse()
+	}
 	return true
 }
 
@@ -179,7 +198,7 @@ func (r *Right) Hold(span time.Duration) {
 // Spare sets what the end of a held right leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
 func (r *Right) Spare(s lease.Spared) {
 	r.change(func() {
-		if !r.ended() {
+		if !r.expired() {
 			r.spared = s
 		}
 	})
@@ -187,9 +206,6 @@ func (r *Right) Spare(s lease.Spared) {
 
 // Spared is what the end of the right would leave alone now.
 func (r *Right) Spared() lease.Spared { return r.look().spared }
-
-// Spares says whether an instance is part of that.
-func (r *Right) Spares(instance string) bool { return r.Spared().Has(instance) }
 
 // Held says whether [Right.Hold] is in effect, perhaps from an earlier run of the daemon.
 func (r *Right) Held() bool {
@@ -324,12 +340,16 @@ func (r *Right) change(f func()) {
 		r.mu.Unlock()
 		return
 	}
+	r.owed()
 	before := r.state()
 	f()
 	after := r.state()
 	now := r.cfg.Clock()
 	if after.end > now {
 		r.done, r.heldBack = lease.NoPolicy, 0
+	}
+	if 0 < before.end && before.end <= now && now < after.end {
+		r.lapses.Add(1)
 	}
 	r.mu.Unlock()
 	if after != before {
@@ -342,13 +362,15 @@ func (r *Right) change(f func()) {
 
 // standing is what guard and keeper must know: when the right ends, and what happens then.
 type standing struct {
-	end    time.Duration
-	due    time.Duration // since when the policy has to be carried out: end, or later
-	usual  time.Duration // length of the leases granted
-	policy lease.Policy
-	index  uint64 // of the CIB of the newest policy promised
-	rests  bool
-	spared lease.Spared
+	end      time.Duration
+	over     time.Duration // the end of the ride-out
+	due      time.Duration // since when the policy has to be carried out: over, or later
+	usual    time.Duration // length of the leases granted
+	policy   lease.Policy
+	index    uint64 // of the CIB of the newest policy promised
+	rests    bool
+	spared   lease.Spared
+	reprieve lease.Reprieve
 }
 
 // Tick is called every beat where no grant comes, now and then elsewhere: an end that has
@@ -388,7 +410,13 @@ func (r *Right) state() standing {
 		spared = r.spared
 		end, policy = max(end, r.held), lease.PolicyStop
 	}
-	return standing{end, max(end, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared}
+	reprieve := r.lease.Reprieve()
+	over := end + reprieve.Span
+	if r.lapse.end > 0 {
+		end = r.lapse.end
+		reprieve.Quick = r.lapse.quick
+	}
+	return standing{end, over, max(over, r.stricter), r.lease.Usual(), policy, r.policyIndex, r.resting, spared, reprieve}
 }
 
 func (r *Right) wake() { wake.Nudge(r.moved) }
@@ -397,10 +425,15 @@ func (r *Right) wake() { wake.Nudge(r.moved) }
 func (r *Right) tell(s standing) {
 	r.renew(s)
 	r.cfg.Ending.Set(max(0, s.end-r.cfg.Clock()))
-	if r.cfg.Store != nil {
-		// Losing the record costs adoption of the lease after a crash, nothing else.
-		_ = r.cfg.Store.Save(Kept{Incarnation: r.incarnation, End: s.due, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared})
+	if r.cfg.Store == nil {
+		return
 	}
+	kept := Kept{Incarnation: r.incarnation, End: s.end, Usual: s.usual, Policy: s.policy, Index: s.index, Spared: s.spared, Reprieve: s.reprieve}
+	if s.due > s.over {
+		kept.End = s.due
+		kept.Reprieve = lease.Reprieve{}
+	}
+	_ = r.cfg.Store.Save(kept) // losing the record costs adoption of the lease after a crash, nothing else
 }
 
 // renew gives the guard what remains.

@@ -60,6 +60,8 @@ type Config struct {
 	// Spared says whether an instance may go on without a lease. Its running operations then end as usual, and StopUnspared and Kill
 	// leave it alone. It must not wait. nil spares nothing.
 	Spared func(instance string) bool
+	// Lapses counts how often the lease has come back after its end. What fails meanwhile may have failed for that reason. nil means never.
+	Lapses func() uint64
 	// Parallel is how many operations may run at the same time; 0 means DefaultParallel. The stops of StopAll do not
 	// count.
 	Parallel int
@@ -103,6 +105,9 @@ func New(cfg Config) *Executor {
 	cfg.Parallel = cmp.Or(cfg.Parallel, DefaultParallel)
 	if cfg.Spared == nil {
 		cfg.Spared = noneSpared
+	}
+	if cfg.Lapses == nil {
+		cfg.Lapses = func() uint64 { return 0 }
 	}
 	return &Executor{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)),

@@ -186,6 +186,7 @@ func (l *loop) begin(j *job) {
 	ctx, cancel := context.WithCancelCause(resources.WithMark(l.ctx, l.m.owner+"/"+j.res.id))
 	l.running[j] = cancel
 	before, leaving := l.outlived[j.res.id], Order{Op: j.runsWith(), StopTimeout: j.res.stopTimeout}
+	lapses := l.cfg.Lapses()
 	l.tasks.Go(func() {
 		defer cancel(nil)
 		err := l.await(ctx, before, j.res.id)
@@ -203,7 +204,9 @@ func (l *loop) begin(j *job) {
 			return // the daemon ends: the next run finds the operation in the saved state
 		}
 		unleased := !l.leased()
+		lapsed := unleased || l.cfg.Lapses() != lapses
 		l.send(func(now time.Time) {
+			j.lapsed = lapsed
 			delete(l.running, j)
 			if awaited {
 				delete(l.outlived, j.res.id)

@@ -82,6 +82,7 @@ type job struct {
 	abandoned string                 // why its result is ignored; "" if it counts
 	answer    func(resources.Result) // gets the result of a try, which has no report; must not wait
 	reload    bool                   // a try by Executor.Reload
+	lapsed    bool                   // the node was without a lease for some of its time
 }
 
 // standing is what the executor knows about the state of a resource.
@@ -415,6 +416,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 		Key: j.order.Key, Extra: j.order.Extra, Op: j.run, Result: res, Cause: j.cause,
 		Queued: j.queued, Began: j.began, Ended: now,
 	}
+	rep.Interrupted = j.lapsed && j.run.Action != resources.ActionStop && res.Failed(j.run) && m.spared(j.res.id)
 	if j.run.Action != j.order.Op.Action {
 		rep.Op = j.order.Op
 		rep.Result.Reason = "the resource is running on this node with different parameters and could not be stopped: " + res.Reason
@@ -437,7 +439,7 @@ func (m *machine) record(j *job, res resources.Result, was Role, unleased bool, 
 			return
 		}
 	case mon != nil:
-		if mon.reported && (unleased || alike(mon.last, res) && !renews) {
+		if mon.reported && (unleased || j.lapsed || alike(mon.last, res) && !renews) {
 			return
 		}
 		mon.reported, mon.last, mon.since = true, res, now

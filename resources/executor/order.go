@@ -61,7 +61,7 @@ type Report struct {
 	Result resources.Result
 	// Cause says why this node acted without an order; then Key is empty. It is empty for ordered operations.
 	Cause string
-	// Interrupted says that a restart of the daemon has interrupted the operation, so the resource itself has not
+	// Interrupted says that a restart of the daemon or a gap in the lease has interrupted the operation, so the resource itself has not
 	// failed.
 	Interrupted bool      `json:",omitempty"`
 	Queued      time.Time // accepted

@@ -1,0 +1,27 @@
+package fencing
+
+import (
+	"context"
+	"slices"
+)
+
+// SeenOff says whether the devices report that a node has no power: all devices of one level, or without levels any device that can fence it.
+// That is a reason to fence the node at once, and never a proof.
+func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
+	f := fencing{Request: Request{Target: target}, setup: s, run: run}
+	reportsOff := func(d Device) bool {
+		if d.Knows(target) == No {
+			return false
+		}
+		res := f.ask(ctx, "status", Call{Device: d, Target: target, Port: d.Port(target)}, onOrOff)
+		return onOrOff(res) && !ok(res)
+	}
+	if s.Topology {
+		mayFeed := func(device string) bool { return !slices.ContainsFunc(s.ways(device), reportsOff) }
+		return slices.ContainsFunc(s.Levels, func(l Level) bool { return !slices.ContainsFunc(l.Devices, mayFeed) })
+	}
+	return slices.ContainsFunc(s.Devices, func(d Device) bool {
+		able, _ := f.able(ctx, d)
+		return able && reportsOff(d)
+	})
+}

@@ -1,0 +1,148 @@
+package lease
+
+import "time"
+
+// This file says when the silence of a node means what to the [Detector] (rules N3, N4, R4 and R5 in DESIGN.md).
+
+// deadline is the moment at which a node that stays silent enters a state.
+type deadline struct {
+	at    time.Duration
+	state nodeState
+	event EventKind
+}
+
+// nextDeadline returns false if more silence changes nothing.
+func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
+	if n.gone {
+		return deadline{}, false
+	}
+	suspectAt, leaseEnd := d.silence(name, n)
+	lostAt := d.lostAt(n, suspectAt)
+	lapsedAt := leaseEnd + d.timing.GiveUp
+	silencedAt := d.policyDue(name, n) + d.timing.GiveUp
+	provenAt := d.policyDue(name, n) + d.giveUp(n)
+	switch n.state {
+	case waiting, ready:
+		if suspectAt < lostAt {
+			return deadline{suspectAt, suspect, NodeSuspect}, true
+		}
+		return deadline{lostAt, lost, NodeLost}, true
+	case suspect, lapsed:
+		if n.state == suspect && n.record.Policy.Proves() && lapsedAt < lostAt {
+			return deadline{lapsedAt, lapsed, NodeLapsed}, true
+		}
+		return deadline{lostAt, lost, NodeLost}, true
+	case lost, silenced:
+		if n.state == lost && silencedAt < provenAt {
+			return deadline{silencedAt, silenced, NodeSilenced}, d.proves(n)
+		}
+		return deadline{provenAt, proven, NodeProven}, d.proves(n)
+	}
+	return deadline{}, false
+}
+
+// silence returns when a node that stays silent is missed, and when its lease has surely ended.
+func (d *Detector) silence(name string, n *watched) (suspectAt, leaseEnd time.Duration) {
+	longest := d.longest(n)
+	if name == d.former && n.beat.Seq == 0 {
+		end := d.elected + d.timing.FormerDC
+		if longest > d.timing.NodeLease { // FormerDC is too short for a DC that granted longer leases
+			end = d.elected + Stretch(longest)
+		}
+		if d.told {
+			end = min(end, d.answered+Stretch(longest))
+		}
+		if d.fencing {
+			// Fencing does not wait for the end of a lease. The voters that elected this node had not
+			// heard the former DC for the time P, so P of the time D had already passed at the election.
+			return d.elected + d.timing.DetectWithin - d.timing.Promise, end
+		}
+		return end + d.timing.GiveUp, end
+	}
+	restart, last := n.record.Restart, n.last
+	if restart > 0 && n.acknowledged && n.beat.Seq > 0 && n.beat.Record.Restart == 0 {
+		restart, last = 0, max(last, n.cut) // the node has given its restart grant back, even if that is never committed
+	}
+	suspectAt = last + max(d.timing.DetectWithin, Stretch(restart))
+	// An earlier DC may have granted a longer lease until this DC was elected (rule N4). A node that
+	// comes back from a restart grant also keeps a lease of that length.
+	return suspectAt, max(suspectAt, n.cut+Stretch(max(longest, restart)))
+}
+
+// lostAt is when the DC stops waiting for a node. No proof depends on it.
+func (d *Detector) lostAt(n *watched, suspectAt time.Duration) time.Duration {
+	if n.writtenOff || n.seenOff || n.standing == Broken {
+		return suspectAt
+	}
+	return max(suspectAt+n.record.RideOut.Span, n.stopping.until)
+}
+
+// policyDue is when a silent node has surely begun to act on its policy.
+func (d *Detector) policyDue(name string, n *watched) time.Duration {
+	_, leaseEnd := d.silence(name, n)
+	return leaseEnd + Stretch(n.record.RideOut.Span)
+}
+
+// giveUp is the node's give-up bound. A longer one counts as soon as a beat reports it.
+func (d *Detector) giveUp(n *watched) time.Duration {
+	return max(d.timing.GiveUp, n.record.GiveUp, n.beat.Record.GiveUp)
+}
+
+// WriteOff sets whether a node is lost as soon as it is missed: it was lost before this term, is leaving, or is to be fenced anyway.
+func (d *Detector) WriteOff(node string, off bool) {
+	if n := d.nodes[node]; n != nil {
+		n.writtenOff = off
+	}
+}
+
+// SeenOff ends the wait for a suspect node, because its fence device says that it has no power. That is no proof.
+func (d *Detector) SeenOff(node string) {
+	if n := d.nodes[node]; n != nil && n.state.ridesOut() {
+		n.seenOff = true
+	}
+}
+
+// stopNotice is what the DC has heard of a node's stops since the node was last ready.
+type stopNotice struct {
+	limit time.Duration // the stops are late from then on
+	until time.Duration // the node is not fenced before
+}
+
+// hearStopping takes a beat that asks for no lease (rule R5).
+func (d *Detector) hearStopping(now time.Duration, b Beat, n *watched, valid bool) (answer Message, ok bool) {
+	if !d.fencing || n.standing == Broken {
+		return nil, false
+	}
+	if !d.isHeardBy(b) {
+		return Hello{DC: d.dc, Term: d.term}, valid
+	}
+	if n.stopping.limit == 0 {
+		n.stopping.limit = now + max(d.giveUp(n), b.Record.GiveUp) + d.timing.Patience
+	}
+	n.stopping.until = min(now+2*d.timing.DetectWithin, n.stopping.limit)
+	return nil, false
+}
+
+// Presence is what a fencing for silence must know of its target.
+type Presence byte
+
+// The values of Presence.
+const (
+	Absent   Presence = iota
+	Stopping          // it is lost, but says that it is stopping its resources
+	Present           // it is not lost
+)
+
+// Presence says whether a node is still lost.
+func (d *Detector) Presence(now time.Duration, node string) Presence {
+	n := d.nodes[node]
+	switch {
+	case n == nil:
+		return Absent
+	case n.state == ready, n.state.ridesOut():
+		return Present
+	case now < n.stopping.until:
+		return Stopping
+	}
+	return Absent
+}

@@ -1,0 +1,103 @@
+package lease
+
+import (
+	"hash/fnv"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file has the node's side of the second deadline (rules R1 to R3 in DESIGN.md).
+
+// RideOut is the part of a [Record] that says what a node keeps running after the end of its lease, and for how long.
+type RideOut struct {
+	// Supported is false for a node whose release has no second deadline.
+	Supported bool
+	// Span is T: the node's policy is due this long after the end of its lease.
+	Span time.Duration
+	// Quick is the [Primitives.Digest] of what the node stops at the end of its lease all the same.
+	Quick uint64
+}
+
+// Reprieve is a ride-out as the node itself knows it. With the zero value the policy is due at the end of the lease.
+type Reprieve struct {
+	Span  time.Duration
+	Quick Primitives
+}
+
+// stricter returns a reprieve that keeps two promises at once.
+func (r Reprieve) stricter(other Reprieve) Reprieve {
+	return Reprieve{min(r.Span, other.Span), r.Quick.Union(other.Quick)}
+}
+
+// Primitives is a set of ids that can be compared: they are sorted, and separated by spaces.
+type Primitives string
+
+// PrimitivesOf makes a set.
+func PrimitivesOf(ids ...string) Primitives {
+	sorted := slices.Sorted(slices.Values(ids))
+	return Primitives(strings.Join(slices.Compact(sorted), " "))
+}
+
+// Has says whether a primitive, or an instance of one ("web:1"), is in the set.
+func (p Primitives) Has(instance string) bool {
+	primitive, _, _ := strings.Cut(instance, ":")
+	for id := range strings.FieldsSeq(string(p)) {
+		if id == primitive {
+			return true
+		}
+	}
+	return false
+}
+
+// Union returns what is in either set.
+func (p Primitives) Union(other Primitives) Primitives {
+	return PrimitivesOf(strings.Fields(string(p + " " + other))...)
+}
+
+// Digest stands for the set in a beat. It is 0 for the empty set.
+func (p Primitives) Digest() uint64 {
+	if p == "" {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write([]byte(p))
+	return h.Sum64()
+}
+
+// request is the reprieve that a node asks for in its beats.
+type request struct {
+	Reprieve
+	record RideOut
+	since  uint64 // the first beat that carries it
+}
+
+// Request sets the reprieve that the next beats ask for, and says whether that is a change. Where it is stricter than the
+// one in force, it binds the node at once. The rest comes with a grant that says that it is committed (rule R2).
+func (n *NodeLease) Request(r Reprieve) (changed bool) {
+	if n.request.record.Supported && n.request.Reprieve == r {
+		return false
+	}
+	n.request = request{r, RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}, n.seq + 1}
+	n.reprieve = n.reprieve.stricter(r)
+	return true
+}
+
+// AdoptReprieve takes over the one that was in force for an earlier run of the daemon.
+func (n *NodeLease) AdoptReprieve(r Reprieve) {
+	n.Request(r)
+	n.reprieve = r
+}
+
+// confirmReprieve takes a grant's answer to the request.
+func (n *NodeLease) confirmReprieve(g Grant) {
+	switch {
+	case !g.RidesOut:
+		n.reprieve = Reprieve{}
+	case g.Seq >= n.request.since && !g.Interim:
+		n.reprieve = n.request.Reprieve
+	}
+}
+
+// Reprieve is the one in force.
+func (n *NodeLease) Reprieve() Reprieve { return n.reprieve }
