@@ -71,7 +71,7 @@ var options = []Option{
 			return nil
 		}},
 	{"detect-within", "DURATION", lease.DefaultDetectWithin.String(),
-		fmt.Sprintf("The maximum time that a node can go without sending a heartbeat before it is considered lost. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
+		fmt.Sprintf("The maximum time that a node can go without sending a heartbeat before its virtual IPs may move. Fencing and all other resources also wait for the cluster option ride-out. Valid values are %v to %v. All other protocol timings are derived from this setting. \"crm cluster timing\" shows those timings, and also the smallest detect-within that this machine supports. Use the same value on all nodes. To change it while the cluster is running, edit the file and run \"systemctl reload systoled\" on each node, in any order.", lease.MinDetectWithin, lease.MaxDetectWithin),
 		func(c *Config, v string) (err error) {
 			if c.DetectWithin, err = time.ParseDuration(v); err != nil {
 				return errors.New("not a valid duration; use a number and a unit, such as 500ms or 1s")
