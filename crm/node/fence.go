@@ -119,7 +119,7 @@ func (f *fences) whyCancelled(ctx context.Context, target string, boot uint64, h
 	return fencing.Cancelled(why + " before the fence device answered")
 }
 
-// tellOfCancelled writes the events of cancelled fencings. Each waits for a DC, because there is usually none at that moment.
+// tellOfCancelled writes the events of cancelled fencings and of hiccups. Each waits for a DC, because there is usually none at that moment.
 func (f *fences) tellOfCancelled(ctx context.Context) {
 	for told := range f.cancelled.Batches(ctx) {
 		patience := f.clock() + f.timing.Patience // what a branch takes stays on this node

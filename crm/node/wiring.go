@@ -126,19 +126,20 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	electorate := &electorate{self: me, want: cfg.Voters, rules: cfg.rules}
 	n.departure = &departure{self: me, voters: electorate, vote: n.partner, gateway: n.gateway, exec: n.exec, right: n.right, heard: heard,
 		strays: strays{me, n.exec}, hurry: hurry, stop: cfg.Stop, show: cfg.Waiting, ordered: make(chan struct{}, 1), dismissed: make(chan struct{}, 1)}
-	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
+	untold := wake.NewQueue[command.Told]()
 	bound := &bound{self: me, right: n.right, keeper: n.keeper, configured: configured, departure: n.departure, hurry: hurry}
 	n.heart = &heart{self: me, pulses: n.partner, right: n.right, checker: checker, departure: n.departure, rules: cfg.rules, fabric: cfg.Fabric,
 		loaded: n.exec.Loaded, bound: bound.giveUp, unmanaged: func() bool { return unmanaged.only(n.exec.Active()) },
-		requestRideOut: bound.requestRideOut, remember: history.remember,
+		requestRideOut: bound.requestRideOut, remember: untold.Post,
 		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
 		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
 
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0
+	history := &history{self: me, events: recorder, gateway: n.gateway, toRemember: wake.NewQueue[command.Told]()}
 	fences := &fences{self: me, proofs: n.partner, fencer: cfg.Fencer, peers: caller{&http.Client{Transport: slow}}, gateway: n.gateway,
-		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: wake.NewQueue[command.Told]()}
+		configured: configured, heart: n.heart, post: post, tell: n.Tell, remember: history.remember, cancelled: untold}
 	courier := &courier{self: me, rpc: rpc, heard: heard, configured: configured, here: n.intake.acceptAll, post: post,
 		sending: make(chan struct{}, ordersAtOnce)}
 	inputs := &inputs{wake.NewQueue[savedInput](), cfg.Inputs, cfg.Log}

@@ -71,6 +71,13 @@ func (r *Right) Request(reprieve lease.Reprieve, index uint64) {
 // RideOut is the span that is in force.
 func (r *Right) RideOut() time.Duration { return r.look().reprieve.Span }
 
+// RidesOut says that the lease has ended, and that the policy is not due yet.
+func (r *Right) RidesOut() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.expired() && !r.ended()
+}
+
 // UntilDue is how long it is until the policy is due: the rest of the lease, and the ride-out.
 func (r *Right) UntilDue() time.Duration { return max(0, r.look().over-r.cfg.Clock()) }
 
