@@ -20,6 +20,7 @@ func messages() []Message {
 		Grant{DC: "x", Term: 7, Node: "n", Incarnation: 1, Seq: 2, Length: time.Second, Interim: true},
 		Grant{DC: "web-2", Term: 7, Node: "web-1", Incarnation: 3, Seq: 42, Length: 400 * ms},
 		Hello{DC: "web-2", Term: 8},
+		Beat{Node: "web-1", Seq: 42, Stopping: true, Unreached: true},
 		Renew{Leader: "web-2/abc", Term: 8, Sent: hour},
 		Renewed{Voter: "web-1/def", Leader: "web-2/abc", Term: 8, Sent: hour, Commit: 99},
 		Renew{Leader: "web-2/abc", Term: 8, Sent: hour, Lease: 240 * ms},

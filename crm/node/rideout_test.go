@@ -285,3 +285,15 @@ func TestFencedNodeWasNotAskedToLeave(t *testing.T) {
 		}
 	})
 }
+
+func TestMonitorThatOverlapsAHiccup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := patient(t, false)
+		call := "monitor db " + n.name
+		c.world.change(func() { c.world.hang = call }) // its request is lost, and it times out long after the hiccup
+		c.cutFor(3*time.Second, n)
+		c.world.change(func() { c.world.hang = "" })
+		time.Sleep(20 * time.Second)
+		c.unharmed("db", n)
+	})
+}
