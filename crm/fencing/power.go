@@ -3,6 +3,8 @@ package fencing
 import (
 	"context"
 	"slices"
+
+	"systole/resources"
 )
 
 // SeenOff says whether the devices report that a node has no power: all devices of one level, or without levels any device that can fence it.
@@ -24,4 +26,16 @@ func SeenOff(ctx context.Context, s Setup, target string, run Runner) bool {
 		able, _ := f.able(ctx, d)
 		return able && reportsOff(d)
 	})
+}
+
+// SeenOn says whether a device reports that a node has power, and [SeenOff] does not contradict it.
+func SeenOn(ctx context.Context, s Setup, target string, run Runner) bool {
+	on := false
+	noting := func(ctx context.Context, c Call) (resources.Result, string) {
+		res, node := run(ctx, c)
+		on = on || (c.Action == "status" && ok(res))
+		return res, node
+	}
+	off := SeenOff(ctx, s, target, noting)
+	return on && !off
 }

@@ -36,13 +36,19 @@ type Level struct {
 
 // Read finds the setup for a target. online are the nodes that can run a device now, the preferred one first.
 func Read(v *effective.View, target string, online []string) Setup {
+	others := slices.DeleteFunc(slices.Clone(online), func(node string) bool { return node == target })
+	return readFor(v, target, others)
+}
+
+// ReadOwn finds the setup with which a node asks for its own status.
+func ReadOwn(v *effective.View, node string) Setup { return readFor(v, node, []string{node}) }
+
+func readFor(v *effective.View, target string, online []string) Setup {
 	nodes := v.Nodes()
 	s, exact := Setup{Nodes: len(nodes)}, caseMatters(v.Config.Nodes)
 	var runners []effective.Attributes
 	for _, node := range online {
-		if node != target {
-			runners = append(runners, v.Node(node))
-		}
+		runners = append(runners, v.Node(node))
 	}
 	for _, r := range v.Resources() {
 		if r.Agent().Class == resources.ClassStonith && effective.TargetRole(v.Meta(r)) != effective.RoleStopped {

@@ -55,6 +55,12 @@ func (c *cluster) pairWaits() {
 	p := problem.Problem{Kind: problem.PairWaits, Subject: r.Peer, SeenBy: r.Node, Severity: problem.Warning, Handling: problem.NeedsPerson,
 		Summary: fmt.Sprintf("Node %s has lost contact with its peer %s, and is waiting for proof that the peer is off", r.Node, r.Peer),
 		Cause:   r.Sentence(), Nodes: []string{r.Node, r.Peer}, Command: "stonith_admin --confirm " + r.Peer}
+	if r.Facts.RidingOut {
+		p.Summary = fmt.Sprintf("Node %s has lost contact with its peer %s, and is waiting for it to return", r.Node, r.Peer)
+		p.Handling, p.Command = problem.Recovering, ""
+		c.add(p)
+		return
+	}
 	if r.Replaced() {
 		p.Summary, p.Command = fmt.Sprintf("Node %s runs nothing, because %s has continued without it", r.Node, r.Peer), ""
 	}

@@ -98,6 +98,9 @@ func derive(d time.Duration) Timing {
 // TCP, or a slow write to its disk.
 const busy = 5 * time.Second
 
+// StallPatience takes the place of Patience for a node that says that its disk stalls. A SAN may need that long to change its path.
+const StallPatience = time.Minute
+
 // CheckWithin is how long a check of a node may take; see [Health.Due].
 func (t Timing) CheckWithin() time.Duration { return t.Patience / 2 }
 

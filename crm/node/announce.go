@@ -58,7 +58,7 @@ func (l *lookout) run(ctx context.Context) {
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.view.name })
 	var last verdict
 	for w := following; wake.Sleep(ctx, announceEvery); {
-		if l.view.right.RidesOut() { // a hiccup wakes nobody
+		if l.view.right.RidesOut() || l.view.regime().RidingOut { // a hiccup wakes nobody
 			continue
 		}
 		if now := l.watch(); now != w {

@@ -74,6 +74,8 @@ type heart struct {
 	nodes    []string      // configured, this one included
 	expected map[string]expectation
 	withheld map[string]int // by node: how many callers keep it from getting a lease
+
+	peerSuspect bool // the controller of a branch has not been told yet that the peer is lost
 }
 
 // expectation is what the detector was last told about a node.
@@ -333,6 +335,9 @@ func (h *heart) follow() {
 	if h.detector == nil {
 		h.beginTerm(now)
 	}
+	if h.peerSuspect {
+		h.missPeer()
+	}
 }
 
 // beginTerm begins a term as DC: it starts to watch all nodes and asks each for a beat at once.
@@ -355,7 +360,12 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.learn()
 	h.post(controller.Elected{Term: h.term, UUID: termUUID(), CIB: h.snap.CIB, Index: h.snap.Index, Apart: h.dc.Apart})
 	h.beat()
-	if h.dc.Apart {
+	h.peerSuspect = h.dc.Apart && h.regime().RidingOut
+	switch {
+	case h.peerSuspect:
+		h.post(controller.NodeSuspect{Node: h.regime().Needed})
+		return
+	case h.dc.Apart:
 		h.post(controller.NodeLost{Node: h.regime().Needed})
 		return
 	}

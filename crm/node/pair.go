@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -96,11 +97,40 @@ func (n *Node) connectPair(marks partner.Marks, post func(controller.Event), hur
 			}
 			return nil
 		},
-		Post:  post,
-		Hurry: func() { wake.Nudge(hurry) },
-		Tell:  n.pairNews.Post,
+		AwaitOff:   func(ctx context.Context, node string) bool { return n.api.fences.awaitOff(ctx, node) },
+		SeenOn:     func(ctx context.Context) bool { return n.api.fences.seenOn(ctx) },
+		TellHiccup: n.tellPairHiccup,
+		Post:       post,
+		Hurry:      func() { wake.Nudge(hurry) },
+		Tell:       n.pairNews.Post,
 	})
 	n.regime, n.known = n.partner.Regime, n.partner.Known
+}
+
+// seenOn asks the devices that may run on this node whether it has power.
+func (f *fences) seenOn(ctx context.Context) bool {
+	var setup fencing.Setup
+	f.configured.with(f.lastKnown(), func(v *effective.View) { setup = fencing.ReadOwn(v, f.name) })
+	return fencing.SeenOn(ctx, setup.ByPower(), f.name, f.turns.Around(f.run))
+}
+
+// tellPairHiccup never waits. The event is written when the two have a DC again.
+func (n *Node) tellPairHiccup(peer string, h pair.Hiccup) {
+	told := hiccup(peer, h.Length, h.RideOut)
+	if h.Mutual {
+		told.Nodes = []string{n.name, peer}
+		told.Text = fmt.Sprintf("Nodes %s and %s were out of contact for %.1f s and reconnected in time (ride-out is %v)", n.name, peer, h.Length.Seconds(), h.RideOut)
+	}
+	n.api.fences.cancelled.Post(told)
+}
+
+// missPeer tells the controller of a branch that the peer is lost, once that is no hiccup any more.
+func (h *heart) missPeer() {
+	r := h.regime()
+	if !r.RidingOut && r.Scope != nil {
+		h.peerSuspect = false
+		h.post(controller.NodeLost{Node: r.Needed})
+	}
 }
 
 func (n *Node) runPair(ctx context.Context) { n.partner.Run(ctx) }

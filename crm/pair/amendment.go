@@ -94,7 +94,7 @@ func (s Scope) controls(d dependencies, a Amendment, made Amendments) error {
 		here = promoted
 		role = "promoted"
 	}
-	maps.Copy(here, d.movable(s.Takes, s.Self))
+	maps.Copy(here, s.movable(d))
 	if !slices.ContainsFunc(division.PrimitivesIn(r.Resource), func(id string) bool { return here[id] }) {
 		return fmt.Errorf("%s was not %s on %s when the nodes lost contact", a.Resource, role, s.Self)
 	}

@@ -14,6 +14,8 @@ type Duties struct {
 	Look, Rehearse bool
 	// Fence asks for one attempt to fence the peer, and for calling it off when it is no longer set.
 	Fence bool
+	// AskPower asks for [Power].
+	AskPower bool
 	// Meet asks for talks with the peer, Knock for finding out whether it still accepts this machine.
 	Meet, Knock bool
 	// Forget asks for the end of being dirty (rule P9).

@@ -2,6 +2,7 @@ package pair
 
 import (
 	"maps"
+	"math"
 	"time"
 
 	"systole/crm/lease"
@@ -17,6 +18,8 @@ type Ear struct {
 	outlived uint64
 	// told has each standing that may be the last one that the peer has heard, with the last pulse that had it.
 	told map[Standing]Stamp
+	// timed is a pulse whose echo is awaited, echoed the last such pulse that has had one.
+	timed, echoed sending
 
 	// Last is the newest pulse of the peer.
 	Last   Pulse
@@ -25,6 +28,15 @@ type Ear struct {
 	other  time.Duration // when another datagram last came
 	plain  time.Duration // since when a run of the peer has sent datagrams, but no pulse; 0 if none has
 }
+
+// sending says when a pulse was sent. The zero value is no pulse.
+type sending struct {
+	Stamp
+	at time.Duration
+}
+
+// neverHeard is [Hearing.Unheard] before the first echo.
+const neverHeard time.Duration = math.MaxInt64
 
 // NewEar makes the ear of a run. The peer counts as heard at its start.
 func NewEar(t lease.Timing, incarnation uint64, now time.Duration) Ear {
@@ -38,6 +50,12 @@ func (e *Ear) Next(now time.Duration, p Pulse) Pulse {
 		e.floor.Seq = e.own.Seq + 1
 	}
 	e.told[p.Standing] = e.own
+	switch {
+	case p.State == Isolated: // the peer takes over although it hears this one
+		e.timed = sending{}
+	case e.timed.Seq == 0:
+		e.timed = sending{e.own, now}
+	}
 	p.Stamp, p.Deaf = e.own, now-e.pulsed
 	return p
 }
@@ -58,6 +76,10 @@ func (e *Ear) Hear(now time.Duration, p Pulse) {
 	if e.own.before(p.Echo) { // this machine has been set back, and the peer would take its pulses for late ones
 		e.own = p.Echo
 		e.floor = Stamp{e.own.Incarnation, e.own.Seq + 1}
+	}
+	if e.timed.Seq > 0 && !p.Echo.before(e.timed.Stamp) {
+		e.echoed = e.timed
+		e.timed = sending{}
 	}
 	maps.DeleteFunc(e.told, func(_ Standing, last Stamp) bool { return last.before(p.Echo) })
 }
@@ -96,6 +118,8 @@ type Hearing struct {
 	Contact Contact
 	// Lasts is how long the two stay in touch unless another pulse comes.
 	Lasts time.Duration
+	// Unheard is the age of a pulse that the peer is known to have heard (rule P17). Unlike the contact, it includes a pause of this machine.
+	Unheard time.Duration
 	// Heard is the peer's newest pulse; zero before the first.
 	Heard          Pulse
 	Current, Older bool
@@ -114,6 +138,10 @@ func (e *Ear) Hearing(now, grace time.Duration, n Names) Hearing {
 		Older:    e.plain > 0 && e.other-e.plain > e.timing.DetectWithin*3/4,
 		Outlived: e.outlived,
 		Order:    e.order(n),
+		Unheard:  neverHeard,
+	}
+	if e.echoed.Seq > 0 {
+		h.Unheard = now - e.echoed.at
 	}
 	switch {
 	case h.Lasts > 0:
@@ -126,14 +154,21 @@ func (e *Ear) Hearing(now, grace time.Duration, n Names) Hearing {
 
 // order is sure if it is the same whichever pulse the peer has heard last. A daemon that has never heard its peer goes second.
 func (e *Ear) order(n Names) (order Order) {
+	longest := e.Last.RideOut
+	for own := range e.told {
+		longest = max(longest, own.RideOut)
+	}
 	if e.Last.Seq == 0 {
-		return order
+		return Order{RideOut: longest}
 	}
 	first := true
 	for own := range e.told {
 		other := n.order(own, e.Last.Standing)
+		if e.Last.Brief {
+			other.RideOut = 0
+		}
 		if !first && other != order {
-			return Order{Unsure: true, Opens: n.lower()}
+			return Order{Unsure: true, Opens: n.lower(), RideOut: longest}
 		}
 		order, first = other, false
 	}

@@ -80,6 +80,12 @@ type Facts struct {
 	Spared bool
 	// Outclaimed says that somebody else answers for an address of this machine, which must give way.
 	Outclaimed bool
+	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).
+	Limit Limit
+	// DiskStalls says that a write that hangs is being waited for (rule P18).
+	DiskStalls bool
+	// RidingOut says that the parting may still turn out to be a hiccup, so that nobody is alerted. Unnoticed says that it has just ended so.
+	RidingOut, Unnoticed bool
 
 	Without Rule // for tests
 }
@@ -117,12 +123,16 @@ func (f Facts) proven() bool {
 	return accepts && (f.Fenced || f.peerIs(Resigned))
 }
 
+// peerIsOut says that the peer is silent, or is heard to give up.
+func (f Facts) peerIsOut() bool {
+	return f.Contact == Silent || (f.Contact == OneWay && f.Peer == Isolated)
+}
+
 // MayTake is rule P7.
 func (f Facts) MayTake() bool {
-	peerIsOut := f.Contact == Silent || (f.Contact == OneWay && f.Peer == Isolated)
 	connected := f.TieBreaker == Answered && !f.NoCarrier
 	vacant := f.Addresses == Unanswered || f.Without == AskTheWire
-	return f.Takeover > Nothing && peerIsOut && connected && vacant
+	return f.Takeover > Nothing && f.peerIsOut() && connected && vacant
 }
 
 // mayResume is rule P11. Of two only voters that hear each other, one is overruled first.

@@ -32,7 +32,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 	stranded := d.Colocated.From(hidden)
 	maps.Copy(hidden, s.inTheWayHere(c, d, givenUp))
 
-	startable := d.within(s.Takes)
+	startable := s.limited(d.View, d.within(s.Takes))
 	meta := map[string][2]string{}
 	constraints := cmp.Or(c.Section("constraints"), cib.New("constraints"))
 	for _, id := range division.PrimitivesIn(d.View.Config.Resources...) {
@@ -69,7 +69,7 @@ func (s Scope) Input(c *cib.CIB, now time.Time) *cib.CIB {
 // inTheWayOnPeer returns the peer's resources that depend on one of this machine. The scheduler would wait for ever for them to stop.
 func (s Scope) inTheWayOnPeer(c *cib.CIB, d dependencies) ids {
 	here, _ := s.primitives(d.View)
-	maps.Copy(here, d.movable(s.Takes, s.Self))
+	maps.Copy(here, s.movable(d))
 	dependents, there := d.Dependents.From(here), mayRun(c, d.View, s.Peer)
 	return d.Where(func(r effective.Resource) bool {
 		_, cloned := d.View.Cloned(r)

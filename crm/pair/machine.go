@@ -22,6 +22,8 @@ type Observation struct {
 	// Applied and LastIndex are places in the log. Committed says that all of it is known to be committed.
 	Applied, LastIndex uint64
 	Committed          bool
+	// WriteAge is how long the oldest unfinished write to the disk has taken.
+	WriteAge time.Duration
 
 	// Leased says that a DC has granted a lease, for this Policy. MustSettle says that the end of the last one is not carried out yet.
 	Leased, MustSettle bool
@@ -45,6 +47,7 @@ type Observation struct {
 	PeerBoot uint64
 	// AttemptEnded says that the attempt of [Duties.Fence] is over, DeviceBusy that any fencing of the peer is running here.
 	AttemptEnded, DeviceBusy bool
+	Power                    Power
 }
 
 // Source is who says that the peer is off.
@@ -73,6 +76,10 @@ type Decision struct {
 	Ripe bool
 	// FenceWithin is how soon an attempt to fence must reach the device; after that the turn is too far gone.
 	FenceWithin time.Duration
+	// Curfew is for [Duties.Hold].
+	Curfew Curfew
+	// Hiccup is one to report now, unless its length is 0.
+	Hiccup Hiccup
 	// Announce asks for telling the network again that the addresses are here.
 	Announce bool
 	// Waited is History.Waited if the machine goes alone now. Shared is the new History.Shared.
@@ -103,6 +110,7 @@ type Machine struct {
 	state    State
 	peer     State // as last heard
 	standing Standing
+	peerBoot uint64 // when the two parted
 	compared bool
 	parted   time.Duration // for how long it has been secluded
 
@@ -112,7 +120,10 @@ type Machine struct {
 	firstLease  countdown     // a DC that has waited for the end of being dirty may grant one
 	stalled     time.Duration // for how long the shared log has not worked
 	applied     uint64        // its index when it last did
+	ordered     countdown     // the peer's silence may be the work of a fencing that was ordered
 
+	disk     diskStall
+	parting  parting
 	takeover takeover
 	race     race
 }
@@ -131,6 +142,7 @@ func bootWait(t lease.Timing) time.Duration { return max(3*time.Second, 2*t.Dete
 func (m *Machine) Greeting(o Observation) Pulse {
 	p := m.pulse(o)
 	p.Standing = o.Runs
+	p.RideOut = o.Promise.RideOut.Span
 	p.Echo = Stamp{} // it has acted on nothing
 	if p.State == Unpaired {
 		p.State = Newcomer
@@ -154,14 +166,27 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	if !was.Secluded() {
 		m.standing = o.Runs
 		m.standing.HasThirdHost = len(o.Settings.TieBreakers) > 0 || (o.Links > 1 && o.Rehearsal.Neighbour == Answered)
+		m.standing.RideOut = o.Promise.RideOut.Span
+		m.peerBoot = o.PeerBoot
+		m.ordered.run(elapsed, o.DeviceBusy, 2*m.timing.DetectWithin)
 		m.race = newRace()
+		m.race.ordered = !m.ordered.over()
 		m.parted, elapsed = 0, 0
 	}
 	m.parted += elapsed
-	f.Due = m.race.step(elapsed, m.state.mayFence(f), o, *m.timing)
+	if o.PeerBoot > m.peerBoot { // it is not armed, so it takes no turns
+		o.Order.RideOut = 0
+	}
+	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
+	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls, o, *m.timing)
 
 	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
+	d.Duties.AskPower = m.race.riding && m.state.mayFence(f) && f.Contact == Silent && !f.Due
+	d.Curfew = m.state.curfew(o, *m.timing)
+	moved := f.Limit.OnlyQuick && o.Promise.RideOut.Quick != 0 && o.Runs.Weight != m.standing.Weight
+	m.parting.follow(elapsed, was, moved, o, &d, *m.timing)
+	d.Pulse.RidingOut = d.Facts.RidingOut
 	if !f.Armed {
 		d.Waited = afterABoot
 	}
@@ -190,7 +215,8 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 	if works || !shouldWork {
 		m.stalled, m.applied = 0, o.Applied
 	}
-	f.Stuck = m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
+	f.DiskStalls = m.disk.excuses(elapsed, works, o, *m.timing)
+	f.Stuck = !f.DiskStalls && m.stalled > m.timing.Patience+lease.Stretch(o.PeerPromise.Restart)
 }
 
 // judgePeer weighs what the peer says, and what others say of it.
@@ -221,6 +247,6 @@ func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
 func (m *Machine) pulse(o Observation) Pulse {
 	return Pulse{
 		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
-		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, Echo: o.Heard.Stamp,
+		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Echo: o.Heard.Stamp,
 	}
 }

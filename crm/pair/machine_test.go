@@ -120,7 +120,7 @@ func TestWeight(t *testing.T) {
 
 // The standings of both change twice, and any of the pulses is lost.
 func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
-	standings := []Standing{{}, {HasThirdHost: true}, {Weight: Weight{0, 1}}, {Weight{0, 2}, true, true}}
+	standings := []Standing{{}, {HasThirdHost: true, RideOut: time.Second}, {Weight: Weight{0, 1}}, {Weight{0, 2}, true, true, 0}}
 	sure := 0
 	for story := range 1 << 16 {
 		draw := func(n int) int {
@@ -142,6 +142,9 @@ func TestTwoThatAreSureAgreeOnTheOrder(t *testing.T) {
 		}
 		if !a.Unsure && !b.Unsure {
 			sure++
+		}
+		if !a.Unsure && a.RideOut > b.RideOut || !b.Unsure && b.RideOut > a.RideOut {
+			t.Fatalf("one that is sure begins later than the other expects: %+v", ears)
 		}
 	}
 	if sure == 0 {

@@ -20,6 +20,9 @@ const (
 	inOrder  = "crm/pair.TestEveryOrderOfEvents"
 	whoFirst = "crm/pair.TestWhoFencesWhen"
 	survives = "crm/pair.TestWhoSurvives"
+	riding   = "crm/pair.TestEveryStoryWithARideOut"
+	hiccups  = "crm/pair.TestHiccupsDoNoHarm"
+	fencesAt = "crm/pair.TestWhoFencesWhenWithARideOut"
 )
 
 var mutants = []mutant{
@@ -33,7 +36,7 @@ var mutants = []mutant{
 	{"signs need no third host", "race.go", " && o.Survey.Neighbour == Answered", "", survives},
 	{"a carrier does not count", "race.go", "wait += t.round()", "", survives},
 	{"there is no truce", "race.go", "case !may, !r.truce.over():", "case !may:", whoFirst},
-	{"there are no turns", "race.go", " && t.open(r.phase, o.Order)", "", inTime},
+	{"there are no turns", "race.go", " && t.open(phase, o.Order)", "", inTime},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
 	{"devices have no delay", "race.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
 	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/pair.TestTwoThatAreSureAgreeOnTheOrder"},
@@ -58,6 +61,23 @@ var mutants = []mutant{
 	{"nobody is invited", "state.go", "&& f.PeerReturns", "&& false", "crm/pair.TestAddressStaysWhenTheOnlyVoterBoots"},
 	{"histories are not compared", "history.go", "h.Fork != 0 && h.Fork < peer.Shared", "false", inTime},
 	{"the time of day decides", "history.go", "case its.Brief:", "case true:", "crm/pair.TestWhoIsOverruled"},
+
+	{"the turns begin at once", "race.go", "span := o.Order.RideOut", "span := time.Duration(0)", hiccups},
+	{"each has its own ride-out", "race.go", "max(own.RideOut, its.RideOut)", "own.RideOut", riding},
+	{"a pause leaves it sure", "race.go", "r.overslept || ", "", riding},
+	{"any status is believed", "race.go", " && (o.Order.Opens || o.Power.SelfOn)", "", riding},
+	{"an early attempt may be late", "race.go", "left > t.own-t.opening", "left > 0", riding},
+	{"a new boot is waited for", "machine.go", "o.PeerBoot > m.peerBoot", "false", fencesAt},
+	{"an order is forgotten", "race.go", "credible || ordered", "credible", fencesAt},
+	{"all is given up at once", "takeover.go", "o.keepsFor(t) == 0", "true", hiccups},
+	{"an echo brings back what was given up", "takeover.go", "k.cedesAll || ", "", riding},
+	{"all addresses are taken at once", "takeover.go", "k.out == o.leavesFor()", "true", hiccups},
+	{"data is taken during the ride-out", "takeover.go", " + o.leavesFor()", "", "crm/pair.TestWhenDataIsTaken"},
+	{"digests are not compared", "scope.go", "quick.Digest() != s.PeersQuick", "false", "crm/pair.TestOnlyQuickResourcesMoveAtOnce"},
+	{"an isolated machine's echo counts", "ear.go", "case p.State == Isolated:", "case false:", "crm/pair.TestUnheard"},
+	{"there is no curfew", "rideout.go", "Set: true", "Set: false", "crm/node.TestPairDaemonDiesWhileIsolated"},
+	{"a disk may not stall", "machine.go", "!f.DiskStalls && m.stalled", "m.stalled", "crm/pair.TestStalledDisk"},
+	{"a disk may stall for ever", "rideout.go", " && s.lasted < lease.StallPatience", "", "crm/pair.TestStalledDisk"},
 }
 
 // source returns the mutant's version of its file.

@@ -25,7 +25,9 @@ type Pulse struct {
 	Busy, Dirty bool
 	// NoTieBreaker says that none answered the sender while the two were together.
 	NoTieBreaker bool
-	History      History
+	// DiskHangs says that a write of the sender is overdue. RidingOut is [Facts.RidingOut].
+	DiskHangs, RidingOut bool
+	History              History
 	// Since is when the sender last went alone, in Unix nanoseconds. Only release 1.0.0 goes by it.
 	Since uint64
 	// Echo is the newest pulse that the sender has heard and acted on, Deaf how long ago that came.
@@ -51,6 +53,8 @@ type Tail struct {
 	State                                        State
 	HasAddress, HasThirdHost, Busy, NoTieBreaker bool
 	History                                      History
+	RideOut                                      time.Duration
+	DiskHangs, RidingOut                         bool
 }
 
 // Split takes a pulse apart for sending.
@@ -62,7 +66,7 @@ func (p Pulse) Split() (Head, Tail) {
 	case Removed:
 		head.State = Overruled
 	}
-	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History}
+	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History, p.RideOut, p.DiskHangs, p.RidingOut}
 }
 
 // Join undoes [Pulse.Split]. tail is nil if none has come.
@@ -74,7 +78,8 @@ func (h Head) Join(tail *Tail) Pulse {
 	if tail.State < states { // a later release has more
 		p.State = tail.State
 	}
-	p.Standing = Standing{h.Weight, tail.HasAddress, tail.HasThirdHost}
+	p.Standing = Standing{h.Weight, tail.HasAddress, tail.HasThirdHost, max(0, tail.RideOut)}
+	p.DiskHangs, p.RidingOut = tail.DiskHangs, tail.RidingOut
 	p.Busy, p.NoTieBreaker = tail.Busy, tail.NoTieBreaker
 	p.History = tail.History
 	return p

@@ -9,7 +9,7 @@ import (
 	"systole/resources"
 )
 
-// This file decides when a machine fences. The two take turns, so that they never switch each other off (rule P13).
+// This file decides when a machine fences. The two take turns, so that they never switch each other off (rules P13, P15 and P16).
 
 // Names are those of a machine and its peer.
 type Names struct{ Self, Peer string }
@@ -29,6 +29,8 @@ type Standing struct {
 	Weight
 	// HasAddress says that the machine holds a virtual IP, HasThirdHost that it can test its own network.
 	HasAddress, HasThirdHost bool
+	// RideOut is the span in its record.
+	RideOut time.Duration
 }
 
 // Add counts an active resource. Fence devices do not count, because any node can use them.
@@ -51,14 +53,17 @@ type Order struct {
 	Opens bool
 	// Unsure says that the peer may count otherwise, because it has not confirmed this machine's last standing.
 	Unsure bool
+	// RideOut is how long after the loss of contact the turns begin; if Unsure, the longest that the peer may go by.
+	RideOut time.Duration
 }
 
 // order gives the first turn to the lighter machine if that could see signs of the heavier one's death.
 func (n Names) order(own, its Standing) Order {
+	rideOut := max(own.RideOut, its.RideOut)
 	if n.heavier(own.Weight, its.Weight) {
-		return Order{Heavier: true, Opens: !own.HasAddress || !its.HasThirdHost}
+		return Order{Heavier: true, Opens: !own.HasAddress || !its.HasThirdHost, RideOut: rideOut}
 	}
-	return Order{Opens: its.HasAddress && own.HasThirdHost}
+	return Order{Opens: its.HasAddress && own.HasThirdHost, RideOut: rideOut}
 }
 
 // peerLooksDead needs a third host, because a machine that is cut off sees the same silence.
@@ -87,6 +92,22 @@ func (t turns) open(phase time.Duration, o Order) bool {
 		phase -= t.peers
 	}
 	return 0 <= phase && phase < t.opening
+}
+
+// shifted returns the moment of the round if the turns begin later.
+func (t turns) shifted(phase, by time.Duration) time.Duration {
+	return (phase + t.round() - by%t.round()) % t.round()
+}
+
+// Power is what the fence devices have reported since the peer fell silent. It is no proof.
+type Power struct{ PeerOff, SelfOn bool }
+
+// early is rule P16. left is the time until the first turn.
+func (t turns) early(left time.Duration, ordered bool, o Observation) bool {
+	lifeless := o.Contact == Silent && o.Survey.Addresses == Unanswered && !o.Survey.NoCarrier
+	credible := o.Power.PeerOff && (o.Order.Opens || o.Power.SelfOn)
+	endsInTime := o.Order.Opens || left > t.own-t.opening
+	return lifeless && !o.Order.Unsure && endsInTime && (credible || ordered)
 }
 
 // unsureRounds is longer than any machine waits that is sure of the order.
@@ -125,23 +146,52 @@ type race struct {
 	// glimpsed says that a silent peer was heard again. If it falls silent before it says that it has heard the answer, nobody knows whether it
 	// was in touch, and counts the turns from then.
 	glimpsed bool
+	// overslept says that this machine has noticed the loss of contact much later than its peer.
+	overslept bool
+
+	lost   bool          // the contact, at some time; two that part for another reason have no ride-out
+	ridden time.Duration // how much of the ride-out has passed
+	riding bool
+	// ordered says that the peer was being fenced on an order when the two parted.
+	ordered bool
 }
 
 // newRace begins with a truce only if the two are in touch.
 func newRace() race { return race{contact: OneWay} }
 
+// advance lets time pass. It returns what is left of the ride-out, and the moment of the round.
+func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
+	t := o.Settings.turns(timing)
+	span := o.Order.RideOut
+	if o.Contact != InTouch && (r.contact == InTouch || !r.lost) { // the peer notices that at the same time
+		r.phase, r.allowed, r.ridden, elapsed = 0, 0, 0, 0
+		r.lost = true
+		late := o.Unheard - o.missedAfter(timing) - timing.Heartbeat // an echo takes some beats
+		r.overslept = span > 0 && o.Unheard != neverHeard && late > t.opening
+	}
+	if !r.lost {
+		span = 0
+	}
+	waited := min(elapsed, max(0, span-r.ridden))
+	r.ridden += waited
+	r.allowed = min(r.allowed+elapsed-waited, unsureRounds*t.round())
+	r.phase = (r.phase + elapsed) % t.round()
+	if o.Order.Unsure { // so may the peer be, with another span
+		return span - r.ridden, r.phase
+	}
+	return span - r.ridden, t.shifted(r.phase, span)
+}
+
 // step says whether an attempt to fence is to run. may says that only the time speaks against it.
 func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease.Timing) bool {
 	t := o.Settings.turns(timing)
-	r.phase = (r.phase + elapsed) % t.round()
-	r.allowed = min(r.allowed+elapsed, unsureRounds*t.round())
-	if r.contact == InTouch && o.Contact != InTouch { // the peer notices that at the same time
-		r.phase, r.allowed = 0, 0
-	}
+	left, phase := r.advance(elapsed, o, timing)
+	r.riding = left > 0
 	if o.Contact > r.contact {
 		r.glimpsed = o.Contact == OneWay
+		r.ordered = false
 	}
-	if r.glimpsed && o.Contact == Silent {
+	if r.overslept || (r.glimpsed && o.Contact == Silent) {
 		o.Order.Unsure = true
 	}
 	networkIsBack := o.Contact > r.contact || (r.noCarrier && !o.Survey.NoCarrier)
@@ -158,7 +208,9 @@ func (r *race) step(elapsed time.Duration, may bool, o Observation, timing lease
 	switch {
 	case !may, !r.truce.over():
 		r.fencing, r.allowed = false, 0
-	case ready && r.allowed >= t.headStart(o) && t.open(r.phase, o.Order):
+	case r.riding:
+		r.fencing = r.fencing || (ready && t.early(left, r.ordered, o))
+	case ready && r.allowed >= t.headStart(o) && t.open(phase, o.Order):
 		r.fencing = true
 	}
 	return r.fencing

@@ -18,6 +18,8 @@ type Regime struct {
 	Scope *Scope
 	// Waits says that it goes on only with another node, or with proof that that node is off.
 	Waits bool
+	// RidingOut says that the other node may be back in a moment, so that nobody is alerted yet.
+	RidingOut bool
 	// RefusesChanges says that no change of the configuration can be made until then.
 	RefusesChanges bool
 	// Needed is the node without which the log does not work; only cutting its power is proof. Resigned is one that has given its vote back.
@@ -38,6 +40,7 @@ func (d Decision) Regime(report Report, scope *Scope, dirty, peerDirty bool) Reg
 		Scope:          scope,
 		Waits:          s != Unpaired && Waits(report.Shown()),
 		RefusesChanges: s.Apart() || s.ousted() || (s == Listening && d.Facts.Forsaken()),
+		RidingOut:      d.Facts.RidingOut,
 		Report:         report,
 	}
 	if d.Facts.Seat != NoPair && !s.leads() {

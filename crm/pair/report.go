@@ -53,7 +53,7 @@ func (r Report) Shown() string {
 		return ShownJoining
 	case s.Sole():
 		return ShownAlone
-	case s == Provisional:
+	case s == Provisional && !r.Facts.RidingOut:
 		return ShownProvisional
 	case s == Resigning || s == Resigned:
 		return ShownLeaving
@@ -67,7 +67,12 @@ func Waits(shown string) bool { return shown == ShownWaiting || shown == ShownPr
 // News says whether what has changed since a decision is worth an event and an alert.
 func (r Report) News(before Decision) bool {
 	was := before.State
-	if r.State == was {
+	switch {
+	case r.Facts.RidingOut, r.Facts.Unnoticed:
+		return false
+	case before.Facts.RidingOut && r.State.Apart():
+		return r.Facts.Contact != InTouch || r.Facts.Talk == Unreached
+	case r.State == was:
 		booted := was == Newcomer || was == Listening
 		return booted && r.Facts.Forsaken() && !before.Facts.Forsaken()
 	}
@@ -92,7 +97,7 @@ func (r Report) Trouble() bool {
 	case ShownJoining:
 		return r.Facts.Stuck
 	}
-	return !r.Facts.peerIs(Resigned)
+	return !r.Facts.peerIs(Resigned) && !r.Facts.RidingOut
 }
 
 // Replaced says that the peer is known to run without this machine, so that nobody must confirm that it is off.
@@ -102,7 +107,7 @@ func (r Report) Replaced() bool {
 
 // ByItself says whether a machine that waits will go on without a person.
 func (r Report) ByItself() bool {
-	return r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
+	return r.Facts.RidingOut || r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
 }
 
 // Sentence says where the pair stands, and what happens next or what a person can do.
@@ -137,6 +142,8 @@ func (r Report) Sentence() string {
 		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " + joinAgain
 	case s.Sole():
 		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
+	case s.Apart() && f.RidingOut:
+		text = "%[1]s has lost contact with %[2]s, and is waiting for it to return within ride-out. Meanwhile, %[1]s refuses configuration changes."
 	case s == Provisional:
 		text = "%[1]s is running alone, and has no proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:

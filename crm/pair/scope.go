@@ -1,12 +1,14 @@
 package pair
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/division"
 	"systole/crm/effective"
 	"systole/crm/harm"
 	"systole/resources"
@@ -23,18 +25,40 @@ type Scope struct {
 	Takes, GivesUp Reach
 	// Contested says that another host has answered for one of its addresses, so it gives up even those that the peer should not have taken.
 	Contested bool
+	Limit
 }
+
+// Limit narrows what a machine takes or gives up during the ride-out.
+type Limit struct {
+	OnlyQuick bool
+	// PeersQuick is the digest in the peer's record. Nothing is taken from a peer that goes by other quick resources.
+	PeersQuick uint64
+}
+
+// limited returns those of some primitives that may change machines now.
+func (s Scope) limited(v *effective.View, some ids) ids {
+	if !s.OnlyQuick {
+		return some
+	}
+	quick := division.Reprieve(v, division.Pair).Quick
+	disputed := s.Takes > Nothing && quick.Digest() != s.PeersQuick
+	maps.DeleteFunc(some, func(id string, _ bool) bool { return disputed || !quick.Has(id) })
+	return some
+}
+
+// movable returns the primitives that this machine takes.
+func (s Scope) movable(d dependencies) ids { return s.limited(d.View, d.movable(s.Takes, s.Self)) }
 
 // Scope returns the scope that follows an earlier one in a state. ripe says that the peer's give-up bound is over.
 func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
 	contested := base.Contested || f.Outclaimed
-	base = Scope{Self: base.Self, Peer: base.Peer, Own: base.Own}
+	base = Scope{Self: base.Self, Peer: base.Peer, Own: base.Own, Limit: f.Limit}
 	switch {
 	case s == Provisional && f.Armed && ripe:
 		base.Takes = f.Takeover
 	case s == Provisional:
 		base.Takes = min(f.Takeover, Addresses)
-	case s == Isolated || s == Yielded:
+	case s.givesUp():
 		base.GivesUp = f.Takeover
 		base.Contested = contested
 	}
@@ -64,12 +88,13 @@ func (s Scope) Allows(v *effective.View, op resources.Op) bool {
 	case !configured, s.GivesUp.Covers(v, r) && s.givenUp(readDependencies(v))[r.ID]:
 		return false
 	}
-	return s.Takes.Covers(v, r) || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
+	takes := s.Takes.Covers(v, r) && s.limited(v, ids{r.ID: true})[r.ID]
+	return takes || own && (op.Action == resources.ActionStart || promoted && op.Action == resources.ActionPromote)
 }
 
 // Taken lists the resources that the peer may run according to the CIB, and that this machine takes.
 func (s Scope) Taken(c *cib.CIB, v *effective.View) []string {
-	movable := readDependencies(v).movable(s.Takes, s.Self)
+	movable := s.movable(readDependencies(v))
 	return slices.DeleteFunc(command.RecordOf(c, s.Peer).MayRun(), func(id string) bool {
 		r, configured := v.Resource(id)
 		return !configured || !movable[r.ID]
@@ -89,10 +114,11 @@ func (s Scope) Take(c *cib.CIB, now time.Time) command.Entry {
 // givenUp returns the primitives that must not run here.
 func (s Scope) givenUp(d dependencies) ids {
 	ceded := d.ceded(s.GivesUp, s.Peer)
-	return d.Where(func(r effective.Resource) bool {
+	all := d.Where(func(r effective.Resource) bool {
 		contested := s.Contested && harm.Of(r.Agent()) == harm.Address && s.GivesUp.Covers(d.View, r)
 		return ceded[r.ID] || contested
 	})
+	return s.limited(d.View, all)
 }
 
 // primitives returns those of which an instance is this machine's own, and those of which it had a promoted one.

@@ -26,6 +26,8 @@ type layout struct {
 	deviceDelay [2]time.Duration // before each machine's attempt reaches the device
 	deviceTime  time.Duration    // from then until the power goes, whatever happens meanwhile
 	active      int              // the machine that has the site at first
+	rideOut     [2]time.Duration // in each machine's record
+	quick       bool             // the address
 }
 
 // port is the state of a machine's network card, which carries all its links.
@@ -72,6 +74,8 @@ type session struct {
 	proof               Source
 	attempt             time.Duration // for how long it has been fencing
 	attemptEnded        bool
+	unheard             time.Duration
+	pause, slept        time.Duration // how long it will stand still, and how far its clock will have moved then
 	runs, own           [database + 1]bool
 }
 
@@ -83,6 +87,8 @@ type site struct {
 	segregated  bool // both reach the gateway, but no frame passes between them
 	gatewayMute bool // it drops pings
 	devicesFail bool
+	saysOff     [2]bool // the devices' status, even of a machine that is on
+	drifted     bool    // a clock has stood still
 	maintenance bool
 	snapshot    disk // of the active machine
 	excused     bool // something has happened after which docs/safety.md allows the database to run twice
@@ -104,8 +110,14 @@ func (s *site) boot(i int) {
 	h := &s.hosts[i]
 	machine, first := Start(coarse, h.seat, false, AllRules)
 	machine.timing = &coarse
-	h.session = session{on: true, daemon: true, machine: machine, duties: first.Duties}
+	h.session = session{on: true, daemon: true, machine: machine, duties: first.Duties, unheard: s.longestUnheard()}
 	h.shot, h.history.Fresh = false, false
+}
+
+// longestUnheard is where the model stops counting.
+func (s *site) longestUnheard() time.Duration {
+	longest := max(s.rideOut[0], s.rideOut[1])
+	return longest + min(longest, tick)
 }
 
 func (s *site) powerOff(i int) { s.hosts[i].session = session{} }
@@ -122,7 +134,8 @@ func (s *site) rest() {
 func (s *site) state(i int) State { return s.hosts[i].machine.state }
 
 func (s *site) passesFrames(i int) bool {
-	return s.hosts[i].port == forwarding || s.hosts[i].port == deaf
+	h := &s.hosts[i]
+	return h.pause == 0 && (h.port == forwarding || h.port == deaf)
 }
 
 func (s *site) adjacent() bool { return s.passesFrames(0) && s.passesFrames(1) && !s.segregated }
@@ -193,9 +206,14 @@ func (s *site) observe(i int) Observation {
 	if me.duties.Look {
 		o.Survey = s.survey(i)
 	}
+	o.Promise.RideOut.Span, o.PeerPromise.RideOut.Span = s.rideOut[i], s.rideOut[1-i]
+	o.Unheard = me.unheard
+	if me.duties.AskPower {
+		o.Power = Power{PeerOff: s.saysOff[1-i], SelfOn: !s.saysOff[i]}
+	}
 	o.Order = o.order(me.sent.Standing, o.Heard.Standing)
 	if acknowledged := s.hosts[1-i].heard; acknowledged.Seq > 0 && o.Order != o.order(acknowledged.Standing, o.Heard.Standing) {
-		o.Order = Order{Unsure: true, Opens: o.lower()}
+		o.Order = Order{Unsure: true, Opens: o.lower(), RideOut: o.Order.RideOut}
 	}
 	o.Runs.HasAddress = me.runs[address]
 	for _, runs := range me.runs {
@@ -227,11 +245,23 @@ func (s *site) tick() {
 // work makes steps until the state stays, and there has been a survey.
 func (s *site) work(i int) {
 	me := &s.hosts[i]
-	for elapsed, again := tick, true; again && me.daemon; elapsed = 0 {
+	if me.pause > 0 {
+		me.pause -= tick
+		return
+	}
+	passed := tick + me.slept
+	me.slept = 0
+	me.unheard = min(me.unheard+passed, s.longestUnheard())
+	if s.inTouch() {
+		me.unheard = 0
+	}
+	for elapsed, again := passed, true; again && me.daemon; elapsed = 0 {
 		o, was := s.observe(i), s.state(i)
 		d := me.machine.Step(elapsed, o)
-		again = d.State != was || d.Duties.Look != me.duties.Look
+		again = d.State != was || d.Duties.Look != me.duties.Look || (d.Duties.AskPower && !me.duties.AskPower)
 		me.machine.parted = 0 // they would grow for ever
+		me.machine.parting = parting{}
+		d.Pulse.RidingOut = false
 		me.machine.stalled = min(me.machine.stalled, coarse.Patience+tick)
 		me.heard, me.sent = o.Heard, d.Pulse
 		me.sent.Seq, me.sent.Echo = 1, Stamp{}
@@ -280,6 +310,9 @@ func (s *site) runBranch(i int, scope Scope) {
 	}
 	for _, v := range []service{address, database} {
 		runs := scope.GivesUp < v && (me.runs[v] || me.own[v] || scope.Takes >= v)
+		if scope.OnlyQuick && (v == database || !s.quick) {
+			runs = me.runs[v] || me.own[v]
+		}
 		me.dirty = me.dirty || runs != me.runs[v]
 		me.runs[v] = runs
 	}

@@ -1,6 +1,6 @@
 // Package pair decides what a machine does in a cluster of two: when it waits for its peer, fences it, goes on alone, and how
 // the two meet again. crm/partner hands each [Observation] to [Machine.Step] and carries out the [Decision]. Nothing here has a side effect
-// or reads a clock. DESIGN.md has the rules P1 to P14.
+// or reads a clock. DESIGN.md has the rules P1 to P18.
 package pair
 
 // This file has the states, and the ways from one to the next. No time passes here.
@@ -36,6 +36,9 @@ func (s State) String() string {
 
 // Apart says whether the machine is the DC of a branch.
 func (s State) Apart() bool { return s == Waiting || s == Isolated || s == Yielded || s == Provisional }
+
+// givesUp says whether it must stop what the peer may take.
+func (s State) givesUp() bool { return s == Isolated || s == Yielded }
 
 // Secluded says whether its raft must be cut off from the peer.
 func (s State) Secluded() bool {

@@ -6,7 +6,7 @@ import (
 	"systole/crm/lease"
 )
 
-// This file has the waits before a machine takes, or gives up, anything without proof (rules P7 and P14).
+// This file has the waits before a machine takes, or gives up, anything without proof (rules P7, P14 and P17).
 
 // takeover is what a machine remembers of the surveys.
 type takeover struct {
@@ -22,6 +22,10 @@ type takeover struct {
 	allowed time.Duration // for how long rule P7 has held
 	ceded   time.Duration // the give-up bound of what it has left to the peer, until a DC knows of that
 	ripe    bool
+
+	out      time.Duration // for how long the peer has been out
+	takesAll bool          // and not only what is quick
+	cedesAll bool          // likewise
 }
 
 // claimWait is how long the machine with the lower name waits for another claimant of its addresses to give way.
@@ -31,7 +35,7 @@ func claimWait(t lease.Timing) time.Duration { return 5 * t.DetectWithin }
 func (k *takeover) judgeNetwork(elapsed time.Duration, o Observation, f *Facts, t lease.Timing) {
 	s := o.Survey
 	if !s.done() {
-		*k = takeover{ceded: k.ceded}
+		*k = takeover{ceded: k.ceded, out: k.out}
 	}
 	k.tieBreaker.run(elapsed, s.TieBreaker == Unanswered, t.Patience)
 	k.neighbour.run(elapsed, s.Neighbour == Unanswered, t.Patience)
@@ -74,19 +78,36 @@ func (k *takeover) reclaims(elapsed time.Duration, o Observation, t lease.Timing
 	return due
 }
 
-// ripens says whether a machine in a state may take data: rule P7 has held without a break for the give-up bound.
+// ripens says whether a machine in a state may take data: rule P7 has held without a break for the ride-out and the give-up bound.
 func (k *takeover) ripens(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) bool {
 	switch {
 	case f.Covered:
 		k.ceded = 0
-	case s == Isolated || s == Yielded:
+	case s.givesUp():
 		k.ceded = max(k.ceded, o.Promise.GiveUp)
 	}
-	bound := t.DetectWithin + o.PeerPromise.GiveUp + k.ceded
+	bound := t.DetectWithin + o.leavesFor() + o.PeerPromise.GiveUp + k.ceded
 	k.allowed = min(k.allowed+elapsed, bound)
 	if !s.Apart() || !f.MayTake() {
 		k.allowed = 0
 	}
 	k.ripe = s == Provisional && (k.ripe || k.allowed == bound)
 	return k.ripe
+}
+
+// limit is rule P17. A machine that has booted alone has had a wait of its own, and takes no data.
+func (k *takeover) limit(elapsed time.Duration, s State, f Facts, o Observation, t lease.Timing) Limit {
+	k.out = min(k.out+elapsed, o.leavesFor())
+	if !s.Apart() || !f.peerIsOut() || f.Takeover == Nothing {
+		k.out = 0
+	}
+	k.takesAll = s == Provisional && (k.takesAll || k.out == o.leavesFor() || !f.Armed)
+	k.cedesAll = s.givesUp() && (k.cedesAll || o.keepsFor(t) == 0)
+	switch {
+	case s == Provisional && !k.takesAll:
+		return Limit{OnlyQuick: true, PeersQuick: o.PeerPromise.RideOut.Quick}
+	case s.givesUp():
+		return Limit{OnlyQuick: !k.cedesAll}
+	}
+	return Limit{}
 }

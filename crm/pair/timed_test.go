@@ -98,7 +98,7 @@ var events = slices.Concat(
 func (s *site) unsafe() string {
 	a, b := s.hosts[0], s.hosts[1]
 	switch {
-	case a.shot && b.shot:
+	case a.shot && b.shot && !s.drifted:
 		return "they have switched each other off"
 	case a.runs[database] && b.runs[database] && !s.excused:
 		return "the database runs twice"
@@ -130,7 +130,7 @@ func (s *site) idle() string {
 }
 
 // exploreInTime returns how many sites there are, and a story that ends badly if there is one.
-func exploreInTime(first site) (int, string) {
+func exploreInTime(first site, events []event) (int, string) {
 	type visit struct {
 		site
 		from, later int // later is the site after a tick
@@ -229,7 +229,7 @@ func TestEveryStoryInTime(t *testing.T) {
 				if os.Getenv("SYSTOLE_LONG") != "" && past == "together" && l.active == 1 {
 					s.events = 3
 				}
-				sites, story := exploreInTime(s)
+				sites, story := exploreInTime(s, events)
 				if story != "" {
 					t.Fatalf("%s, %s, the site on %s:\n%s", layoutName, past, siteNames[l.active], story)
 				}

@@ -35,7 +35,7 @@ func (p *Partner) keepBranch(d pair.Decision, n news, peer string) {
 		}
 	}
 	scope := d.State.Scope(*was, d.Facts, d.Ripe)
-	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp && scope.Contested == was.Contested {
+	if scope.Takes == was.Takes && scope.GivesUp == was.GivesUp && scope.Contested == was.Contested && scope.Limit == was.Limit {
 		return
 	}
 	p.change(func() { p.scope = &scope })

@@ -49,7 +49,8 @@ func (p *Partner) side() (Side, error) {
 // silenced says whether a resource is an address that the end of the lease is removing. The peer's copy is the only one that answers.
 func (p *Partner) silenced(a *executor.Active) bool {
 	r := p.cfg.Right
-	return harm.Of(a.Op.Agent) == harm.Address && r.MustSettle() && !r.Policy().Keeps() && !r.Spares(a.ID)
+	ended := r.MustSettle() || r.MustShed()
+	return harm.Of(a.Op.Agent) == harm.Address && ended && !r.Policy().Keeps() && !r.Spares(a.ID)
 }
 
 // exclusive lists the active resources that may exist only once, in the order in which they must stop: addresses, then the newest.

@@ -33,7 +33,7 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 		Names: pair.Names{Self: p.cfg.Name, Peer: p.peer}, Seat: seat, Applied: snap.Index, LastIndex: p.cfg.Store.LastIndex(),
 		Armed: p.marks.Armed, Dirty: p.marks.Dirty, History: p.marks.History, Since: p.marks.Since,
 		Leaving: n.leaving, Talk: n.talk, Disowned: n.disowned, Survey: n.survey, Rehearsal: p.rehearsal(),
-		Proof: n.proof, PeerBoot: p.peerBoot(), AttemptEnded: n.attemptEnded, DeviceBusy: n.fencings > 0,
+		Proof: n.proof, PeerBoot: p.peerBoot(), AttemptEnded: n.attemptEnded, DeviceBusy: n.fencings > 0, Power: n.power,
 		Promise: command.RecordOf(c, p.cfg.Name).Promise, PeerPromise: command.RecordOf(c, p.peer).Promise,
 	}
 	p.ear.Resume(now, elapsed, p.decision)
@@ -48,6 +48,7 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 
 	o.Settings = p.settingsOf(c, o.Names)
 	o.Committed = p.cfg.Store.Committed()
+	o.WriteAge = p.cfg.Store.WriteAge()
 	o.Leased, o.Policy = p.cfg.Right.Granting()
 	o.MustSettle = p.cfg.Right.MustSettle()
 	links := p.cfg.Fabric.Peer(peer)

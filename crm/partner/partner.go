@@ -46,10 +46,14 @@ type Config struct {
 	Query func(ctx context.Context, node, path string, in, out any) error
 	// Fence runs the fence devices; it calls [Partner.BeginFencing].
 	Fence func(ctx context.Context, target, reason string) error
-	// Post hands an event to the controller, Hurry has a beat sent, Tell reports to people. None of them may wait.
-	Post  func(controller.Event)
-	Hurry func()
-	Tell  func(pair.Report)
+	// AwaitOff returns true as soon as the devices report that a node is off. SeenOn asks once whether this one is on.
+	AwaitOff func(ctx context.Context, node string) bool
+	SeenOn   func(context.Context) bool
+	// Post hands an event to the controller, Hurry has a beat sent, Tell and TellHiccup report to people. None of them may wait.
+	Post       func(controller.Event)
+	Hurry      func()
+	Tell       func(pair.Report)
+	TellHiccup func(peer string, h pair.Hiccup)
 
 	Without pair.Rule // for tests
 }
@@ -71,6 +75,7 @@ type Partner struct {
 	sent        pair.Pulse
 	scope       *pair.Scope   // nil without a branch
 	pause       time.Duration // of a restart without a grant
+	curfew      time.Duration // on the clock; 0 for none
 	tieBreakers []string
 	rehearsed   rehearsed
 	studied     studied
@@ -86,6 +91,7 @@ type news struct {
 	disowned bool
 	talk     pair.Talk
 	survey   pair.Survey
+	power    pair.Power
 	tail     *cib.CIB // the CIB after the whole log, as it was at the start
 	tailAt   uint64
 
@@ -271,6 +277,7 @@ func (p *Partner) hold() {
 	} else {
 		p.cfg.Right.Hold(0)
 	}
+	p.cfg.Right.Curfew(p.curfew)
 }
 
 // await returns when a condition holds, which is called under the lock, or when ctx ends.

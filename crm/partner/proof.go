@@ -9,6 +9,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/controller"
 	"systole/crm/pair"
+	"systole/crm/wake"
 )
 
 // This file gets proof that the peer is off (rule P3).
@@ -104,6 +105,19 @@ func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) 
 			p.failure = err.Error()
 		}
 	})
+}
+
+// askPower asks the devices about the peer, and then about this machine (rule P16).
+func (p *Partner) askPower(ctx context.Context, peer string) {
+	if !p.cfg.AwaitOff(ctx, peer) {
+		return
+	}
+	p.tell(ctx, func() { p.power.PeerOff = true })
+	if !wake.Sleep(ctx, p.cfg.Timing.Beat) { // that may be enough, and the fencing then needs the device
+		return
+	}
+	on := p.cfg.SeenOn(ctx)
+	p.tell(ctx, func() { p.power.SelfOn = on })
 }
 
 func (p *Partner) silence() time.Duration {

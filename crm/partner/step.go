@@ -37,6 +37,9 @@ func (p *Partner) step() time.Duration {
 	if report.News(before) {
 		p.cfg.Tell(report)
 	}
+	if d.Hiccup.Length > 0 {
+		p.cfg.TellHiccup(o.Peer, d.Hiccup)
+	}
 	switch {
 	case d.State != before.State:
 		p.cfg.Log.Info("the pair's state has changed", "from", before.State.String(), "to", d.State.String(), "peer", o.Peer)
@@ -92,6 +95,14 @@ func (p *Partner) publish(d pair.Decision, o pair.Observation) pair.Report {
 		p.jobs.end("look")
 		p.survey, p.failure = pair.Survey{}, ""
 	}
+	if !d.Duties.AskPower {
+		p.jobs.end("power")
+		p.power = pair.Power{}
+	}
+	p.curfew = 0
+	if d.Curfew.Set {
+		p.curfew = p.stepped + d.Curfew.In
+	}
 	if o.Seat != pair.OnlyVoter {
 		p.jobs.end("fork")
 		p.marks.Fork = 0
@@ -119,6 +130,7 @@ func (p *Partner) carryOut(d pair.Decision, o pair.Observation, n news) {
 	p.jobs.keep("rehearse", duties.Rehearse, p.rehearse)
 	p.jobs.keep("study", duties.Rehearse, func(ctx context.Context) { p.study(ctx, o.Peer) })
 	p.jobs.keep("fence", duties.Fence, func(ctx context.Context) { p.fence(ctx, o.Peer, d.FenceWithin) })
+	p.jobs.keep("power", duties.AskPower, func(ctx context.Context) { p.askPower(ctx, o.Peer) })
 	p.jobs.keep("knock", duties.Knock, func(ctx context.Context) { p.knock(ctx, o.Peer) })
 	p.jobs.keep("meet", duties.Meet, func(ctx context.Context) { p.meet(ctx, o.Names) })
 	p.jobs.keep("alone", d.State == pair.Proven, func(ctx context.Context) { p.goAlone(ctx, o.Peer, d, n.fenced) })

@@ -28,7 +28,8 @@ func (r *Right) owed() lapse {
 	return r.lapse
 }
 
-func (r *Right) mustShed() bool {
+// MustShed says that the lease has ended, and that the quick resources have not stopped yet.
+func (r *Right) MustShed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.owed().end > 0
@@ -93,7 +94,7 @@ func (r *Right) Stopping() bool {
 
 // rideOut stops the quick resources, until the policy is due at the latest. It returns when to look again.
 func (k *Keeper) rideOut(ctx context.Context) time.Duration {
-	if !k.right.mustShed() {
+	if !k.right.MustShed() {
 		return min(lookAgain, k.right.UntilDue())
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.right.UntilDue())

@@ -98,6 +98,7 @@ type Right struct {
 	ticked      time.Duration // the end at the last tick
 	held        time.Duration // until when the daemon itself holds the right; 0 if it does not (see Hold)
 	spared      lease.Spared  // see Spare
+	curfew      time.Duration // see Curfew
 	resting     bool          // see Rest
 	lapse       lapse
 	shed        time.Duration // the last end whose quick resources have stopped
@@ -194,6 +195,9 @@ func (r *Right) Hold(span time.Duration) {
 		}
 	})
 }
+
+// Curfew ends the ride-out of a held right at a moment on the clock, or with the right if that lasts longer. 0 lifts it.
+func (r *Right) Curfew(at time.Duration) { r.change(func() { r.curfew = at }) }
 
 // Spare sets what the end of a held right leaves alone. It has no effect after that end, nor on a lease that a DC relies on.
 func (r *Right) Spare(s lease.Spared) {
@@ -411,6 +415,9 @@ func (r *Right) state() standing {
 		end, policy = max(end, r.held), lease.PolicyStop
 	}
 	reprieve := r.lease.Reprieve()
+	if r.held > 0 && r.curfew > 0 {
+		reprieve.Span = min(reprieve.Span, max(r.curfew-end, lease.Grain)) // with 0, a lapse would stop more than the quick resources
+	}
 	over := end + reprieve.Span
 	if r.lapse.end > 0 {
 		end = r.lapse.end

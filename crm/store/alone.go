@@ -133,6 +133,9 @@ func (s *Store) SetNote(name string, n uint64) error {
 	return s.disk.write(func() error { return s.files.stable.SetUint64([]byte("systole:note:"+name), n) })
 }
 
+// WriteAge is [Stats.Stalled], for callers that ask often.
+func (s *Store) WriteAge() time.Duration { return s.disk.stalled() }
+
 // keyDiscard is set while a store is being emptied.
 var keyDiscard = []byte("systole:discard")
 

@@ -1,0 +1,199 @@
+package node
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/pair"
+	"systole/resources"
+)
+
+// patientCouple is couple with the default ride-out, a device that reports power, and an alert.
+func (names naming) patientCouple(t *testing.T, options ...string) (c *testCluster, a, b *testNode) {
+	t.Helper()
+	c, a, b = names.couple(t, slices.Concat(options, []string{"ride-out", "6s"})...)
+	c.world.saysOn.Store(true)
+	c.configure("configuration", `<alerts><alert id="mail" path="/bin/mail"/></alerts>`)
+	time.Sleep(10 * time.Second)
+	c.world.change(func() { c.world.alerts = nil })
+	return c, a, b
+}
+
+// pairIsUnharmed checks that nobody was fenced, that db has stayed, and that no failure was counted.
+func (c *testCluster) pairIsUnharmed(home *testNode) {
+	c.t.Helper()
+	c.together()
+	c.neverStopped("db", home.name)
+	for r := range command.Records(home.CIB()) {
+		if c.world.count("fence "+r.Name) > 0 {
+			c.t.Errorf("%s was fenced", r.Name)
+		}
+		for name := range r.Attributes() {
+			if strings.HasPrefix(name, "fail-count-") {
+				c.t.Errorf("%s has %s", r.Name, name)
+			}
+		}
+	}
+}
+
+const dbAfterVIP = `<rsc_order id="o1" first="vip" then="db"/>`
+
+func TestPairRidesOutANetworkLoss(t *testing.T) {
+	for name, options := range map[string][]string{"fencing": nil, "tie-breaker": {"two-node-tiebreaker", "192.0.2.1"}, "everything": takesAll} {
+		t.Run(name, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, names naming) {
+				c, a, b := names.patientCouple(t, options...)
+				c.configure("constraints", dbAfterVIP)
+				time.Sleep(time.Second)
+				known := len(b.story(t))
+				a.unplugged.Store(true)
+				c.sever()
+				time.Sleep(5 * time.Second)
+				if r := b.regime().Report; r.Trouble() || !strings.Contains(r.Sentence(), "within ride-out") {
+					t.Errorf("meanwhile: %s", r.Sentence())
+				}
+				a.unplugged.Store(false)
+				c.net.HealAll()
+				c.pairIsUnharmed(a)
+				c.neverTwice()
+				news := b.story(t)[known:]
+				if len(news) != 1 || !strings.Contains(news[0], "out of contact for 5.") {
+					t.Errorf("events:\n%s", strings.Join(news, "\n"))
+				}
+				c.world.change(func() {
+					if len(c.world.alerts) > 0 {
+						t.Errorf("alerts: %q", c.world.alerts)
+					}
+				})
+			})
+		})
+	}
+}
+
+func TestPairMovesOnlyAQuickAddressInAHiccup(t *testing.T) {
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, b := names.patientCouple(t, takesAll...)
+		a.unplugged.Store(true)
+		c.sever()
+		took := c.until("vip has moved", func() bool { return slices.Equal(c.world.where("vip"), []string{b.name}) })
+		if took > 3*a.Node.timing.DetectWithin {
+			t.Errorf("it took %v", took)
+		}
+		time.Sleep(5*time.Second - took)
+		a.unplugged.Store(false)
+		c.net.HealAll()
+		c.pairIsUnharmed(a)
+		c.runsOn("vip", a.name)
+		c.unplug(a, b)
+	})
+}
+
+func TestPairRidesOutADeadDaemon(t *testing.T) {
+	for who, end := range daemonEnds {
+		t.Run(who, func(t *testing.T) {
+			bothWays(t, func(t *testing.T, names naming) {
+				c, a, _ := names.patientCouple(t, takesAll...)
+				end(a)
+				time.Sleep(5 * time.Second)
+				a.daemon(nil)
+				c.pairIsUnharmed(a)
+				c.runsOn("vip", a.name)
+			})
+		})
+	}
+}
+
+func TestPairFencesAfterTheRideOut(t *testing.T) {
+	for saysOn, want := range map[bool]time.Duration{true: 6 * time.Second, false: 0} {
+		bothWays(t, func(t *testing.T, names naming) {
+			c, a, b := names.patientCouple(t, "two-node-tiebreaker", "192.0.2.1")
+			c.world.saysOn.Store(saysOn)
+			a.powerOff()
+			took := c.until("the fencing", func() bool { return c.world.count("fence "+a.name) > 0 })
+			if took.Truncate(time.Second) != want {
+				t.Errorf("it took %v, want %v", took, want)
+			}
+			c.runsOn("db", b.name)
+		})
+	}
+}
+
+func TestPairAlertsAfterTheRideOut(t *testing.T) {
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, _ := names.patientCouple(t, noFencing...)
+		a.powerOff()
+		time.Sleep(8 * time.Second)
+		var told string
+		c.world.change(func() { told = strings.Join(c.world.alerts, "\n") })
+		if !strings.Contains(told, "has no proof") || !strings.Contains(told, "node "+a.name+" lost") {
+			t.Errorf("alerts:\n%s", told)
+		}
+	})
+}
+
+// The deputy must not begin a ride-out of its own.
+func TestPairDaemonDiesWhileIsolated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, a, b := naming{"a", "b"}.patientCouple(t, takesAll...)
+		a.unplugged.Store(true)
+		c.sever()
+		time.Sleep(5 * time.Second)
+		a.kill()
+		time.Sleep(2 * time.Second)
+		if len(c.world.where("db")) > 0 {
+			t.Errorf("db is on %v", c.world.where("db"))
+		}
+		c.runsOn("db", b.name)
+	})
+}
+
+func TestPairDoesNotFenceAPeerThatIsStopping(t *testing.T) {
+	bothWays(t, func(t *testing.T, names naming) {
+		c, a, _ := names.patientCouple(t, "two-node-takeover", "everything")
+		c.configure("constraints", dbAfterVIP)
+		a.change(t, api.CIBOperation{Op: api.OpModify, Section: "resources", XML: `<op id="db-s" timeout="40s"/>`})
+		time.Sleep(time.Second)
+		c.world.change(func() { c.world.during = slowStopOfDB })
+		a.killBoth()
+		time.Sleep(7 * time.Second)
+		a.daemon(nil)
+		time.Sleep(time.Minute)
+		c.together()
+		if c.world.count("fence a")+c.world.count("fence b") > 0 || c.world.count("stop db "+a.name) == 0 {
+			t.Errorf("calls: %v", c.world.calls)
+		}
+		c.runsOn("db", a.name)
+	})
+}
+
+func slowStopOfDB(op resources.Op) {
+	if op.Action == resources.ActionStop && op.Resource == "db" {
+		time.Sleep(25 * time.Second)
+	}
+}
+
+func TestPairRidesOutStalledDisks(t *testing.T) {
+	for _, stalled := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, _ := naming{"a", "b"}.patientCouple(t, "two-node-takeover", "addresses")
+			for _, name := range stalled {
+				c.nodes[name].disk.Hang(true)
+			}
+			go a.leaveNote("meanwhile")
+			time.Sleep(58 * time.Second)
+			if a.regime().Report.State != pair.Together {
+				t.Errorf("%v stalled: %s", stalled, a.regime().Report.Sentence())
+			}
+			for _, name := range stalled {
+				c.nodes[name].disk.Hang(false)
+			}
+			c.pairIsUnharmed(a)
+			c.neverStopped("vip", "a")
+		})
+	}
+}

@@ -1,0 +1,63 @@
+package pair
+
+import (
+	"time"
+
+	"systole/crm/lease"
+)
+
+// This file has the waits of the option ride-out, except for that before the turns (rules P17 and P18).
+
+// missedAfter is the silence that ends the contact.
+func (o Observation) missedAfter(t lease.Timing) time.Duration {
+	return max(t.DetectWithin, lease.Stretch(o.PeerPromise.Restart))
+}
+
+// keepsFor is how much longer a machine that gives up may keep what is not quick. Its own record may not have reached the peer.
+func (o Observation) keepsFor(t lease.Timing) time.Duration {
+	span := min(o.Promise.RideOut.Span, o.Heard.RideOut)
+	if span == 0 {
+		return 0
+	}
+	return max(0, t.DetectWithin+span-o.Unheard)
+}
+
+// leavesFor is how long a machine that takes leaves the peer what is not quick.
+func (o Observation) leavesFor() time.Duration {
+	return lease.Stretch(max(o.PeerPromise.RideOut.Span, o.Promise.RideOut.Span))
+}
+
+// Curfew ends the ride-out of the held lease early, because the peer may be counting already.
+type Curfew struct {
+	Set bool
+	In  time.Duration
+}
+
+// curfew applies to a machine that gives up its data, or has yet to find out whether it must.
+func (s State) curfew(o Observation, t lease.Timing) Curfew {
+	undecided := o.Unheard > o.missedAfter(t) && !o.Survey.done()
+	if o.Settings.Takeover == Everything && (s.givesUp() || undecided) {
+		return Curfew{Set: true, In: o.keepsFor(t)}
+	}
+	return Curfew{}
+}
+
+// diskStall is a time in which writes hang on either machine.
+type diskStall struct {
+	recovery countdown // the log may need this long to work again
+	lasted   time.Duration
+}
+
+// excuses says whether a stall explains why the two cannot share a log.
+func (s *diskStall) excuses(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
+	hangs := o.Contact == InTouch && (o.diskHangs(t) || o.Heard.DiskHangs)
+	s.recovery.run(elapsed, hangs, t.Patience)
+	s.lasted += elapsed
+	if s.recovery.over() || (logWorks && !hangs) {
+		*s = diskStall{}
+		return false
+	}
+	return o.Contact == InTouch && o.Order.RideOut > 0 && s.lasted < lease.StallPatience
+}
+
+func (o Observation) diskHangs(t lease.Timing) bool { return o.WriteAge > t.Stall }
