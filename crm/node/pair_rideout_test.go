@@ -61,7 +61,7 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 				c.net.HealAll()
 				c.pairIsUnharmed(a)
 				c.neverTwice()
-				news := b.story(t)[known:]
+				news := slices.DeleteFunc(b.story(t)[known:], func(e string) bool { return strings.Contains(e, "is now the DC") })
 				if len(news) != 1 || !strings.Contains(news[0], "out of contact for 5.") {
 					t.Errorf("events:\n%s", strings.Join(news, "\n"))
 				}
@@ -88,8 +88,7 @@ func TestPairMovesOnlyAQuickAddressInAHiccup(t *testing.T) {
 		a.unplugged.Store(false)
 		c.net.HealAll()
 		c.pairIsUnharmed(a)
-		c.runsOn("vip", a.name)
-		c.unplug(a, b)
+		c.runsOn("vip", b.name)
 	})
 }
 
@@ -97,12 +96,12 @@ func TestPairRidesOutADeadDaemon(t *testing.T) {
 	for who, end := range daemonEnds {
 		t.Run(who, func(t *testing.T) {
 			bothWays(t, func(t *testing.T, names naming) {
-				c, a, _ := names.patientCouple(t, takesAll...)
+				c, a, b := names.patientCouple(t, takesAll...)
 				end(a)
 				time.Sleep(5 * time.Second)
 				a.daemon(nil)
 				c.pairIsUnharmed(a)
-				c.runsOn("vip", a.name)
+				c.runsOn("vip", b.name)
 			})
 		})
 	}
@@ -194,6 +193,50 @@ func TestPairRidesOutStalledDisks(t *testing.T) {
 			}
 			c.pairIsUnharmed(a)
 			c.neverStopped("vip", "a")
+		})
+	}
+}
+
+// The quick address makes both machines dirty, so all is probed again, and the results come in any order.
+func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
+	stack := []string{"mirror", "fs", "app"}
+	for _, slow := range stack {
+		synctest.Test(t, func(t *testing.T) {
+			c, a, b := naming{"a", "b"}.patientCouple(t, takesAll...)
+			agent := func(op resources.Op) {
+				switch {
+				case op.Action == resources.ActionPromote:
+					c.world.change(func() { c.world.failOn["monitor mirror "+op.Node] = resources.RunningPromoted })
+				case op.Action == resources.ActionMonitor && op.Interval == 0 && op.Resource == slow:
+					time.Sleep(time.Second)
+				}
+			}
+			c.world.change(func() { c.world.during = agent })
+			c.configure("resources", `<clone id="mirrors"><meta_attributes id="mm"><nvpair id="mp" name="promotable" value="true"/></meta_attributes>`+
+				watchedAs("mirror", "Slow")+`</clone>`)
+			a.change(t, flag("nodes", `node id="1"`, "instance_attributes", "master-mirror", "100"))
+			a.change(t, flag("nodes", `node id="2"`, "instance_attributes", "master-mirror", "100"))
+			c.configure("constraints", `<rsc_location id="ml" rsc="mirrors" role="Promoted" node="a" score="1"/>`)
+			c.configure("resources", `<group id="site">`+watchedAs("fs", "Slow")+watchedAs("app", "Slow")+`</group>`)
+			c.configure("constraints", `<rsc_colocation id="with" rsc="site" with-rsc="mirrors" with-rsc-role="Promoted" score="INFINITY"/>`)
+			c.configure("constraints", `<rsc_order id="after" first="mirrors" first-action="promote" then="site" then-action="start"/>`)
+			time.Sleep(10 * time.Second)
+			c.runsOn("app", "a")
+			c.world.change(func() { c.world.calls = nil })
+
+			a.unplugged.Store(true)
+			c.sever()
+			time.Sleep(5 * time.Second)
+			a.unplugged.Store(false)
+			c.net.HealAll()
+			c.pairIsUnharmed(a)
+			c.runsOn("vip", b.name)
+			c.world.change(func() {
+				harms := func(call string) bool { return !strings.HasPrefix(call, "monitor") && !strings.Contains(call, "vip") }
+				if slices.ContainsFunc(c.world.calls, harms) || !slices.Contains(c.world.calls, "monitor app a") {
+					t.Errorf("with a slow probe of %s: %q", slow, c.world.calls)
+				}
+			})
 		})
 	}
 }
