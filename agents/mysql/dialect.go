@@ -108,12 +108,12 @@ const (
 const forever = "4294967295"
 
 // cloneOptions make an instance begin read-only, and confirm nothing for others. With AFTER_SYNC nobody reads what no replica
-// has. A replica hears from its primary every second, and says that it is not connected after five silent ones.
+// has. A replica hears from its primary every second, and says that it is not connected after eight silent ones, which outlast a hiccup.
 var cloneOptions = [...][]option{
 	mariaDB: {
 		{"log-bin", "mysql-bin", advised}, {"relay-log", "relay-bin", advised}, {"log-slave-updates", "ON", always}, {"gtid-strict-mode", "ON", always},
 		{"sync-binlog", "1", advised}, {"innodb-flush-log-at-trx-commit", "1", advised},
-		{"read-only", "ON", atStart}, {"skip-slave-start", "ON", atStart}, {"slave-net-timeout", "5", advised},
+		{"read-only", "ON", atStart}, {"skip-slave-start", "ON", atStart}, {"slave-net-timeout", "8", advised},
 		{"rpl-semi-sync-master-enabled", "OFF", atStart}, {"rpl-semi-sync-slave-enabled", "OFF", atStart},
 		{"rpl-semi-sync-master-wait-point", "AFTER_SYNC", always}, {"rpl-semi-sync-master-wait-no-slave", "ON", always},
 		{"rpl-semi-sync-master-timeout", forever, always}, {"rpl-semi-sync-slave-kill-conn-timeout", "1", advised},
@@ -123,7 +123,7 @@ var cloneOptions = [...][]option{
 		{"log-bin", "mysql-bin", advised}, {"relay-log", "relay-bin", advised}, {"log-replica-updates", "ON", always},
 		{"gtid-mode", "ON", always}, {"enforce-gtid-consistency", "ON", always}, {"relay-log-recovery", "ON", always},
 		{"sync-binlog", "1", always}, {"innodb-flush-log-at-trx-commit", "1", always}, // what a replica has received, the primary has on its disk
-		{"read-only", "ON", atStart}, {"super-read-only", "ON", atStart}, {"skip-replica-start", "ON", atStart}, {"replica-net-timeout", "5", advised},
+		{"read-only", "ON", atStart}, {"super-read-only", "ON", atStart}, {"skip-replica-start", "ON", atStart}, {"replica-net-timeout", "8", advised},
 		{"rpl-semi-sync-source-enabled", "OFF", atStart}, {"rpl-semi-sync-replica-enabled", "OFF", atStart},
 		{"rpl-semi-sync-source-wait-point", "AFTER_SYNC", always}, {"rpl-semi-sync-source-wait-no-replica", "ON", always},
 		{"rpl-semi-sync-source-timeout", forever, always}, {"rpl-semi-sync-source-wait-for-replica-count", "1", always},

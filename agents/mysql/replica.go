@@ -466,10 +466,8 @@ func (r *replica) whileCrowded(ctx context.Context) resources.Code {
 	if recorded := node == r.op.Node && last.Role == RolePrimary; role != "Promoted" && role != "Master" && (role != "" || !recorded) {
 		return resources.Degraded
 	}
-	for _, m := range last.With {
-		if active, err := r.cluster.Active(ctx, r.op); m.Leaving || last.stateOf(m, notes) == StateOut || err == nil && !slices.Contains(active, m.Node) {
-			return resources.ErrGeneric
-		}
+	if r.lostMember(ctx, notes) {
+		return resources.ErrGeneric
 	}
 	return resources.DegradedPromoted
 }

@@ -44,11 +44,11 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	}
 	notes, kept, err := r.notes(ctx)
 	if err != nil {
-		return err
+		return clusterFault(err)
 	}
 	active, err := r.cluster.Active(ctx, r.op)
 	if err != nil {
-		return err
+		return clusterFault(err)
 	}
 	node, last, _ := Latest(notes)
 	led := last.Role == RolePrimary && node != r.op.Node && slices.Contains(active, node)
@@ -97,7 +97,7 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 	lag, known := seconds(now.lag)
 	late := known && lag > r.maxLag
 	if err := r.publish(ctx, score, lagText(now.lag), !late && trouble == nil); err != nil {
-		return err
+		return clusterFault(err)
 	}
 	switch {
 	case r.evict && late && led:
@@ -114,6 +114,14 @@ func (r *replica) serve(ctx context.Context, c *session) error {
 		return ocferr.With(resources.Degraded, trouble)
 	}
 	return nil
+}
+
+// clusterFault keeps a cluster that does not answer, as in a hiccup, from counting as a failure of the server.
+func clusterFault(err error) error {
+	if ocferr.Is(err, resources.ErrConfigured) {
+		return err
+	}
+	return ocferr.With(resources.Degraded, err)
 }
 
 // unproven says so if the record, as this monitor has left it, would not let this replica take over.

@@ -83,15 +83,22 @@ func (r *replica) manage(ctx context.Context, c *session, note Note, sight Sight
 	return plan.Exposure(sight)
 }
 
-// stallTime is how long commits may wait while none is confirmed, before the members count as cut off.
-const stallTime = 2 * time.Second
+const (
+	// stallTime is how long commits may wait while none is confirmed, before the members count as cut off.
+	stallTime = 2 * time.Second
+	// hiccupTime takes its place while nothing else speaks against the members. After a network loss as long as the default
+	// ride-out, TCP has retransmitted by then.
+	hiccupTime = 7 * time.Second
+)
 
 // progress finds out whether commits are stalled: a connection whose packets are lost looks like any other.
 func (r *replica) progress(ctx context.Context, c *session) (now commits, stalled bool, err error) {
 	first, err := c.commits(ctx)
 	now = first
-	for until := time.Now().Add(stallTime); err == nil && now.stuck(first); now, err = c.commits(ctx) {
-		if time.Now().After(until) {
+	patience := max(stallTime, min(hiccupTime, remaining(ctx)/2))
+	for began := time.Now(); err == nil && now.stuck(first); now, err = c.commits(ctx) {
+		waited := time.Since(began)
+		if waited > patience || waited > stallTime && !r.mayBeHiccup(ctx, now) {
 			return now, true, nil
 		}
 		time.Sleep(5 * pollInterval) // the next question ends with ctx
@@ -101,6 +108,24 @@ func (r *replica) progress(ctx context.Context, c *session) (now commits, stalle
 	}
 	stalled, err = r.unconfirmed(ctx, c, now.unconfirmed)
 	return now, stalled, err
+}
+
+// mayBeHiccup tells whether the members that commits wait for may only be paused.
+func (r *replica) mayBeHiccup(ctx context.Context, now commits) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	notes, _, _ := r.notes(ctx) // the cluster may have the same hiccup
+	return now.confirmers > 0 && !r.lostMember(ctx, notes)
+}
+
+// lostMember tells whether a member of the last primary is known to be leaving or gone.
+func (r *replica) lostMember(ctx context.Context, notes map[string]Note) bool {
+	_, last, _ := Latest(notes)
+	return slices.ContainsFunc(last.With, func(m Member) bool {
+		active, err := r.cluster.Active(ctx, r.op)
+		stopped := err == nil && !slices.Contains(active, m.Node)
+		return stopped || m.Leaving || last.stateOf(m, notes) == StateOut
+	})
 }
 
 // unconfirmed looks after commits that returned without a confirmation, as MariaDB lets one whose query is killed. Nothing waits
