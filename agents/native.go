@@ -40,17 +40,18 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
+	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
 		"Dummy":      dummy.New("Dummy", dummies),
-		"Filesystem": filesystem.New(filesystem.Config{Lease: cfg.Lease, Log: cfg.Log}),
+		"Filesystem": filesystem.New(filesystem.Config{Lease: cmp.Or(cfg.DataLease, cfg.Lease), Log: cfg.Log}),
 		"IPaddr2":    vip.New(addresses),
 		"IPsrcaddr":  route.Source{},
 		"Route":      route.Route{},
 		"Stateful":   dummy.New("Stateful", dummies),
 		"apache":     apache.Agent{Lease: cfg.Lease, Dir: tmp},
 		"controld":   controld.Agent{Service: cfg.Lockspaces},
-		"drbd":       drbd.New(drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, Fencing: cluster.Fencing, Log: cfg.Log}),
+		"drbd":       drbd.New(mirrors),
 		"exportfs":   nfs.NewExporter(),
 		"httpd":      httpd.New(httpd.Config{Dir: tmp}),
 		"ipvs":       ipvs.New(director(cfg)),

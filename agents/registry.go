@@ -35,6 +35,10 @@ type Config struct {
 	Fence   fence.Config
 	// Lease is asked before every announcement of an address; nil means always.
 	Lease resources.Lease
+	// DataLease is Lease and the ride-out after it. No other node touches this node's data before it ends. Nil means Lease.
+	DataLease resources.Lease
+	// NodeDown tells whether any node is proven to be down, and when to ask again. It may be nil.
+	NodeDown func() (down bool, changed <-chan struct{})
 	// Guard silences addresses when the lease ends; nil means there is none.
 	Guard resources.AddressGuard
 	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.

@@ -31,6 +31,8 @@ type Config struct {
 	Whole func(ctx context.Context, op resources.Op, resource string) error
 	// Active returns the nodes on which the resource is not proven to be stopped. It may be nil.
 	Active func(ctx context.Context, op resources.Op) ([]string, error)
+	// NodeDown tells whether any node is proven to be down, and when to ask again. It costs far less than Active. It may be nil.
+	NodeDown func() (down bool, changed <-chan struct{})
 	// Fencing tells whether the cluster fences nodes. It may be nil.
 	Fencing func(ctx context.Context, op resources.Op) (bool, error)
 	Log     *slog.Logger // nil discards
@@ -245,7 +247,7 @@ func (m mirror) promote(ctx context.Context) error {
 			return fmt.Errorf("%s cannot be promoted: %w", m.name, err)
 		}
 		if first {
-			m.dropDeadPeer(ctx, s)
+			m.dropDeadPrimary(ctx, s)
 		}
 		refused := m.role(ctx, primary, m.name, s)
 		if refused == nil {
@@ -316,6 +318,10 @@ func (m mirror) makeSecondary(ctx context.Context, s State) (err error) {
 
 func (m mirror) monitor(ctx context.Context) error {
 	s, err := m.up(ctx)
+	if err == nil && !m.op.IsProbe() && m.waitsForDeadPeer(ctx, s) {
+		m.resetConnection(ctx)
+		s, err = m.up(ctx)
+	}
 	if err != nil {
 		return err
 	}

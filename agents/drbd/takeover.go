@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// This file saves a promotion the seconds that DRBD needs to notice that the primary has died.
+// This file saves the seconds that DRBD needs to notice that its peer has died. They would hold up a promotion, or a primary's writes.
 //
 // Dropping the connection only does early what DRBD's pings would do. It forces no promotion: DRBD still calls its fence-peer
 // handler. But a live connection is the last defence against a wrong proof, such as a mistaken "stonith_admin --confirm". So the
-// connection is kept if the peer's kernel answers. In a switchover the peer is secondary, and nothing here runs.
+// connection is kept if the peer's kernel answers.
 
 const (
 	// knocks is more than one, because a packet may be lost.
@@ -25,12 +25,49 @@ const (
 	reconnectWithin = 10 * time.Second
 )
 
-// dropDeadPeer ends the connection to a primary that is off. If that fails, the promotion waits for DRBD.
-func (m mirror) dropDeadPeer(ctx context.Context, s State) {
+// dropDeadPrimary ends the connection to a primary that is off. If that fails, the promotion waits for DRBD.
+func (m mirror) dropDeadPrimary(ctx context.Context, s State) {
 	takesOver := !s.Promoted() && s.Current() && slices.Equal(s.Peers, []string{primary})
-	if !takesOver || !m.onlyInstance(ctx) || !m.peerSilent(ctx) {
-		return
+	if takesOver && m.peerDead(ctx) {
+		m.resetConnection(ctx)
 	}
+}
+
+// waitsForDeadPeer tells whether a primary is still connected to a secondary that is off.
+func (m mirror) waitsForDeadPeer(ctx context.Context, s State) bool {
+	if m.cfg.NodeDown == nil || !s.writesToPeer() {
+		return false
+	}
+	down, _ := m.cfg.NodeDown()
+	return down && m.peerDead(ctx)
+}
+
+// awaitDeadPeer returns true when the cluster has proof that the peer is off, and false when ctx is done.
+func (m mirror) awaitDeadPeer(ctx context.Context) bool {
+	for {
+		down, changed := m.cfg.NodeDown()
+		if down && m.peerDead(ctx) {
+			return true
+		}
+		if !rest(ctx) { // a busy cluster changes far more often
+			return false
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// writesToPeer tells whether this side's writes wait for one secondary, and could do without it.
+func (s State) writesToPeer() bool {
+	return s.Promoted() && s.Current() && slices.Equal(s.Peers, []string{secondary})
+}
+
+func (m mirror) peerDead(ctx context.Context) bool { return m.onlyInstance(ctx) && m.peerSilent(ctx) }
+
+func (m mirror) resetConnection(ctx context.Context) {
 	dropped := m.adm(ctx, "disconnect", "--force", m.name)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconnectWithin)
 	defer cancel()

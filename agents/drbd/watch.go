@@ -12,7 +12,7 @@ import (
 )
 
 // Watch implements resources.Watcher: the executor calls it between two monitors. It returns true as soon as DRBD
-// reports a change, for example when the connection is lost or a side has caught up. The executor then runs
+// reports a change, such as a lost connection, or the cluster proves that a primary's peer is off. The executor then runs
 // a monitor at once. Watch itself must never change DRBD. From the state that DRBD reports first, it only updates the promotion
 // score and tells that the mirror is whole: what changed since the last monitor is in no later report.
 func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
@@ -51,6 +51,23 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) (noticed bool) {
 	if s.Promoted() {
 		m.whole(ctx, s)
 	}
+	if m.cfg.NodeDown == nil || !s.writesToPeer() {
+		return awaitChange(lines)
+	}
+	watching, stop := context.WithCancel(ctx)
+	peerDead := make(chan bool)
+	go func() {
+		dead := m.awaitDeadPeer(watching)
+		out.Close() // ends awaitChange
+		peerDead <- dead
+	}()
+	changed := awaitChange(lines)
+	stop()
+	return <-peerDead || changed
+}
+
+// awaitChange returns false if DRBD's events end without one.
+func awaitChange(lines *bufio.Scanner) bool {
 	for lines.Scan() {
 		if f := strings.Fields(lines.Text()); len(f) > 1 && f[1] != "helper" {
 			return true

@@ -38,6 +38,30 @@ func (l *lateNode) Remaining() time.Duration {
 	return 0
 }
 
+// dataLease is the node's lease and the ride-out after it.
+type dataLease struct{ late *lateNode }
+
+// Remaining implements resources.Lease.
+func (l dataLease) Remaining() time.Duration {
+	if n := l.late.node.Load(); n != nil {
+		return max(n.Remaining(), n.UntilDue())
+	}
+	return 0
+}
+
+// nodeDown tells whether any node is proven to be down, and when the CIB changes.
+func (l *lateNode) nodeDown() (down bool, changed <-chan struct{}) {
+	n := l.node.Load()
+	if n == nil {
+		return false, nil
+	}
+	snap := n.Store().Snapshot()
+	for r := range command.Records(snap.CIB) {
+		down = down || r.Silent()
+	}
+	return down, snap.Next
+}
+
 // SetAttribute is [node.Node.SetAttribute]; agents run only while there is a node.
 func (l *lateNode) SetAttribute(ctx context.Context, name, value string, delay time.Duration) error {
 	if n := l.node.Load(); n != nil {
