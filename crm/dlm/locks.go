@@ -26,7 +26,7 @@ import (
 // leave a request unanswered, wherever the daemon ends.
 
 const (
-	// lockPatience is how long requests wait for a member that does not answer: long enough for its fencing.
+	// lockPatience is how long requests wait for a member that does not answer, beyond the ride-out: long enough for its fencing.
 	lockPatience = 30 * time.Second
 	// askAgain is the pause before a request that waits is tried again.
 	askAgain = 100 * time.Millisecond
@@ -303,10 +303,17 @@ func (s *lockServer) inquire(ctx context.Context, q kernel.Request) (*lockspace.
 			s.setClaim(nil)
 		}
 		s.silent = err != nil && err != errContest && err != errNoMember
-		if err != errContest && (!s.silent || q.Wait || time.Since(s.answered) > lockPatience) || !wake.Sleep(ctx, rand.N(pause)) {
+		if err != errContest && (!s.silent || q.Wait || time.Since(s.answered) > s.patience()) || !wake.Sleep(ctx, rand.N(pause)) {
 			return held, err
 		}
 	}
+}
+
+func (s *lockServer) patience() time.Duration {
+	if k := s.known(); k != nil {
+		return lockPatience + k.rideOut
+	}
+	return lockPatience
 }
 
 func (s *lockServer) setClaim(l *lockspace.Lock) {

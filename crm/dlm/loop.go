@@ -18,6 +18,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/lockspace"
+	"systole/crm/options"
 	"systole/crm/wake"
 )
 
@@ -146,6 +147,7 @@ func (l *loop) rest(ctx context.Context, pause time.Duration) {
 func (l *loop) readLog(c *cib.CIB) error {
 	if c.Configuration() != l.fencing.of {
 		l.fencing = readFencing(c)
+		l.now.rideOut = options.Read(c.Configuration(), time.Now()).RideOut()
 	}
 	f := &l.now.facts
 	f.Name, f.Addr, f.Machines, f.Starting, f.Objection = l.cfg.Name, l.cfg.Addr, l.fencing.machines(c), l.starting.Load() > 0, ""

@@ -62,6 +62,7 @@ type knowledge struct {
 	record  lockspace.Record
 	changed time.Time // when the record did
 	facts   lockspace.Facts
+	rideOut time.Duration
 	// trouble has kept this node from doing its part, since a time.
 	trouble error
 	since   time.Time
