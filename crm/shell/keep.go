@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"systole/crm/cib"
 	"systole/crm/cli/change"
@@ -38,10 +39,11 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 
 // kept gives an edited configuration the options of the CIB before. notes name what the edited
 // one would have set, with the command that does. A cluster without resources takes
-// what it has no value for; but where there are fence devices, fencing stays on and is waited for.
+// what it has no value for; but where there are fence devices, fencing stays on, and a takeover that was meant to replace it is left out.
 func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 	runs, fences := inUse(root)
 	before := root.Child("configuration")
+	meantWithoutFencing := fences && !options.Read(edited, time.Now()).Fencing()
 	conf = edited
 	for _, place := range []struct{ statement, section string }{{"property", "crm_config"}, {"rsc_defaults", "rsc_defaults"}, {"op_defaults", "op_defaults"}} {
 		tag := change.OptionSections[place.section].Tag
@@ -63,7 +65,7 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 				case len(has) == 0 && place.statement == "property" && p.Default == value: // says what is so anyway
 					taken = append(taken, nv)
 				case slices.ContainsFunc(has, func(f change.Found) bool { return f.Value == value }):
-				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), fences && name == "two-node-takeover":
+				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), meantWithoutFencing && name == "two-node-takeover":
 					stays := "unset"
 					if len(has) > 0 {
 						stays = has[0].Value

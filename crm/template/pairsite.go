@@ -72,6 +72,10 @@ func host(address string) string {
 // pairSite makes the site of settled values.
 func (t *Template) pairSite(s *settings, today string) Site {
 	v := s.flat().with("template", t.Name).with("today", today)
+	v["stateless"] = ""
+	if t.Name != lampPair && v["runs"] != "once" { // no data is tied to the address, so it need not wait for fencing
+		v["stateless"] = "yes"
+	}
 	if t.pair.derive != nil {
 		v = t.pair.derive(v)
 	}

@@ -118,6 +118,8 @@ func (p *planner) options() {
 			differs = fmt.Sprint(p.cluster.Options.Fencing()) != want
 		case harm.Waiver:
 			differs = !set
+		case "two-node-takeover":
+			differs = differs && p.values["fencing"] == "none" // with fencing it only saves time
 		case "two-node-tiebreaker":
 			continue
 		}

@@ -151,12 +151,19 @@ func (s Site) text(f siteFile) string {
 	return s.values.render(f.name)
 }
 
+// applyMirrorTimeouts avoids "drbdadm adjust", which would also start a mirror that is down or disconnected on purpose.
+const applyMirrorTimeouts = `case $(drbdadm cstate site 2>/dev/null) in ""|Unconfigured|StandAlone) ;; *) drbdadm net-options site ;; esac`
+
 // Steps follow the revisions. Each of them can be repeated.
 func (u Update) Steps() []Step {
-	if !u.Active {
-		return []Step{u.To.enable()}
+	var steps []Step
+	if u.From.text(mirrorFile) != u.To.text(mirrorFile) {
+		steps = append(steps, Step{What: "apply DRBD's new timeouts", Script: applyMirrorTimeouts})
 	}
-	steps := []Step{{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable()}
+	if !u.Active {
+		return append(steps, u.To.enable())
+	}
+	steps = append(steps, Step{What: "add what /srv/site lacks", Script: u.To.values.render("layout.sh")}, u.To.enable())
 	if u.From.values["app"] != u.To.values["app"] {
 		steps = append(steps, Step{
 			What:   "stop WordPress; the site is empty until you run crm site import",

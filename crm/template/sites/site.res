@@ -20,7 +20,7 @@ resource site {
         c-fill-target 1M;
         c-min-rate 8M;
     }
-    # DRBD notices a dead peer after up to 2.5 s (twice ping-int, plus ping-timeout). A failover does not wait for that.
+    # DRBD waits 8 s for a silent peer (ping-timeout), which outlasts the cluster's ride-out. Fencing ends the wait.
     # A busy disk may take 11 s for a write (ko-count times timeout).
     # After a split brain, nothing is discarded: the two sides stay disconnected until you choose which data to keep.
     net {
@@ -28,7 +28,8 @@ resource site {
         fencing {{$fencing}};
 {{- end}}
         ping-int 1;
-        ping-timeout 5;
+        ping-timeout 80;
+        socket-check-timeout 5;
         timeout 9;
         ko-count 12;
         connect-int 2;

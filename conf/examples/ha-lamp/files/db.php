@@ -5,7 +5,7 @@
 $wpdb = new class(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST) extends wpdb {
 	public function db_connect($allow_bail = true) {
 		$usual = ini_set('default_socket_timeout', 1);
-		for ($end = time() + 12; !($up = parent::db_connect(false)) && mysqli_connect_errno() >= 2000 && time() < $end;) {
+		for ($end = time() + 18; !($up = parent::db_connect(false)) && mysqli_connect_errno() >= 2000 && time() < $end;) {
 			usleep(100000); // 2000 and more: nobody answered
 		}
 		ini_set('default_socket_timeout', $usual);

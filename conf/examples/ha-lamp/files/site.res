@@ -22,13 +22,14 @@ resource site {
         resync-rate 8M;
         c-min-rate 8M;
     }
-    # DRBD refuses to promote while it believes that the peer is alive. It detects a dead peer
-    # within 2.5 s, unless the agent does so first. A busy disk may take 11 s for a write
+    # DRBD waits 8 s for a silent peer (ping-timeout), which outlasts the cluster's ride-out.
+    # The agent ends the wait when the peer is fenced. A busy disk may take 11 s for a write
     # (ko-count times timeout). After a split brain, data is never discarded automatically (see
     # README.md).
     net {
         ping-int 1;
-        ping-timeout 5;
+        ping-timeout 80;
+        socket-check-timeout 5;
         timeout 9;
         ko-count 12;
         connect-int 2;
