@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 
 	"systole/crm/clitext"
 	"systole/crm/importer"
@@ -11,7 +12,7 @@ import (
 
 // directives of ha.cf whose purpose is reached otherwise, or not at all.
 var directives = map[string]string{
-	"keepalive": timing, "warntime": timing, "deadtime": timing, "initdead": timing, "deadping": timing,
+	"keepalive": timing, "warntime": timing, "initdead": timing, "deadping": timing,
 	"bcast": network, "mcast": network, "mcast6": network, "ucast": network, "ucast6": network, "udpport": network, "serial": network, "baud": network, "hopfudge": network, "msgfmt": network,
 	"autojoin":    "nodes join with a token (crm cluster join)",
 	"watchdog":    "the watchdog device is not imported: set watchdog in systole.conf on each node",
@@ -60,6 +61,8 @@ func (t *translator) directive(at importer.Place, words []string) {
 		t.report.Changed(at, "the import does not add nodes: add each one with crm cluster join, using the name given in this file")
 	case "auto_failback":
 		t.failback = setting{at, strings.Join(args, " ")}
+	case "deadtime":
+		t.deadtime(at, strings.Join(args, " "))
 	case "crm", "pacemaker":
 		if len(args) > 0 && args[0] != "off" && args[0] != "no" && args[0] != "false" {
 			t.report.Unsupported(at, "this line enables the CRM, so Heartbeat did not use haresources; load the old cluster's CIB instead (crm configure load xml replace FILE)")
@@ -83,7 +86,7 @@ func (t *translator) directive(at importer.Place, words []string) {
 	default:
 		note, ok := directives[name]
 		if !ok {
-			known := []string{"node", "auto_failback", "crm", "pacemaker", "ping", "ping_group", "respawn", "stonith_host", "stonith", "hbaping"}
+			known := []string{"node", "auto_failback", "deadtime", "crm", "pacemaker", "ping", "ping_group", "respawn", "stonith_host", "stonith", "hbaping"}
 			for d := range directives {
 				known = append(known, d)
 			}
@@ -96,6 +99,20 @@ func (t *translator) directive(at importer.Place, words []string) {
 		}
 		t.report.Changed(at, "%s", note)
 	}
+}
+
+// deadtime becomes ride-out alone, because the cluster adds detect-within to that. It is in seconds unless it ends in ms.
+func (t *translator) deadtime(at importer.Place, value string) {
+	span, err := time.ParseDuration(strings.TrimSuffix(strings.ToLower(value), "s") + "s")
+	if err != nil || span < time.Millisecond {
+		t.report.Unsupported(at, "expected a time, such as deadtime 30 or deadtime 1500ms")
+		return
+	}
+	t.rideOut = fmt.Sprintf("%dms", span.Milliseconds())
+	if span%time.Second == 0 {
+		t.rideOut = fmt.Sprintf("%ds", span/time.Second)
+	}
+	t.report.Changed(at, "this becomes ride-out=%s, which delays fencing and the takeover of data; you do not need to raise detect-within", t.rideOut)
 }
 
 // pingNodes notes hosts for the ping resource. They are the tie-breaker too, which takes only addresses.

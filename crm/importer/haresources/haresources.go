@@ -61,6 +61,7 @@ type translator struct {
 	lineNames []string       // the resource or group of each line, for constraints on all
 	groups    int
 	failback  setting // auto_failback
+	rideOut   string  // deadtime, or ""
 	fencing   bool
 	fences    int
 	ping      []string
@@ -269,6 +270,9 @@ func (t *translator) pair() []string {
 	words := []string{"two-node-takeover=everything"}
 	if t.hadStonith {
 		words[0] = "two-node-takeover=fenced"
+	}
+	if t.rideOut != "" {
+		words = append(words, "ride-out="+t.rideOut)
 	}
 	if len(t.tieBreakers) > 0 {
 		words = append(words, importer.Set("two-node-tiebreaker", strings.Join(t.tieBreakers, " ")))

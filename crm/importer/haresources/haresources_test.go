@@ -41,6 +41,9 @@ func TestMeaning(t *testing.T) {
 		"plugin without a twin":  {"a 192.0.2.10\n", "stonith_host * baytech 192.0.2.9 admin hunter2\n", []string{"!hunter2", "stonith-enabled=false", "two-node-takeover=fenced", "not supported +stonith_host", "configure a fence agent"}},
 		"no STONITH":             {"a 192.0.2.10\n", "ping 192.0.2.1 gw\nping_group g 192.0.2.2\n", []string{`two-node-takeover=everything two-node-tiebreaker="192.0.2.1 192.0.2.2"$`, "the host name gw could not be resolved"}},
 		"STONITH in a file":      {"a 192.0.2.10\n", "stonith baytech /etc/ha.d/baytech\n", []string{"two-node-takeover=fenced$"}},
+		"deadtime":               {"a 192.0.2.10\n", "deadtime 90\n", []string{"ride-out=90s$"}},
+		"deadtime in ms":         {"a 192.0.2.10\n", "deadtime 1500ms\n", []string{"ride-out=1500ms$"}},
+		"negative deadtime":      {"a 192.0.2.10\n", "deadtime -3\n", []string{"!ride-out", "expected a time"}},
 		"announcement":           {"a SendArp::192.0.2.10/24/eth0\n", "", []string{"ip=192.0.2.10 nic=eth0"}},
 		"comment in Latin-1":     {"a 192.0.2.10\n", "node a # B\xfcro\n", []string{"# Büro", "0 not supported"}},
 	} {
