@@ -19,6 +19,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/lease"
 	"systole/crm/model"
 	"systole/crm/options"
 	"systole/crm/pair"
@@ -57,6 +58,7 @@ type Study struct {
 	number  map[string]int // by name of what runs, its place in the present names
 	parts   *parts         // nil where everything is one
 	waits   []Wait
+	rideOut *RideOut
 	leftOut []string
 	pair    *pair.Settings // nil unless there are two members
 	devices []string       // the fence devices
@@ -66,7 +68,7 @@ type Study struct {
 // is certain to have stopped them.
 type Wait struct {
 	Node string `json:"node"`
-	// Bound is the length of the delay, such as "24.03s".
+	// Bound is the length of the delay, including the ride-out, such as "24.03s".
 	Bound     string   `json:"bound"`
 	Resources []string `json:"resources"`
 }
@@ -78,7 +80,8 @@ func waits(root *cib.Element, now time.Time) (out []Wait) {
 	}
 	for r := range command.RecordsIn(root) {
 		if slow := r.SlowToStop(); r.Promise.GiveUp > 0 && len(slow) > 0 {
-			out = append(out, Wait{Node: r.Name, Bound: r.Promise.GiveUp.String(), Resources: slow})
+			bound := r.Promise.GiveUp + lease.Stretch(r.Promise.RideOut.Span).Round(10*time.Millisecond)
+			out = append(out, Wait{Node: r.Name, Bound: bound.String(), Resources: slow})
 		}
 	}
 	return out
@@ -132,6 +135,7 @@ func New(root *cib.Element, now time.Time, o Options) (*Study, error) {
 			s.waits = nil
 		}
 	}
+	s.rideOut = s.readRideOut()
 	s.divide(plan)
 	return s, nil
 }

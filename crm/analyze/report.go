@@ -27,6 +27,8 @@ type Report struct {
 	// Waits are the failovers that are delayed because, without fencing, the cluster must wait until the lost node has
 	// stopped its resources.
 	Waits []Wait `json:"waits,omitempty"`
+	// RideOut is how long the cluster waits for a node that stops responding. It is absent if nothing waits.
+	RideOut *RideOut `json:"ride_out,omitempty"`
 	// Pair is a description of what happens when a two-node cluster loses a node.
 	Pair string `json:"pair,omitempty"`
 	// LeftOut are other possible failures that were not analyzed.
@@ -39,7 +41,7 @@ type Report struct {
 // Report joins the outcomes of all scenarios, given in their order. Stops and demotions of the resources in except do
 // not count.
 func (s *Study) Report(outcomes []Outcome, except []string) Report {
-	r := Report{Waits: s.waits, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
+	r := Report{Waits: s.waits, RideOut: s.rideOut, LeftOut: s.leftOut, Nodes: s.nodes, Resources: len(s.present.names), Depth: s.options.Depth, Devices: s.devices}
 	if s.pair != nil {
 		r.Pair = s.pair.Outlook(s.options.Means)
 	}
@@ -154,6 +156,9 @@ func (r Report) String() string {
 	}
 	if r.Pair != "" {
 		fmt.Fprintf(&b, "\nThe two nodes are a pair. %s\n", r.Pair)
+	}
+	if r.RideOut != nil {
+		fmt.Fprintf(&b, "\n%s\n", r.RideOut.sentence())
 	}
 	for _, w := range r.Waits {
 		fmt.Fprintf(&b, "\nWithout fencing, some resources cannot start elsewhere until %s after the loss of %s. This affects %s.\n", w.Bound, w.Node, some(w.Resources))

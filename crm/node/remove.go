@@ -92,5 +92,5 @@ func proofDue(c *cib.CIB, name string) time.Duration {
 	if optionsOf(c).Fencing() || !r.Policy.Proves() {
 		return 0
 	}
-	return lease.Stretch(r.Restart) + r.GiveUp
+	return lease.Stretch(r.Restart+r.RideOut.Span) + r.GiveUp
 }

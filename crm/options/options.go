@@ -20,6 +20,7 @@ import (
 	"systole/crm/isotime"
 	"systole/crm/rules"
 	"systole/crm/score"
+	"systole/resources"
 )
 
 // Bootstrap is the id of the set that wins over all others.
@@ -133,10 +134,10 @@ func (o Options) Span(name string) time.Duration {
 	return d
 }
 
-// RideOut is the option ride-out, for which 0 is a value of its own.
+// RideOut is the option ride-out, for which 0 is a value of its own. It takes all that the verification accepts, such as 7.5s.
 func (o Options) RideOut() time.Duration {
-	if d, err := isotime.ParseInterval(o.Text("ride-out")); err == nil && d == 0 {
-		return 0
+	if d, err := resources.ParseTime(o.Text("ride-out")); err == nil {
+		return d
 	}
 	return o.Span("ride-out")
 }
