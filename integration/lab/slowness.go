@@ -80,14 +80,21 @@ func (l *Lab) DetectWithin(there time.Duration) time.Duration {
 
 // timeouts finds the time-outs of operations and checks in crm text, and those of nginx, PHP and DRBD. It does not find
 // a failure-timeout in minutes. It finds DRBD's intervals too, because they must be longer than its time-outs.
-var timeouts = regexp.MustCompile(`((?:timeout|-int)\]?[ =]+)(\d+)(s?\b)`)
+var timeouts = regexp.MustCompile(`((?:ping-timeout|timeout|-int)\]?[ =]+)(\d+)(s?\b)`)
+
+// longestPingTimeout is the most that DRBD accepts.
+const longestPingTimeout = 300
 
 // Patient returns a configuration with the longer time-outs that are needed here.
 func (l *Lab) Patient(text string) string {
 	return timeouts.ReplaceAllStringFunc(text, func(found string) string {
 		m := timeouts.FindStringSubmatch(found)
 		seconds, _ := strconv.Atoi(m[2]) // cannot fail: the expression matches digits only
-		return fmt.Sprintf("%s%d%s", m[1], int(math.Ceil(l.Slowness()*float64(seconds))), m[3])
+		longer := int(math.Ceil(l.Slowness() * float64(seconds)))
+		if strings.HasPrefix(found, "ping-timeout") {
+			longer = min(longer, longestPingTimeout)
+		}
+		return fmt.Sprintf("%s%d%s", m[1], longer, m[3])
 	})
 }
 

@@ -14,11 +14,11 @@ func TestPatient(t *testing.T) {
 	text := `check http path=/ interval=1s timeout=1s; op start timeout=60s interval=0
 property stonith-timeout=60s failure-timeout=2min
 php_admin_value[mysqlnd.net_read_timeout] = 5
-ping-int 2; fastcgi_read_timeout 20s; use_stale error timeout http_500;`
+ping-int 2; ping-timeout 200; fastcgi_read_timeout 20s; use_stale error timeout http_500;`
 	want := `check http path=/ interval=1s timeout=3s; op start timeout=150s interval=0
 property stonith-timeout=150s failure-timeout=2min
 php_admin_value[mysqlnd.net_read_timeout] = 13
-ping-int 5; fastcgi_read_timeout 50s; use_stale error timeout http_500;`
+ping-int 5; ping-timeout 300; fastcgi_read_timeout 50s; use_stale error timeout http_500;`
 	if got := l.Patient(text); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

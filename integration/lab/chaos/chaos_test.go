@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/stage"
 )
 
 // fencing configures the lab's power switch as the fence device of all machines.
@@ -29,7 +30,7 @@ type fault struct {
 
 // How long one fault takes on the reference machine, with its repair, and how long a new site with its first fault takes.
 const (
-	faultTime = 60 * time.Second
+	faultTime = 70 * time.Second
 	siteTime  = 135 * time.Second
 )
 
@@ -78,7 +79,7 @@ var faults = []fault{
 	}},
 }
 
-// restart kills the daemon and starts it again. If it is back well within its lease, the service must stay. On a busy
+// restart kills the daemon and starts it again. If it is back well within its lease and the ride-out, the service must stay. On a busy
 // computer it may be too late, and then the cluster is right to fence the machine.
 func (s site) restart(n *lab.Node) {
 	starts := func() int { return strings.Count(n.Log("systoled.log"), `"msg":"node started"`) }
@@ -88,10 +89,10 @@ func (s site) restart(n *lab.Node) {
 	s.eventually("the daemon is back or its machine is fenced", func() bool { return starts() > before || !n.Running() })
 	took := time.Since(began).Round(time.Millisecond)
 	s.Logf("waited %v for the daemon", took)
-	time.Sleep(s.longer() / 2) // only the end of the old lease shows whether it has a new one
+	time.Sleep(s.longer() / 2) // only the end of the old lease and its ride-out shows whether it has a new one
 	switch {
 	case s.owner() == n:
-	case took > s.DetectWithin/2:
+	case took > (s.DetectWithin+stage.RideOut)/2:
 		s.Logf("left out, since the daemon needed %v to start: that the service stays", took)
 	default:
 		s.Errorf("the service left %s, although its daemon was back after %v", n.Name, took)

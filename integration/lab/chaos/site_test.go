@@ -211,7 +211,7 @@ func (s site) sound() {
 }
 
 // longer is long enough for the cluster to notice any fault and to act.
-func (s site) longer() time.Duration { return 8 * s.DetectWithin }
+func (s site) longer() time.Duration { return 8*s.DetectWithin + stage.RideOut }
 
 // owner returns the machine that answers for the database's address now.
 func (s site) owner() (owner *lab.Node) {

@@ -166,7 +166,7 @@ func packetsDropped(s story) {
 	primary, replica := s.protected()
 	s.Lab.LAN.DropTCP(primary, replica, 3306)
 	since := time.Now()
-	s.await("commits go on, or the status says why not", told, func() bool {
+	s.await("commits go on, or the status says why not", told+stage.RideOut, func() bool {
 		return strings.Contains(s.crm("status"), "commits are blocked") || s.clients.wroteAfter(since)
 	})
 	s.writes(since, patience)

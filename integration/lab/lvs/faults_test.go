@@ -263,7 +263,7 @@ func (s site) restarted() (inTime bool) {
 func (s site) losses() (n int) {
 	for _, on := range s.Nodes {
 		log := on.Log("systoled.log")
-		n += strings.Count(log, `"msg":"node lost"`) + strings.Count(log, `"msg":"node lease ended`)
+		n += strings.Count(log, `"msg":"node lost"`) + strings.Count(log, `"msg":"node lease ended`) + strings.Count(log, `"msg":"a node is not responding`)
 	}
 	return n
 }

@@ -47,7 +47,8 @@ func TestLampWithoutDevice(t *testing.T) {
 	s := m.begin("lamp-pair without a fence device")
 
 	idle := s.idle()
-	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Mend: idle.Boot, Targets: aim})
+	s.Play(story.Fault{Name: "power cut, idle machine", Harm: func(context.Context) error { idle.PowerCut(); return nil }, Mend: idle.Boot,
+		Targets: story.Targets{Writes: drbdNotices + aim.Writes}})
 	s.Play(s.confirmed("active machine", s.active()))
 	s.Play(s.reboot("idle machine", s.idle()))
 	s.End()

@@ -18,6 +18,9 @@ const (
 	sectorsPerMiB   = 2048
 )
 
+// drbdNotices is the ping-timeout of the template.
+const drbdNotices = 8 * time.Second
+
 // Scripts that succeed while a fence-peer handler runs, and while none does.
 const (
 	handlerWaits = "pgrep -x drbd-fence-peer"
@@ -70,7 +73,7 @@ func (m *machines) blockMirrorPort(active, standby *lab.Node) {
 	m.until(standby, "crm health | grep 'disk is degraded on . and .'")
 	took := time.Since(began)
 	m.Logf("both machines reported the blocked port after %.1f s", took.Seconds())
-	if took > m.Lab.Long(15*time.Second) {
+	if took > drbdNotices+m.Lab.Long(15*time.Second) {
 		m.Error("that is too late")
 	}
 	m.refused(active, "crm health", "(Connecting)", "firewall")

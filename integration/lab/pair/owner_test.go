@@ -98,6 +98,9 @@ func TestOwnerOfAnOldSite(t *testing.T) {
 	})
 	m.refused(m.b, "crm template lamp-pair --update --yes", "on the active machine first")
 	m.follow(m.recipe("Update a site from an earlier release", 0))
+	for _, n := range m.Nodes {
+		m.run(n, "drbdsetup show site | grep 'ping-timeout.*80;'")
+	}
 	m.run(m.b, "grep 200m /etc/nginx/conf.d/systole-site.conf; crm configure show site | grep migration-threshold=5")
 	m.run(m.a, "grep '/srv/site.*sync' /proc/mounts; echo '"+greeting+"' >> /srv/site/settings.php")
 	m.follow(m.recipe("Set the host name", 0))

@@ -2,7 +2,6 @@ package stage
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -75,11 +74,20 @@ func (c *Cluster) Attend(ctx context.Context, back func(n *lab.Node, taken bool,
 	}
 }
 
-// seenOff says whether a machine is off and the cluster knows it, because it has asked the power switch.
+// seenOff says whether a machine is off and the cluster knows it: a node has switched it off, and then asked for its status.
+// A status alone is not enough, because the cluster also asks before it fences.
 func (c *Cluster) seenOff(n *lab.Node) bool {
 	const off = 2 // the exit code of the action "status" for a machine that is off (fence agent API)
 	since, is := n.OffSince()
-	return is && slices.ContainsFunc(c.Lab.Switch.Calls("status"), func(call lab.SwitchCall) bool {
-		return call.Plug == n.Name && call.Code == off && call.At.After(since)
-	})
+	fencers := map[string]bool{}
+	for _, call := range c.Lab.Switch.Calls("off", "status") {
+		switch {
+		case call.Plug != n.Name || call.Done.Before(since):
+		case call.Action == "off":
+			fencers[call.By] = call.Code == 0
+		case call.Code == off && fencers[call.By]:
+			return is
+		}
+	}
+	return false
 }

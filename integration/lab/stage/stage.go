@@ -11,11 +11,15 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/options"
 	"systole/integration/lab"
 )
 
 // formWithin is how long it may take to form a cluster. Three nodes on an idle computer need about 5 s.
 const formWithin = 90 * time.Second
+
+// RideOut is the default of the cluster option ride-out.
+var RideOut = options.Options{}.RideOut()
 
 // Cluster is a running Systole cluster.
 type Cluster struct {

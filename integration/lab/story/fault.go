@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/stage"
 )
 
 // Fault is one fault, or one planned change, while the editor writes.
@@ -23,6 +24,14 @@ type Fault struct {
 // target. They are printed next to the measured outages. A longer outage does not fail the test, because it may only
 // mean that this computer is busy.
 type Targets struct{ Reads, Writes time.Duration }
+
+// afterRideOut are the targets for a machine that falls silent, but keeps its power.
+func (t Targets) afterRideOut() Targets {
+	if t.Writes > 0 {
+		t.Writes += stage.RideOut
+	}
+	return t
+}
 
 // settle is how long after a fault a client notices that its connection hangs.
 const settle = 4 * time.Second
@@ -91,18 +100,18 @@ func (s *Story) off(name string, n *lab.Node, harm func(), t Targets) Fault {
 
 // CableCut disconnects a machine from the network. The cluster then fences it.
 func (s *Story) CableCut(role string, n *lab.Node, t Targets) Fault {
-	return s.off("network cut, "+role, n, n.PullCable, t)
+	return s.off("network cut, "+role, n, n.PullCable, t.afterRideOut())
 }
 
 // Freeze stops a machine's kernel. The cluster then fences it.
 func (s *Story) Freeze(role string, n *lab.Node, t Targets) Fault {
-	return s.off("frozen, "+role, n, func() { s.Must("freeze", n.Freeze()) }, t)
+	return s.off("frozen, "+role, n, func() { s.Must("freeze", n.Freeze()) }, t.afterRideOut())
 }
 
 // LinkCut separates two machines, both of which the clients still reach. One of them then fences the other.
 func (s *Story) LinkCut(a, b *lab.Node, t Targets) Fault {
 	return Fault{"cut link between the machines", func(context.Context) error { s.Take(a); s.Take(b); a.CutTo(b); b.CutTo(a); return nil },
-		func(context.Context) error { s.Give(a); s.Give(b); return nil }, t}
+		func(context.Context) error { s.Give(a); s.Give(b); return nil }, t.afterRideOut()}
 }
 
 // Kill kills a program. The cluster must start it again, on the same machine or another one.

@@ -1,0 +1,90 @@
+package pair
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"systole/integration/lab"
+	"systole/integration/lab/story"
+)
+
+// TestHiccups pauses the machines of the README's WordPress, and takes their network away, while an editor writes.
+func TestHiccups(t *testing.T) {
+	m, template := mirrored(t)
+	m.addFenceDevice()
+	answers := "address=" + address.String()
+	for _, c := range template {
+		m.run(m.node(c.On), c.Command+" --yes "+answers)
+		answers = ""
+	}
+	s := m.begin("lamp-pair through hiccups")
+
+	const mirrorChanges = "dmesg | grep -E 'drbd.*(conn|helper)'"
+	before := m.run(m.a, mirrorChanges)
+	s.rideOut("20 hiccups", 3*time.Second, 500*time.Millisecond, 1500*time.Millisecond, 2*time.Second, 3*time.Second)
+	if m.run(m.a, mirrorChanges) != before {
+		t.Error("DRBD has lost its connection")
+	}
+
+	m.setPingTimeout(500 * time.Millisecond)
+	s.rideOut("4 hiccups with the DRBD timeouts of release 1.0.0", 3*time.Second)
+
+	m.setPingTimeout(30 * time.Second) // so that only the agent can end the wait for a dead peer in time
+	s.cutPower("idle machine", s.idle())
+	s.cutPower("active machine", s.active())
+	s.End()
+}
+
+// rideOut plays a pause and a network loss of each length on each machine. Nothing may be fenced, restarted or counted as failed.
+func (s site) rideOut(name string, lengths ...time.Duration) {
+	const server = "cat /run/mysqld/mysqld.pid"
+	active := s.active()
+	before := s.m.run(active, server)
+	s.Play(story.Fault{Name: name, Harm: func(context.Context) error {
+		for _, length := range lengths {
+			for _, n := range s.Keepers {
+				s.Must("pause", n.Freeze())
+				time.Sleep(length)
+				s.Must("resume", n.Thaw())
+				s.carriesOn(fmt.Sprintf("%s was paused for %v", n.Name, length))
+				n.PullCable()
+				time.Sleep(length)
+				n.Mend()
+				s.carriesOn(fmt.Sprintf("%s had no network for %v", n.Name, length))
+			}
+		}
+		return nil
+	}})
+	if s.m.run(active, server) != before {
+		s.Error("the database was restarted")
+	}
+	s.m.run(active, "crm status failcounts > status; cat status; ! grep fail-count status")
+}
+
+// carriesOn waits until the site takes writes again, and the machines are in contact.
+func (s site) carriesOn(after string) {
+	s.Log(after)
+	since := time.Now().Add(s.DetectWithin)
+	s.Eventually("writes after "+after, func(context.Context) bool { return s.Diary.Comments.Since(since) > 1 })
+	s.m.until(s.m.a, "crm status | grep 'are in contact with each other'")
+	if calls := s.Lab.Switch.Calls("off", "reboot"); len(calls) > 0 {
+		s.Must(after, fmt.Errorf("a machine was fenced: %v", calls))
+	}
+}
+
+// cutPower checks that the survivor does not wait for DRBD's own timeout.
+func (s site) cutPower(role string, n *lab.Node) {
+	survivor := story.Other(s.Keepers, n)
+	s.m.run(survivor, "dmesg --read-clear | tail -100")
+	s.Play(s.PowerCut(role, n, aim))
+	s.m.run(survivor, "dmesg; dmesg | grep -q 'Connected -> Disconnecting'")
+}
+
+func (m *machines) setPingTimeout(d time.Duration) {
+	const edit = "sed -i 's/ping-timeout [0-9]*;/ping-timeout %d;/' /etc/drbd.d/systole-site.res; sync; drbdadm net-options site"
+	for _, n := range m.Nodes {
+		m.run(n, fmt.Sprintf(edit, d/(100*time.Millisecond)))
+	}
+}
