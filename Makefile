@@ -250,8 +250,8 @@ bench-scheduler: build ## processor time and memory of scheduling, beside Debian
 	@install -D -m 755 bin/systole-tools build/bench/crm_simulate # as users have it: what a linker has just written starts more slowly
 	go run ./integration/scheduler/bench -ours build/bench/crm_simulate $(if $(ROWS),-rows $(ROWS)) -reps $(or $(REPS),3)
 
-bench-failover: build demo-tool ## client outages by cause, with their phases (TRIALS=20 D=350ms; PEERS=1 beside keepalived and Pacemaker, PEERS=pairs only pairs)
-	@bin/systole-demo failover --trials $(or $(TRIALS),20) $(if $(D),--detect-within $(D)) $(if $(filter pairs,$(PEERS)),--pairs,$(if $(PEERS),--peers))
+bench-failover: build demo-tool ## client outages by cause, with their phases (TRIALS=20 D=350ms; PEERS=1 beside keepalived and Pacemaker, PEERS=pairs or PEERS=fencing only those rows)
+	@bin/systole-demo failover --trials $(or $(TRIALS),20) $(if $(D),--detect-within $(D)) $(if $(filter pairs fencing,$(PEERS)),--$(PEERS),$(if $(PEERS),--peers))
 
 bench-quiet: build demo-tool ## false alarms while the machine is idle, and while it is busy (IDLE=10m BUSY=2m D=350ms)
 	@bin/systole-demo quiet --time $(or $(IDLE),10m) $(if $(D),--detect-within $(D))

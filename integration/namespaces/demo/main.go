@@ -75,6 +75,7 @@ func command() *cobra.Command {
 	failoverCmd.Flags().DurationVar(&failoverOpts.DetectWithin, "detect-within", lease.DefaultDetectWithin, "the cluster's detect-within")
 	failoverCmd.Flags().BoolVar(&failoverOpts.Peers, "peers", false, "the address alone, beside keepalived and Pacemaker")
 	failoverCmd.Flags().BoolVar(&failoverOpts.Pairs, "pairs", false, "like --peers, but only the pairs")
+	failoverCmd.Flags().BoolVar(&failoverOpts.Fencing, "fencing", false, "like --peers, but only an address and data in clusters with fencing")
 	failoverCmd.Flags().StringSliceVar(&failoverOpts.Only, "only", nil, "only these causes")
 	failoverCmd.RunE = staged(nil, func(ctx context.Context, o stage.Options) error {
 		return failover.Run(ctx, os.Stdout, o, failoverOpts)

@@ -23,6 +23,7 @@ type Options struct {
 	Only         []string // names of causes; all if empty
 	Peers        bool     // compare with other cluster managers, with only an address
 	Pairs        bool     // compare only pairs
+	Fencing      bool     // compare only the three failovers of a cluster with fencing
 }
 
 // patience is how long to wait for the page or for a node.
@@ -74,7 +75,7 @@ type cause struct {
 func Run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
 	fmt.Fprintf(out, "A new connection every 5 ms; milliseconds from the last good answer to the first. Failed is the most requests that one trial lost.\nThe phases are those of the median trial.\n")
 	row(out, "", slices.Concat([]any{"trials", "median", "min", "max", "failed"}, names(phaseNames)))
-	if o.Peers || o.Pairs {
+	if o.Peers || o.Pairs || o.Fencing {
 		return compare(ctx, out, so, o)
 	}
 	return ours{nodes: 3, detectWithin: o.DetectWithin}.run(ctx, out, so, o)

@@ -18,20 +18,32 @@ import (
 
 // pacemaker on corosync. A pair has two_node and the stand-in device. It has no delay against a fence race, so it is as
 // fast as it can be.
-func pacemaker(nodes int, s setting) peer {
-	name, timers, totem, isPair := "Pacemaker on corosync", "default", "", nodes == 2
+func pacemaker(nodes int, s setting) peer { return newPacemaker(nodes, s, nodes == 2) }
+
+// fencingPacemaker has its defaults and the stand-in device.
+func fencingPacemaker(nodes int, mark crashMark) peer {
+	p := newPacemaker(nodes, byDefault, true)
+	p.crashes = mark
+	return p
+}
+
+func newPacemaker(nodes int, s setting, fenced bool) peer {
+	name, timers, totem := "Pacemaker on corosync", "default", ""
 	if s == fast {
 		timers, totem = "token 300 ms", "token: 300\n\ttoken_coefficient: 0"
 	}
-	if isPair {
-		name += fmt.Sprintf(", two_node, fencing in %v", deviceTakes)
+	if nodes == 2 {
+		name += ", two_node"
+	}
+	if fenced {
+		name += fmt.Sprintf(", fencing in %v", deviceTakes)
 	}
 	tool := func(ctx context.Context, n *netlab.Node, argv ...string) error {
 		_, err := n.Run(ctx, nil, argv...)
 		return err
 	}
 	return peer{
-		name: name + ", " + timers, nodes: nodes, slow: true, tools: !isPair,
+		name: name + ", " + timers, nodes: nodes, slow: true, tools: !fenced,
 		programs: []string{"corosync", "pacemakerd", "crm_mon", "cibadmin", "crm", "nginx"}, packages: "corosync pacemaker crmsh resource-agents nginx",
 		install: func(n *netlab.Node, all []*netlab.Node) error { return installPacemaker(n, all, totem) },
 		start: func(_ context.Context, n *netlab.Node) error {
@@ -56,13 +68,13 @@ func pacemaker(nodes int, s setting) peer {
 			if err := tool(ctx, n, "crm_attribute", "--type", "crm_config", "--name", "dc-deadtime", "--delete"); err != nil {
 				return err
 			}
-			if isPair {
+			if fenced {
 				if err := tool(ctx, n, "cibadmin", "--create", "--scope", "resources", "--xml-text", fmt.Sprintf(`<primitive id="fence" class="stonith" type="%s">
-<instance_attributes id="fence-params"><nvpair id="fence-hosts" name="pcmk_host_list" value="a b"/></instance_attributes></primitive>`, deviceAgent)); err != nil {
+<instance_attributes id="fence-params"><nvpair id="fence-hosts" name="pcmk_host_list" value="%s"/></instance_attributes></primitive>`, deviceAgent, hostList(nodes))); err != nil {
 					return err
 				}
 			}
-			for _, option := range []string{fmt.Sprint("stonith-enabled=", isPair), "no-quorum-policy=stop"} {
+			for _, option := range []string{fmt.Sprint("stonith-enabled=", fenced), "no-quorum-policy=stop"} {
 				name, value, _ := strings.Cut(option, "=")
 				if err := tool(ctx, n, "crm_attribute", "--type", "crm_config", "--name", name, "--update", value); err != nil {
 					return err

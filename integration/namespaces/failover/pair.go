@@ -50,6 +50,7 @@ func inTurn(steps ...step) step {
 }
 
 // The stand-in for a fence device reports success after deviceTakes. It switches nothing: the trial has cut the power already.
+// It answers a question for the status at once.
 const (
 	deviceAgent = "fence_stand_in"
 	deviceTakes = 500 * time.Millisecond
@@ -62,15 +63,17 @@ done
 case $action in
 metadata) echo '<resource-agent name="%s" shortdesc="A stand-in for a fence device"><parameters>
 <parameter name="action"><content type="string"/></parameter><parameter name="plug"><content type="string"/></parameter>
-</parameters><actions><action name="reboot"/><action name="off"/><action name="on"/><action name="monitor"/><action name="metadata"/></actions>
+</parameters><actions><action name="reboot"/><action name="off"/><action name="on"/><action name="status"/>
+<action name="monitor"/><action name="metadata"/></actions>
 </resource-agent>' ;;
 reboot | off) sleep %g ;;
+status) [ -e '%s' ] || exit 2 ;;
 esac
 `
 
 // installDevice shows the stand-in in /usr/sbin to the nodes that boot from now on. The mount ends with the lab.
-func installDevice(dir string) error {
-	script := fmt.Appendf(nil, deviceScript, deviceAgent, deviceTakes.Seconds())
+func installDevice(dir string, mark crashMark) error {
+	script := fmt.Appendf(nil, deviceScript, deviceAgent, deviceTakes.Seconds(), mark)
 	if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, deviceAgent), script, 0o755)); err != nil {
 		return err
 	}

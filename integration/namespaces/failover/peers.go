@@ -21,10 +21,11 @@ import (
 type peer struct {
 	name     string
 	nodes    int
-	programs []string // what it needs
-	packages string   // the packages with these programs
-	slow     bool     // an outage takes seconds, so a quarter of the trials is enough
-	tools    bool     // it has our commands
+	programs []string  // what it needs
+	packages string    // the packages with these programs
+	slow     bool      // an outage takes seconds, so a quarter of the trials is enough
+	tools    bool      // it has our commands
+	crashes  crashMark // if set, the faults are those of [deadlines]
 
 	// install writes a node's configuration; it is called before each boot.
 	install func(n *netlab.Node, all []*netlab.Node) error
@@ -60,7 +61,18 @@ func compare(ctx context.Context, out io.Writer, so stage.Options, o Options) er
 	}
 	clusters = append(clusters, ours{nodes: 2, detectWithin: usual}, ours{nodes: 2, detectWithin: fastest}, ours{nodes: 2, detectWithin: usual, fenced: true})
 	peers = append(peers, keepalived(2, fast), keepalived(2, byDefault), pacemaker(2, fast), pacemaker(2, byDefault))
-	if err := installDevice(filepath.Join(so.Dir, "sbin")); err != nil {
+	if o.Fencing {
+		clusters = nil
+		peers = nil
+	}
+	mark := crashMark(filepath.Join(so.Dir, "crashed"))
+	for _, nodes := range []int{3, 2} {
+		if nodes == 2 || !o.Pairs {
+			clusters = append(clusters, ours{nodes: nodes, detectWithin: usual, fenced: true, crashes: mark})
+			peers = append(peers, fencingPacemaker(nodes, mark))
+		}
+	}
+	if err := installDevice(filepath.Join(so.Dir, "sbin"), mark); err != nil {
 		return err
 	}
 	dir := so.Dir
@@ -143,6 +155,9 @@ func (p peer) run(ctx context.Context, out io.Writer, dir string, web stage.Web,
 	causes := []cause{{"power loss", nil, cut, boot, true}, {"planned move", nil, p.leave, p.back, true}}
 	if p.nodes == 2 {
 		causes = s.ofAPair(machines{boot, inTurn(p.stop, cut), func(ctx context.Context, n *netlab.Node) error { return p.await(ctx, n) }})
+	}
+	if p.crashes != "" {
+		causes = p.deadlines(s, boot)
 	}
 	return s.measure(ctx, out, o, causes)
 }

@@ -54,15 +54,15 @@ func Quiet(ctx context.Context, out io.Writer, so stage.Options, o QuietOptions)
 		return context.Cause(ctx)
 	case <-time.After(o.Time):
 	}
-	alarms := c.CountSince(began, "node lost", "node lease ended: no DC has answered", "elected DC")
+	alarms := c.CountSince(began, "node lost", "node lease ended: no DC has answered", "elected DC", "a node is not responding; waiting for it to return")
 	moves := 0
 	for _, u := range c.Wire.Speakers() {
 		if u.At.After(began) {
 			moves++
 		}
 	}
-	fmt.Fprintf(out, "detect-within %v, %v, %d busy processes: nodes lost %d, leases ended %d, DCs elected %d, moves %d\n",
-		o.DetectWithin, o.Time, o.Burn, alarms[0], alarms[1], alarms[2], moves)
+	fmt.Fprintf(out, "detect-within %v, %v, %d busy processes: nodes missed %d, nodes lost %d, leases ended %d, DCs elected %d, moves %d\n",
+		o.DetectWithin, o.Time, o.Burn, alarms[3], alarms[0], alarms[1], alarms[2], moves)
 	if err := tellPace(ctx, out, c); err != nil {
 		return err
 	}

@@ -17,17 +17,22 @@ import (
 type ours struct {
 	nodes        int
 	detectWithin time.Duration
-	warm         bool // the web server runs on every node, and only the address moves
-	fenced       bool // a pair with the stand-in device; one without takes addresses without proof
+	warm         bool      // the web server runs on every node, and only the address moves
+	fenced       bool      // it has the stand-in device; a pair without one takes addresses without proof
+	crashes      crashMark // if set, the faults are those of [deadlines]
 
 	*stage.Cluster
 	web      stage.Web
 	resource string // the resource with the address
 }
 
-// withDevice makes a pair fence. The client's address is the tie-breaker, as a gateway would be.
-var withDevice = fmt.Sprintf("primitive fence stonith:%s params pcmk_host_list=\"a b\"\nproperty stonith-enabled=true two-node-tiebreaker=%s\n",
-	deviceAgent, netlab.ClientPrefix.Addr())
+// withDevice makes a cluster fence. The client's address is a pair's tie-breaker, as a gateway would be.
+func withDevice(nodes int) string {
+	return fmt.Sprintf("primitive fence stonith:%s params pcmk_host_list=%q\nproperty stonith-enabled=true two-node-tiebreaker=%s\n",
+		deviceAgent, hostList(nodes), netlab.ClientPrefix.Addr())
+}
+
+func hostList(nodes int) string { return strings.Join([]string{"a", "b", "c"}[:nodes], " ") }
 
 func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Options) error {
 	so.Nodes, so.DetectWithin = u.nodes, u.detectWithin
@@ -55,13 +60,20 @@ func (u ours) run(ctx context.Context, out io.Writer, so stage.Options, o Option
 		name, more, causes = "Systole, a pair, two-node-takeover=addresses", stage.TakeAddresses, s.ofAPair(machines{u.boot, c.ShutDown, u.alone})
 	}
 	if u.fenced {
-		name, more = fmt.Sprintf("Systole, a pair with a tie-breaker, fencing in %v", deviceTakes), withDevice
+		if u.nodes == 2 {
+			name = "Systole, a pair with a tie-breaker"
+		}
+		name += fmt.Sprintf(", fencing in %v", deviceTakes)
+		more = withDevice(u.nodes)
+	}
+	if u.crashes != "" {
+		causes = deadlines(u.crashes, u.moveEarly, u.boot)
 	}
 	if err := c.Configure(ctx, text+more); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "%s, detect-within %v\n", name, u.detectWithin)
-	if u.warm && u.nodes > 2 {
+	if u.warm && u.nodes > 2 && !u.fenced {
 		if err := tools(ctx, out, func(ctx context.Context, argv []string) error {
 			_, err := c.Tool(ctx, c.Nodes[0], argv[0], argv[1:]...)
 			return err

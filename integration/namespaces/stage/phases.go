@@ -49,7 +49,8 @@ const pairChanged = "the pair's state has changed"
 
 // markOf has the log messages that end each phase.
 var markOf = map[string]string{
-	"node lost":  "detect",
+	"node lost": "detect",
+	"a node is not responding; waiting for it to return": "detect",
 	"elected DC": "detect",
 	"the lost node's lease has expired, so its virtual IPs are no longer active": "prove",
 	"the lost node's resources are now known to be stopped":                      "prove",
