@@ -43,7 +43,9 @@ func (sh *Shell) keep(e *editing, before *cib.Element) {
 func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 	runs, fences := inUse(root)
 	before := root.Child("configuration")
-	meantWithoutFencing := fences && !options.Read(edited, time.Now()).Fencing()
+	wanted := options.Read(edited, time.Now())
+	onlyHastensAddresses := wanted.Fencing() && wanted.Text("two-node-takeover") == "addresses"
+	keepsTakeover := fences && !onlyHastensAddresses
 	conf = edited
 	for _, place := range []struct{ statement, section string }{{"property", "crm_config"}, {"rsc_defaults", "rsc_defaults"}, {"op_defaults", "op_defaults"}} {
 		tag := change.OptionSections[place.section].Tag
@@ -65,7 +67,7 @@ func kept(root, edited *cib.Element) (conf *cib.Element, notes []string) {
 				case len(has) == 0 && place.statement == "property" && p.Default == value: // says what is so anyway
 					taken = append(taken, nv)
 				case slices.ContainsFunc(has, func(f change.Found) bool { return f.Value == value }):
-				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), meantWithoutFencing && name == "two-node-takeover":
+				case runs, len(has) > 0, fences && !on && options.Name(name) == options.Name("stonith-enabled"), keepsTakeover && name == "two-node-takeover":
 					stays := "unset"
 					if len(has) > 0 {
 						stays = has[0].Value
