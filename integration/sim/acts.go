@@ -42,6 +42,8 @@ var acts = []act{
 	{name: "put an old CIB back", weight: 3, do: putBack},
 	{name: "reload all daemons", weight: 1, do: reloadAll},
 	{name: "change detect-within", weight: 3, do: retime},
+	{name: "change ride-out", weight: 3, do: changeRideOut},
+	{name: "tie or untie an address", weight: 3, do: toggleTie},
 	{name: "confirm", weight: 6, do: confirm, pairs: true},
 }
 

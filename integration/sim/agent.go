@@ -11,6 +11,7 @@ import (
 // agentFaults says how agents misbehave now. The zero value means perfect agents.
 type agentFaults struct {
 	slow  time.Duration // the longest an operation takes
+	stops time.Duration // what a stop takes on top of that
 	flaky float64       // how often one fails, 0 … 1
 	hangs float64       // how often one does not end by itself, 0 … 1
 }
@@ -30,6 +31,9 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 	w := a.w
 	w.mu.Lock()
 	took := time.Duration(w.rng.Int64N(int64(w.agentFaults.slow) + 1))
+	if op.Action == resources.ActionStop {
+		took += w.agentFaults.stops
+	}
 	luck := w.rng.Float64()
 	failed, hangs := luck < w.agentFaults.flaky, luck > 1-w.agentFaults.hangs
 	boot := a.m.boot
@@ -39,8 +43,8 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		takes, took = true, time.Hour
 	}
 	began := time.Now()
-	if takes && !wait(ctx, took) {
-		if a.dead.Load() && kindOf(op.Agent.Type) != address && took < time.Hour {
+	if takes && !(wait(ctx, took) && a.m.awake(ctx)) {
+		if a.dead.Load() && kind(op.Agent.Type) != address && took < time.Hour {
 			a.outlive(ctx, op, boot, took-time.Since(began))
 		}
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric, Reason: "too slow"}
@@ -83,7 +87,7 @@ func (a agent) device(op resources.Op) resources.Result {
 
 // do performs an operation: it changes the world. The caller holds the world's lock.
 func (a agent) do(op resources.Op, failed bool) resources.Code {
-	w, m, k := a.w, a.m, kindOf(op.Agent.Type)
+	w, m, k := a.w, a.m, kind(op.Agent.Type)
 	t := thing{k, op.Params[param[k]]}
 	u := use{rsc: op.Instance, params: op.Params}
 	if t.name == "" || t.name == typo { // nothing of that kind can be in use
@@ -113,6 +117,9 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 			return resources.ErrGeneric
 		}
 		w.stop(t, m, op.Instance)
+		if copies {
+			m.dataStops++
+		}
 		delete(m.copies, t)
 	case resources.ActionPromote:
 		if failed || !copies {
@@ -126,7 +133,7 @@ func (a agent) do(op resources.Op, failed bool) resources.Code {
 		}
 	case resources.ActionMigrateTo:
 		to := w.machines[op.Meta["migrate_target"]]
-		if failed || !here || to == nil || !to.on {
+		if failed || !here || to == nil || !to.on || to.paused() {
 			return resources.ErrGeneric
 		}
 		w.trace.add(m.name, "%s moves live to %s", op.Instance, to.name)

@@ -25,11 +25,13 @@ func (c *cluster) watch(ctx context.Context) {
 	var text []byte // of the CIB looked at last
 	for ctx.Err() == nil && !c.failed() {
 		c.watchPair(claimed)
+		c.endExcuses()
 		var leased *machine
 		for _, n := range c.names() {
 			m := c.machines[n]
-			d := m.up()
+			d := m.responsive()
 			if d == nil {
+				delete(alone, m.up())
 				continue
 			}
 			st := d.Store()
@@ -52,7 +54,7 @@ func (c *cluster) watch(ctx context.Context) {
 				delete(alone, d)
 			} else if a, ok := alone[d]; !ok || a.index != snap.Index {
 				alone[d] = a.after(snap.Index, stops(d.CIB(), n))
-			} else if a.stops && time.Since(a.since) > policyWithin {
+			} else if a.stops && time.Since(a.since) > policyWithin+m.rideOut() {
 				c.policyObeyed(m)
 			}
 			if reached[d] == snap.Index {
@@ -108,7 +110,7 @@ func (d duty) after(index uint64, stops bool) duty {
 func (c *cluster) policyObeyed(m *machine) {
 	for _, s := range c.services {
 		if slices.Contains(c.world.where(s.id), m.name) && !c.world.arriving(s.id, m.name) {
-			c.fail("%s still runs on %s, %v after its lease has ended", s.id, m.name, policyWithin)
+			c.fail("%s still runs on %s, %v after its ride-out has ended", s.id, m.name, policyWithin)
 		}
 	}
 }
@@ -116,24 +118,10 @@ func (c *cluster) policyObeyed(m *machine) {
 // converge checks that after the last fault the cluster serves everything again and comes to rest.
 func (c *cluster) converge(ctx context.Context) {
 	began := time.Now()
-	rest := func() bool {
-		dc := c.dc()
-		if dc == nil || !c.served() || c.paired() && !c.together() {
-			return false
-		}
-		d := dc.up()
-		for _, n := range c.names() {
-			up := c.machines[n].up()
-			if up == nil || up.Remaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
-				return false
-			}
-		}
-		return d.Controller().Settled()
-	}
 	if c.failed() {
 		return
 	}
-	if !c.until(convergeWithin, rest) {
+	if !c.until(convergeWithin, c.atRest) {
 		c.fail("the cluster is not at rest %v after the last fault: %s", convergeWithin, c.describe())
 		return
 	}
@@ -143,6 +131,22 @@ func (c *cluster) converge(ctx context.Context) {
 		c.world.note("converged after more than a minute")
 	}
 	c.trace.add("", "converged after %v", took)
+}
+
+// atRest says whether everything is served, all machines are in touch, and the DC has nothing to do.
+func (c *cluster) atRest() bool {
+	dc := c.dc()
+	if dc == nil || !c.served() || c.paired() && !c.together() {
+		return false
+	}
+	d := dc.up()
+	for _, n := range c.names() {
+		up := c.machines[n].responsive()
+		if d == nil || up == nil || up.Remaining() == 0 || up.Store().Snapshot().Index != d.Store().Snapshot().Index {
+			return false
+		}
+	}
+	return d.Controller().Settled()
 }
 
 // convergeWithin is how long the cluster may take to come to rest. If the result of an operation was lost, the cluster

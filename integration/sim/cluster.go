@@ -26,10 +26,11 @@ type Options struct {
 	Links int           // 1 or 2; 0 draws 2 for a third of the seeds
 	Time  time.Duration // of the first phase; 0 is one minute, or half a minute for a pair
 
-	story   story // happens in place of the faults, the clients and the administrator
-	mode    *mode // of a pair; nil takes one by the seed
-	voters  int   // how many nodes vote; 0 is all
-	swapped bool  // the names are given out in reverse order; the seed decides for a pair without a story
+	story     story      // happens in place of the faults, the clients and the administrator
+	mode      *mode      // nil takes one by the seed
+	deadlines *deadlines // nil draws them
+	voters    int        // how many nodes vote; 0 is all
+	swapped   bool       // the names are given out in reverse order; the seed decides for a pair without a story
 
 	breakM func(*transport.MeshOptions) // breaks a rule of the links
 	breaks func(*store.Config)          // breaks a rule of the store, for mutants_test.go
@@ -64,6 +65,8 @@ type cluster struct {
 	machines map[string]*machine
 	links    int
 	mode
+	deadlines
+	hiccups  sync.WaitGroup // those that are under way
 	services []service
 	register register
 	quiet    atomic.Bool // the clients wait
@@ -90,7 +93,8 @@ func Run(o Options) Report {
 	cancel()
 	wg.Wait()
 	c.close()
-	return Report{Nodes: nodes, Mode: c.mode.String(), Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
+	settings := fmt.Sprintf("%v, ride-out %v, tied %v, requires=quorum %v", c.mode, c.rideOut, c.tied, c.unfenced)
+	return Report{Nodes: nodes, Mode: settings, Faults: faults, Counts: c.world.count, Problems: c.problems, Trace: c.trace.String(), history: &c.register}
 }
 
 // underFaults is the first part of a usual run: faults, clients and the administrator, and then peace. It returns the number of faults.
@@ -135,6 +139,9 @@ func newCluster(o Options) *cluster {
 		opts: o, rng: rng, born: time.Now(), net: fabric.New(o.Seed), timing: lease.Default(), breaks: o.breaks,
 		machines: make(map[string]*machine), mode: mode{fencing: rng.IntN(2) == 0},
 	}
+	if o.mode != nil {
+		c.mode = *o.mode
+	}
 	if o.timing != nil {
 		o.timing(&c.timing)
 	}
@@ -174,11 +181,13 @@ func newCluster(o Options) *cluster {
 	c.opts.Time = cmp.Or(c.opts.Time, time.Minute)
 	for _, name := range all {
 		m := &machine{c: c, name: name, member: name, rate: 0.91 + 0.18*rng.Float64(), disk: store.NewMemory(), disks: 1, timing: c.timing, copies: make(map[thing]bool), orphans: make(map[string]*orphan)}
+		m.dial.Store(&dial{})
 		m.guard = &kernelGuard{w: c.world, m: m}
 		m.guard.timer = time.AfterFunc(time.Hour, m.guard.fall)
 		c.machines[name] = m
 	}
-	c.services = firstServices(c.fencing, c.paired(), rng.IntN)
+	c.deadlines = c.drawDeadlines()
+	c.services = c.firstServices()
 	if c.links = o.Links; c.links == 0 {
 		c.links = 1 + rng.IntN(3)/2
 	}
@@ -244,7 +253,7 @@ func (c *cluster) form(ctx context.Context) {
 // dc returns the machine whose daemon is the DC of the shared log, or nil.
 func (c *cluster) dc() *machine {
 	for _, n := range c.names() {
-		if d := c.machines[n].up(); d != nil && d.isDC() {
+		if d := c.machines[n].responsive(); d != nil && d.isDC() {
 			return c.machines[n]
 		}
 	}

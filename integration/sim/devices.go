@@ -11,11 +11,21 @@ import (
 
 // deviceFaults says how fencing devices misbehave now. The zero value is a perfect device.
 type deviceFaults struct {
-	fails float64       // how often fencing fails, 0 … 1
-	slow  time.Duration // the longest it takes
-	lag   time.Duration // how long the power lasts after that; the command cannot be called back meanwhile
-	late  time.Duration // how long after the power cut the device answers
+	fails  float64       // how often fencing fails, 0 … 1
+	slow   time.Duration // the longest it takes
+	lag    time.Duration // how long the power lasts after that; the command cannot be called back meanwhile
+	late   time.Duration // how long after the power cut the device answers
+	status powerStatus
 }
+
+// powerStatus is what a device says when it is asked whether a machine is on.
+type powerStatus int
+
+const (
+	truthful powerStatus = iota
+	alwaysOn             // as after a crash of the kernel
+	alwaysOff
+)
 
 // deviceTime is how long a perfect device takes.
 const deviceTime = 100 * time.Millisecond
@@ -30,12 +40,17 @@ type fencer struct {
 // Fence implements node.Fencer: it cuts the target's power, and gives it back for a reboot.
 func (f fencer) Fence(ctx context.Context, c fencing.Call) resources.Result {
 	w := f.m.c.world
+	if !f.m.awake(ctx) {
+		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric}
+	}
 	switch c.Action {
 	case "off", "reboot":
 	case "status":
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if m := w.machines[c.Target]; m == nil || !m.on {
+		m := w.machines[c.Target]
+		off := m == nil || !m.on
+		if w.fence.status == alwaysOff || w.fence.status == truthful && off {
 			return resources.Result{Code: 2} // off (fence agent API)
 		}
 		return resources.Result{}

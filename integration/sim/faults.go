@@ -57,6 +57,10 @@ const (
 	deviceLag     fault = "fencing cannot be called back"
 	deviceDelay   fault = "a delay of the fencing device"
 	nodeWork      fault = "node maintenance begins or ends"
+	hiccup        fault = "a hiccup"
+	hiccupOfAll   fault = "a hiccup of all"
+	slowStops     fault = "slow stops"
+	falseStatus   fault = "fencing devices report a false status"
 )
 
 var faultWeights = []struct {
@@ -68,6 +72,7 @@ var faultWeights = []struct {
 	{halfNetwork, 3}, {halfDisk, 1}, {halfBoot, 2}, {oneLink, 8}, {allDisks, 1}, {cloned, 2}, {stricter, 1},
 	{offside, 2}, {deadCard, 4}, {clientsBack, 3}, {orderly, 4},
 	{cablesPulled, 3}, {switchReboot, 2}, {divided, 3}, {pingsDropped, 2}, {deafness, 2}, {deviceLag, 6}, {deviceDelay, 3}, {nodeWork, 2},
+	{hiccup, 12}, {hiccupOfAll, 3}, {slowStops, 2}, {falseStatus, 2},
 }
 
 // injectFaults injects one fault after the other until Options.Time is over. It returns how many.
@@ -109,7 +114,9 @@ func (c *cluster) knows(f fault) bool {
 		return c.links > 1 && c.takeover == pair.Nothing
 	case offside, deadCard, clientsBack, orderly, cablesPulled, switchReboot, divided, pingsDropped, deafness, nodeWork:
 		return c.paired()
-	case deviceLag, deviceDelay:
+	case deviceDelay, falseStatus:
+		return c.fencing
+	case deviceLag:
 		return c.paired() && c.fencing
 	case restartVoters, lateAnswer, slowVote, lateOrder, stricter:
 		return !c.paired()
@@ -131,6 +138,14 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 	later := func(most time.Duration) time.Time { return time.Now().Add(time.Duration(c.rng.Int64N(int64(most)))) }
 	c.trace.add(victim.name, "fault: %s (%s)", f, other.name)
 	switch f {
+	case hiccup:
+		c.beginHiccup(ctx, victim)
+	case hiccupOfAll:
+		c.beginHiccup(ctx, c.everybody()...)
+	case slowStops:
+		c.world.setAgents(agentFaults{stops: c.between(0, 800*time.Millisecond)})
+	case falseStatus:
+		c.world.setDevices(deviceFaults{fails: float64(c.rng.IntN(2)) / 2, status: draw(c, []powerStatus{alwaysOn, alwaysOff})})
 	case powerCut:
 		victim.comeBack(later(8 * time.Second))
 		victim.powerOff()
@@ -147,7 +162,7 @@ func (c *cluster) inject(ctx context.Context, f fault) bool {
 		if len(up) < len(c.names()) { // the others must have a quorum to take over
 			return false
 		}
-		victim.comeBack(time.Now().Add(12 * time.Second))
+		victim.comeBack(time.Now().Add(12*time.Second + victim.rideOut()))
 		victim.kill()
 	case quickKill:
 		victim.comeBack(later(300 * time.Millisecond))
@@ -416,7 +431,7 @@ func (c *cluster) revive(ctx context.Context) {
 			m.mu.Lock()
 			due := m.daemon == nil && m.ending == 0 && !m.held && !m.due.IsZero() && !time.Now().Before(m.due)
 			m.mu.Unlock()
-			if due {
+			if due && !m.paused() {
 				c.wake(m)
 			}
 		}
@@ -439,6 +454,7 @@ func (c *cluster) wake(m *machine) {
 
 // heal ends all faults.
 func (c *cluster) heal(ctx context.Context) {
+	c.hiccups.Wait()
 	c.trace.add("", "all faults end")
 	c.net.HealAll()
 	c.repair()
@@ -460,5 +476,5 @@ func (c *cluster) heal(ctx context.Context) {
 
 // upNames returns the machines whose daemon runs.
 func (c *cluster) upNames() []string {
-	return slices.DeleteFunc(slices.Clone(c.names()), func(n string) bool { return c.machines[n].up() == nil })
+	return slices.DeleteFunc(slices.Clone(c.names()), func(n string) bool { return c.machines[n].responsive() == nil })
 }

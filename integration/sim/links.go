@@ -60,6 +60,7 @@ func (c *cluster) switchOnCopy(of *machine) *machine {
 // briefCopy runs a copy of a member for some seconds. A copy takes the place of a member that is silent, which is against the
 // assumptions of docs/safety.md. So it runs only while all daemons do, and in a network without cuts, and never of a machine that is alone.
 func (c *cluster) briefCopy(of *machine) bool {
+	c.hiccups.Wait()
 	down := func() bool { return len(c.upNames()) < len(c.names()) }
 	if d := of.up(); down() || d == nil || d.Store().OnlyVoter() {
 		return false

@@ -29,6 +29,7 @@ type machine struct {
 	name   string
 	member string  // the name of its node: its own, unless it runs a copy
 	rate   float64 // of its clock: 1 is exact
+	dial   atomic.Pointer[dial]
 
 	// guarded by world.mu
 	on      bool
@@ -42,6 +43,8 @@ type machine struct {
 	copies  map[thing]bool     // databases that run here, promoted or not
 	orphans map[string]*orphan // by the mark of the operation
 
+	dataStops int // how often something other than an address has stopped or was demoted
+	excuse    excuse
 	noCarrier bool
 	jammed    bool // its disks cannot be stopped
 	shot      shot // the last one that has cut its power
@@ -110,16 +113,19 @@ func (d *daemon) state() pair.State {
 
 func (m *machine) addr() string { return m.name + ":1" }
 
-// clock returns the time on the machine's own clock.
-func (m *machine) clock() time.Duration {
-	return time.Hour + time.Duration(float64(time.Since(m.c.born))*m.rate)
-}
-
 // up returns the running daemon, or nil.
 func (m *machine) up() *daemon {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.daemon
+}
+
+// responsive is up, but nil while the machine is paused.
+func (m *machine) responsive() *daemon {
+	if m.paused() {
+		return nil
+	}
+	return m.up()
 }
 
 func (m *machine) setTiming(t lease.Timing) {
@@ -143,7 +149,8 @@ func (m *machine) drive() *store.Memory {
 
 // powerOn switches the machine on and starts its daemon. first is the CIB of a new cluster, or nil.
 func (m *machine) powerOn(first *cib.CIB) {
-	m.run.state, m.run.kept, m.run.note = runState{}, runKeeper{}, runNote{}
+	m.run.state, m.run.note = runState{}, runNote{}
+	m.run.kept.erase()
 	w := m.c.world
 	w.mu.Lock()
 	m.on = true
@@ -160,6 +167,7 @@ func (m *machine) powerOff() {
 	m.on, m.guard.open = false, false
 	m.falls++
 	m.jammed = false
+	m.excuse = excuse{}
 	m.guard.timer.Stop()
 	m.pdu, m.copies = false, make(map[thing]bool)
 	for _, on := range w.uses {
@@ -182,6 +190,7 @@ func (m *machine) depute(d *daemon) (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	dead, ended := new(atomic.Bool), make(chan error, 1)
 	c := d.config
+	c.Ending = nil
 	c.Lookup = func(resources.AgentID) (resources.Agent, error) { return agent{m.c.world, m, dead}, nil }
 	go func() { ended <- node.StandIn(ctx, c) }()
 	return func() { dead.Store(true); cancel(); <-ended }
@@ -239,12 +248,14 @@ func (m *machine) start(first *cib.CIB) {
 		c.breaks(&sc)
 	}
 	dead, dismissed := new(atomic.Bool), new(atomic.Bool)
+	ctx, cancel := context.WithCancel(context.Background())
 	nc := node.Config{
 		Name: m.member, Cluster: "sim", Fabric: m.connect(f), Voters: c.opts.voters, Clock: m.clock, Timing: m.nextTiming(), Planner: c.planner(),
-		Log:      slog.New(&listener{m: m}),
-		Store:    sc,
+		Log:   slog.New(&listener{m: m}),
+		Store: sc,
+		Alarm: alarm{right.NewTimerAlarm(), m, ctx}, Ending: alarm{right.NewTimerAlarm(), m, ctx},
 		Lookup:   func(resources.AgentID) (resources.Agent, error) { return agent{c.world, m, dead}, nil },
-		Harmless: func(a resources.AgentID) bool { return kindOf(a.Type) == address },
+		Harmless: func(a resources.AgentID) bool { return kind(a.Type) == address },
 		Fencer:   fencer{m, time.Now(), m.nextTiming().DetectWithin}, Guard: m.guard, Wire: wire{m},
 		Suicide: func(string) { m.comeBack(time.Now().Add(2 * time.Second)); go m.powerOff() },
 		State:   &m.run.state, Right: &m.run.kept, Outlived: m.outlived, Deputy: &m.run.note,
@@ -257,9 +268,9 @@ func (m *machine) start(first *cib.CIB) {
 	if err != nil {
 		c.fail("%s does not start: %v", m.name, err)
 		nc.Fabric.Close()
+		cancel()
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	d := &daemon{Node: n, fabric: f, life: ctx, stop: cancel, ended: make(chan error, 1), dead: dead, dismissed: dismissed, config: nc}
 	go func() {
 		err := n.Run(ctx)
@@ -345,6 +356,13 @@ func (k *runKeeper) Save(kept right.Kept) error {
 	defer k.mu.Unlock()
 	k.kept, k.ok = kept, true
 	return nil
+}
+
+func (k *runKeeper) erase() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.kept = right.Kept{}
+	k.ok = false
 }
 
 type runNote struct{ less atomic.Int64 }

@@ -56,6 +56,7 @@ func TestMutants(t *testing.T) {
 			for seed := first; seed < first+mutantSeeds; seed++ {
 				o := m.with
 				o.Seed, o.Nodes, o.timing = seed, cmp.Or(o.Nodes, 3), m.timing
+				o.deadlines = &deadlines{} // a ride-out would only put off what these breaks cause
 				switch {
 				case m.in == "lease":
 					o.timing = func(t *lease.Timing) { lease.Break(t, m.name) }

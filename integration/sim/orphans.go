@@ -24,6 +24,7 @@ func (a agent) outlive(ctx context.Context, op resources.Op, boot int, rest time
 	a.w.note("operations that outlive their daemon")
 	go func() {
 		wait(context.Background(), rest)
+		a.m.awake(context.Background())
 		a.w.mu.Lock()
 		defer a.w.mu.Unlock()
 		if !o.ended && a.m.on && a.m.boot == boot {

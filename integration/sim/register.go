@@ -72,7 +72,7 @@ func (c *cluster) client(ctx context.Context, id int) {
 		}
 		var at *daemon
 		for _, name := range c.names() {
-			if d := c.machines[name].up(); d != nil && d.Store().DC().Elected != 0 && (at == nil || rng.IntN(2) == 0) {
+			if d := c.machines[name].responsive(); d != nil && d.Store().DC().Elected != 0 && (at == nil || rng.IntN(2) == 0) {
 				at = d
 			}
 		}

@@ -59,7 +59,14 @@ func (f oldFabric) Send(node string, ch transport.Channel, payload []byte) error
 	for i, m := range messages {
 		switch m := m.(type) {
 		case lease.Beat:
+			if m.Stopping {
+				return nil
+			}
 			m.Unanswered, m.Unreached = 0, false
+			m.Record.RideOut = lease.RideOut{}
+			messages[i] = m
+		case lease.Grant:
+			m.RidesOut = false
 			messages[i] = m
 		case lease.Renew:
 			m.Lease = 0

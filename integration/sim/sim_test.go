@@ -82,7 +82,7 @@ func TestSim(t *testing.T) {
 	for _, seed := range slices.Sorted(maps.Keys(failed)) { // the traces are far above
 		fmt.Printf("failed: seed %d, %s\n", seed, failed[seed])
 	}
-	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork)} {
+	for _, k := range []string{"faults", "DC changes", "moves", "proofs", "converged", "seeds with two links", "seeds with a pair", string(halfNetwork), string(hiccup)} {
 		if totals[k] == 0 && n >= 20 { // a single seed may lack some of them
 			t.Errorf("%d seeds had no %s: the simulation tests too little", n, k)
 		}

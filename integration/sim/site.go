@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,33 +13,22 @@ import (
 type kind string
 
 const (
-	address  kind = "Address"  // an IP address; the kernel guard can silence it
+	address  kind = "IPaddr2"  // the kernel guard can silence it; the product knows by this name that it holds no data
 	disk     kind = "Disk"     // a mounted disk; its agent is a script, which may outlive the daemon
 	database kind = "Database" // runs on all nodes; one of them is promoted
 	guest    kind = "Guest"    // a virtual machine; it can migrate live
 	device   kind = "fence_sim"
 )
 
-// realAddress is the agent of a pair's addresses. The product knows by this name that they hold no data.
-const realAddress = "IPaddr2"
-
-// kindOf returns the kind of an agent's resources.
-func kindOf(agent string) kind {
-	if agent == realAddress {
-		return address
-	}
-	return kind(agent)
-}
-
 // param is the name of the parameter that says which address, disk … a resource uses.
 var param = map[kind]string{address: "ip", disk: "dev", database: "data", guest: "image"}
 
 // service is a configured resource.
 type service struct {
-	id    string
-	kind  kind
-	of    string // the value of its param
-	agent string // the name of the kind if empty
+	id             string
+	kind           kind
+	of             string // the value of its param
+	unfenced, tied bool   // see deadlines
 }
 
 // thing is what only one resource on one machine may use at a time: an address, a disk, the
@@ -53,22 +41,19 @@ type thing struct {
 func (t thing) String() string { return strings.ToLower(string(t.kind)) + " " + t.name }
 
 // firstServices returns the resources with which a cluster begins.
-func firstServices(fencing, paired bool, draw func(int) int) []service {
-	agent := ""
-	if paired {
-		agent = realAddress
+func (c *cluster) firstServices() []service {
+	out := []service{
+		{id: "ip1", kind: address, of: "10.0.0.1", unfenced: c.unfenced},
+		{id: "ip2", kind: address, of: "10.0.0.2", unfenced: c.unfenced},
+		{id: "ip3", kind: address, of: "10.0.0.3", unfenced: c.unfenced, tied: c.tied},
+		{id: "fs1", kind: disk, of: "sda"},
 	}
-	out := []service{{"ip1", address, "10.0.0.1", agent}, {"ip2", address, "10.0.0.2", agent}, {"ip3", address, "10.0.0.3", agent}}
-	out = append(out, service{"fs1", disk, "sda", ""})
-	if fencing {
-		switch draw(3) {
-		case 0:
-			out = append(out, service{"fs2", disk, "sdb", ""})
-		case 1:
-			out = append(out, service{"db1", database, "site", ""})
-		case 2:
-			out = append(out, service{"vm1", guest, "vm1", ""})
-		}
+	db := service{id: "db1", kind: database, of: "site"}
+	switch {
+	case c.promotes:
+		return append(out, db)
+	case c.fencing:
+		return append(out, draw(c, []service{{id: "fs2", kind: disk, of: "sdb"}, db, {id: "vm1", kind: guest, of: "vm1"}}))
 	}
 	return out
 }
@@ -77,6 +62,9 @@ func firstServices(fencing, paired bool, draw func(int) int) []service {
 func (s service) xml() string {
 	ops := [][3]string{{"start", "0", "5s"}, {"stop", "0", "5s"}, {"monitor", "3s", "5s"}}
 	meta := ""
+	if s.unfenced {
+		meta = fmt.Sprintf(`<meta_attributes id="%[1]s-meta"><nvpair id="%[1]s-requires" name="requires" value="quorum"/></meta_attributes>`, s.id)
+	}
 	switch s.kind {
 	case database:
 		ops = append(ops, [3]string{"monitor", "4s", "5s"}, [3]string{"promote", "0", "5s"}, [3]string{"demote", "0", "5s"})
@@ -86,7 +74,7 @@ func (s service) xml() string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `<primitive id="%[1]s" class="ocf" provider="sim" type="%[2]s">%[3]s<instance_attributes id="%[1]s-instance_attributes"><nvpair id="%[1]s-instance_attributes-%[4]s" name="%[4]s" value="%[5]s"/></instance_attributes><operations>`,
-		s.id, cmp.Or(s.agent, string(s.kind)), meta, param[s.kind], s.of)
+		s.id, s.kind, meta, param[s.kind], s.of)
 	for i, op := range ops {
 		role := ""
 		if op[1] == "4s" {
@@ -107,6 +95,9 @@ func constraints(services []service) string {
 	var b strings.Builder
 	b.WriteString(`<constraints>`)
 	for _, s := range services {
+		if s.tied {
+			b.WriteString(tie.String())
+		}
 		if s.kind == database {
 			fmt.Fprintf(&b, `<rsc_location id="%[1]s-anywhere" rsc="%[1]s-clone"><rule id="%[1]s-rule" role="Promoted" score="10"><expression id="%[1]s-all" attribute="#uname" operation="defined"/></rule></rsc_location>`, s.id)
 		}
@@ -136,6 +127,9 @@ func (c *cluster) options() string {
 	for i, nv := range append([][2]string{{"stonith-enabled", fmt.Sprint(c.fencing)}, {"no-quorum-policy", "stop"}, {"start-failure-is-fatal", "false"}, {"dc-deadtime", "2s"}, {"stonith-timeout", "5s"}}, c.mode.options()...) {
 		fmt.Fprintf(&b, `<nvpair id="o-%d" name="%s" value="%s"/>`, i, nv[0], nv[1])
 	}
+	if c.rideOut != defaultRideOut {
+		fmt.Fprintf(&b, `<nvpair id="o-ride-out" name="ride-out" value="%v"/>`, c.rideOut)
+	}
 	b.WriteString(`</cluster_property_set></crm_config>`)
 	return b.String()
 }
@@ -159,7 +153,7 @@ func (c *cluster) firstCIB() *cib.CIB {
 func configured(c *cib.CIB) []service {
 	var out []service
 	for e := range cib.All(c.Section("resources")) {
-		k := kindOf(e.Get("type"))
+		k := kind(e.Get("type"))
 		if e.Name() != "primitive" || param[k] == "" {
 			continue
 		}

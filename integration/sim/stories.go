@@ -40,6 +40,8 @@ func (c *cluster) calm(ctx context.Context) {
 func (c *cluster) anyStory() story {
 	withDC := c.rng.IntN(2) == 0
 	switch kind := c.rng.IntN(4); {
+	case !c.mixed() && c.rng.IntN(3) == 0:
+		return drawnHiccup
 	case c.paired() && (c.links == 1 || kind > 0):
 		return c.anyPairStory(withDC)
 	case len(c.names()) == 3 && kind == 2 && !c.mixed():
@@ -104,6 +106,6 @@ func (c *cluster) stricterPolicy(ctx context.Context) bool {
 	}
 	time.Sleep(3 * time.Second) // the node keeps its old promise for that long
 	c.net.Isolate(m.addr())
-	c.until(7*time.Second, func() bool { return !slices.Contains(c.world.where("fs1"), m.name) })
+	c.until(7*time.Second+m.rideOut(), func() bool { return !slices.Contains(c.world.where("fs1"), m.name) })
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"systole/crm/pair"
+	"systole/crm/right"
 )
 
 // world knows what really runs on which machine, whatever the daemons believe. Only agents,
@@ -54,19 +55,24 @@ func (w *world) heard(t thing, m *machine) bool {
 	return used && m.on && (t.kind != address || m.guard.open)
 }
 
+// counts is heard without what is excused.
+func (w *world) counts(t thing, m *machine) bool {
+	return w.heard(t, m) && !m.excused(t, w.uses[t][m.name])
+}
+
 // where lists the machines on which a resource has an effect.
 func (w *world) where(rsc string) []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.active(rsc)
+	return w.active(rsc, w.heard)
 }
 
 // active is where, for callers that hold the lock.
-func (w *world) active(rsc string) []string {
+func (w *world) active(rsc string, matters func(thing, *machine) bool) []string {
 	var out []string
 	for t, on := range w.uses {
 		for name, u := range on {
-			if u.rsc == rsc && w.heard(t, w.machines[name]) && !slices.Contains(out, name) {
+			if u.rsc == rsc && matters(t, w.machines[name]) && !slices.Contains(out, name) {
 				out = append(out, name)
 			}
 		}
@@ -99,11 +105,11 @@ func (w *world) exclusive(t thing, cause string) {
 func (w *world) single(t thing, cause string) {
 	var on []string
 	for name, u := range w.uses[t] {
-		if !w.heard(t, w.machines[name]) {
+		if !w.counts(t, w.machines[name]) {
 			continue
 		}
 		on = append(on, name)
-		if both := w.active(u.rsc); len(both) > 1 {
+		if both := w.active(u.rsc, w.counts); len(both) > 1 {
 			w.fail("%s is active on %v (%s)", u.rsc, both, cause)
 			return
 		}
@@ -121,7 +127,7 @@ func (w *world) start(t thing, m *machine, u use) {
 		return
 	}
 	for other := range w.uses[t] {
-		if o := w.machines[other]; w.heard(t, o) && !w.mayShare(t) {
+		if o := w.machines[other]; w.counts(t, o) && !w.mayShare(t) {
 			w.fail("%s starts on %s too early: %s is on and still uses %v", u.rsc, m.name, other, t)
 		}
 	}
@@ -154,6 +160,9 @@ func (w *world) stop(t thing, m *machine, rsc string) {
 		w.trace.add(m.name, "stop %s (%v)", rsc, t)
 		delete(w.uses[t], m.name)
 		m.stops++
+		if t.kind != address {
+			m.dataStops++
+		}
 	}
 	for other, on := range w.uses {
 		if u, left := on[m.name]; left && u.rsc == rsc && other.kind == t.kind {
@@ -168,6 +177,7 @@ type kernelGuard struct {
 	w     *world
 	m     *machine
 	open  bool
+	end   time.Time
 	timer *time.Timer
 }
 
@@ -175,11 +185,14 @@ type kernelGuard struct {
 func (g *kernelGuard) Renew(remaining time.Duration) {
 	g.w.mu.Lock()
 	defer g.w.mu.Unlock()
-	if !g.m.on {
+	if !g.m.on || g.m.paused() {
 		return
 	}
 	g.open = remaining > 0
-	g.timer.Reset(time.Duration(float64(remaining) / g.m.rate))
+	g.fallIn(time.Duration(float64(remaining) / g.m.rate))
+	if remaining == right.Forever && g.m.c.unfenced { // requires=quorum waits for no proof
+		g.m.excuse.addresses = true
+	}
 	if g.open {
 		for t := range g.w.uses {
 			if t.kind == address {
@@ -187,6 +200,12 @@ func (g *kernelGuard) Renew(remaining time.Duration) {
 			}
 		}
 	}
+}
+
+// fallIn needs the lock.
+func (g *kernelGuard) fallIn(d time.Duration) {
+	g.end = time.Now().Add(d)
+	g.timer.Reset(d)
 }
 
 func (g *kernelGuard) fall() {

@@ -45,6 +45,8 @@ type Network struct {
 	barred map[string]bool // addresses whose connections peers refuse
 	conns  map[*conn]bool
 
+	suspended map[string]int // by address: how many callers keep it cut off
+
 	defects map[string]impairment // by address
 	filter  func(to string, payload []byte) bool
 	runs    uint64 // how many nodes were attached
@@ -60,7 +62,7 @@ func New(seed uint64) *Network {
 		homes: make(map[string]string),
 		cuts:  make(map[link]bool),
 		holds: make(map[link]bool), barred: make(map[string]bool),
-		conns: make(map[*conn]bool), defects: make(map[string]impairment),
+		conns: make(map[*conn]bool), defects: make(map[string]impairment), suspended: make(map[string]int),
 	}
 }
 
@@ -174,6 +176,18 @@ func (n *Network) Isolate(addr string) {
 	n.Cut("", addr)
 }
 
+// Suspend is Isolate until resume is called. HealAll does not end it.
+func (n *Network) Suspend(addr string) (resume func()) {
+	count := func(by int) {
+		n.mu.Lock()
+		n.suspended[addr] += by
+		n.mu.Unlock()
+		n.wake()
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
 // Partition cuts every link between the two sides, in both directions.
 func (n *Network) Partition(left, right []string) {
 	for _, a := range left {
@@ -205,7 +219,8 @@ func (n *Network) Reachable(from, to string) bool {
 // open says whether there is no cut between two addresses. A node always reaches itself. The
 // caller holds the lock.
 func (n *Network) open(from, to string) bool {
-	return from == to || !n.cuts[link{from, to}] && !n.cuts[link{from, ""}] && !n.cuts[link{"", to}]
+	cut := n.cuts[link{from, to}] || n.cuts[link{from, ""}] || n.cuts[link{"", to}]
+	return from == to || !cut && n.suspended[from] == 0 && n.suspended[to] == 0
 }
 
 // travel decides at random how long a message takes, and whether it is lost or arrives again.
