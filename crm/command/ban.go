@@ -17,12 +17,25 @@ func WithBans(c *cib.CIB, bans []Ban) *cib.CIB {
 		id := "missed-order-" + b.Resource + "-on-" + b.Node
 		added = append(added, cib.New("rsc_location", "id", id, "rsc", b.Resource, "node", b.Node, "score", "-INFINITY"))
 	}
+	return withConstraints(c, added)
+}
+
+// WithPreferences is like [WithBans], but gives each resource one point for a node.
+func WithPreferences(c *cib.CIB, nodes map[string]string) *cib.CIB {
+	var added []*cib.Element
+	for resource, node := range nodes {
+		added = append(added, cib.New("rsc_location", "id", "ride-out-keeps-"+resource, "rsc", resource, "node", node, "score", "1"))
+	}
+	return withConstraints(c, added)
+}
+
+func withConstraints(c *cib.CIB, added []*cib.Element) *cib.CIB {
 	slices.SortFunc(added, func(a, b *cib.Element) int { return strings.Compare(a.ID(), b.ID()) })
-	banned, err := cib.FromRoot(editChild(c.Root(), "configuration", func(configuration *cib.Element) *cib.Element {
+	changed, err := cib.FromRoot(editChild(c.Root(), "configuration", func(configuration *cib.Element) *cib.Element {
 		return editChild(configuration, "constraints", func(constraints *cib.Element) *cib.Element { return constraints.Append(added...) })
 	}))
 	if err != nil { // not for a root that was a CIB's
 		return c
 	}
-	return banned
+	return changed
 }

@@ -83,6 +83,7 @@ type Controller struct {
 	// fenceAttempts are the failed attempts in a row to fence a node, by its name.
 	fenceAttempts map[string]*attempts
 	misses        map[command.Ban]bool // starts and probes that a node has not carried out; see missed.go
+	homes         map[string]string    // by quick resource; see homes.go
 	watchdogWaits []*watchdogWait
 	blocked       []string // what tellBlocked has reported already
 	faults        []string // and tellFaults
@@ -182,6 +183,9 @@ func (c *Controller) Wake() (at time.Time) {
 	case c.run != nil:
 		at, _ = c.run.Deadline()
 		at = earliest(earliest(at, c.nextJobAt()), c.leaveDevicesAt())
+		for _, h := range c.run.held {
+			at = earliest(at, h.until)
+		}
 		if len(c.run.suspects) > 0 {
 			at = earliest(at, c.run.surveyAt)
 		}
@@ -212,6 +216,7 @@ func (c *Controller) elected(e Elected) {
 		node: c.node, plan: c.plan, changes: c.changes, effects: c.effects,
 		state: Waiting, term: e.Term, uuid: e.UUID, apart: e.Apart, cib: e.CIB, index: e.Index,
 		nodes: map[string]*member{}, proposals: map[int]proposal{}, fenceAttempts: map[string]*attempts{}, misses: map[command.Ban]bool{}, now: c.now,
+		homes: map[string]string{},
 		cause: c.node + " became the DC",
 		grace: c.now.Add(options.Read(e.CIB.Configuration(), c.now).Span("dc-deadtime")),
 	}

@@ -61,30 +61,37 @@ type quickSet struct {
 	ids           lease.Primitives
 }
 
-// quickOn lists what a node whose lease has ended has promised to stop at once, and is not recorded as stopped yet.
-func (c *Controller) quickOn(r command.NodeRecord) []string {
+// promisedQuick is what a node surely stops at the end of its lease.
+func (c *Controller) promisedQuick(r command.NodeRecord) lease.Primitives {
 	promised := r.Promise.RideOut.Quick
 	if promised == 0 || !r.Promise.Policy.Proves() {
-		return nil
+		return ""
 	}
 	if c.quick.configuration != c.cib.Configuration() {
 		v := effective.Read(c.cib.Root(), c.now)
 		c.quick = quickSet{c.cib.Configuration(), division.Reprieve(v, division.Majority).Quick}
 	}
 	if promised != c.quick.ids.Digest() { // the node goes by another configuration
-		return nil
+		return ""
 	}
+	return c.quick.ids
+}
+
+// quickOn lists what a node whose lease has ended has promised to stop at once, and is not recorded as stopped yet.
+func (c *Controller) quickOn(r command.NodeRecord) []string {
+	quick := c.promisedQuick(r)
 	fencing := c.fencing()
 	return slices.DeleteFunc(r.MayRun(), func(id string) bool {
 		h := r.History(id)
 		mayMove := fencing || h.SilencedBy(r.Incarnation)
-		return !mayMove || h.Last().Pending() || !c.quick.ids.Has(id)
+		return !mayMove || h.Last().Pending() || !quick.Has(id)
 	})
 }
 
 // reprobeTaken has a node that is back probe what was recorded as stopped in its absence. If its clock stood still, it has stopped nothing.
 func (c *Controller) reprobeTaken(node string) {
 	r := c.record(node)
+	c.noteHomes(r)
 	for h := range r.Histories() {
 		if r.Online && h.Last().Reason() == silencedReason {
 			c.propose(ForgetHistory{Node: node, NodeID: r.ID, Resource: h.Resource()}, nil)

@@ -29,6 +29,8 @@ type run struct {
 	// suspects are fencings that wait for a [Hearing], surveyAt is when the next is asked for; see doubt.go.
 	suspects []*suspect
 	surveyAt time.Time
+	// held wait for a node that was lost early; see held.go.
+	held []heldAction
 	// written are results that the CIB seen last may not have yet; see confirmWritten.
 	written []Written
 	// untold is the decision until it is reported, named are the nodes in its cause; see start.
@@ -58,6 +60,7 @@ func (c *Controller) walk() {
 		}
 	}
 	c.run.shutdowns = slices.DeleteFunc(c.run.shutdowns, c.dismiss)
+	c.run.held = slices.DeleteFunc(c.run.held, c.release)
 	c.failNotDue()
 	c.survey()
 }
@@ -121,6 +124,7 @@ func (c *Controller) start(a *transition.Action) (o Order, record bool) {
 	case c.promotesBesideSuspect(a):
 		c.run.refused = true
 		c.confirm(a.ID, transition.ActionFailed)
+	case c.hold(a):
 	case c.takesOrders(cmp.Or(a.Router, a.Node), a):
 		if o = c.order(a); o.Op.Action.MayActivate() {
 			return o, true

@@ -1,0 +1,94 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/effective"
+	"systole/crm/model"
+	"systole/crm/score"
+	"systole/crm/transition"
+	"systole/resources"
+)
+
+// This file keeps a hiccup from upsetting the balance. The scheduler spreads resources without stickiness by their number, so an
+// address that leaves a silent node could push a database off a healthy one. Therefore such resources get one point for staying
+// while a node rides out, and the quick ones get one for going back afterwards.
+
+// noteHomes remembers where the end of a lease has stopped quick resources.
+func (c *Controller) noteHomes(r command.NodeRecord) {
+	if !r.Online || r.Promise.RideOut.Quick == 0 {
+		return
+	}
+	for h := range r.Histories() {
+		id := h.Resource()
+		if c.homes[id] == "" && stoppedUnordered(h.Last()) && c.placeOf(id) == "" && c.promisedQuick(r).Has(id) {
+			c.homes[id] = r.Name
+		}
+	}
+}
+
+func stoppedUnordered(op command.Operation) bool {
+	if op.Action() != resources.ActionStop {
+		return false
+	}
+	key, _ := transition.ParseKey(op.Key())
+	return key.UUID == NoTransition
+}
+
+// placeOf returns a node on which a primitive runs, or "".
+func (c *Controller) placeOf(id string) string {
+	for r := range command.Records(c.cib) {
+		if r.History(id).Last().Running() {
+			return r.Name
+		}
+	}
+	return ""
+}
+
+// withBalanceKept adds the points to the input of a plan.
+func (c *Controller) withBalanceKept(input *cib.CIB) *cib.CIB {
+	maps.DeleteFunc(c.homes, func(id, node string) bool { return c.placeOf(id) == node || !c.record(node).Online })
+	silence := false
+	for r := range command.Records(c.cib) {
+		c.noteHomes(r)
+		silence = silence || c.lifeOf(r.Name).ridesOut()
+	}
+	if !silence && len(c.homes) == 0 {
+		return input
+	}
+	places := map[string]string{}
+	for _, id := range withoutStickiness(effective.Read(c.cib.Root(), c.now)) {
+		place := c.homes[id]
+		if !c.lifeOf(place).present() {
+			place = c.placeOf(id)
+		}
+		if place != "" {
+			places[id] = place
+		}
+	}
+	return command.WithPreferences(input, places)
+}
+
+// withoutStickiness lists such primitives, apart from those of clones.
+func withoutStickiness(v *effective.View) (ids []string) {
+	for _, r := range v.Resources() {
+		_, cloned := v.Cloned(r)
+		if r.Kind == model.Primitive && !cloned && score.ParseOr(v.Meta(r)["resource-stickiness"], 0) == 0 {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// forgetHomes drops those to which a plan does not go back although it could.
+func (c *Controller) forgetHomes(p Plan) {
+	maps.DeleteFunc(c.homes, func(id, node string) bool {
+		goesBack := slices.ContainsFunc(p.Graph.Synapses, func(s transition.Synapse) bool {
+			return s.Action.Node == node && s.Action.Resource != nil && s.Action.Resource.ID == id
+		})
+		return c.lifeOf(node).present() && !goesBack
+	})
+}
