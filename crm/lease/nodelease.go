@@ -42,6 +42,7 @@ type NodeLease struct {
 	act         Policy        // what the node does when its lease ends; the DC may rely on it
 	askedSince  uint64        // first beat that carried promise.Policy
 	heard       time.Duration // when the last message of a DC came; 0 before the first
+	ordered     uint64        // the newest beat that an order of this term has named
 	request     request
 	reprieve    Reprieve // in force
 }
@@ -170,6 +171,7 @@ func (n *NodeLease) Hello(now time.Duration, h Hello) bool {
 func (n *NodeLease) Acknowledge(dc string, term uint64) {
 	if term > n.term || term == n.term && n.dc == "" {
 		n.term, n.dc = term, dc
+		n.ordered = 0
 	}
 }
 
@@ -210,7 +212,9 @@ func (n *NodeLease) Order(now time.Duration, term, beat uint64) error {
 		return ErrNoLease
 	}
 	b := n.recent[beat%keepAsked]
-	if beat == 0 && n.isDC || beat > 0 && b.seq == beat && now < b.sent+n.granted() {
+	overtaken := beat < n.ordered // this shows its age even if the clock has stood still
+	if beat == 0 && n.isDC || beat > 0 && b.seq == beat && now < b.sent+n.granted() && !overtaken {
+		n.ordered = beat
 		return nil
 	}
 	return ErrStale
