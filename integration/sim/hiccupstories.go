@@ -223,7 +223,7 @@ func backWhileStopping(c *cluster, ctx context.Context) {
 	c.must(c.delayFencing(ctx, active, time.Second)) // the DC's clock may be the faster one
 	c.settle(ctx)
 	defer c.blameless("a machine was stopping in good order")()
-	c.world.setAgents(agentFaults{stops: 3 * time.Second})
+	c.world.setAgents(agentFaults{stops: 1500 * time.Millisecond})
 	resume := c.net.Suspend(active.addr())
 	d := active.up()
 	c.until(worksWithin, func() bool { return d.UntilDue() == 0 })
