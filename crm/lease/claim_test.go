@@ -10,16 +10,19 @@ import (
 // This checks claim 2 of DESIGN.md with random runs: two DCs, one after the other, and a node. Each has a
 // clock with a rate of its own and a detect-within of its own. Beats, grants and hellos are lost, delayed and reordered.
 // The node changes its policy, restarts, also with another detect-within, and asks for restart grants. Whenever a DC
-// says that the node is proved silent, the node's lease must have ended G before, in real time.
+// says that the node is proved silent, the node's lease must have ended G before, in real time, and its ride-out too. Whenever a DC may take
+// quick resources, the lease must have ended, and the node must count them as quick.
 func TestProofComesAfterTheLease(t *testing.T) {
-	proofs := 0
+	seen := map[EventKind]int{}
 	for seed := range uint64(400) {
-		proofs += claim(t, seed)
+		claim(t, seed, seen)
 	}
-	if proofs < 100 {
-		t.Errorf("%d proofs in all: too few for a meaningful result", proofs)
+	if seen[NodeProven] < 100 || seen[NodeLapsed] < 50 {
+		t.Errorf("too few proofs for a meaningful result: %v", seen)
 	}
 }
+
+var reprieves = []Reprieve{{}, {time.Second, "a"}, {time.Second, "a b"}, {4 * time.Second, ""}, {4 * time.Second, "b"}}
 
 type world struct {
 	rng   *rand.Rand
@@ -48,7 +51,7 @@ func (w *world) send(to string, m Message) {
 	}
 }
 
-func claim(t *testing.T, seed uint64) (proofs int) {
+func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 3)), inc: 1, cib: stopping}
 	rates := map[string]float64{}
 	for _, who := range []string{"n", "x", "y"} {
@@ -96,12 +99,17 @@ func claim(t *testing.T, seed uint64) (proofs int) {
 			if w.rng.IntN(30) == 0 {
 				w.node.Promise(Record{Policy: []Policy{PolicyStop, PolicyFreeze}[w.rng.IntN(2)], Restart: []time.Duration{0, time.Second}[w.rng.IntN(2)]})
 			}
+			if w.rng.IntN(12) == 0 {
+				w.node.Request(reprieves[w.rng.IntN(len(reprieves))])
+			}
 			if w.rng.IntN(60) == 0 {
+				reprieve := w.node.Reprieve()
 				w.inc++
 				end, usual, act := w.node.End(), w.node.Usual(), w.node.Policy()
 				timings["n"] = draw()
 				w.node = NewNodeLease(timings["n"], "n", w.inc, stopping)
 				w.node.Adopt(end, usual, act)
+				w.node.AdoptReprieve(reprieve)
 			}
 			b := w.node.Beat(now, 1)
 			w.send("x", b)
@@ -124,7 +132,7 @@ func claim(t *testing.T, seed uint64) (proofs int) {
 			case Grant:
 				w.node.Granted(now, m)
 			case Hello:
-				w.node.Hello(w.now, m)
+				w.node.Hello(now, m)
 			}
 		}
 		if w.rng.IntN(20) == 0 && len(commits) > 0 {
@@ -133,7 +141,17 @@ func claim(t *testing.T, seed uint64) (proofs int) {
 			expect(d)
 		}
 		for _, e := range d.Tick(clock(leader)) {
+			seen[e.Kind]++
 			switch e.Kind {
+			case NodeLapsed:
+				if w.node.Remaining(now) > 0 {
+					t.Fatalf("seed %d: lapsed at %v, but the lease lasts", seed, w.now)
+				}
+				for _, r := range reprieves {
+					if own := w.node.Reprieve(); r.Quick.Digest() == w.cib.RideOut.Quick && own.Span > 0 && own.Quick.Union(r.Quick) != own.Quick {
+						t.Fatalf("seed %d: %q may move at %v, but the node stops only %q", seed, r.Quick, w.now, own.Quick)
+					}
+				}
 			case NodeRecord:
 				commits = append(commits, func() {
 					w.cib = e.Record
@@ -144,10 +162,9 @@ func claim(t *testing.T, seed uint64) (proofs int) {
 			case NodeReady:
 				commits = append(commits, func() { w.gone = false })
 			case NodeProven:
-				proofs++
-				ended := time.Duration(float64(w.node.End()-hour) / rates["n"]) // real
+				ended := time.Duration(float64(w.node.End()+w.node.Reprieve().Span-hour) / rates["n"]) // real
 				if w.now < ended+GuardGiveUp*10/11 {
-					t.Fatalf("seed %d: proven at %v, the lease ended at %v", seed, w.now, ended)
+					t.Fatalf("seed %d: proven at %v, the ride-out ended at %v", seed, w.now, ended)
 				}
 				if !w.node.Policy().Proves() {
 					t.Fatalf("seed %d: proven at %v, but the node acts on %v", seed, w.now, w.node.Policy())
@@ -156,7 +173,6 @@ func claim(t *testing.T, seed uint64) (proofs int) {
 			}
 		}
 	}
-	return proofs
 }
 
 func ExampleCheck() {
