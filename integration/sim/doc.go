@@ -12,6 +12,10 @@
 // same API and the same functions as the tools: he changes, deletes and mistypes resources,
 // moves and cleans them up, sets policies, maintenance and detect-within, and empties a disk.
 //
+// The seed also draws the option ride-out, and which addresses are quick. Machines are cut off or paused until about one of the two
+// deadlines (hiccups.go), and the clock of a paused one may stand still. pause.go says exactly what may then run twice until it is repaired.
+// A silence within the ride-out must cause no fencing, no stop of data and no failure (hiccupstories.go).
+//
 // With some seeds half of the machines begin with the previous release (released.go).
 //
 // In the first phase, faults happen. These rules must hold at every step (check.go, world.go):
@@ -49,5 +53,5 @@
 // outage_test.go uses the same cluster for one power cut at a time, and checks how long an address is down.
 //
 // make sim runs 300 seeds. make sim-mutants breaks rules of the product on purpose (build
-// tag mutants) and checks that the simulation notices each break.
+// tag mutants) and checks that the simulation notices each break. edits_test.go has those of the second deadline.
 package sim

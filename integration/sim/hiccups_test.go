@@ -13,6 +13,11 @@ func trio(fencing bool, rideOut time.Duration, s story) Options {
 	return Options{Nodes: 3, Links: 1, mode: &mode{fencing: fencing}, deadlines: &d, story: s}
 }
 
+// duo is a pair with the default ride-out.
+func duo(m *mode, s story) Options {
+	return Options{Nodes: 2, Links: 1, mode: m, deadlines: &deadlines{rideOut: defaultRideOut}, story: s}
+}
+
 func tellOnce(t *testing.T, name string, o Options) {
 	o.Seed += setting(t, "SYSTOLE_SIM_SEED", 1)
 	t.Run(name, func(t *testing.T) {
@@ -39,6 +44,9 @@ func TestHiccups(t *testing.T) {
 		"stopping":   trio(true, shortRideOut, backWhileStopping),
 		"delay":      trio(true, shortRideOut, backBeforeFencing(pause)),
 		"lie":        trio(true, shortRideOut, falselySeenOff),
+
+		"pair paused":          duo(fencingAndGateway, shortHiccup(pause, activeDC)),
+		"pair without network": duo(addressesAndGateway, shortHiccup(noNetwork, allMachines)),
 	} {
 		tellOnce(t, name, o)
 	}

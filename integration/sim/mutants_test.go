@@ -4,8 +4,13 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,6 +83,26 @@ func TestMutants(t *testing.T) {
 			t.Errorf("not noticed in %d seeds", mutantSeeds)
 		})
 	}
+	for _, e := range edits {
+		t.Run(e.name, e.mustBeNoticed)
+	}
+}
+
+// mustBeNoticed compiles the edit from a copy of its file. The source tree stays as it is.
+func (e edit) mustBeNoticed(t *testing.T) {
+	changed := filepath.Join(t.TempDir(), "mutant.go")
+	overlay := changed + ".json"
+	replace := fmt.Appendf(nil, `{"Replace": {%q: %q}}`, e.path(), changed)
+	if err := errors.Join(os.WriteFile(changed, []byte(e.source(t)), 0o600), os.WriteFile(overlay, replace, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	pkg, test, _ := strings.Cut(e.test, ".")
+	out, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+test+"$", "systole/"+pkg).CombinedOutput()
+	_, failure, noticed := strings.Cut(string(out), "--- FAIL: "+test)
+	if !noticed {
+		t.Fatalf("%s does not notice it:\n%s", e.test, out)
+	}
+	fmt.Printf("%-40s noticed by %s %.230s\n", e.name, test, strings.Join(strings.Fields(failure), " "))
 }
 
 const mutantSeeds = 100

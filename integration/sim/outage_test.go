@@ -53,7 +53,7 @@ func TestOutage(t *testing.T) {
 
 // outage cuts the power of the machine with the address, and returns how long it takes until another one has it.
 func (p outageCase) outage(t *testing.T, seed uint64) (time.Duration, string) {
-	c := newCluster(Options{Seed: seed, Nodes: 3, Links: 1, timing: func(timing *lease.Timing) {
+	c := newCluster(Options{Seed: seed, Nodes: 3, Links: 1, deadlines: &deadlines{rideOut: defaultRideOut}, timing: func(timing *lease.Timing) {
 		if p.detectWithin > 0 {
 			*timing, _ = lease.Derive(p.detectWithin)
 		}

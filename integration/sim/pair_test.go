@@ -105,6 +105,7 @@ func long() bool { return os.Getenv("SYSTOLE_LONG") != "" }
 // tellBothWays tells a story. It tells it again with the names swapped if it is a contest, or with SYSTOLE_LONG.
 func tellBothWays(t *testing.T, name string, o Options) {
 	o.Seed = setting(t, "SYSTOLE_SIM_SEED", 1)
+	o.deadlines = &deadlines{rideOut: defaultRideOut}
 	for _, o.swapped = range []bool{false, true} {
 		if o.swapped && !long() && !slices.Contains(contests, name) {
 			continue

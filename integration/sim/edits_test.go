@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// edit is a mutant that needs no switch in the product: a change of one file below crm, and the test that must notice it.
+type edit struct {
+	name           string
+	file, from, to string
+	test           string
+}
+
+const (
+	hiccupStory = "integration/sim.TestHiccups/"
+	leaseClaim  = "crm/lease.TestProofComesAfterTheLease"
+)
+
+// edits break the rules of the second deadline (crm/lease/DESIGN.md).
+var edits = []edit{
+	{"R1 the policy is due with the lease", "right/right.go", "over := end + reprieve.Span", "over := end", hiccupStory + "pause"},
+	{"R1 quick resources ride out", "right/rideout.go", " && !quick.Has(instance)", ` && !quick.Has("")`, hiccupStory + "cut"},
+	{"R1 the deputy does not wait", "right/deputy.go", "r := New(", "kept.Reprieve.Span, due = 0, first\nr := New(", hiccupStory + "killed"},
+	{"R2 a stricter request does not bind", "lease/rideout.go", "n.reprieve = n.reprieve.stricter(r)", "", leaseClaim},
+	{"R2 an interim grant confirms", "lease/rideout.go", " && !g.Interim", "", leaseClaim},
+	{"R3 a grant opens the guard at once", "right/right.go", "end = r.lapse.end", "", hiccupStory + "shedding"},
+	{"R4 a suspect is lost", "lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt", hiccupStory + "pause"},
+	{"R4 proofs do not wait", "lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", "", leaseClaim},
+	{"R4 quick resources move before the lease ends", "lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.last) +", leaseClaim},
+	{"R4 any digest will do", "controller/rideout.go", "promised != c.quick.ids.Digest()", "false", hiccupStory + "untied"},
+	{"R4 the plan is not frozen", "controller/missed.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "cut"},
+	{"R5 a node stops in silence", "node/heart.go", "b.Stopping = h.right.Stopping()", "", hiccupStory + "stopping"},
+	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
+	{"what was taken is not probed", "controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},
+	{"an early loss ends the ride-out", "controller/run.go", "case c.hold(a):", "", hiccupStory + "lie"},
+	{"a hiccup changes the balance", "controller/homes.go", "command.WithPreferences(input, places)", "input", hiccupStory + "spread"},
+	{"an overtaken order counts", "lease/nodelease.go", "n.ordered = beat", "", "crm/lease.TestOvertakenOrderIsStale"},
+}
+
+func (e edit) path() string { return filepath.Join("..", "..", "crm", e.file) }
+
+// source returns the changed file.
+func (e edit) source(t *testing.T) string {
+	text, err := os.ReadFile(e.path())
+	n := strings.Count(string(text), e.from)
+	if err != nil || n != 1 {
+		t.Errorf("%s: %s has %q %d times (%v); adapt the mutant", e.name, e.file, e.from, n, err)
+	}
+	return strings.Replace(string(text), e.from, e.to, 1)
+}
+
+func TestEditsApply(t *testing.T) {
+	for _, e := range edits {
+		e.source(t)
+	}
+}
