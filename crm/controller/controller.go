@@ -132,6 +132,8 @@ func (c *Controller) Step(e Event, now time.Time) []Effect {
 	case NodeLoad:
 		m := c.member(e.Node)
 		m.load, m.loadAt = e.Load, c.now
+	case NodeCondition:
+		c.nodeCondition(e)
 	case NodeSuspect:
 		c.nodeSuspect(e.Node)
 	case NodeLapsed:
@@ -275,7 +277,7 @@ func (c *Controller) advance() {
 			clear(c.misses)
 		case c.cause == "" && c.fenceDue():
 			c.cause = fenceRetry
-		case c.cause == "" || c.now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0:
+		case c.cause == "" || c.now.Before(c.notUntil) || len(underWay[NodeState](c)) > 0 || c.leaseInDoubt():
 			return // a plan made while news of a node is not in the CIB would have to be made again at once
 		default:
 			c.makePlan()

@@ -54,6 +54,12 @@ type NodeLoad struct {
 	Load Load
 }
 
+// NodeCondition: what speaks against starts on a node has changed.
+type NodeCondition struct {
+	Node string
+	lease.Condition
+}
+
 // NodeSuspect: the node has not answered for the detection time, but may still return within its ride-out.
 type NodeSuspect struct{ Node string }
 
@@ -150,6 +156,7 @@ func (CIBChanged) event()    {}
 func (NodeReady) event()     {}
 func (NodeRecord) event()    {}
 func (NodeLoad) event()      {}
+func (NodeCondition) event() {}
 func (NodeSuspect) event()   {}
 func (NodeLapsed) event()    {}
 func (NodeLost) event()      {}

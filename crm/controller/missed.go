@@ -32,6 +32,7 @@ func (c *Controller) planAroundMisses() (Plan, *cib.CIB, error) {
 	usual, err := c.ask(frozen)
 	if err == nil {
 		c.forgetHomes(usual)
+		c.avoidStalled(usual)
 	}
 	if err != nil || len(c.misses) == 0 {
 		return usual, frozen, err

@@ -21,6 +21,7 @@ type member struct {
 	incarnation   uint64
 	promise       lease.Record
 	quorumWithout bool
+	condition     lease.Condition
 	load          Load
 	loadAt        time.Time // when the node said so
 

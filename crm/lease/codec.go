@@ -24,7 +24,7 @@ const (
 
 // Five fields were added later: Renew.Lease, Renewed.Lease, Renewed.Since, Beat.Unanswered and Beat.Unreached. Each travels in an
 // extra Renewed message without names, just before the message that it belongs to. Older releases read this extra message as an
-// answer to somebody else and ignore it. Record.RideOut and Grant.RidesOut travel in the same way, but after their message.
+// answer to somebody else and ignore it. Record.RideOut, Grant.RidesOut and the fields about disks travel in the same way, but after their message.
 
 // maxName is the longest node name in a message; host names have at most 255 bytes. So
 // a message has at most 600 bytes, and two of them always fit into transport.MaxDatagram.
@@ -65,6 +65,9 @@ func (w *writer) message(m Message) {
 		if m.Record.RideOut.Supported {
 			w.message(rideOutExtra(m.Record.RideOut))
 		}
+		if m.Stalled {
+			w.message(diskExtra(0))
+		}
 	case Grant:
 		kind := kindGrant
 		if m.Interim {
@@ -90,6 +93,9 @@ func (w *writer) message(m Message) {
 		w.name(m.Leader)
 		w.number(m.Term)
 		w.span(m.Sent)
+		if m.Stalled {
+			w.message(diskExtra(0))
+		}
 	case Renewed:
 		if m.Since > 0 {
 			w.message(Renewed{Commit: uint64(m.Since)})
@@ -101,6 +107,9 @@ func (w *writer) message(m Message) {
 		w.number(m.Term)
 		w.span(m.Sent)
 		w.number(m.Commit)
+		if m.Writable > 0 {
+			w.message(diskExtra(m.Writable))
+		}
 	}
 }
 
@@ -192,9 +201,37 @@ var unreached = Renewed{Term: 1}
 // rideOutExtra is the extra message for Record.RideOut, and with the zero value for Grant.RidesOut.
 func rideOutExtra(r RideOut) Renewed { return Renewed{Term: 2, Sent: r.Span, Commit: r.Quick} }
 
-// appendOrMerge adds a message to a list, or to the last message if it is that one's rideOutExtra.
+// diskExtra is the extra message for Renewed.Writable, and with 0 for Beat.Stalled and Renew.Stalled.
+func diskExtra(writable time.Duration) Renewed { return Renewed{Term: 3, Sent: writable} }
+
+// withDisk puts the value of a diskExtra into the message before it; false if it does not belong there.
+func withDisk(m Message, writable time.Duration) (_ Message, fits bool) {
+	switch m := m.(type) {
+	case Beat:
+		fits = !m.Stalled && writable == 0
+		m.Stalled = true
+		return m, fits
+	case Renew:
+		fits = !m.Stalled && writable == 0
+		m.Stalled = true
+		return m, fits
+	case Renewed:
+		fits = m.Writable == 0 && writable > 0
+		m.Writable = writable
+		return m, fits
+	}
+	return m, false
+}
+
+// appendOrMerge adds a message to a list, or to the last message if it is that one's rideOutExtra or diskExtra.
 func appendOrMerge(messages []Message, m Message) []Message {
 	extra, _ := m.(Renewed)
+	end := len(messages) - 1
+	if end >= 0 && extra == diskExtra(extra.Sent) {
+		if merged, ok := withDisk(messages[end], extra.Sent); ok {
+			return append(messages[:end], merged)
+		}
+	}
 	rideOut := RideOut{Supported: true, Span: extra.Sent, Quick: extra.Commit}
 	if len(messages) == 0 || extra != rideOutExtra(rideOut) {
 		return append(messages, m)
@@ -202,7 +239,7 @@ func appendOrMerge(messages []Message, m Message) []Message {
 	earlier := messages[:len(messages)-1]
 	switch last := messages[len(earlier)].(type) {
 	case Beat:
-		if !last.Record.RideOut.Supported {
+		if !last.Record.RideOut.Supported && !last.Stalled {
 			last.Record.RideOut = rideOut
 			return append(earlier, last)
 		}

@@ -22,6 +22,7 @@ const (
 	LogUnheard          // it does not answer the entries of the log
 	LogRefused          // it answers that it cannot store them
 	Ignored             // its beats count for nothing: see [Detector.Ignores]
+	DiskStalled         // its beats say that a write to its disk hangs
 )
 
 // Standing is the verdict about a node.
@@ -52,6 +53,9 @@ type Health struct {
 	elected time.Duration
 	nodes   map[string]*examined
 	unfit   time.Duration // since when the leader has had a reason to step down; 0 without one
+
+	stalled    bool          // the leader's own disk
+	unwritable time.Duration // when there was last no majority that could write
 }
 
 // examined is what Health knows about one node.
@@ -62,6 +66,7 @@ type examined struct {
 	acked   time.Duration // when a beat last showed that the node hears this leader
 	heard   time.Duration // when any datagram last came
 	back    time.Duration // since when datagrams have come without a gap of D
+	stalled time.Duration // when a beat last said that its disk stalls
 	ignored bool          // the last beat
 	broken  bool
 
@@ -103,6 +108,9 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	}
 	if b.Term >= h.term && b.Unanswered == 0 || !h.recent(now, n.beatAt) {
 		n.acked = now
+	}
+	if b.Stalled {
+		n.stalled = now
 	}
 	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
 }
@@ -159,12 +167,33 @@ func (h *Health) Checked(node string, found Trouble) bool {
 
 // troubled is for how long a node has failed its checks or has not taken the log. Only time in which it was heard counts.
 func (h *Health) troubled(now time.Duration, n *examined) (span time.Duration) {
-	for _, since := range []time.Duration{n.failing, n.Stuck} {
+	for _, since := range []time.Duration{n.failing, h.unexcused(n)} {
 		if since > 0 && h.recent(now, n.heard) {
 			span = max(span, now-max(since, n.back))
 		}
 	}
 	return span
+}
+
+// unexcused is since when a node has owed an answer to the log without a stall to excuse it; 0 if it owes none.
+func (h *Health) unexcused(n *examined) time.Duration {
+	if n.Stuck == 0 || n.Refuses {
+		return n.Stuck
+	}
+	limit := max(n.Stuck, n.back, h.unwritable) + StallPatience - h.timing.Patience
+	return max(n.Stuck, min(n.stalled, limit))
+}
+
+// Stalls sets whether the leader's own disk stalls.
+func (h *Health) Stalls(stalled bool) { h.stalled = stalled }
+
+// writes says whether a node is there, and has not said that its disk stalls.
+func (h *Health) writes(now time.Duration, node string) bool {
+	if node == h.self {
+		return true
+	}
+	n := h.node(node)
+	return h.recent(now, n.heard) && !n.beat.Stalled
 }
 
 // Resignation is why a leader must step down.
@@ -180,6 +209,9 @@ const (
 // Judge decides which nodes are broken, and returns why this leader must step down; "" if it need not. unleased says
 // that this node is DC and has no lease for its own services.
 func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) Resignation {
+	if h.stalled || !voters.Met(func(name string) bool { return h.writes(now, name) }) {
+		h.unwritable = now
+	}
 	patience := h.timing.Patience
 	flows := func(name string) bool { return h.troubled(now, h.node(name)) < patience/2 }
 	works := func(name string) bool { return name == h.self || h.recent(now, h.node(name).Renewed) && flows(name) }
@@ -205,7 +237,7 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 	}
 	couldLead := false
 	for _, name := range voters {
-		couldLead = couldLead || name != h.self && works(name) && h.recent(now, h.node(name).beatAt)
+		couldLead = couldLead || name != h.self && works(name) && h.recent(now, h.node(name).beatAt) && h.writes(now, name)
 	}
 	var why Resignation
 	var after time.Duration
@@ -251,6 +283,8 @@ func (h *Health) Trouble(now time.Duration, node string) (Trouble, time.Duration
 	case h.recent(now, n.Streamed) && !h.recent(now, n.heard) && !h.young(now) &&
 		n.Streamed-n.heard >= h.timing.DetectWithin/2: // the last answer of a dead node may have come just after its last datagram
 		return NoDatagrams, now - max(n.heard, h.elected)
+	case h.recent(now, n.stalled) && n.Stuck > 0 && now-n.Stuck >= h.timing.Patience/2:
+		return DiskStalled, now - n.Stuck
 	case troubled < h.timing.Patience/2:
 		return NoTrouble, 0
 	case n.found != NoTrouble:

@@ -38,6 +38,7 @@ type Beat struct {
 	Unanswered  time.Duration // how long the node has not heard the DC; 0 while answers come
 	Unreached   bool          // the node's requests to the DC fail or are slow; it asks for a check
 	Stopping    bool          // the node is carrying out its policy, and asks for no lease
+	Stalled     bool          // a write to its disk hangs, and it asks for patience
 }
 
 // Grant answers one beat and renews the node's lease. The DC sends it only while its own lease is valid, and only if the
@@ -63,10 +64,11 @@ type Hello struct {
 // Renew asks a voter to renew its promise to the leader of a term. Raft's heartbeats do the same, but
 // they use TCP, where a lost packet causes a delay of at least 200 ms. Here it costs only one beat.
 type Renew struct {
-	Leader string // raft id
-	Term   uint64
-	Sent   time.Duration // on the leader's own clock
-	Lease  time.Duration // length of the leader's DC lease; 0 from older releases, which say it on their streams only
+	Leader  string // raft id
+	Term    uint64
+	Sent    time.Duration // on the leader's own clock
+	Lease   time.Duration // length of the leader's DC lease; 0 from older releases, which say it on their streams only
+	Stalled bool          // a write to the leader's disk hangs: the voter is to test its own
 }
 
 // Renewed says that the voter has renewed its promise. The promise begins when the Renew was sent.
@@ -78,6 +80,8 @@ type Renewed struct {
 	Commit uint64        // commit index of the voter's raft; 0 when it does not follow this leader yet
 	Lease  time.Duration // of the Renew: the promise lasts long enough for this lease; 0 from older releases
 	Since  time.Duration // how long ago the voter last answered an older leader; 0 when it does not say
+	// Writable answers Renew.Stalled: for how long the voter's test writes have been quick.
+	Writable time.Duration
 }
 
 // Message is one of the datagrams above; see [Encode].

@@ -17,7 +17,7 @@ type Timing struct {
 	FormerDC      time.Duration // F: this long after the election of a DC, the services of the DC before it have lost their lease
 	CommitTimeout time.Duration // CT: raft's idle commit notice
 	Slot          time.Duration // in an election each candidate waits this much longer than the one before it
-	Stall         time.Duration // a write to the disk that takes longer ends the DC lease
+	Stall         time.Duration // a write to the disk that takes longer is a stall (rule D2)
 	GiveUp        time.Duration // G, the give-up bound: this long after the end of a node's lease everything there is surely silent
 	Patience      time.Duration // W: a node that answers but does no work for this long gets no more leases
 

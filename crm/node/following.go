@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/crm/api"
+	"systole/crm/controller"
 	"systole/crm/lease"
 )
 
@@ -36,6 +37,7 @@ func (h *heart) examine() {
 			h.check(name)
 		}
 	}
+	h.health.Stalls(h.store.RidesOutStall())
 	why := h.health.Judge(now, h.store.Voters(), h.detector != nil && h.right.Remaining() == 0)
 	if why != "" && h.store.StepDown(h.dc.Term) {
 		h.log.Warn("this node is stepping down as DC, and will give the other nodes priority in the next elections", "reason", string(why), "term", h.dc.Term)
@@ -68,6 +70,17 @@ func (h *heart) admit(now time.Duration, b lease.Beat) {
 		h.health.Observe(b.Node, h.store.Replication(h.term, b.Node))
 	}
 	h.detector.Stands(b.Node, h.health.Standing(now, b.Node))
+}
+
+// postConditions tells the controller what has changed about the nodes' leases and disks.
+func (h *heart) postConditions(now time.Duration) {
+	for _, name := range h.nodes {
+		condition := h.detector.Condition(now, name)
+		if condition != h.conditions[name] {
+			h.conditions[name] = condition
+			h.post(controller.NodeCondition{Node: name, Condition: condition})
+		}
+	}
 }
 
 // describe adds to the status of a node what keeps it from working. Only the leader knows that.
@@ -104,6 +117,7 @@ var troubles = [...]string{
 	lease.NoWayBack:   "Node %[1]s cannot connect to the DC %[2]s: is TCP port %[3]s open on %[2]s, and is %[1]s allowed to open connections?",
 	lease.LogUnheard:  "Node %[1]s is not replicating the log of cluster changes from the DC %[2]s: is the disk on %[1]s hung, or is the network dropping full-sized packets (MTU)?",
 	lease.LogRefused:  "Node %[1]s cannot store the log of cluster changes from the DC %[2]s: is the disk on %[1]s full or broken?",
+	lease.DiskStalled: "Node %[1]s is not storing cluster changes, because its disk has stalled: check the storage of %[1]s.",
 	lease.Ignored:     "Node %[1]s is responding, but the cluster ignores it, because the node was fenced, was confirmed to be off, or was replaced by a copy of itself. Either reboot %[1]s, or stop the resources on %[1]s and restart systoled there.",
 }
 

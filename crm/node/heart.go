@@ -75,7 +75,8 @@ type heart struct {
 	expected map[string]expectation
 	withheld map[string]int // by node: how many callers keep it from getting a lease
 
-	peerSuspect bool // the controller of a branch has not been told yet that the peer is lost
+	peerSuspect bool                       // the controller of a branch has not been told yet that the peer is lost
+	conditions  map[string]lease.Condition // what the controller was last told
 }
 
 // expectation is what the detector was last told about a node.
@@ -196,6 +197,7 @@ func (h *heart) read() {
 func (h *heart) learn() {
 	h.nodes = command.NodeNames(h.snap.CIB)
 	h.options = optionsOf(h.snap.CIB)
+	h.store.TolerateStalls(h.snap.Index > 0 && h.options.RideOut() > 0 && command.AllRideOut(h.snap.CIB))
 	h.promise()
 	h.changed()
 	if h.detector == nil {
@@ -247,6 +249,7 @@ func (h *heart) nextBeat() lease.Beat {
 	b := h.right.Beat(h.snap.Index)
 	b.Leaving = h.departure.at(announced)
 	b.Unreached = h.checker.unreached(h.dc.Leader)
+	b.Stalled = h.store.RidesOutStall()
 	h.meter.beat(b.Seq, h.clock(), h.timing.Beat)
 	return b
 }
@@ -353,6 +356,7 @@ func (h *heart) beginTerm(now time.Duration) {
 	h.looked = now
 	h.term = h.dc.Term
 	h.detector = lease.NewDetector(h.timing, h.name, h.term, elected, former)
+	h.conditions = map[string]lease.Condition{}
 	h.detector.Earlier(h.store.UnrecordedLease())
 	h.learnAnswered()
 	h.heard.Store(&map[string]hearing{}) // what was heard in an earlier term does not count
@@ -402,6 +406,7 @@ func (h *heart) detect() {
 	for _, e := range events {
 		h.post(h.event(e))
 	}
+	h.postConditions(now)
 	if at, ok := h.detector.Next(); ok && at-now < h.timing.Beat {
 		h.recheck.Reset(max(0, at-now))
 	}

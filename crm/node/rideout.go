@@ -29,7 +29,9 @@ func (b *bound) requestRideOut() {
 		layout = division.Pair
 	}
 	var reprieve lease.Reprieve
-	if command.AllRideOut(snap.CIB) {
+	// The DC is about to give such a node up. A ride-out after that would only delay the failover.
+	spent := layout == division.Majority && b.store.StalledAlone() > lease.StallPatience-3*lookEvery
+	if command.AllRideOut(snap.CIB) && !spent {
 		reprieve = b.configured.reprieve(snap.CIB, layout)
 	}
 	b.right.Request(reprieve, snap.Logged)

@@ -86,6 +86,7 @@ func (s *Store) lead(ctx context.Context) {
 	s.raft.RegisterObserver(observer)
 	defer s.raft.DeregisterObserver(observer)
 	for {
+		s.makeWay()
 		timer := time.NewTimer(min(s.assess(), s.checkLeader()))
 		select {
 		case <-ctx.Done():
@@ -158,13 +159,13 @@ func (s *Store) former(term uint64) string {
 // assess publishes the present leadership and returns after how long to check again. It waits for the end of the lease
 // only if that is near; [Store.Renew] notices it. Otherwise a timer would have to be set again at each beat.
 func (s *Store) assess() (again time.Duration) {
-	addr, id := s.raft.LeaderWithID()
+	addr, id := s.knownLeader()
 	dc := DC{Leader: nodeOf(id), Addr: string(addr), Term: s.raft.CurrentTerm()}
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
 	again = lookEvery
-	if r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader {
+	if r.term != 0 && r.term == dc.Term && s.raft.State() == raft.Leader && s.successor() == "" {
 		dc.Elected = r.elected
 		left := s.LeaseEnd(r.term) - s.cfg.Clock()
 		if dc.Active = left > 0; dc.Active {

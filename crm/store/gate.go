@@ -38,7 +38,7 @@ type gate struct {
 	self    raft.ServerID
 	clock   lease.Clock
 	rules   rules
-	stalled func() bool          // a write to the disk hangs
+	stalled func() bool          // a write to the disk hangs, and that is not tolerated
 	slot    func() time.Duration // see Store.slot
 	ch      chan raft.RPC        // messages for raft
 	granted chan struct{}        // one place: an answer came while wake is set
@@ -50,6 +50,8 @@ type gate struct {
 	timing  lease.Timing
 	longest func() time.Duration            // the longest promise allowed; see promise.go
 	leaseOf func(node string) time.Duration // the length of a node's DC lease, as it says on its streams
+
+	ridesOutStall func() bool // see Store.RidesOutStall
 
 	// These fields keep raft from sending needless messages; see quiet.go.
 	work, pulse wake.Bell     // work wakes waiting appends, pulse waiting heartbeats
@@ -389,7 +391,7 @@ func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.Re
 func (g *gate) mayCampaign() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.shut() && g.voter.MayCampaign(g.clock(), string(g.self))
+	return !g.shut() && !g.ridesOutStall() && g.voter.MayCampaign(g.clock(), string(g.self))
 }
 
 func (g *gate) sleep(d time.Duration) bool {
@@ -402,13 +404,13 @@ func (g *gate) sleep(d time.Duration) bool {
 }
 
 // mayRenew says whether this node may ask the voters to renew their promises.
-func (g *gate) mayRenew() bool {
+func (g *gate) mayRenew(term uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return !g.shut() && !g.stalled()
+	return !g.shut() && !g.stalled() && term > g.silent
 }
 
-// renew renews this voter's promise to a leader that asks by datagram (rule V1). It refuses if the disk hangs. It also
+// renew renews this voter's promise to a leader that asks by datagram (rule V1). It refuses during a stall that is not tolerated. It also
 // refuses if the leader's term, or a promise of that length, is not on the disk yet, because the
 // voter would not know of it after a restart.
 func (g *gate) renew(m lease.Renew) (lease.Renewed, bool) {

@@ -63,7 +63,8 @@ func (s *Store) proposeToLog(ctx context.Context, e command.Entry) (command.Repl
 
 // commit hands an entry to raft and waits until it is applied on this node.
 func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
-	if s.raft.State() != raft.Leader {
+	replaced := s.stalls.replaced.Wait()
+	if s.raft.State() != raft.Leader || s.successor() != "" {
 		return nil, s.notLeader()
 	}
 	select {
@@ -92,6 +93,8 @@ func (s *Store) commit(ctx context.Context, l raft.Log) (any, error) {
 	select {
 	case o := <-out:
 		return o.response, s.verdict(o.err)
+	case <-replaced:
+		return nil, fmt.Errorf("%w: %w", ErrMaybe, errStalled)
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrMaybe, context.Cause(ctx))
 	}
@@ -120,7 +123,7 @@ func (s *Store) verdict(err error) error {
 }
 
 func (s *Store) notLeader() error {
-	addr, id := s.raft.LeaderWithID()
+	addr, id := s.knownLeader()
 	if id == s.id { // raft has not noticed yet that it lost the leadership
 		return &NotLeaderError{}
 	}

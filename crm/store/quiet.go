@@ -19,9 +19,10 @@ import (
 
 // contact is the newest answer of a peer by datagram in a term.
 type contact struct {
-	term   uint64
-	sent   time.Duration // when the datagram was sent that it answered
-	commit uint64        // the peer's commit index; 0 when its raft does not know this leader
+	term     uint64
+	sent     time.Duration // when the datagram was sent that it answered
+	commit   uint64        // the peer's commit index; 0 when its raft does not know this leader
+	writable time.Duration // see lease.Renewed
 }
 
 // appended is the newest append that a peer has accepted on a stream.
@@ -127,7 +128,7 @@ func (g *gate) noteRenewed(m lease.Renewed) {
 	if m.Term < before.term || m.Term == before.term && m.Sent <= before.sent {
 		return
 	}
-	g.contacts[id] = contact{m.Term, m.Sent, m.Commit}
+	g.contacts[id] = contact{m.Term, m.Sent, m.Commit, m.Writable}
 	g.answered.Ring()
 	if m.Commit < before.commit {
 		g.wakeWaiting()

@@ -15,14 +15,17 @@ func (s *Store) Renew() {
 	s.ownTermMu.Lock()
 	r := s.ownTerm
 	s.ownTermMu.Unlock()
-	if r.term == 0 || s.LeaseEnd(r.term)-s.cfg.Clock() < s.soon() {
+	stalled := s.RidesOutStall()
+	if r.term == 0 || stalled || s.LeaseEnd(r.term)-s.cfg.Clock() < s.soon() {
 		wake.Nudge(s.near)
 	}
-	if r.term == 0 || r.over || !s.gate.mayRenew() {
+	if r.term == 0 || r.over || !s.gate.mayRenew(r.term) {
 		s.gate.wakeWaiting() // waiting messages are now sent, or fail
 		return
 	}
-	ask := lease.Encode(lease.Renew{Leader: string(s.id), Term: r.term, Sent: s.cfg.Clock(), Lease: s.cfg.Timing.DCLease})
+	m := lease.Renew{Leader: string(s.id), Term: r.term, Sent: s.cfg.Clock(), Lease: s.cfg.Timing.DCLease, Stalled: stalled}
+	s.noteRenew(m)
+	ask := lease.Encode(m)
 	for _, v := range s.members().all {
 		if v.ID != string(s.id) {
 			s.cfg.Fabric.Send(v.Node, transport.ChannelBeat, ask) // one that is lost is not sent again
@@ -43,7 +46,15 @@ func (s *Store) UnrecordedLease() time.Duration {
 }
 
 // Promise answers a leader's Renew, if this voter may. The caller must send the answer at once.
-func (s *Store) Promise(m lease.Renew) (lease.Renewed, bool) { return s.gate.renew(m) }
+func (s *Store) Promise(m lease.Renew) (lease.Renewed, bool) {
+	s.noteRenew(m)
+	answer, ok := s.gate.renew(m)
+	if ok && m.Stalled {
+		wake.Nudge(s.stalls.test)
+		answer.Writable = s.writable()
+	}
+	return answer, ok
+}
 
 // Promised takes a voter's answer to a Renew of this node.
 func (s *Store) Promised(m lease.Renewed) { s.gate.renewed(m) }

@@ -68,6 +68,7 @@ type Store struct {
 	longestPromise *longestPromise
 	gate           *gate
 	raft           *raft.Raft
+	stalls         stalls
 
 	notify     chan bool     // raft's leadership changes
 	passed     chan uint64   // a term in which everything that was committed before is applied
@@ -121,6 +122,7 @@ func Open(cfg Config) (s *Store, err error) {
 		notify: make(chan bool, 64), passed: make(chan uint64, 1), near: make(chan struct{}, 1),
 		proposals: make(chan struct{}, maxProposals), changes: make(chan struct{}, 1),
 		failed: make(chan error, 1), done: make(chan struct{}),
+		stalls: stalls{test: make(chan struct{}, 1)},
 	}
 	if err := finishDiscard(&cfg, f); err != nil {
 		return nil, explain(filepath.Join(cfg.Dir, logFile), err)
@@ -154,7 +156,8 @@ func Open(cfg Config) (s *Store, err error) {
 	trans.TimeoutScale = snapshotScale
 	s.gate = newGate(trans, s.id, term, s.longestPromise.longest, &cfg)
 	s.gate.leaseOf = s.streams.leaseOf
-	s.gate.stalled = s.stalled
+	s.gate.stalled = s.mutedByStall
+	s.gate.ridesOutStall = s.RidesOutStall
 	s.gate.slot = s.slot
 	s.gate.ending = s.done
 	s.gate.follows = s.follows
@@ -191,6 +194,7 @@ func (s *Store) Run(ctx context.Context) error {
 	wg.Go(s.gate.pump)
 	wg.Go(s.streams.serve)
 	wg.Go(func() { s.lead(inner) })
+	wg.Go(func() { s.testDisk(inner) })
 	wg.Go(func() { s.forgetOldPromises(s.longestPromise.longest()) })
 	if s.cfg.Dir != "" {
 		wg.Go(func() { keepRoom(inner, s.cfg.Dir, s.log) })
