@@ -179,7 +179,7 @@ func slowStopOfDB(op resources.Op) {
 func TestPairRidesOutStalledDisks(t *testing.T) {
 	for _, stalled := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
 		synctest.Test(t, func(t *testing.T) {
-			c, a, _ := naming{"a", "b"}.patientCouple(t, "two-node-takeover", "addresses")
+			c, a, _ := naming{"a", "b"}.patientCouple(t, takeover("addresses")...)
 			for _, name := range stalled {
 				c.nodes[name].disk.Hang(true)
 			}
