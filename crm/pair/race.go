@@ -148,6 +148,8 @@ type race struct {
 	glimpsed bool
 	// overslept says that this machine has noticed the loss of contact much later than its peer.
 	overslept bool
+	// longestStep is the longest time between two steps since the two have been in touch again.
+	longestStep time.Duration
 
 	lost   bool          // the contact, at some time; two that part for another reason have no ride-out
 	ridden time.Duration // how much of the ride-out has passed
@@ -163,10 +165,17 @@ func newRace() race { return race{contact: OneWay} }
 func (r *race) advance(elapsed time.Duration, o Observation, timing lease.Timing) (left, phase time.Duration) {
 	t := o.Settings.turns(timing)
 	span := o.Order.RideOut
+	r.longestStep = max(r.longestStep, elapsed)
+	if r.contact != InTouch {
+		r.longestStep = 0
+	}
 	if o.Contact != InTouch && (r.contact == InTouch || !r.lost) { // the peer notices that at the same time
 		r.phase, r.allowed, r.ridden, elapsed = 0, 0, 0, 0
-		r.lost = true
 		late := o.Unheard - o.missedAfter(timing) - timing.Heartbeat // an echo takes some beats
+		if r.lost {                                                  // a brief contact brings no fresh echo
+			late = min(late, r.longestStep)
+		}
+		r.lost = true
 		r.overslept = span > 0 && o.Unheard != neverHeard && late > t.opening
 	}
 	if !r.lost {
