@@ -135,5 +135,6 @@ func inTurns(a, b shot) bool {
 	restarted := a.by.started.After(a.parted) || b.by.started.After(b.parted)
 	drift := time.Duration(math.Abs(a.by.m.rate-b.by.m.rate) * float64(a.began.Sub(a.parted)))
 	quick := max(time.Since(a.began), a.by.m.hitAt.Sub(b.began))+drift < turnGap
-	return quick && !restarted && a.by.detectWithin == b.by.detectWithin
+	stood := a.by.m.dial.Load().woke.After(a.parted) || b.by.m.dial.Load().woke.After(b.parted)
+	return quick && !stood && !restarted && a.by.detectWithin == b.by.detectWithin
 }

@@ -35,7 +35,7 @@
 //
 // Last, a story happens to the cluster at rest (stories.go): a minority of the machines stays half-broken, one link of two
 // fails, or a copy of a member runs. The healthy majority must commit a change, run all services and recover them from a
-// crash, all within 45 s (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
+// crash, all within 45 s and the ride-out (mustWork). A broken link or a copy must not even cost a lease. TestHalfBroken tells each story once.
 //
 // Every third seed is a pair (pair.go), with or without fencing, a tie-breaker and each value of two-node-takeover. It also has a network of
 // clients from which a machine can be cut off, a gateway, fence devices that cannot be called back, orderly reboots, and an administrator who

@@ -10,6 +10,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/lease"
 	"systole/crm/store"
 	"systole/integration/sim/fabric"
 )
@@ -56,6 +57,12 @@ func (m *machine) spoilDisk() {
 	}
 	m.disk.Fail(writeErrors[d])
 	m.disk.Hang(d == diskHangs)
+}
+
+func (m *machine) stalls() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.defect == diskHangs
 }
 
 // repair ends the defects of all machines.
@@ -131,14 +138,18 @@ func lastingDefects(defect fabric.Defect, withDC bool, when onset) story {
 // product's times, so that they cannot move it.
 const worksWithin = 45 * time.Second
 
-// mustWork is the liveness check. Within worksWithin the cluster must commit a change that is larger than a packet, run all
+// mustWork is the liveness check. Within worksWithin and the ride-out, the cluster must commit a change that is larger than a packet, run all
 // services, and start them again after a crash.
 func (c *cluster) mustWork(ctx context.Context, despite string) {
 	if c.failed() {
 		return
 	}
 	began := time.Now()
-	within := func(cond func() bool) bool { return c.until(worksWithin-time.Since(began), cond) }
+	limit := worksWithin + c.rideOut
+	if c.rideOut > 0 && slices.ContainsFunc(c.everybody(), (*machine).stalls) {
+		limit += lease.Stretch(diskPatience)
+	}
+	within := func(cond func() bool) bool { return c.until(limit-time.Since(began), cond) }
 	large := command.Op{Kind: cib.OpModify, Section: "crm_config", AllowCreate: true, Data: fmt.Sprintf(
 		`<cluster_property_set id="note"><nvpair id="note-text" name="note" value="%d%s"/></cluster_property_set>`, began.UnixNano(), strings.Repeat("x", 4000))}
 	if within(func() bool { return c.change(ctx, large) == nil }) && within(c.served) {
@@ -148,7 +159,7 @@ func (c *cluster) mustWork(ctx context.Context, despite string) {
 			return
 		}
 	}
-	c.fail("%s, and the cluster does not work within %v: %s", despite, worksWithin, c.describe())
+	c.fail("%s, and the cluster does not work within %v: %s", despite, limit, c.describe())
 }
 
 // crash ends all addresses and mounts behind the cluster's back.

@@ -44,6 +44,8 @@ func TestHiccups(t *testing.T) {
 		"stopping":   trio(true, shortRideOut, backWhileStopping),
 		"delay":      trio(true, shortRideOut, backBeforeFencing(pause)),
 		"lie":        trio(true, shortRideOut, falselySeenOff),
+		"one disk":   trio(true, defaultRideOut, stalledDisks(activeDC, diskPatience*3/4)),
+		"all disks":  trio(true, defaultRideOut, stalledDisks(allMachines, diskPatience*5/4)),
 
 		"pair paused":          duo(fencingAndGateway, shortHiccup(pause, activeDC)),
 		"pair without network": duo(addressesAndGateway, shortHiccup(noNetwork, allMachines)),

@@ -9,6 +9,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/integration/sim/fabric"
 )
 
 // This file has the stories in which a silent machine comes back.
@@ -61,7 +62,7 @@ func drawnHiccup(c *cluster, ctx context.Context) {
 		c.must(err)
 	}
 	s, t := draw(c, silences), draw(c, targets)
-	all := []story{shortHiccup(s, t), shortHiccup(s, t), hiccupInTransition(s, t)}
+	all := []story{shortHiccup(s, t), shortHiccup(s, t), hiccupInTransition(s, t), stalledDisks(t, c.between(time.Second, 20*time.Second))}
 	if !c.paired() {
 		all = append(all, longHiccup(s, t), killedInHiccup(t))
 	}
@@ -250,4 +251,26 @@ func falselySeenOff(c *cluster, ctx context.Context) {
 	c.world.setDevices(deviceFaults{fails: 1, status: alwaysOff})
 	c.hush(ctx, noNetwork, c.bearable(), active)
 	c.mustRecover(ctx)
+}
+
+// diskPatience is how long a cluster with a ride-out waits for one stalled disk.
+const diskPatience = time.Minute
+
+// stalledDisks is the story of storage that takes no writes for a while. Nothing may stop, and a stall of all disks silences no address.
+func stalledDisks(t target, length time.Duration) story {
+	return func(c *cluster, ctx context.Context) {
+		_, victims := c.aim(ctx, t)
+		despite := fmt.Sprintf("the disk of %s stalled for %v", t, length)
+		if t == allMachines {
+			defer c.untouched(despite, c.names()...)()
+		}
+		defer c.unharmed(despite)()
+		for _, m := range victims {
+			m.impair(diskHangs, fabric.AllLinks)
+		}
+		_ = c.ban(ctx, "^nothing$", victims[0].name) // a stall shows only with a write, which may time out
+		time.Sleep(length)
+		c.repair()
+		c.mustRecover(ctx)
+	}
 }

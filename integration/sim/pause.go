@@ -17,6 +17,7 @@ import (
 type dial struct {
 	stopped time.Time // zero while it runs
 	lost    time.Duration
+	woke    time.Time // when it last lost time
 }
 
 // clock returns the time on the machine's own clock.
@@ -45,7 +46,7 @@ func (m *machine) awake(ctx context.Context) bool {
 func (m *machine) pause(ctx context.Context, stands bool) {
 	running := m.dial.Load()
 	began := time.Now()
-	if m.paused() || !m.dial.CompareAndSwap(running, &dial{began, running.lost}) {
+	if m.paused() || !m.dial.CompareAndSwap(running, &dial{began, running.lost, running.woke}) {
 		return
 	}
 	defer m.c.net.Suspend(m.addr())()
@@ -58,6 +59,7 @@ func (m *machine) pause(ctx context.Context, stands bool) {
 	resumed := *running
 	if stands {
 		resumed.lost += time.Since(began)
+		resumed.woke = time.Now()
 	}
 	m.dial.Store(&resumed)
 	m.c.trace.add(m.name, "wakes")
