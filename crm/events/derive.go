@@ -26,7 +26,7 @@ import (
 // Of is what one entry of the log made happen. A mistake of this program is told as an event: as a panic
 // it would stop every node that applies the entry.
 func Of(a Applied) (out []api.HistoryEvent) {
-	s := story{at: a.Entry.Time.UTC(), cib: a.After}
+	s := story{at: a.Entry.Time.UTC(), cib: a.After, branch: a.Base > 0}
 	defer func() {
 		if mistake := recover(); mistake != nil {
 			s.tell(api.HistoryEvent{Kind: api.EventChange}, "Entry %d of the replicated log cannot be described, because of a bug in Systole: %v", a.Index, mistake)
@@ -52,6 +52,8 @@ type story struct {
 	at  time.Time
 	cib *cib.CIB
 	out []api.HistoryEvent
+
+	branch bool // its DC coordinates only itself
 }
 
 func (s *story) read(e command.Entry, before, after *cib.CIB) {
@@ -91,7 +93,7 @@ func (s *story) tell(e api.HistoryEvent, format string, args ...any) {
 // dc tells that another node decides.
 func (s *story) dc(before, after *cib.CIB) {
 	id := after.Root().Get("dc-uuid")
-	if id == "" || id == before.Root().Get("dc-uuid") {
+	if s.branch || id == "" || id == before.Root().Get("dc-uuid") {
 		return
 	}
 	for n := range after.Section("nodes").Each("node") {

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"systole/crm/api"
 	"systole/crm/command"
 	"systole/crm/pair"
 	"systole/resources"
@@ -41,6 +40,12 @@ func (c *testCluster) pairIsUnharmed(home *testNode) {
 	}
 }
 
+// allowTakeover sets the option in a pair that has a fence device.
+func (c *testCluster) allowTakeover(reach string) {
+	c.configure("crm_config", `<cluster_property_set id="t"><nvpair id="t-t" name="two-node-takeover" value="`+reach+`"/></cluster_property_set>`)
+	time.Sleep(time.Second)
+}
+
 const dbAfterVIP = `<rsc_order id="o1" first="vip" then="db"/>`
 
 func TestPairRidesOutANetworkLoss(t *testing.T) {
@@ -61,6 +66,7 @@ func TestPairRidesOutANetworkLoss(t *testing.T) {
 				c.net.HealAll()
 				c.pairIsUnharmed(a)
 				c.neverTwice()
+				// Either may win the election that follows.
 				news := slices.DeleteFunc(b.story(t)[known:], func(e string) bool { return strings.Contains(e, "is now the DC") })
 				if len(news) != 1 || !strings.Contains(news[0], "out of contact for 5.") {
 					t.Errorf("events:\n%s", strings.Join(news, "\n"))
@@ -153,9 +159,10 @@ func TestPairDaemonDiesWhileIsolated(t *testing.T) {
 
 func TestPairDoesNotFenceAPeerThatIsStopping(t *testing.T) {
 	bothWays(t, func(t *testing.T, names naming) {
-		c, a, _ := names.patientCouple(t, "two-node-takeover", "everything")
-		c.configure("constraints", dbAfterVIP)
-		a.change(t, api.CIBOperation{Op: api.OpModify, Section: "resources", XML: `<op id="db-s" timeout="40s"/>`})
+		c, a, _ := names.patientCouple(t)
+		c.allowTakeover("everything")
+		c.configure("resources", strings.Replace(watchedAs("db2", "Slow"), `timeout="2s"`, `timeout="40s"`, 1))
+		c.runsOn("db2", a.name)
 		time.Sleep(time.Second)
 		c.world.change(func() { c.world.during = slowStopOfDB })
 		a.killBoth()
@@ -163,15 +170,15 @@ func TestPairDoesNotFenceAPeerThatIsStopping(t *testing.T) {
 		a.daemon(nil)
 		time.Sleep(time.Minute)
 		c.together()
-		if c.world.count("fence a")+c.world.count("fence b") > 0 || c.world.count("stop db "+a.name) == 0 {
+		if c.world.count("fence a")+c.world.count("fence b") > 0 || c.world.count("stop db2 "+a.name) == 0 {
 			t.Errorf("calls: %v", c.world.calls)
 		}
-		c.runsOn("db", a.name)
+		c.runsOn("db2", a.name)
 	})
 }
 
 func slowStopOfDB(op resources.Op) {
-	if op.Action == resources.ActionStop && op.Resource == "db" {
+	if op.Action == resources.ActionStop && op.Resource == "db2" {
 		time.Sleep(25 * time.Second)
 	}
 }
@@ -179,7 +186,8 @@ func slowStopOfDB(op resources.Op) {
 func TestPairRidesOutStalledDisks(t *testing.T) {
 	for _, stalled := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
 		synctest.Test(t, func(t *testing.T) {
-			c, a, _ := naming{"a", "b"}.patientCouple(t, takeover("addresses")...)
+			c, a, _ := naming{"a", "b"}.patientCouple(t)
+			c.allowTakeover("addresses")
 			for _, name := range stalled {
 				c.nodes[name].disk.Hang(true)
 			}
@@ -197,6 +205,14 @@ func TestPairRidesOutStalledDisks(t *testing.T) {
 	}
 }
 
+// mirrorSays sets the result of a node's monitors, whichever instance of the clone they name.
+func (w *world) mirrorSays(node string, code resources.Code) {
+	w.change(func() {
+		w.failOn["monitor mirror:0 "+node] = code
+		w.failOn["monitor mirror:1 "+node] = code
+	})
+}
+
 // The quick address makes both machines dirty, so all is probed again, and the results come in any order.
 func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 	stack := []string{"mirror", "fs", "app"}
@@ -205,9 +221,11 @@ func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 			c, a, b := naming{"a", "b"}.patientCouple(t, takesAll...)
 			agent := func(op resources.Op) {
 				switch {
+				case op.Action == resources.ActionStart && op.Instance == "mirror":
+					c.world.mirrorSays(op.Node, 0)
 				case op.Action == resources.ActionPromote:
-					c.world.change(func() { c.world.failOn["monitor mirror "+op.Node] = resources.RunningPromoted })
-				case op.Action == resources.ActionMonitor && op.Interval == 0 && op.Resource == slow:
+					c.world.mirrorSays(op.Node, resources.RunningPromoted)
+				case op.Action == resources.ActionMonitor && op.Interval == 0 && op.Instance == slow:
 					time.Sleep(time.Second)
 				}
 			}

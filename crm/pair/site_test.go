@@ -283,6 +283,8 @@ func (s *site) act(i int, was State, d Decision) {
 		if !was.Apart() {
 			me.own = me.runs
 		}
+		unnoticeable := me.runs[database] && !me.runs[address] && s.pings(i) && !s.hears(1-i) // the price of everything
+		s.excused = s.excused || (s.takeover == Everything && unnoticeable)
 		s.runBranch(i, d.State.Scope(Scope{}, d.Facts, d.Ripe))
 	case d.State == Proven:
 		me.seat = OnlyVoter

@@ -129,6 +129,9 @@ func (s *site) idle() string {
 	return ""
 }
 
+// mostSites limits time and memory: beyond it no third event is tried. Those that follow soonest upon the first two come first.
+const mostSites = 60_000
+
 // exploreInTime returns how many sites there are, and a story that ends badly if there is one.
 func exploreInTime(first site, events []event) (int, string) {
 	type visit struct {
@@ -160,7 +163,9 @@ func exploreInTime(first site, events []event) (int, string) {
 		later := now
 		later.tick()
 		seen[at].later = reach(later, at, "")
-		for i := 0; now.events > 0 && i < len(events); i++ {
+		third := first.events-now.events >= 2
+		mayHappen := now.events > 0 && (!third || len(seen) < mostSites)
+		for i := 0; mayHappen && i < len(events); i++ {
 			next := now
 			events[i].do(&next)
 			if next != now {
@@ -222,6 +227,9 @@ func TestEveryStoryInTime(t *testing.T) {
 	total := 0
 	for layoutName, l := range layouts {
 		for past, begin := range beginnings {
+			if past == "devices failed" && !l.fencing { // the same as "together"
+				continue
+			}
 			for l.active = range 2 {
 				s := newSite(l)
 				begin(&s, l.active, 1-l.active)
