@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"systole/crm/api"
@@ -30,6 +31,9 @@ type Recorder struct {
 	keep Storage
 	log  *slog.Logger
 
+	loading atomic.Bool // see load.go
+	loaded  chan struct{}
+
 	work  sync.Mutex // held while entries are looked at, one after the other
 	mu    sync.Mutex
 	inbox []Applied
@@ -50,18 +54,10 @@ type Storage interface {
 	Replace([]api.HistoryEvent) error
 }
 
-// NewRecorder makes one with the journal that keep has; nil keeps it in memory only.
+// NewRecorder makes one with the journal that keep has; nil keeps it in memory only. It reads nothing yet.
 func NewRecorder(keep Storage, log *slog.Logger) *Recorder {
-	r := &Recorder{Journal: NewJournal(), keep: keep, log: log, wake: make(chan struct{}, 1), missed: make(chan string, 1), began: time.Now()}
-	if keep == nil {
-		return r
-	}
-	old, err := keep.Load()
-	if err != nil {
-		log.Warn("old events are missing on this node; fetching them from the other nodes", "err", err)
-	}
-	r.add(old)
-	return r
+	return &Recorder{Journal: NewJournal(), keep: keep, log: log, began: time.Now(),
+		loaded: make(chan struct{}), wake: make(chan struct{}, 1), missed: make(chan string, 1)}
 }
 
 // See takes the next entry. It never waits.
@@ -93,6 +89,7 @@ func (r *Recorder) Run(ctx context.Context) {
 
 // CatchUp records everything that was seen before the call.
 func (r *Recorder) CatchUp() {
+	r.journal()
 	r.work.Lock()
 	defer r.work.Unlock()
 	r.mu.Lock()
@@ -138,6 +135,7 @@ func (r *Recorder) Missed() <-chan string { return r.missed }
 
 // Learn takes events from another node.
 func (r *Recorder) Learn(events []api.HistoryEvent) {
+	r.journal()
 	r.work.Lock()
 	defer r.work.Unlock()
 	r.record(events)
