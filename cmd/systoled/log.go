@@ -17,6 +17,7 @@ import (
 
 	"systole/crm/display"
 	"systole/crm/events"
+	"systole/crm/wake"
 )
 
 // newLog makes the log; its keys are the project's (see DESIGN.md). The journal gets the priority of each line in front
@@ -65,31 +66,45 @@ type lines struct {
 	line      bytes.Buffer
 	backlog   chan []byte  // lines that w has not taken yet; nil before the first
 	unwritten atomic.Int64 // how many, with the one that it is taking
-	caughtUp  chan struct{}
+	busySince time.Time    // when the backlog was last empty
+	written   wake.Bell
 }
 
 // A log may hang, with its disk or its journal. Whoever logs may be about to stop this node's resources, so a line is waited
-// for only a moment, and not at all behind another that hangs. An error may be the last word of the program, and has longer.
+// for only a moment, counted from the first that hangs. An error may be the last word of the program, and has longer.
 const (
 	lineWait    = 50 * time.Millisecond
 	errorWait   = time.Second
 	mostBacklog = 4096 // further lines are lost
 )
 
-// write needs the lock.
-func (l *lines) write(line []byte, wait time.Duration) {
+// queue needs the lock.
+func (l *lines) queue(line []byte) {
 	if l.backlog == nil {
-		l.backlog, l.caughtUp = make(chan []byte, mostBacklog), make(chan struct{}, 1)
+		l.backlog = make(chan []byte, mostBacklog)
 		go l.drain()
 	}
 	if len(l.backlog) == mostBacklog {
 		return
 	}
-	first := l.unwritten.Add(1) == 1
+	if l.unwritten.Add(1) == 1 {
+		l.busySince = time.Now()
+	}
 	l.backlog <- line
-	for limit := time.After(wait); first && l.unwritten.Load() > 0; {
+}
+
+// await waits for the backlog. The caller must not hold the lock, which the goroutine that beats may need.
+func (l *lines) await(wait time.Duration) {
+	l.mu.Lock()
+	limit := time.After(wait - time.Since(l.busySince))
+	l.mu.Unlock()
+	for {
+		written := l.written.Wait()
+		if l.unwritten.Load() == 0 {
+			return
+		}
 		select {
-		case <-l.caughtUp:
+		case <-written:
 		case <-limit:
 			return
 		}
@@ -101,10 +116,7 @@ func (l *lines) drain() {
 	for line := range l.backlog {
 		_, _ = l.w.Write(line) // there is nowhere to say that it failed
 		l.unwritten.Add(-1)
-		select {
-		case l.caughtUp <- struct{}{}:
-		default:
-		}
+		l.written.Ring()
 	}
 }
 
@@ -121,6 +133,16 @@ func (h handler) WithGroup(name string) slog.Handler {
 
 // Handle writes one line.
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
+	err := h.queue(ctx, r)
+	wait := lineWait
+	if r.Level >= slog.LevelError {
+		wait = errorWait
+	}
+	h.out.await(wait)
+	return err
+}
+
+func (h handler) queue(ctx context.Context, r slog.Record) error {
 	h.out.mu.Lock()
 	defer h.out.mu.Unlock()
 	h.out.line.Reset()
@@ -138,11 +160,7 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 		}
 	}
 	whole.Write(h.out.line.Bytes())
-	wait := lineWait
-	if r.Level >= slog.LevelError {
-		wait = errorWait
-	}
-	h.out.write(whole.Bytes(), wait)
+	h.out.queue(whole.Bytes())
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"systole/crm/events"
@@ -95,6 +96,22 @@ func TestLogThatHangs(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("logging waits for the log")
 	}
+}
+
+func TestHangingErrorHoldsUpNoOtherLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newLog(io.Discard, "text", slog.LevelInfo)
+		out := log.Handler().(handler).out
+		out.backlog = make(chan []byte, mostBacklog) // nobody drains it
+		go log.Error("the disk hangs")
+		synctest.Wait()
+		if out.mu.TryLock() {
+			out.mu.Unlock()
+		} else {
+			t.Error("the error waits with the lock")
+		}
+		time.Sleep(2 * errorWait)
+	})
 }
 
 func TestConsoleLogsInTheDaemonsFormat(t *testing.T) {
