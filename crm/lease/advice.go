@@ -48,24 +48,49 @@ func Remedy(t Timing, m Measured, rule string) string {
 
 // Warnings returns sentences about a machine that is too slow, and about the number of voters.
 func Warnings(t Timing, m Measured) []string {
-	ms := func(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 	var out []string
-	danger, rule := "", ""
 	for _, v := range Check(t, m) {
-		switch {
-		case v.Name == ruleVoters:
+		switch v.Name {
+		case ruleVoters:
 			out = append(out, v.Text)
-		case v.Name == ruleGiveUp:
-			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this machine is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", ms(m.WakeLag), Remedy(t, m, v.Name)))
-		case !v.Warning:
-			danger, rule = "Healthy nodes may be declared lost.", v.Name
-		case danger == "":
-			danger, rule = "When the DC is lost, services on healthy nodes may stop briefly.", v.Name
+		case ruleGiveUp:
+			out = append(out, fmt.Sprintf("Timers on this machine fire %v late, so if this machine is lost, a virtual IP may briefly be active on two nodes. To fix that, %s.", rounded(m.WakeLag), Remedy(t, m, v.Name)))
 		}
 	}
-	if danger == "" {
-		return out
+	if slow := TooSlow(t, m); slow != "" {
+		out = append(out, slow)
 	}
-	return append(out, fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, timers fire %v late, and the DC answers in %v. %s To fix that, %s; see \"crm cluster timing\" for details.",
-		t.DetectWithin, ms(m.Fsync), ms(max(m.WakeLag, m.Pause)), ms(m.RTT), danger, Remedy(t, m, rule)))
+	return out
 }
+
+// TooSlow is the warning about a machine that is too slow for detect-within; "" if it is not.
+func TooSlow(t Timing, m Measured) string {
+	var worst Violation
+	for _, v := range Check(t, m) {
+		if v.Name != ruleVoters && v.Name != ruleGiveUp && (!v.Warning || worst.Name == "") {
+			worst = v
+		}
+	}
+	if worst.Name == "" {
+		return ""
+	}
+	return fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, timers fire %v late, and the DC answers in %v. "+
+		"%s %s; see \"crm cluster timing\" for details.",
+		t.DetectWithin, rounded(m.Fsync), rounded(max(m.WakeLag, m.Pause)), rounded(m.RTT), danger(m, worst), Remedy(t, m, worst.Name))
+}
+
+// danger says what may follow from a broken rule, and leads up to its [Remedy].
+func danger(m Measured, v Violation) string {
+	switch {
+	case m.RideOut > max(m.Pause, m.WakeLag, m.RTT):
+		return fmt.Sprintf("Virtual IPs may briefly go silent or move, but ride-out = %v protects against fencing and database restarts. "+
+			"To keep the virtual IPs steady too,", m.RideOut)
+	case m.RideOut > 0:
+		return fmt.Sprintf("That is longer than ride-out = %v, so healthy nodes may be declared lost. To fix that, raise ride-out,", m.RideOut)
+	case v.Warning:
+		return "When the DC is lost, services on healthy nodes may stop briefly. To fix that,"
+	}
+	return "Healthy nodes may be declared lost. To fix that,"
+}
+
+func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }

@@ -20,6 +20,7 @@ type Measured struct {
 	Voters   int           // voters of the raft configuration
 	Watchdog time.Duration // the stonith-watchdog-timeout that is in force, 0 without one
 	Stops    time.Duration // the longest sum of stop time-outs that may run one after the other, if nothing faster silences the node
+	RideOut  time.Duration // T, as it is in force; it changes the advice, and no rule
 	Fencing  bool          // the cluster fences, so no give-up bound is relied on
 	Pausable bool          // some voter may be suspended or paused, such as a virtual machine, and there is no fencing
 	Waiver   bool          // the administrator has accepted that in writing

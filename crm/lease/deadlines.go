@@ -19,6 +19,10 @@ func (d *Detector) nextDeadline(name string, n *watched) (deadline, bool) {
 	suspectAt, leaseEnd := d.silence(name, n)
 	lostAt := d.lostAt(n, suspectAt)
 	lapsedAt := leaseEnd + d.timing.GiveUp
+	hasQuick := n.record.RideOut.Quick != 0 && n.record.Policy.Proves()
+	if hasQuick && n.standing == Broken && !d.fencing { // once the node is lost, they would wait for the whole ride-out
+		lostAt = max(lostAt, lapsedAt+1)
+	}
 	silencedAt := d.policyDue(name, n) + d.timing.GiveUp
 	provenAt := d.policyDue(name, n) + d.giveUp(n)
 	switch n.state {
