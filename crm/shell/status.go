@@ -37,10 +37,21 @@ func showStatus(ctx context.Context, c *call) error {
 		return err
 	}
 	st, _ := daemon() // the status itself has been shown
-	c.tellProblems(ctx, slices.DeleteFunc(st.Faults, func(fault string) bool {
+	c.tellProblems(ctx, slices.DeleteFunc(statusWarnings(st), func(fault string) bool {
 		return st.Pair != nil && fault == st.Pair.Sentence && len(st.Nodes) <= 2 // the summary has it
 	}))
 	return nil
+}
+
+// statusWarnings are the daemon's faults, and then its other warnings. Without quorum those would only repeat that problem, or distract from it.
+func statusWarnings(st api.Status) []string {
+	all := slices.Clone(st.Faults)
+	for _, w := range st.Warnings {
+		if st.Quorum && !slices.Contains(all, w) {
+			all = append(all, w)
+		}
+	}
+	return all
 }
 
 // daemonStatus asks the daemon how the cluster is.
