@@ -71,6 +71,7 @@ type daemon struct {
 	deputy *deputy      // nil on a witness
 	// watchdog is nil unless one is configured, or was when the last run of the daemon ended.
 	watchdog watchdog.Device
+	patient  *watchdog.Patient // the same device, once there is a node
 	agents   *agents.Registry
 	node     *node.Node
 	dlm      *dlm.Service
@@ -250,6 +251,11 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 	if d.guard != nil {
 		c.Guard = d.guard
 		c.Timing.GiveUp = max(c.Timing.GiveUp, d.guard.Bound())
+	}
+	if d.watchdog != nil {
+		rest := func() time.Duration { return d.node.RideOutLeft() }
+		d.patient = &watchdog.Patient{Device: d.watchdog, Rest: rest, Log: d.log.With("part", "watchdog")}
+		c.AllowWatchdog = d.patient.Allow
 	}
 	if !c.Witness {
 		if d.deputy, err = d.openDeputy(); err != nil {

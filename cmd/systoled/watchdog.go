@@ -89,7 +89,7 @@ func (d *daemon) feedWatchdog(ctx context.Context) error {
 			cancel()
 		}()
 	}
-	err := watchdog.Watchdog{Device: d.watchdog, May: d.mayLive, Counts: d.node.WatchdogCounts, Remaining: d.node.UntilDue,
+	err := watchdog.Watchdog{Device: d.patient, May: d.mayLive, Counts: d.node.WatchdogCounts, Remaining: d.node.UntilDue,
 		Log: d.log.With("part", "watchdog")}.Run(ctx)
 	if err == nil && !d.node.WatchdogCounts() {
 		err = os.Remove(d.watchdogNote())

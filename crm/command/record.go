@@ -48,7 +48,9 @@ type NodeRecord struct {
 	Promise lease.Record
 	// Watchdog is the timeout of the node's watchdog, 0 if it has none. The node writes it itself.
 	Watchdog time.Duration
-	Fenced   Fencing
+	// WatchdogRideOut is the most that the node adds to that timeout.
+	WatchdogRideOut time.Duration
+	Fenced          Fencing
 
 	state *cib.Element
 }
@@ -153,6 +155,7 @@ func ReadRecord(state *cib.Element) NodeRecord {
 		}
 	}
 	r.Promise = withRideOut(r.Promise, state.Get(attrRideOut))
+	r.Watchdog, r.WatchdogRideOut = splitWatchdog(r.Watchdog, state.Get(attrWatchdogRideOut))
 	return r
 }
 

@@ -69,5 +69,5 @@ func WatchdogWait(c *cib.CIB, target string, now time.Time) (time.Duration, erro
 	case r.Promise.Policy == lease.PolicyIgnore:
 		return 0, fmt.Errorf("%s cannot be fenced by its watchdog, because no-quorum-policy=ignore or maintenance mode lets an isolated node keep running", target)
 	}
-	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart+r.Promise.RideOut.Span), nil
+	return max(wait, 2*r.Watchdog) + lease.Stretch(r.Promise.Restart+max(r.Promise.RideOut.Span, r.WatchdogRideOut)), nil
 }

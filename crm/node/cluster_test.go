@@ -16,6 +16,7 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/controller"
+	"systole/crm/events"
 	"systole/crm/fencing"
 	"systole/crm/lease"
 	"systole/crm/right"
@@ -60,6 +61,10 @@ type testNode struct {
 	wireSwitches
 	announced atomic.Int32 // how often it has announced an address there
 	waiting   atomic.Value // the last text for the service manager
+
+	journal         events.Storage // of its next daemon; may be nil
+	watchdogRideOut atomic.Int64   // what its device may add
+	watchdogStuck   atomic.Bool    // the device takes no new timeout
 	*Node
 	stop  context.CancelFunc
 	ended chan error
@@ -376,7 +381,14 @@ func (n *testNode) daemon(bootstrap *cib.CIB) {
 		Alerts:  n.c.told(n.name),
 		Witness: n.witness, Waiting: func(text string) { n.waiting.Store(text) },
 		State: n.state, Right: n.kept, Guard: n.guard(), Watchdog: n.watchdog,
-		Deputy: n.note, Wire: testWire{n},
+		Deputy: n.note, Wire: testWire{n}, Events: n.journal,
+		AllowWatchdog: func(span time.Duration) error {
+			if n.watchdogStuck.Load() {
+				return os.ErrInvalid
+			}
+			n.watchdogRideOut.Store(int64(span))
+			return nil
+		},
 		Stop: func(cause string) {
 			select {
 			case n.cause <- cause:

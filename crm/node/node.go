@@ -98,6 +98,8 @@ type Config struct {
 	Wire Wire
 	// Watchdog is the time-out of this machine's watchdog; 0 without one.
 	Watchdog time.Duration
+	// AllowWatchdog sets how much of the ride-out may be added to that time-out. A shorter span must hold when it returns nil. May be nil.
+	AllowWatchdog func(time.Duration) error
 	// Suicide resets this machine at once (no-quorum-policy=suicide). With nil, all resources are stopped instead.
 	Suicide func(reason string)
 
@@ -206,7 +208,7 @@ func (n *Node) Run(ctx context.Context) error {
 	part("executor", n.exec.Run)
 	for _, run := range []func(context.Context){
 		n.keeper.Run, n.runPair, n.tellOfPair, n.departure.run, n.driver.run, n.api.inputs.run, n.api.attributes.run, n.intake.paramCache.run,
-		n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
+		n.api.overview.tellOfSlowness, n.host.keepVoters, n.host.markWitness, n.departure.strays.run, n.intake.watchdog.run,
 		n.api.history.events.Run, n.api.history.learnEvents, n.api.history.writeRemembered, n.api.fences.tellOfCancelled, n.api.lookout.run,
 	} {
 		wait.Go(func() { run(ctx) })
@@ -268,6 +270,9 @@ func (n *Node) Remaining() time.Duration { return n.right.Remaining() }
 
 // UntilDue is Remaining and the ride-out after it.
 func (n *Node) UntilDue() time.Duration { return n.right.UntilDue() }
+
+// RideOutLeft is the whole ride-out while the lease lasts, and then the rest of it.
+func (n *Node) RideOutLeft() time.Duration { return min(n.right.RideOut(), n.right.UntilDue()) }
 
 // Ignoring says whether this node goes on with all its resources when its lease ends.
 func (n *Node) Ignoring() bool { return n.right.Policy() == lease.PolicyIgnore }

@@ -30,7 +30,8 @@ func (b *bound) requestRideOut() {
 	}
 	var reprieve lease.Reprieve
 	// The DC is about to give such a node up. A ride-out after that would only delay the failover.
-	spent := layout == division.Majority && b.store.StalledAlone() > lease.StallPatience-3*lookEvery
+	diskFailed := b.store.RefusesLog() || b.store.StalledAlone() > lease.StallPatience-3*lookEvery
+	spent := diskFailed && layout == division.Majority
 	if command.AllRideOut(snap.CIB) && !spent {
 		reprieve = b.configured.reprieve(snap.CIB, layout)
 	}

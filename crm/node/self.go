@@ -49,6 +49,14 @@ func (s *self) record() command.NodeRecord { return command.RecordOf(s.cib(), s.
 // optionsOf returns the cluster's options as they are now.
 func optionsOf(c *cib.CIB) options.Options { return options.Read(c.Configuration(), time.Now()) }
 
+// rideOutOf returns the option ride-out, or 0 while some node does not know it.
+func rideOutOf(c *cib.CIB) time.Duration {
+	if !command.AllRideOut(c) {
+		return 0
+	}
+	return optionsOf(c).RideOut()
+}
+
 // nextIncarnation returns the number of this run of the daemon. It is always higher than all earlier ones, even if the clock
 // was set back. The upper bits name the boot, the lower [controller.RestartBits] count the runs in it. A run takes
 // over the running resources of an earlier one only if both belong to the same boot. The boot is named by its time in

@@ -91,6 +91,7 @@ func (o *overview) measured() lease.Measured {
 	o.heart.meter.mu.Unlock()
 	s := o.store.Stats()
 	m := lease.Measured{RTT: r, Fsync: s.FsyncP99, WakeLag: w, Pause: pause, Apply: s.ApplyMax, Fencing: optionsOf(o.cib()).Fencing()}
+	m.RideOut = o.right.RideOut()
 	m.Voters = len(o.store.Voters())
 	for _, v := range o.store.Servers() { // a node that has just joined gets its vote in a moment
 		if !v.Voter && m.Voters < o.cfg.Voters && command.RecordOf(o.cib(), v.Node).Online {
@@ -112,6 +113,7 @@ func (o *overview) Timing(context.Context) (api.Timing, error) {
 			value("beat", t.Beat), value("heartbeat", t.Heartbeat), value("promise", t.Promise), value("dc-lease", t.DCLease),
 			value("node-lease", t.NodeLease), value("former-dc", t.FormerDC), value("commit-timeout", t.CommitTimeout), value("slot", t.Slot),
 			value("stall-bound", t.Stall), value("give-up", o.heart.bound()), value("give-up of addresses", t.GiveUp),
+			value("ride-out", m.RideOut),
 		},
 		Measured: []api.TimingValue{
 			value("round trip p99", m.RTT), value("fsync p99", m.Fsync), value("wake-up lag p99.9", m.WakeLag), value("longest apply", m.Apply),

@@ -21,7 +21,8 @@ import (
 // watchdog keeps the CIB's record of this node's watchdog true.
 type watchdog struct {
 	*self
-	timeout time.Duration // 0 without a watchdog
+	timeout time.Duration             // 0 without a watchdog
+	allow   func(time.Duration) error // see Config.AllowWatchdog
 	gateway *gateway
 }
 
@@ -37,7 +38,16 @@ func (w *watchdog) recorded() bool {
 func (w *watchdog) run(ctx context.Context) {
 	for {
 		s, dc := w.store.Snapshot(), w.store.DC()
-		entry := w.ownEntry(s.CIB)
+		rideOut := w.rideOut(s.CIB)
+		// The record grows before the device's time-out does, and shrinks after it.
+		if err := w.allow(min(rideOut, command.RecordOf(s.CIB, w.name).WatchdogRideOut)); err != nil {
+			w.log.Debug("the watchdog's timeout could not be shortened yet", "err", err)
+			if !wake.Sleep(ctx, voterInterval) {
+				return
+			}
+			continue
+		}
+		entry := w.ownEntry(s.CIB, rideOut)
 		if entry == nil && dc.Active {
 			entry = w.haveWatchdogEntry(s.CIB)
 		}
@@ -63,13 +73,23 @@ func (w *watchdog) run(ctx context.Context) {
 	}
 }
 
+// rideOut is how much the watchdog should add to its time-out.
+func (w *watchdog) rideOut(c *cib.CIB) time.Duration {
+	if w.timeout == 0 {
+		return 0
+	}
+	return rideOutOf(c)
+}
+
 // ownEntry makes the log entry with this node's watchdog; nil if the CIB has it already.
-func (w *watchdog) ownEntry(c *cib.CIB) *command.Entry {
-	if command.RecordOf(c, w.name).Watchdog == w.timeout || !slices.Contains(command.NodeNames(c), w.name) {
+func (w *watchdog) ownEntry(c *cib.CIB, rideOut time.Duration) *command.Entry {
+	r := command.RecordOf(c, w.name)
+	recorded := r.Watchdog == w.timeout && r.WatchdogRideOut == rideOut
+	if recorded || !slices.Contains(command.NodeNames(c), w.name) {
 		return nil
 	}
 	e := w.gateway.entry(command.KindNode)
-	e.Node = command.SetWatchdog(w.name, w.timeout)
+	e.Node = command.SetPatientWatchdog(w.name, w.timeout, rideOut)
 	return &e
 }
 

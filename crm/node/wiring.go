@@ -96,6 +96,9 @@ func (c *Config) setDefaults() {
 	if c.Problems == nil {
 		c.Problems = func() []problem.Problem { return nil }
 	}
+	if c.AllowWatchdog == nil {
+		c.AllowWatchdog = func(time.Duration) error { return nil }
+	}
 	if c.Waiting == nil {
 		c.Waiting = func(string) {}
 	}
@@ -133,7 +136,8 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 		requestRideOut: bound.requestRideOut, remember: untold.Post,
 		post: post, changed: news.Ring, heard: heard, next: cfg.Alarm, hurry: hurry, withheld: map[string]int{}}
 	n.intake = &intake{self: me, witness: cfg.Witness, rules: cfg.rules, lookup: cfg.Lookup, load: cfg.Load, shutDown: n.departure.shutdownOrdered,
-		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, n.gateway}, configured: configured, paramCache: params}
+		exec: n.exec, right: n.right, bound: bound, watchdog: &watchdog{me, cfg.Watchdog, cfg.AllowWatchdog, n.gateway},
+		configured: configured, paramCache: params}
 
 	slow := transport.RoundTripper(cfg.Fabric, transport.ProtoRPC)
 	slow.MaxConnsPerHost = 0

@@ -32,6 +32,9 @@ type disk struct {
 	writes   int
 	voteTerm uint64 // written with the candidate
 
+	long    chan time.Duration // one place: see Store.LongStalls
+	failing atomic.Bool        // the last entries could not be written
+
 	live atomic.Bool // raft runs, on its own goroutines
 
 	last    atomic.Uint64 // index of the last entry written
@@ -40,7 +43,8 @@ type disk struct {
 }
 
 func newDisk(log raft.LogStore, stable raft.StableStore, clock lease.Clock, fail func(error)) *disk {
-	return &disk{LogStore: log, stable: stable, clock: clock, fail: fail, started: make(map[int]time.Duration), stored: func() {}, refused: func() {}}
+	return &disk{LogStore: log, stable: stable, clock: clock, fail: fail, started: make(map[int]time.Duration),
+		long: make(chan time.Duration, 1), stored: func() {}, refused: func() {}}
 }
 
 // write does one write and measures it.
@@ -51,6 +55,12 @@ func (d *disk) write(do func() error) error {
 	d.started[id] = start
 	d.mu.Unlock()
 	err := do()
+	if took := d.stalled(); took >= longStall {
+		select {
+		case d.long <- took:
+		default:
+		}
+	}
 	d.mu.Lock()
 	delete(d.started, id)
 	d.took[d.writes%len(d.took)] = d.clock() - start
@@ -89,6 +99,7 @@ func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	err := d.write(func() error { return d.LogStore.StoreLogs(logs) })
+	d.failing.Store(err != nil)
 	if err != nil {
 		d.refused()
 	} else if len(logs) > 0 {

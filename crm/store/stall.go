@@ -46,6 +46,15 @@ func (s *Store) StalledAlone() time.Duration {
 	return min(s.disk.stalled(), s.cfg.Clock()-s.stalls.leaderStalled)
 }
 
+// RefusesLog says whether the last write to the log has failed. That is no stall.
+func (s *Store) RefusesLog() bool { return s.disk.failing.Load() }
+
+// longStall is the shortest stall that people are told of.
+const longStall = time.Second
+
+// LongStalls gives the length of each long stall when it is over. Those that nobody waits for may be left out.
+func (s *Store) LongStalls() <-chan time.Duration { return s.disk.long }
+
 // noteRenew takes a Renew that is sent or received, also one that this voter may not answer.
 func (s *Store) noteRenew(m lease.Renew) {
 	s.stalls.mu.Lock()

@@ -4,7 +4,7 @@
 // stonith-watchdog-timeout counts on.
 //
 // Nothing here opens a device that was not configured by name. One goroutine,
-// [Watchdog.Run], owns the device. Source of the interface: the kernel's
+// [Watchdog.Run], feeds the device. Source of the interface: the kernel's
 // Documentation/watchdog/watchdog-api.rst.
 package watchdog
 

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/command"
+	"systole/crm/lease"
+)
+
+// This file leaves a trace of a slow machine that outlasts the measurements: a line in the log, and an event for each long stall.
+
+// judgeSpeedEvery is how often the measurements are compared with detect-within.
+const judgeSpeedEvery = 5 * time.Second
+
+// tellOfSlowness works until ctx is done.
+func (o *overview) tellOfSlowness(ctx context.Context) {
+	tick := time.NewTicker(judgeSpeedEvery)
+	defer tick.Stop()
+	var lastEvent time.Time
+	var lastLength time.Duration
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			if warning := lease.TooSlow(o.timing, o.measured()); warning != "" {
+				o.log.Warn(warning)
+				tick.Stop()
+			}
+		case length := <-o.store.LongStalls():
+			if time.Since(lastEvent) < stallsApart && length < 2*lastLength {
+				continue
+			}
+			lastEvent = time.Now()
+			lastLength = length
+			o.heart.remember(command.Told{Kind: string(api.EventNode), Time: lastEvent, Warning: true, Nodes: []string{o.name},
+				Text: fmt.Sprintf("The disk of node %s stalled for %.1f s", o.name, length.Seconds())})
+		}
+	}
+}
+
+// stallsApart is the least time between events about stalls of a similar length. Each event is a write, which may stall in turn.
+const stallsApart = 5 * time.Minute
