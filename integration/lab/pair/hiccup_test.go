@@ -12,7 +12,9 @@ import (
 
 // TestHiccups pauses the machines of the README's WordPress, and takes their network away, while an editor writes.
 func TestHiccups(t *testing.T) {
-	m, template := mirrored(t)
+	m := newMachines(t, "apache2", "mariadb")
+	m.DetectWithin = min(m.DetectWithin, 1400*time.Millisecond) // also on a slow computer, most hiccups must be noticed
+	template := m.formMirrored()
 	m.addFenceDevice()
 	answers := "address=" + address.String()
 	for _, c := range template {
@@ -27,6 +29,8 @@ func TestHiccups(t *testing.T) {
 	if m.run(m.a, mirrorChanges) != before {
 		t.Error("DRBD has lost its connection")
 	}
+
+	m.run(m.a, "crm history events | grep 'returned in time'")
 
 	m.setPingTimeout(500 * time.Millisecond)
 	s.rideOut("4 hiccups with the DRBD timeouts of release 1.0.0", 3*time.Second)
