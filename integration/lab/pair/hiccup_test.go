@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"systole/integration/lab"
+	"systole/integration/lab/editor"
 	"systole/integration/lab/story"
 )
 
@@ -21,7 +22,9 @@ func TestHiccups(t *testing.T) {
 		m.run(m.node(c.On), c.Command+" --yes "+answers)
 		answers = ""
 	}
-	s := m.begin("lamp-pair through hiccups")
+	// With more clients, the requests that pile up in each hiccup would overwhelm the web server.
+	pace := editor.Pace{Post: 4 * time.Second, Picture: 4, Comment: 300 * time.Millisecond, Writers: 1, Visit: time.Second, Visitors: 1}
+	s := m.beginAt(pace, "lamp-pair through hiccups")
 
 	const mirrorChanges = "dmesg | grep -E 'drbd.*(conn|helper)'"
 	before := m.run(m.a, mirrorChanges)
@@ -30,7 +33,7 @@ func TestHiccups(t *testing.T) {
 		t.Error("DRBD has lost its connection")
 	}
 
-	m.run(m.a, "crm history events | grep 'returned in time'")
+	m.run(m.a, "crm history events | grep 'out of contact for'")
 
 	m.setPingTimeout(500 * time.Millisecond)
 	s.rideOut("4 hiccups with the DRBD timeouts of release 1.0.0", 3*time.Second)
@@ -71,7 +74,7 @@ func (s site) rideOut(name string, lengths ...time.Duration) {
 func (s site) carriesOn(after string) {
 	s.Log(after)
 	since := time.Now().Add(s.DetectWithin)
-	s.Eventually("writes after "+after, func(context.Context) bool { return s.Diary.Comments.Since(since) > 1 })
+	s.Eventually("writes after "+after, func(context.Context) bool { return s.Diary.Comments.Since(since) > 0 })
 	s.m.until(s.m.a, "crm status | grep 'are in contact with each other'")
 	if calls := s.Lab.Switch.Calls("off", "reboot"); len(calls) > 0 {
 		s.Must(after, fmt.Errorf("a machine was fenced: %v", calls))

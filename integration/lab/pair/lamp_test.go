@@ -116,12 +116,16 @@ type site struct {
 	m *machines
 }
 
-func (m *machines) begin(name string) site {
+// usualPace is for one slow processor that renders every page, with no cache in front of it.
+var usualPace = editor.Pace{Post: 2 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 4, Visit: 700 * time.Millisecond, Visitors: 2}
+
+func (m *machines) begin(name string) site { return m.beginAt(usualPace, name) }
+
+func (m *machines) beginAt(pace editor.Pace, name string) site {
 	def := story.Site{
 		Cluster: m.Cluster, Name: name, Address: address, Keepers: []*lab.Node{m.a, m.b},
 		Account: editor.Account{User: "admin", Password: m.adminPassword()}, Installed: true,
-		// One slow processor renders every page, and no cache is in front of it.
-		Pace:     editor.Pace{Post: 2 * time.Second, Picture: 2, Comment: 400 * time.Millisecond, Writers: 4, Visit: 700 * time.Millisecond, Visitors: 2},
+		Pace:     pace,
 		Services: []story.Service{story.Primary(), story.Mounted("/srv/site"), story.Address(address)},
 	}
 	if m.a.Disks != nil {
