@@ -27,7 +27,7 @@ func (c *Controller) hold(a *transition.Action) bool {
 		return false
 	}
 	for r := range command.Records(c.cib) {
-		if c.lifeOf(r.Name) != lost || !r.Promise.Policy.Proves() || !c.fencing() {
+		if c.lifeOf(r.Name) != lost || r.Promise.Policy.Keeps() || !c.fencing() {
 			continue
 		}
 		due := c.nodes[r.Name].lostAt.Add(lease.Stretch(r.Promise.RideOut.Span))

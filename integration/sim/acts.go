@@ -108,12 +108,12 @@ func reloadAll(a *admin, ctx context.Context) (string, error) {
 }
 
 // retime changes detect-within on one node and restarts its daemon, which then uses it.
-// It does nothing until all nodes are upgraded (docs/safety.md).
+// It does nothing until all nodes are upgraded (docs/safety.md), nor with requires=quorum, which does not wait for a longer lease of an earlier DC.
 func retime(a *admin, ctx context.Context) (string, error) {
 	m := a.c.machines[some(a, a.c.names())]
 	d := some(a, []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second})
 	t, err := lease.Derive(d)
-	if err != nil || a.c.mixed() {
+	if err != nil || a.c.mixed() || a.c.unfenced {
 		return "", err
 	}
 	m.setTiming(t)

@@ -47,6 +47,9 @@ func (a agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 		if a.dead.Load() && kind(op.Agent.Type) != address && took < time.Hour {
 			a.outlive(ctx, op, boot, took-time.Since(began))
 		}
+		if op.Action == resources.ActionStop {
+			a.m.excuseFailedStop()
+		}
 		return resources.Result{Status: resources.StatusTimeout, Code: resources.ErrGeneric, Reason: "too slow"}
 	}
 	w.mu.Lock()

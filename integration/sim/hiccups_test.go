@@ -40,6 +40,7 @@ func TestHiccups(t *testing.T) {
 		"transition": trio(true, shortRideOut, hiccupInTransition(noNetwork, activeFollower)),
 		"killed":     trio(true, shortRideOut, killedInHiccup(activeFollower)),
 		"untied":     trio(false, shortRideOut, untiedInHiccup),
+		"refreshed":  trio(true, shortRideOut, refreshedInHiccup),
 		"shedding":   trio(false, shortRideOut, backWhileShedding),
 		"stopping":   trio(true, shortRideOut, backWhileStopping),
 		"delay":      trio(true, shortRideOut, backBeforeFencing(pause)),

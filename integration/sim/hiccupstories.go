@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/integration/sim/fabric"
@@ -205,6 +206,23 @@ func untiedInHiccup(c *cluster, ctx context.Context) {
 	c.hiccups.Go(func() { c.hush(ctx, noNetwork, c.bearable(), active) })
 	time.Sleep(c.between(time.Millisecond, c.bearable()/2))
 	c.must(c.change(ctx, command.Op{Kind: cib.OpDelete, XPath: "//rsc_colocation"}))
+	c.hiccups.Wait()
+	c.mustRecover(ctx)
+}
+
+// refreshedInHiccup is the story of an administrator who deletes all history while a machine is cut off. What runs there is unknown then.
+func refreshedInHiccup(c *cluster, ctx context.Context) {
+	active, _ := c.aim(ctx, activeFollower)
+	c.must(c.setMaintenance(ctx, active, false)) // the attribute must not overrule the frozen plan
+	c.settle(ctx)
+	defer c.unharmed("the history was deleted")()
+	c.hiccups.Go(func() { c.hush(ctx, noNetwork, c.bearable(), active) })
+	time.Sleep(2 * c.timing.DetectWithin)
+	if !c.runsElsewhere("ip1", active) {
+		c.fail("ip1 has not moved: %s", c.describe())
+	}
+	_, err := c.dc().up().Backend().Resource(root(ctx), api.ResourceRequest{Verb: api.ResourceRefresh})
+	c.must(err)
 	c.hiccups.Wait()
 	c.mustRecover(ctx)
 }

@@ -103,7 +103,7 @@ func (a alarm) Run(ring func()) {
 // excuse is what may run on a machine although it has started elsewhere, because no fencing came between (docs/safety.md).
 type excuse struct {
 	quick     lease.Primitives // its clock hid the end of its lease
-	addresses bool             // its clock hid the end of its ride-out, or its policy keeps the guard open
+	addresses bool             // its clock hid the end of its ride-out, or requires=quorum moves them past an open guard
 	data      bool             // it could not act at the end of its ride-out
 }
 
@@ -138,6 +138,15 @@ func (m *machine) excuseLateness(stands bool) {
 		m.excuse.addresses = m.excuse.addresses || stands
 		m.excuse.data = true
 	})
+}
+
+// excuseFailedStop is for a machine that may be fenced while it has a lease. What has requires=quorum does not wait for that.
+func (m *machine) excuseFailedStop() {
+	m.c.world.mu.Lock()
+	defer m.c.world.mu.Unlock()
+	if m.on && m.c.unfenced {
+		m.excuse.addresses = true
+	}
 }
 
 // endExcuses withdraws them as soon as the cluster has repaired what ran twice.
