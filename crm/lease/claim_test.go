@@ -135,7 +135,8 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 				w.node.Hello(now, m)
 			}
 		}
-		if w.rng.IntN(20) == 0 && len(commits) > 0 {
+		stalled := seed%3 == 0 && w.now > deaf-time.Second
+		if w.rng.IntN(20) == 0 && len(commits) > 0 && !stalled {
 			commits[0]()
 			commits = commits[1:]
 			expect(d)
@@ -143,6 +144,10 @@ func claim(t *testing.T, seed uint64, seen map[EventKind]int) {
 		for _, e := range d.Tick(clock(leader)) {
 			seen[e.Kind]++
 			switch e.Kind {
+			case NodeLost:
+				if e.Silent < w.cib.RideOut.Span {
+					t.Fatalf("seed %d: lost after %v, but the ride-out is %v", seed, e.Silent, w.cib.RideOut.Span)
+				}
 			case NodeLapsed:
 				if w.node.Remaining(now) > 0 {
 					t.Fatalf("seed %d: lapsed at %v, but the lease lasts", seed, w.now)

@@ -27,7 +27,7 @@ var edits = []edit{
 	{"R2 a stricter request does not bind", "lease/rideout.go", "n.reprieve = n.reprieve.stricter(r)", "", leaseClaim},
 	{"R2 an interim grant confirms", "lease/rideout.go", " && !g.Interim", "", leaseClaim},
 	{"R3 a grant opens the guard at once", "right/right.go", "end = r.lapse.end", "", hiccupStory + "shedding"},
-	{"R4 a suspect is lost", "lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt", hiccupStory + "pause"},
+	{"R4 a suspect is lost", "lease/deadlines.go", "suspectAt+n.record.RideOut.Span", "suspectAt", leaseClaim},
 	{"R4 proofs do not wait", "lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", "", leaseClaim},
 	{"R4 quick resources move before the lease ends", "lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.last) +", leaseClaim},
 	{"R4 any digest will do", "controller/rideout.go", "promised != c.quick.ids.Digest()", "false", hiccupStory + "untied"},
