@@ -349,7 +349,8 @@ func (c *Controller) finish() {
 	c.logEvent(level, "transition ended", "transition", c.transition, "state", state.String(),
 		"confirmed", counts.Confirmed, "failed", counts.Failed, "skipped", counts.Waiting)
 	c.cause = cmp.Or(c.cause, c.run.basis.changed)
-	if c.run.refused {
+	failsAgain := counts.Failed > 0 && c.cause == c.trigger && c.run.onlyMonitors()
+	if c.run.refused || failsAgain {
 		c.notUntil = c.now.Add(holdOff)
 	}
 	c.run, c.state = nil, Idle

@@ -38,6 +38,14 @@ type run struct {
 	named  []string
 }
 
+// onlyMonitors says that the transition changes no resource, so it cannot repair one whose monitor fails.
+func (r *run) onlyMonitors() bool {
+	return !slices.ContainsFunc(r.graph.Synapses, func(s transition.Synapse) bool {
+		watches := s.Action.Task == string(resources.ActionMonitor) || s.Action.Task == transition.TaskCancel
+		return s.Action.Kind != transition.KindPseudo && !watches
+	})
+}
+
 // walk marks overdue actions as failed and starts every action that may start now. Actions that end
 // at once allow others to start, so it repeats until nothing more can start.
 func (c *Controller) walk() {
