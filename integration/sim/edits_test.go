@@ -31,7 +31,7 @@ var edits = []edit{
 	{"R4 proofs do not wait", "lease/deadlines.go", " + Stretch(n.record.RideOut.Span)", "", leaseClaim},
 	{"R4 quick resources move before the lease ends", "lease/deadlines.go", "lapsedAt := leaseEnd +", "lapsedAt := min(leaseEnd, n.last) +", leaseClaim},
 	{"R4 any digest will do", "controller/rideout.go", "promised != c.quick.ids.Digest()", "false", hiccupStory + "untied"},
-	{"R4 the plan is not frozen", "controller/missed.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "cut"},
+	{"R4 the plan is not frozen", "controller/missed.go", "c.withSuspectsFrozen()", "c.cib", hiccupStory + "refreshed"},
 	{"R5 a node stops in silence", "node/heart.go", "b.Stopping = h.right.Stopping()", "", hiccupStory + "stopping"},
 	{"a fencing is not checked again", "node/driver.go", "if f.ForSilence {", "if false {", hiccupStory + "delay"},
 	{"what was taken is not probed", "controller/nodes.go", "c.reprobeTaken(e.Node)", "", hiccupStory + "standstill"},

@@ -214,6 +214,7 @@ func untiedInHiccup(c *cluster, ctx context.Context) {
 func refreshedInHiccup(c *cluster, ctx context.Context) {
 	active, _ := c.aim(ctx, activeFollower)
 	c.must(c.setMaintenance(ctx, active, false)) // the attribute must not overrule the frozen plan
+	c.must(c.want(ctx, "ip1", active.name))
 	c.settle(ctx)
 	defer c.unharmed("the history was deleted")()
 	c.hiccups.Go(func() { c.hush(ctx, noNetwork, c.bearable(), active) })
