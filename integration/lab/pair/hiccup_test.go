@@ -13,9 +13,7 @@ import (
 
 // TestHiccups pauses the machines of the README's WordPress, and takes their network away, while an editor writes.
 func TestHiccups(t *testing.T) {
-	m := newMachines(t, "apache2", "mariadb")
-	m.DetectWithin = min(m.DetectWithin, 1400*time.Millisecond) // also on a slow computer, most hiccups must be noticed
-	template := m.formMirrored()
+	m, template := mirrored(t)
 	m.addFenceDevice()
 	answers := "address=" + address.String()
 	for _, c := range template {
@@ -25,6 +23,7 @@ func TestHiccups(t *testing.T) {
 	// With more clients, the requests that pile up in each hiccup would overwhelm the web server.
 	pace := editor.Pace{Post: 4 * time.Second, Picture: 4, Comment: 300 * time.Millisecond, Writers: 1, Visit: time.Second, Visitors: 1}
 	s := m.beginAt(pace, "lamp-pair through hiccups")
+	m.limitDetectWithin(1400 * time.Millisecond)
 
 	const mirrorChanges = "dmesg | grep -E 'drbd.*(conn|helper)'"
 	before := m.run(m.a, mirrorChanges)
@@ -93,5 +92,17 @@ func (m *machines) setPingTimeout(d time.Duration) {
 	const edit = "sed -i 's/ping-timeout [0-9]*;/ping-timeout %d;/' /etc/drbd.d/systole-site.res; sync; drbdadm net-options site"
 	for _, n := range m.Nodes {
 		m.run(n, fmt.Sprintf(edit, d/(100*time.Millisecond)))
+	}
+}
+
+// limitDetectWithin lets a slow computer notice most hiccups too. It needs its longer time while it installs the site.
+func (m *machines) limitDetectWithin(limit time.Duration) {
+	if m.DetectWithin <= limit {
+		return
+	}
+	m.DetectWithin = limit
+	for _, n := range m.Nodes {
+		m.run(n, fmt.Sprintf("sed -i 's/^detect-within.*/detect-within = %v/' /etc/systole/systole.conf; sync; systemctl reload systoled", limit))
+		m.until(n, "crm status | grep 'are in contact with each other'; crm_resource --wait")
 	}
 }

@@ -82,15 +82,11 @@ func TestLampOnNFS(t *testing.T) {
 // mirrored forms a pair whose machines have Apache, MariaDB and a blank disk each. The disks differ in size.
 func mirrored(t *testing.T) (*machines, []stage.Typed) {
 	m := newMachines(t, "apache2", "mariadb")
-	return m, m.formMirrored()
-}
-
-func (m *machines) formMirrored() []stage.Typed {
 	for i, n := range m.Nodes {
 		m.blankDisk(n, 416-8*i)
 	}
 	m.boot("rm /usr/sbin/nginx")
-	return m.form()
+	return m, m.form()
 }
 
 func (m *machines) blankDisk(n *lab.Node, mebibytes int) {
