@@ -40,6 +40,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	scripts := script.Config{Dir: tmp, Attribute: cluster.Set, Log: cfg.Log}
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
+	addresses.LinkPatience = cfg.LinkPatience
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),

@@ -37,6 +37,8 @@ type Config struct {
 	Lease resources.Lease
 	// DataLease is Lease and the ride-out after it. No other node touches this node's data before it ends. Nil means Lease.
 	DataLease resources.Lease
+	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
+	LinkPatience func(resource string) time.Duration
 	// NodeDown tells whether any node is proven to be down, and when to ask again. It may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Guard silences addresses when the lease ends; nil means there is none.

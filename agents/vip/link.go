@@ -3,8 +3,11 @@ package vip
 import (
 	"bytes"
 	"context"
+	"net/netip"
 	"slices"
+	"sync"
 	"syscall"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -25,6 +28,36 @@ func (c config) linked(p place) error {
 		return links.Up(p.link)
 	}
 	return links.Carrier(p.link)
+}
+
+// linkFailure is linked for an active address, which may outlast a short outage. [Agent.Watch] has the monitor repeated meanwhile.
+func (a *Agent) linkFailure(c config, p place, resource string) error {
+	down := c.linked(p)
+	lasted := a.outages.note(c.ip, down)
+	if down != nil && a.cfg.LinkPatience != nil && lasted < a.cfg.LinkPatience(resource) {
+		return nil
+	}
+	return down
+}
+
+// outages knows since when the links of addresses have been down.
+type outages struct {
+	mu    sync.Mutex
+	since map[netip.Addr]time.Time
+}
+
+// note takes the state of an address's link, and returns for how long it has been down.
+func (o *outages) note(ip netip.Addr, down error) time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if down == nil {
+		delete(o.since, ip)
+		return 0
+	}
+	if o.since[ip].IsZero() {
+		o.since[ip] = time.Now()
+	}
+	return time.Since(o.since[ip])
 }
 
 // served says that a device gets its carrier from a program on this node, such as a VPN or a virtual machine, which may
@@ -70,7 +103,12 @@ func (a *Agent) Watch(ctx context.Context, op resources.Op) bool {
 		if there {
 			index = p.index()
 		}
-		return err == nil && (!there || c.linked(p) != nil)
+		if err != nil || !there {
+			return err == nil
+		}
+		down := c.linked(p)
+		a.outages.note(c.ip, down)
+		return down != nil
 	}
 	// A machine may have thousands of addresses, so each looks only at what may be about itself.
 	concerns := func(m syscall.NetlinkMessage) bool {

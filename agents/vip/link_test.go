@@ -90,3 +90,25 @@ func TestBridgeWithoutANIC(t *testing.T) {
 	r.run(resources.ActionStart, resources.OK, params...)
 	r.run(resources.ActionMonitor, resources.OK, params...)
 }
+
+func TestLinkPatience(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	r := newRig(t)
+	patience := time.Hour
+	r.a.cfg.LinkPatience = func(string) time.Duration { return patience }
+	params := []string{ip4, "nic=" + r.w.Near}
+	r.run(resources.ActionStart, resources.OK, params...)
+	r.w.Do(t, func() {
+		if err := netlink.LinkSetDown(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: r.w.Far}}); err != nil {
+			t.Error(err)
+		}
+	})
+	if !r.a.Watch(t.Context(), op(resources.ActionMonitor, params...)) {
+		t.Fatal("the watch has noticed nothing")
+	}
+	r.run(resources.ActionMonitor, resources.OK, params...)
+	patience = time.Microsecond
+	r.run(resources.ActionMonitor, resources.ErrGeneric, params...)
+}

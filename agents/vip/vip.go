@@ -40,6 +40,8 @@ type Config struct {
 	Claim Claim // nil means that no address is shared with other routers
 	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
 	IsProxy func(ip netip.Addr, mac string) bool
+	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
+	LinkPatience func(resource string) time.Duration
 }
 
 // Agent is safe for concurrent use.
@@ -47,6 +49,7 @@ type Agent struct {
 	cfg        Config
 	announcing *announcers
 	guarded    sync.Map // the addresses that this process has put under guard
+	outages    outages
 }
 
 // New makes the agent.
@@ -54,7 +57,7 @@ func New(cfg Config) *Agent {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Agent{cfg: cfg, announcing: &announcers{running: map[netip.Addr]*announcer{}}}
+	return &Agent{cfg: cfg, announcing: &announcers{running: map[netip.Addr]*announcer{}}, outages: outages{since: map[netip.Addr]time.Time{}}}
 }
 
 // Close ends all announcing and waits for it.
@@ -75,6 +78,7 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 			return resources.Result{Code: resources.ErrInstalled, Reason: err.Error()}
 		}
 	case resources.ActionStop:
+		a.outages.note(c.ip, nil)
 		err = a.stop(ctx, c)
 	case resources.ActionMonitor, "status":
 		return a.monitor(ctx, c, op)
@@ -276,7 +280,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 			return resources.Result{Status: resources.StatusError, Code: resources.ErrGeneric, Reason: err.Error()}
 		}
 	}
-	if err := c.linked(p); err != nil {
+	if err := a.linkFailure(c, p, op.Resource); err != nil {
 		return resources.Result{Code: resources.ErrGeneric, Reason: err.Error()}
 	}
 	if !op.IsProbe() && p.ethernet() && !a.cfg.Alone {

@@ -311,7 +311,7 @@ func (d *daemon) build(local net.Listener, realtime string, stop context.CancelC
 func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, lockspaces controld.Service) {
 	d.agents = agents.New(agents.Config{
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
-		Lease: late, DataLease: dataLease{late}, NodeDown: late.nodeDown,
+		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		IsProxy: d.networks.IsProxy,
 	})

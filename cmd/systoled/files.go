@@ -38,6 +38,13 @@ func (l *lateNode) Remaining() time.Duration {
 	return 0
 }
 
+func (l *lateNode) linkPatience(resource string) time.Duration {
+	if n := l.node.Load(); n != nil {
+		return n.LinkPatience(resource)
+	}
+	return 0
+}
+
 // dataLease is the node's lease and the ride-out after it.
 type dataLease struct{ late *lateNode }
 

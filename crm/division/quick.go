@@ -67,13 +67,25 @@ func isOneOf(value string, choices ...string) bool {
 
 // quick returns the cheap primitives whose move serves somebody, and restarts nothing costly.
 func (d Dependencies) quick(cheap, costly IDs) IDs {
-	staying := maps.Clone(costly)
-	for known := 0; known < len(staying); {
-		known = len(staying)
-		maps.Copy(staying, d.Prerequisites.From(staying))
-		maps.Copy(staying, d.Anchored.From(staying))
-	}
+	staying := d.tiedTo(costly)
 	return d.Where(func(r effective.Resource) bool { return cheap[r.ID] && !staying[r.ID] && !d.Replicated(r) })
+}
+
+// tiedTo adds to a set what its members depend on, and what must run beside them.
+func (d Dependencies) tiedTo(some IDs) IDs {
+	tied := maps.Clone(some)
+	for known := 0; known < len(tied); {
+		known = len(tied)
+		maps.Copy(tied, d.Prerequisites.From(tied))
+		maps.Copy(tied, d.Anchored.From(tied))
+	}
+	return tied
+}
+
+// TiedToData returns the primitives whose failure may restart or move a resource that holds data.
+func TiedToData(v *effective.View) IDs {
+	d := Read(v)
+	return d.tiedTo(d.Where(func(r effective.Resource) bool { return !isDevice(r) && holdsState(r) }))
 }
 
 // Replicated says whether other nodes have instances of a primitive that do the same work.

@@ -49,6 +49,16 @@ func (k *configured) reprieve(c *cib.CIB, layout division.Layout) (r lease.Repri
 	return r
 }
 
+// LinkPatience is for how long the link of an address may be down before that is a failure: the ride-out, if data is tied to the address.
+func (n *Node) LinkPatience(resource string) (span time.Duration) {
+	n.intake.configured.with(n.lastKnown(), func(v *effective.View) {
+		if division.TiedToData(v)[resource] {
+			span = n.right.RideOut()
+		}
+	})
+	return span
+}
+
 // askPowerEvery is the pause between two questions to the fence device of a suspect node.
 const askPowerEvery = time.Second
 
