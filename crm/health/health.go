@@ -35,6 +35,8 @@ type Facts struct {
 	Departed []string
 	// Starting says that the daemon has only just started, and has not had quorum yet.
 	Starting bool
+	// RidingOut says that the node's lease has ended, but not its ride-out.
+	RidingOut bool
 }
 
 // Find returns the problems, the worst first. A node that is not part of a majority has only that problem, because all else

@@ -15,11 +15,13 @@ import (
 
 // This file finds the problems of nodes: no quorum, a pair that is apart, a node that is not fenced, a node that is offline.
 
+const ridingOut = "If contact returns within ride-out, nobody is fenced and no database stops"
+
 func (c *cluster) noQuorum() {
 	p := problem.Problem{Kind: problem.NoQuorum, SeenBy: c.Node, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: "The cluster has no quorum", Nodes: c.Silent, Command: "crm cluster status",
 		Remedy: "Bring back a majority of the nodes, or repair the network between them. If the nodes are permanently lost, %s shows what to do."}
-	if c.Starting {
+	if c.Starting || c.RidingOut {
 		p.Handling, p.Remedy = problem.Recovering, "Wait a few seconds, then check again with %s."
 	}
 	if c.Node == "" {
@@ -47,6 +49,10 @@ func (c *cluster) noQuorum() {
 	if c.Starting {
 		p.Cause = "The daemon has only just started, and is still establishing quorum"
 	}
+	if c.RidingOut {
+		p.Severity = problem.Warning
+		p.Cause = ridingOut
+	}
 	c.add(p)
 }
 
@@ -58,6 +64,7 @@ func (c *cluster) pairWaits() {
 	if r.Facts.RidingOut {
 		p.Summary = fmt.Sprintf("Node %s has lost contact with its peer %s, and is waiting for it to return", r.Node, r.Peer)
 		p.Handling, p.Command = problem.Recovering, ""
+		p.Cause = ridingOut
 		c.add(p)
 		return
 	}

@@ -74,6 +74,9 @@ func TooSlow(t Timing, m Measured) string {
 	if worst.Name == "" {
 		return ""
 	}
+	if t.DetectWithin < m.Pause && m.Pause < m.RideOut { // a detect-within that covers it would slow every failover down
+		return fmt.Sprintf("This machine recently stood still for %v. That is within ride-out = %v; raise it if you expect longer pauses.", rounded(m.Pause), m.RideOut)
+	}
 	return fmt.Sprintf("This machine is too slow for detect-within = %v: disk writes take %v, timers fire %v late, and the DC answers in %v. "+
 		"%s %s; see \"crm cluster timing\" for details.",
 		t.DetectWithin, rounded(m.Fsync), rounded(max(m.WakeLag, m.Pause)), rounded(m.RTT), danger(m, worst), Remedy(t, m, worst.Name))

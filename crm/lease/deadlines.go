@@ -114,11 +114,11 @@ type stopNotice struct {
 
 // hearStopping takes a beat that asks for no lease (rule R5).
 func (d *Detector) hearStopping(now time.Duration, b Beat, n *watched, valid bool) (answer Message, ok bool) {
-	if !d.fencing || n.standing == Broken {
-		return nil, false
-	}
 	if !d.isHeardBy(b) {
 		return Hello{DC: d.dc, Term: d.term}, valid
+	}
+	if !d.fencing || n.standing == Broken {
+		return nil, false
 	}
 	if n.stopping.limit == 0 {
 		n.stopping.limit = now + max(d.giveUp(n), b.Record.GiveUp) + d.timing.Patience

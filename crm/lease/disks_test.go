@@ -36,7 +36,7 @@ func TestBrokenNodeLapsesBeforeItIsLost(t *testing.T) {
 }
 
 func TestWarningKnowsTheRideOut(t *testing.T) {
-	for pause, want := range map[time.Duration]string{2 * time.Second: "ride-out = 6s protects", 12 * time.Second: "longer than ride-out = 6s"} {
+	for pause, want := range map[time.Duration]string{2 * time.Second: "stood still for 2s. That is within ride-out = 6s", 12 * time.Second: "longer than ride-out = 6s"} {
 		if got := TooSlow(Default(), Measured{Pause: pause, RideOut: 6 * time.Second}); !strings.Contains(got, want) {
 			t.Errorf("after a pause of %v: %q", pause, got)
 		}

@@ -65,6 +65,7 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 	l.mu.Lock()
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(v.started) < startsWithin
 	l.mu.Unlock()
+	f.RidingOut = v.right.RidesOut()
 	if r := v.regime(); r.Paired {
 		f.Pair = &r.Report
 	}

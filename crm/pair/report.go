@@ -143,7 +143,8 @@ func (r Report) Sentence() string {
 	case s.Sole():
 		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case s.Apart() && f.RidingOut:
-		text = "%[1]s has lost contact with %[2]s, and is waiting for it to return within ride-out. Meanwhile, %[1]s refuses configuration changes."
+		text = "%[1]s has lost contact with %[2]s, which may still return within ride-out. %[1]s refuses configuration changes. If %[2]s has died, " +
+			`make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`
 	case s == Provisional:
 		text = "%[1]s is running alone, and has no proof that %[2]s is off. %[1]s takes over " + takes[s.Scope(Scope{}, f, true).Takes] + ", and refuses configuration changes. " + next
 	case s == Resigning || s == Resigned:

@@ -28,6 +28,7 @@ func TestPair(t *testing.T) {
 		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology a: d b: s": {noProof},
 		power + "primitive d stonith:fence_scsi meta provides=unfencing\nfencing_topology d s":       nil,
 		"property have-watchdog=true stonith-watchdog-timeout=10s":                                   {noProof},
+		power + `property ride-out=6000`:                                                             {"warning: property: ride-out delays the failover after a crash by 1h40m0s"},
 		power + `property two-node-tiebreaker="192.0.2.1, 2001:db8::1"`:                              nil,
 		power + `property two-node-tiebreaker="gateway 192.0.2.1/24 0.0.0.0 127.0.0.1 192.0.2.10"`: {
 			`error: property: two-node-tiebreaker: "gateway"`, `error: property: two-node-tiebreaker: "192.0.2.1/24"`, `error: property: two-node-tiebreaker: "0.0.0.0"`,

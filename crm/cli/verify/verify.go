@@ -86,6 +86,7 @@ func Check(ctx context.Context, root *cib.Element, agents Agents) []Finding {
 	c.outweighed()
 	c.fencing()
 	c.pair()
+	c.rideOut()
 	c.sizes()
 	c.unfenced()
 	c.alerts(ctx, agents)
