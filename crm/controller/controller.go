@@ -417,6 +417,7 @@ type Snapshot struct {
 	Graph      *transition.Graph
 	InFlight   []transition.Pending        // in the order in which they were started
 	Fencings   map[string]problem.Attempts // by the node that could not be fenced
+	Suspects   []string                    // the nodes that are silent, but not lost yet
 }
 
 // Pending are the actions in flight, "KEY on NODE".
@@ -434,6 +435,7 @@ func (s Snapshot) Settled() bool { return s.State == Idle }
 // Snapshot is the present state.
 func (c *Controller) Snapshot() Snapshot {
 	s := Snapshot{State: c.state, Term: c.term, Index: c.index, Transition: c.transition, Trigger: c.reason, Fencings: c.failedFencings()}
+	s.Suspects = c.suspectNodes()
 	switch {
 	case c.state == Waiting:
 		s.Waiting = c.waitingFor(time.Time{})

@@ -29,13 +29,20 @@ func (c *Controller) nodeSuspect(node string) {
 	}
 }
 
+func (c *Controller) suspectNodes() (names []string) {
+	for name, m := range c.nodes {
+		if m.life.ridesOut() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // withSuspectsFrozen is the CIB to plan from: a node that rides out is in maintenance there.
 func (c *Controller) withSuspectsFrozen() *cib.CIB {
 	input := c.cib
-	for _, name := range command.NodeNames(c.cib) {
-		if !c.lifeOf(name).ridesOut() {
-			continue
-		}
+	for _, name := range c.suspectNodes() {
 		e := command.OwnEntry(command.KindAttrs, c.node, c.now)
 		e.Attrs = &command.Attrs{Node: name, Changes: []command.AttrChange{{Name: "maintenance", Value: "true"}, {Name: "shutdown", Delete: true}}}
 		input, _ = command.Apply(input, e) // whatever is planned, such a node gets no order
@@ -45,10 +52,7 @@ func (c *Controller) withSuspectsFrozen() *cib.CIB {
 
 // promotesBesideSuspect says whether an action would add a promoted instance while a silent node may have one.
 func (c *Controller) promotesBesideSuspect(a *transition.Action) bool {
-	return a.Task == string(resources.ActionPromote) && slices.ContainsFunc(command.NodeNames(c.cib), func(node string) bool {
-		if !c.lifeOf(node).ridesOut() {
-			return false
-		}
+	return a.Task == string(resources.ActionPromote) && slices.ContainsFunc(c.suspectNodes(), func(node string) bool {
 		last := c.record(node).History(a.Resource.ID).Last()
 		unpromoted := last.Running() && !last.Promoted()
 		return last.Exists() && !last.Stopped() && !unpromoted

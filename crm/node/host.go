@@ -28,6 +28,12 @@ type host struct {
 	vetting    *vetting
 	probation  probation
 	withhold   func(node string) (release func()) // its lease
+	suspects   func() []string
+}
+
+// responds says whether a node is online, and not known to be silent.
+func (h *host) responds(r command.NodeRecord) bool {
+	return r.Online && !slices.Contains(h.suspects(), r.Name)
 }
 
 // DC implements cluster.Host.
@@ -57,7 +63,7 @@ func (h *host) Members(ctx context.Context) ([]cluster.Member, error) {
 				m.Addr, m.RaftID, m.Voter = s.Addr, s.ID, s.Voter
 			}
 		}
-		m.Online = command.RecordOf(c, m.Name).Online
+		m.Online = h.responds(command.RecordOf(c, m.Name))
 		out = append(out, m)
 	}
 	slices.SortFunc(out, func(a, b cluster.Member) int { return strings.Compare(a.Name, b.Name) })

@@ -28,7 +28,7 @@ func (h *host) Silence(ctx context.Context, name string) (release func(), err er
 	var lost time.Time
 	for {
 		s := h.store.Snapshot()
-		online := command.RecordOf(s.CIB, name).Online
+		online := h.responds(command.RecordOf(s.CIB, name))
 		switch {
 		case !h.store.DC().Active && asked && h.regime().Paired: // the peer's resignation begins a new term
 		case !h.store.DC().Active || h.store.DC().Apart:
@@ -86,11 +86,11 @@ func refuseUnmanaged(c *cib.CIB, name string) error {
 	return &api.Error{Code: api.CodeUnsafe, Message: fmt.Sprintf("node %s is running unmanaged resources (%s), which the cluster would not stop: first return them to cluster control (crm resource manage, or crm maintenance off)", name, strings.Join(unmanaged, ", "))}
 }
 
-// proofDue is how long after its loss a node is proved silent without fencing; 0 if waiting does not prove it.
+// proofDue is how long the DC waits for a silent node: until it is lost, or until the wait itself is proof.
 func proofDue(c *cib.CIB, name string) time.Duration {
 	r := command.RecordOf(c, name).Promise
 	if optionsOf(c).Fencing() || !r.Policy.Proves() {
-		return 0
+		return r.RideOut.Span
 	}
 	return lease.Stretch(r.Restart+r.RideOut.Span) + r.GiveUp
 }

@@ -297,3 +297,17 @@ func TestMonitorThatOverlapsAHiccup(t *testing.T) {
 		c.unharmed("db", n)
 	})
 }
+
+func TestRemovalOfANodeThatHasJustDied(t *testing.T) {
+	withAndWithoutFencing(t, "off", func(t *testing.T, c *testCluster, n *testNode) {
+		n.powerOff()
+		time.Sleep(time.Second)
+		members, err := c.dc().Host().Members(t.Context())
+		if err != nil || members[1].Online {
+			t.Errorf("the members are %+v, %v", members, err)
+		}
+		if err := c.remove(n.name); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -162,5 +162,5 @@ func (n *Node) connect(recorder *events.Recorder, forDriver *wake.Queue[controll
 	vetting := &vetting{self: me, fabric: cfg.Fabric, peers: fences.peers, checker: newChecker(cfg.Fabric, n.incarnation, nil), obstacles: map[string]obstacle{}}
 	n.api.overview.vetting = vetting
 	n.host = &host{self: me, witness: cfg.Witness, gateway: n.gateway, documents: n.api.documents, electorate: electorate,
-		departure: n.departure, heard: heard, vetting: vetting, withhold: n.heart.withhold}
+		departure: n.departure, heard: heard, vetting: vetting, withhold: n.heart.withhold, suspects: func() []string { return n.Controller().Suspects }}
 }
