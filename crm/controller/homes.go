@@ -92,3 +92,22 @@ func (c *Controller) forgetHomes(p Plan) {
 		return c.lifeOf(node).present() && !goesBack
 	})
 }
+
+// delayFailback keeps addresses from bouncing straight back to a node that was away for a moment, unless one of them has no new place yet.
+// Neighbours may ignore an announcement that follows another so closely.
+func (c *Controller) delayFailback(node string) {
+	records := slices.Collect(command.Records(c.cib))
+	moved := false
+	for id, home := range c.homes {
+		if home != node {
+			continue
+		}
+		moved = slices.ContainsFunc(records, func(r command.NodeRecord) bool { return slices.Contains(r.MayRun(), id) })
+		if !moved {
+			return
+		}
+	}
+	if moved {
+		c.notUntil = c.member(node).lostAt.Add(holdOff)
+	}
+}

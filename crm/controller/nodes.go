@@ -78,6 +78,7 @@ func (c *Controller) nodeReady(e NodeReady) {
 	c.cancelOldRecords(e.Node, returns)
 	c.reprobeTaken(e.Node)
 	if returns {
+		c.delayFailback(e.Node)
 		c.want("node " + e.Node + " answers")
 	}
 }

@@ -311,3 +311,17 @@ func TestRemovalOfANodeThatHasJustDied(t *testing.T) {
 		}
 	})
 }
+
+func TestAddressDoesNotBounce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := patient(t, false)
+		c.dc().change(t, api.CIBOperation{Op: api.OpModify, Section: "constraints", XML: `<rsc_location id="vip-l" score="INFINITY"/>`})
+		c.net.Isolate(n.addr())
+		c.leaves("vip", n)
+		c.net.HealAll()
+		took := c.until("vip is back", func() bool { return slices.Contains(c.world.where("vip"), n.name) })
+		if took < 500*time.Millisecond || took > 2*time.Second {
+			t.Errorf("back after %v", took)
+		}
+	})
+}
