@@ -79,6 +79,7 @@ const (
 	StopDuplicates
 	StopEverything // and then share the log
 	ShareTheLog
+	StayApart // on a branch, from which it can fence (rule P19)
 )
 
 // Settle decides from the pulses that the two have exchanged. duplicates says that something runs on both.
@@ -86,10 +87,14 @@ func (n Names) Settle(mine, its Pulse, duplicates bool) Settlement {
 	peer := its.stateFor(mine.History)
 	peerIsUndecided := peer.Secluded() && peer != Meeting
 	switch {
+	case its.Stops != NoStops && mine.Stops == NoStops && !peer.leads():
+		return n.settleWithStopping(mine, its, duplicates)
 	case mine.State != Meeting, peerIsUndecided:
 		return AskAgain
 	case peer == Alone:
 		return StopEverything
+	case mine.Stops != NoStops:
+		return AskAgain
 	case !duplicates:
 		return ShareTheLog
 	case peer == Meeting && n.heavier(mine.Weight, its.Weight):

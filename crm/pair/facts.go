@@ -29,7 +29,7 @@ type Talk uint8
 // The outcomes.
 const (
 	Untried   Talk = iota
-	Unreached      // the peer does not answer by TCP, or one of the two cannot write to its disk
+	Unreached      // the peer does not answer by TCP or is still stopping (rule P19), or one of the two cannot write to its disk
 	Unsettled      // the peer is still on its branch, or something runs twice
 	Settled
 )
@@ -82,6 +82,8 @@ type Facts struct {
 	Outclaimed bool
 	// Limit says how far the ride-out holds back what it takes or gives up (rule P17).
 	Limit Limit
+	// Stops and PeerStops keep the two from sharing a log (rule P19). The peer's count only while it is heard.
+	Stops, PeerStops Stops
 	// DiskStalls says that a write that hangs is being waited for (rule P18).
 	DiskStalls bool
 	// RidingOut says that the parting may still turn out to be a hiccup, so that nobody is alerted. Unnoticed says that it has just ended so.

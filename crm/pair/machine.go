@@ -28,6 +28,8 @@ type Observation struct {
 	// Leased says that a DC has granted a lease, for this Policy. MustSettle says that the end of the last one is not carried out yet.
 	Leased, MustSettle bool
 	Policy             lease.Policy
+	// Held says that the daemon holds the lease itself, Unspared that something runs which its end stops, StopFailed that this has failed.
+	Held, Unspared, StopFailed bool
 	// Promise and PeerPromise are those in the log.
 	Promise, PeerPromise lease.Record
 	Runs                 Standing
@@ -123,6 +125,7 @@ type Machine struct {
 	ordered     countdown     // the peer's silence may be the work of a fencing that was ordered
 
 	disk     diskStall
+	stops    peerStops
 	parting  parting
 	takeover takeover
 	race     race
@@ -155,7 +158,7 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 	was := m.state
 	f := Facts{
 		Seat: o.Seat, Armed: o.Armed, Dirty: o.Dirty, Busy: o.Runs.Active > 0, Leaving: o.Leaving, Talk: o.Talk,
-		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Without: m.without,
+		Fencing: o.Settings.Fencing, Takeover: o.Settings.Takeover, Stops: o.stops(), Without: m.without,
 	}
 	m.judgeLog(elapsed, o, &f)
 	m.judgePeer(elapsed, o, &f)
@@ -178,7 +181,8 @@ func (m *Machine) Step(elapsed time.Duration, o Observation) Decision {
 		o.Order.RideOut = 0
 	}
 	f.Limit = m.takeover.limit(elapsed, m.state, f, o, *m.timing)
-	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls, o, *m.timing)
+	peerIsStopping := m.stops.excuses(elapsed, o, *m.timing)
+	f.Due = m.race.step(elapsed, m.state.mayFence(f) && !f.DiskStalls && !peerIsStopping, o, *m.timing)
 
 	d := Decision{State: m.state, Facts: f, Duties: m.state.Duties(f), Ripe: ripe, Waited: m.parted, Shared: o.History.Shared, Pulse: m.pulse(o)}
 	d.FenceWithin = o.Settings.turns(*m.timing).opening
@@ -211,7 +215,7 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 
 	shouldWork := m.state == Together || (m.state == Newcomer && o.Contact == InTouch)
 	works := leased && (o.Committed || o.Applied != m.applied)
-	m.stalled += elapsed
+	m.stalled += min(elapsed, m.timing.Patience/2) // a pause of this machine says nothing about the log
 	if works || !shouldWork {
 		m.stalled, m.applied = 0, o.Applied
 	}
@@ -228,6 +232,7 @@ func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
 	f.Contact, f.Disowned = o.Contact, o.Disowned
 	f.Current, f.Older = o.Current, o.Older
 	f.Peer, f.PeerBusy = o.Heard.stateFor(o.History), o.Heard.Busy
+	f.PeerStops = o.Heard.Stops
 
 	knowsBoth := o.Heard.Seq > 0 && (o.Seat != OnlyVoter || o.History.Fork != 0)
 	m.compared = m.compared || o.Older || (knowsBoth && o.Contact != Silent)
@@ -247,6 +252,6 @@ func (m *Machine) judgePeer(elapsed time.Duration, o Observation, f *Facts) {
 func (m *Machine) pulse(o Observation) Pulse {
 	return Pulse{
 		State: m.state, Standing: m.standing, Busy: o.Runs.Active > 0, Dirty: o.Dirty, History: o.History, Since: o.Since,
-		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Echo: o.Heard.Stamp,
+		NoTieBreaker: o.Rehearsal.TieBreaker == Unanswered, DiskHangs: o.diskHangs(*m.timing), Stops: o.stops(), Echo: o.Heard.Stamp,
 	}
 }

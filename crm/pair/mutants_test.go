@@ -76,6 +76,7 @@ var mutants = []mutant{
 	{"digests are not compared", "scope.go", "quick.Digest() != s.PeersQuick", "false", "crm/pair.TestOnlyQuickResourcesMoveAtOnce"},
 	{"an isolated machine's echo counts", "ear.go", "case p.State == Isolated:", "case false:", "crm/pair.TestUnheard"},
 	{"there is no curfew", "rideout.go", "Set: true", "Set: false", "crm/node.TestPairDaemonDiesWhileIsolated"},
+	{"it shares the log while it stops", "stops.go", "case !o.MustSettle,", "case true,", "crm/node.TestPairStartsNothingThatALateMachineCannotStop"},
 	{"a disk may not stall", "machine.go", "!f.DiskStalls && m.stalled", "m.stalled", "crm/pair.TestStalledDisk"},
 	{"a disk may stall for ever", "rideout.go", " && s.lasted < lease.StallPatience", "", "crm/pair.TestStalledDisk"},
 }

@@ -28,6 +28,7 @@ type Pulse struct {
 	// DiskHangs says that a write of the sender is overdue. RidingOut is [Facts.RidingOut].
 	DiskHangs, RidingOut bool
 	History              History
+	Stops                Stops
 	// Since is when the sender last went alone, in Unix nanoseconds. Only release 1.0.0 goes by it.
 	Since uint64
 	// Echo is the newest pulse that the sender has heard and acted on, Deaf how long ago that came.
@@ -55,6 +56,7 @@ type Tail struct {
 	History                                      History
 	RideOut                                      time.Duration
 	DiskHangs, RidingOut                         bool
+	Stops                                        Stops
 }
 
 // Split takes a pulse apart for sending.
@@ -66,7 +68,7 @@ func (p Pulse) Split() (Head, Tail) {
 	case Removed:
 		head.State = Overruled
 	}
-	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History, p.RideOut, p.DiskHangs, p.RidingOut}
+	return head, Tail{p.State, p.HasAddress, p.HasThirdHost, p.Busy, p.NoTieBreaker, p.History, p.RideOut, p.DiskHangs, p.RidingOut, p.Stops}
 }
 
 // Join undoes [Pulse.Split]. tail is nil if none has come.
@@ -82,6 +84,7 @@ func (h Head) Join(tail *Tail) Pulse {
 	p.DiskHangs, p.RidingOut = tail.DiskHangs, tail.RidingOut
 	p.Busy, p.NoTieBreaker = tail.Busy, tail.NoTieBreaker
 	p.History = tail.History
+	p.Stops = tail.Stops
 	return p
 }
 

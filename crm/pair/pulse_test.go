@@ -27,10 +27,10 @@ func FuzzDecode(f *testing.F) {
 // Other releases read this.
 func TestPulseOnTheWire(t *testing.T) {
 	p := Pulse{Stamp: Stamp{1, 2}, State: Listening, Standing: Standing{Weight{3, 4}, true, false, 12}, Dirty: true, Since: 5, Echo: Stamp{6, 7}, Deaf: 8,
-		NoTieBreaker: true, DiskHangs: true, History: History{9, 10, 11, true}}
+		NoTieBreaker: true, DiskHangs: true, Stops: StopFailed, History: History{9, 10, 11, true}}
 	n := func(b byte) string { return "\x00\x00\x00\x00\x00\x00\x00" + string(b) }
 	head := "P" + n(1) + n(2) + "\x09" + n(3)[4:] + n(4)[4:] + "\x01" + n(5) + n(6) + n(7) + n(8)
-	want := head + "\x0d\x01\x00\x00\x01" + n(9) + n(10) + n(11) + "\x01" + n(12) + "\x01\x00"
+	want := head + "\x0d\x01\x00\x00\x01" + n(9) + n(10) + n(11) + "\x01" + n(12) + "\x01\x00\x02"
 	if got, err := Decode([]byte(head)); !got.Brief || got.State != Alone || got.Weight != p.Weight || err != nil {
 		t.Errorf("a pulse of 1.0.0 is read as %+v, %v", got, err)
 	}

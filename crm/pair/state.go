@@ -1,6 +1,6 @@
 // Package pair decides what a machine does in a cluster of two: when it waits for its peer, fences it, goes on alone, and how
 // the two meet again. crm/partner hands each [Observation] to [Machine.Step] and carries out the [Decision]. Nothing here has a side effect
-// or reads a clock. DESIGN.md has the rules P1 to P18.
+// or reads a clock. DESIGN.md has the rules P1 to P19.
 package pair
 
 // This file has the states, and the ways from one to the next. No time passes here.
@@ -96,6 +96,7 @@ func (s State) After(f Facts) State {
 func (s State) sharing(f Facts) State {
 	inTouch := f.Contact == InTouch
 	peerHasMovedOn := f.Peer.Apart() || f.Peer.leads()
+	eitherStops := f.Stops != NoStops || f.PeerStops != NoStops
 	runsUnrecorded := f.Dirty && f.Busy
 	switch {
 	case s == Unpaired && f.Dirty: // the last run of the daemon ended on a branch
@@ -106,7 +107,7 @@ func (s State) sharing(f Facts) State {
 		return Resigned
 	case f.Armed && (!inTouch || f.Stuck):
 		return Waiting
-	case f.Armed && peerHasMovedOn:
+	case f.Armed && (peerHasMovedOn || eitherStops):
 		return Meeting
 	case runsUnrecorded && (!inTouch || f.Peer == Alone): // the invitation is over
 		return Meeting

@@ -124,6 +124,8 @@ func (p *Partner) talkWith(ctx context.Context, n pair.Names) pair.Talk {
 	switch n.Settle(mine.pulse(), theirs.pulse(), len(twice) > 0 && p.cfg.Without != pair.SettleFirst) {
 	case pair.ShareTheLog:
 		return pair.Settled
+	case pair.StayApart:
+		return pair.Unreached
 	case pair.StopEverything:
 		if p.cfg.Executor.StopAll(ctx, n.Peer+" has continued alone") == nil {
 			return pair.Settled

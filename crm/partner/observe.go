@@ -51,6 +51,11 @@ func (p *Partner) observe() (o pair.Observation, n news, elapsed time.Duration) 
 	o.WriteAge = p.cfg.Store.WriteAge()
 	o.Leased, o.Policy = p.cfg.Right.Granting()
 	o.MustSettle = p.cfg.Right.MustSettle()
+	if o.MustSettle {
+		o.Held = p.cfg.Right.Held()
+		o.Unspared = len(p.cfg.Executor.Unspared()) > 0
+		o.StopFailed = p.cfg.Right.StopFailed()
+	}
 	links := p.cfg.Fabric.Peer(peer)
 	o.Links = len(links.Links)
 	o.AllLinksSilent = links.AllSilent(time.Now().Add(-p.cfg.Timing.DetectWithin))

@@ -86,7 +86,7 @@ func (p *Partner) AwaitAlone(ctx context.Context) error {
 
 // fence makes one attempt. A machine whose disk takes no writes could not go on alone, so it does not fence.
 func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) {
-	reason := "it has not answered since " + time.Now().Add(-p.silence()).UTC().Format(time.TimeOnly) + " UTC"
+	reason := p.fenceReason()
 	deadline := p.cfg.Clock() + within
 	err := p.mark(noteProbe, true)
 	switch {
@@ -105,6 +105,16 @@ func (p *Partner) fence(ctx context.Context, peer string, within time.Duration) 
 			p.failure = err.Error()
 		}
 	})
+}
+
+func (p *Partner) fenceReason() string {
+	p.mu.Lock()
+	f := p.decision.Facts
+	p.mu.Unlock()
+	if f.Contact == pair.InTouch && f.PeerStops != pair.NoStops {
+		return "it could not stop its resources after its lease had ended"
+	}
+	return "it has not answered since " + time.Now().Add(-p.silence()).UTC().Format(time.TimeOnly) + " UTC"
 }
 
 // askPower asks the devices about the peer, and then about this machine (rule P16).

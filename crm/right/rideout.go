@@ -92,6 +92,9 @@ func (r *Right) Stopping() bool {
 	return r.ended() && r.unsettled() && !r.stopFailed.Load()
 }
 
+// StopFailed says that the keeper's last attempt to carry out the policy has failed.
+func (r *Right) StopFailed() bool { return r.stopFailed.Load() }
+
 // rideOut stops the quick resources, until the policy is due at the latest. It returns when to look again.
 func (k *Keeper) rideOut(ctx context.Context) time.Duration {
 	if !k.right.MustShed() {
