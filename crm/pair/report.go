@@ -107,7 +107,30 @@ func (r Report) Replaced() bool {
 
 // ByItself says whether a machine that waits will go on without a person.
 func (r Report) ByItself() bool {
+	if r.Facts.Stops == StopFailed && !r.Facts.Fencing {
+		return false
+	}
 	return r.Facts.RidingOut || r.State == Meeting || (r.State == Overruled && r.Facts.Contact != Silent) || r.State.mayFence(r.Facts)
+}
+
+// whoStops is the sentence of a meeting that waits for stops (rule P19); "" at other times.
+func (r Report) whoStops() string {
+	f := r.Facts
+	const failed = " is back, but could not stop a resource. Unless the cluster fences that node, stop the resource by hand or reboot the machine."
+	const stopping = " is back, and is stopping the resources that its peer was allowed to take over. Normal operation resumes after that."
+	switch {
+	case f.Contact != InTouch, !r.State.Apart() && r.State != Meeting:
+		return ""
+	case f.Stops == StopFailed:
+		return "%[1]s" + failed
+	case f.PeerStops == StopFailed:
+		return "%[2]s" + failed
+	case f.Stops == Stopping:
+		return "%[1]s" + stopping
+	case f.PeerStops == Stopping:
+		return "%[2]s" + stopping
+	}
+	return ""
 }
 
 // Sentence says where the pair stands, and what happens next or what a person can do.
@@ -142,6 +165,8 @@ func (r Report) Sentence() string {
 		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " + joinAgain
 	case s.Sole():
 		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
+	case r.whoStops() != "":
+		text = r.whoStops()
 	case s.Apart() && f.RidingOut:
 		text = "%[1]s has lost contact with %[2]s, which may still return within ride-out. %[1]s refuses configuration changes. If %[2]s has died, " +
 			`make sure that it is off and run "stonith_admin --confirm %[2]s" on %[1]s, unless the cluster fences it.`
