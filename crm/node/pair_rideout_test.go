@@ -258,3 +258,25 @@ func TestPairKeepsAPromotedStackThroughAHiccup(t *testing.T) {
 		})
 	}
 }
+
+func TestPairGivesUpADCWhoseDiskStaysStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := naming{"a", "b"}.patientCouple(t)
+		dc := c.dc()
+		dc.disk.Hang(true)
+		defer dc.disk.Hang(false)
+		tried := make(chan string, 1)
+		c.world.device = func(target string) {
+			select {
+			case tried <- target:
+			default:
+			}
+		}
+		go dc.leaveNote("meanwhile")
+		time.Sleep(time.Minute)
+		c.until("a fencing begins", func() bool { return len(tried) > 0 })
+		if target := <-tried; target != dc.name {
+			t.Errorf("%s is fenced", target)
+		}
+	})
+}

@@ -214,7 +214,8 @@ func (m *Machine) judgeLog(elapsed time.Duration, o Observation, f *Facts) {
 	f.JustClean = !m.firstLease.over()
 
 	shouldWork := m.state == Together || (m.state == Newcomer && o.Contact == InTouch)
-	works := leased && (o.Committed || o.Applied != m.applied)
+	upToDate := o.Committed && !o.eitherDiskHangs(*m.timing) // an entry that the leader cannot write is in nobody's log
+	works := leased && (upToDate || o.Applied != m.applied)
 	m.stalled += min(elapsed, m.timing.Patience/2) // a pause of this machine says nothing about the log
 	if works || !shouldWork {
 		m.stalled, m.applied = 0, o.Applied

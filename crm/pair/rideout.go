@@ -50,7 +50,7 @@ type diskStall struct {
 
 // excuses says whether a stall explains why the two cannot share a log.
 func (s *diskStall) excuses(elapsed time.Duration, logWorks bool, o Observation, t lease.Timing) bool {
-	hangs := o.Contact == InTouch && (o.diskHangs(t) || o.Heard.DiskHangs)
+	hangs := o.eitherDiskHangs(t)
 	s.recovery.run(elapsed, hangs, t.Patience)
 	s.lasted += elapsed
 	if s.recovery.over() || (logWorks && !hangs) {
@@ -61,3 +61,7 @@ func (s *diskStall) excuses(elapsed time.Duration, logWorks bool, o Observation,
 }
 
 func (o Observation) diskHangs(t lease.Timing) bool { return o.WriteAge > t.Stall }
+
+func (o Observation) eitherDiskHangs(t lease.Timing) bool {
+	return o.Contact == InTouch && (o.diskHangs(t) || o.Heard.DiskHangs)
+}

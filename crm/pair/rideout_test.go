@@ -83,7 +83,7 @@ func TestHiccupsDoNoHarm(t *testing.T) {
 	}
 }
 
-const sixSeconds = 6 * time.Second
+const usualRideOut = 6 * time.Second
 
 func TestWhoFencesWhenWithARideOut(t *testing.T) {
 	const s = time.Second
@@ -105,7 +105,7 @@ func TestWhoFencesWhenWithARideOut(t *testing.T) {
 	} {
 		o := atRest(eitherName[0])
 		o.Order, o.DeviceBusy = c.order, c.ordered
-		o.Order.RideOut = sixSeconds
+		o.Order.RideOut = usualRideOut
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
 		m.Step(0, o)
 		o.Contact, o.DeviceBusy = Silent, false
@@ -172,10 +172,10 @@ func TestStalledDisk(t *testing.T) {
 		own, rideOut, want time.Duration
 		peers              bool
 	}{
-		"its own":     {own: time.Second, rideOut: sixSeconds, want: time.Minute},
-		"the peer's":  {peers: true, rideOut: sixSeconds, want: time.Minute},
+		"its own":     {own: time.Second, rideOut: usualRideOut, want: time.Minute},
+		"the peer's":  {peers: true, rideOut: usualRideOut, want: time.Minute},
 		"no ride-out": {peers: true, want: 6 * time.Second},
-		"an error":    {rideOut: sixSeconds, want: 6 * time.Second},
+		"an error":    {rideOut: usualRideOut, want: 6 * time.Second},
 	} {
 		o := atRest(eitherName[0])
 		m, _ := Start(lease.Default(), Voter, true, AllRules)
