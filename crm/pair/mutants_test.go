@@ -36,7 +36,7 @@ var mutants = []mutant{
 	{"signs need no third host", "race.go", " && o.Survey.Neighbour == Answered", "", survives},
 	{"a carrier does not count", "race.go", "wait += t.round()", "", survives},
 	{"there is no truce", "race.go", "case !may, !r.truce.over():", "case !may:", whoFirst},
-	{"there are no turns", "race.go", " && t.open(phase, o.Order)", "", inTime},
+	{"there are no turns", "race.go", "t.open(phase, o.Order)", "(true || t.open(phase, o.Order))", inTime},
 	{"signs have no turn of their own", "race.go", "Opens: !own.HasAddress || !its.HasThirdHost", "Opens: true", inTime},
 	{"devices have no delay", "race.go", "own: delay + s.DeviceDelay, peers: delay + s.PeerDeviceDelay", "own: delay, peers: delay", inTime},
 	{"it is always sure of the order", "ear.go", "!first && other != order", "!first && false", "crm/pair.TestTwoThatAreSureAgreeOnTheOrder"},
