@@ -325,3 +325,13 @@ func TestAddressDoesNotBounce(t *testing.T) {
 		}
 	})
 }
+
+func TestLongerRideOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n := patient(t, true)
+		c.set("ride-out", "12s")
+		time.Sleep(time.Second)
+		c.cutFor(11*time.Second, n)
+		c.unharmed("db", n)
+	})
+}

@@ -37,7 +37,7 @@ var testedElsewhere = map[string]string{
 	"stonith-watchdog-timeout": "crm/controller.TestWaitForAWatchdog",
 	"timeout":                  "crm/node.TestOptionsTakeEffect",
 	"two-node-takeover":        "crm/harm.TestEverythingDoesNotWaitForFencing",
-	"ride-out":                 "crm/node.TestHiccupIsRiddenOut",
+	"ride-out":                 "crm/node.TestLongerRideOut",
 	"two-node-tiebreaker":      "crm/node.TestPairTieBreaker",
 }
 
