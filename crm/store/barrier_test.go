@@ -24,6 +24,18 @@ func TestHoleRefusedBarrier(t *testing.T) {
 		if err := c.nodes["a"].HandOver(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		// If b steps down before a has its last entry, only b can be elected. Its store then stops, and the service manager starts it again.
+		b := c.nodes["b"]
+		select {
+		case err := <-b.ended:
+			if !errors.Is(err, errRefusesEntries) {
+				t.Errorf("the store stopped with %v", err)
+			}
+			b.ended <- err
+			b.crash()
+			b.reboot()
+		case <-time.After(12 * time.Second):
+		}
 		time.Sleep(3 * time.Second)
 		return !slices.ContainsFunc(c.running(), func(n *node) bool { return n.DC().Active })
 	})
