@@ -61,10 +61,11 @@ func (c *Controller) fenced(e FenceDone) {
 		if c.wasLost(e.Target) {
 			c.origins.add(loss(e.Target))
 		}
+		frozen := m.life.ridesOut() // so the plan has left its resources alone
 		m.turn(isFenced)
 		c.rememberOwned(e.Target)
 		c.abandon(e.Target)
-		if e.Transition != c.transition || e.Action == 0 {
+		if frozen || e.Transition != c.transition || e.Action == 0 {
 			c.because(origin{text: "node " + e.Target + " was fenced", node: e.Target})
 		}
 		return // the action is confirmed when the CIB shows it: confirmFenced
