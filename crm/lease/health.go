@@ -6,7 +6,7 @@ import (
 	"systole/crm/quorum"
 )
 
-// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 in DESIGN.md).
+// This file decides whether a node that answers also works, and whether the leader does (rules W1 to W5 and W7 in DESIGN.md).
 // Its verdicts only withhold leases. Safety never depends on them.
 
 // Trouble is what keeps a node that answers from working.
@@ -67,6 +67,7 @@ type examined struct {
 	heard   time.Duration // when any datagram last came
 	back    time.Duration // since when datagrams have come without a gap of D
 	stalled time.Duration // when a beat last said that its disk stalls
+	absent  time.Duration // how much of its ride-outs it has used, and not earned back
 	ignored bool          // the last beat
 	broken  bool
 
@@ -103,6 +104,7 @@ func (h *Health) Forget(node string) { delete(h.nodes, node) }
 func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 	n := h.node(b.Node)
 	h.hear(n, now)
+	h.countAbsence(now, n)
 	if b.Incarnation != n.beat.Incarnation {
 		n.wanted = now
 	}
@@ -113,6 +115,27 @@ func (h *Health) Beat(now time.Duration, b Beat, ignored bool) {
 		n.stalled = now
 	}
 	n.beat, n.beatAt, n.ignored, n.again = b, now, ignored, n.again || b.Unreached || ignored
+}
+
+// A node may use up rideOutsInARow. Each second of beats earns earnedBack seconds back (rule W7).
+const (
+	rideOutsInARow = 3
+	earnedBack     = 4
+)
+
+// countAbsence accounts for the time since a node's previous beat.
+func (h *Health) countAbsence(now time.Duration, n *examined) {
+	gap := now - n.beatAt
+	if h.recent(now, n.beatAt) {
+		n.absent = max(n.absent-earnedBack*gap, 0)
+	} else {
+		n.absent += min(gap, n.beat.Record.RideOut.Span)
+	}
+}
+
+// flaps says whether a node is silent again after it has used up its ride-outs.
+func (h *Health) flaps(now time.Duration, n *examined) bool {
+	return n.absent > rideOutsInARow*n.beat.Record.RideOut.Span && !h.recent(now, n.beatAt)
 }
 
 // Observe notes what the store knows about another node.
@@ -221,8 +244,9 @@ func (h *Health) Judge(now time.Duration, voters quorum.Voters, unleased bool) R
 		switch troubled := h.troubled(now, n); {
 		case n.broken:
 			n.broken = !n.Complete || n.passed < n.wanted || n.found != NoTrouble
-		case troubled >= patience && sound && !h.timing.rules.neverBroken:
+		case (troubled >= patience || h.flaps(now, n)) && sound && !h.timing.rules.neverBroken:
 			n.broken, n.wanted = true, now
+			n.absent = 0
 		case troubled > 0 && n.failing > 0 && now-n.failing >= patience/4:
 			suspicion = max(suspicion, n.failing, n.back)
 		}

@@ -24,6 +24,7 @@ type ward struct {
 	now      time.Duration
 	ails     map[string]ailment
 	unleased bool
+	rideOut  time.Duration
 	seen     map[string]Replication
 	checkEnd map[string]time.Duration
 	checks   int
@@ -61,7 +62,7 @@ func (w *ward) visit(name string, a ailment) {
 	r := w.seen[name]
 	if !a.off && !a.noUDP {
 		r.Renewed = w.now
-		w.Beat(w.now, Beat{Node: name, Incarnation: 1, Term: 7, Unreached: a.unreached}, false)
+		w.Beat(w.now, Beat{Node: name, Incarnation: 1, Term: 7, Unreached: a.unreached, Record: Record{RideOut: RideOut{Span: w.rideOut}}}, false)
 	}
 	if !a.off && !a.noLog {
 		r.Streamed = w.now
