@@ -2,4 +2,6 @@
 // the commands of docs/start.md, with Debian's fence_ipmilan and simulated BMCs, and are then stopped, rebooted and
 // upgraded while a client asks for pages. What needs a kernel of its own, such as lack of memory or an NFS mount, is
 // tested on a node of the lab. "make systemd" runs it; the file packages lists what the machines have.
+//
+// The files named year* are the benchmark "make bench-year", which uses the same kind of machine.
 package systemd

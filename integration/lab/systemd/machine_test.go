@@ -69,12 +69,20 @@ func (m *machine) boot() error {
 	if m.node.Running() {
 		return nil
 	}
+	if err := m.thaw(); err != nil {
+		return err
+	}
 	if err := m.node.Boot(); err != nil {
 		return err
 	}
 	m.boots++
 	go m.attend(m.boots)
 	return nil
+}
+
+// thaw lets the processes of a frozen machine run again.
+func (m *machine) thaw() error {
+	return os.WriteFile(filepath.Join(m.cgroup, "cgroup.freeze"), []byte("0"), 0)
 }
 
 // attend runs the system. Then it does what the firmware would: it switches the machine off, or resets it.

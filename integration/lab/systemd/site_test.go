@@ -20,7 +20,16 @@ import (
 	"systole/integration/namespaces/netlab"
 )
 
-func TestMain(m *testing.M) { lab.Main(m) }
+func TestMain(m *testing.M) {
+	if !benchmarking() {
+		lab.Main(m)
+	}
+	code, inside := netlab.Enter(false) // the benchmark needs none of the lab's kernels
+	if inside {
+		code = m.Run()
+	}
+	os.Exit(code)
+}
 
 // patience bounds each command and each wait. Most take a second.
 const patience = 2 * time.Minute
@@ -36,6 +45,13 @@ func material(t *testing.T) (debian, deb string) {
 		t.Fatal(why)
 	}
 	return debian, deb
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // shell is a machine on which scripts run.
@@ -97,47 +113,47 @@ var (
 // slowMachines is on no page: these machines share their processors, and boot while the others work.
 const slowMachines = "echo 'detect-within = 2s' >> /etc/systole/systole.conf"
 
-// newSite boots machines that have nothing of Systole yet.
-func newSite(t *testing.T, names ...string) *site {
-	debian, deb := material(t)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+// newNetwork makes a network without machines, in a directory in memory, and a control group for them.
+func newNetwork(t *testing.T) (network *netlab.Lab, cgroups string) {
 	for program, pkg := range map[string]string{"systemd-nspawn": "systemd-container", "ipmi_sim": "openipmi", "curl": "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Fatalf("%s is missing: install the package %s", program, pkg)
 		}
 	}
 	dir := t.TempDir()
-	must(syscall.Mount("disks", dir, "tmpfs", 0, ""))
-	t.Cleanup(func() { must(syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	must(t, syscall.Mount("disks", dir, "tmpfs", 0, ""))
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	cgroups, err := mountCgroups(filepath.Join(dir, "cgroup"))
-	must(err)
-	network, err := netlab.New(dir)
-	must(err)
-	s := &site{deb: deb, client: netlab.NewClient(netip.AddrPortFrom(vip, 80))}
+	must(t, err)
+	network, err = netlab.New(dir)
+	must(t, err)
 	t.Cleanup(func() {
-		s.close(t)
 		network.Close()
-		must(removeCgroups(cgroups))
+		must(t, removeCgroups(cgroups))
 	})
+	return network, cgroups
+}
+
+// newSite boots machines that have nothing of Systole yet.
+func newSite(t *testing.T, names ...string) *site {
+	debian, deb := material(t)
+	network, cgroups := newNetwork(t)
+	s := &site{deb: deb, client: netlab.NewClient(netip.AddrPortFrom(vip, 80))}
+	t.Cleanup(func() { s.close(t) })
 	for i, name := range names {
 		node, err := network.Add(name, i+1)
-		must(err)
+		must(t, err)
 		m, err := newMachine(node, debian, cgroups)
-		must(err)
+		must(t, err)
 		s.machines = append(s.machines, m)
 		s.bmcs = append(s.bmcs, startBMC(t, m, fmt.Sprint("10.77.0.10", i+1)))
-		must(m.write("/etc/hosts", "127.0.0.1 localhost\n10.77.0.11 a\n10.77.0.12 b\n10.77.0.13 c\n"))
-		must(m.write("/etc/resolv.conf", ""))
-		must(m.write("/var/www/html/index.html", name))
-		must(m.write("/etc/apt/apt.conf.d/offline", `APT::Install-Recommends "false";`))
-		must(exec.Command("systemctl", "--root", m.root, "disable", "apache2", "mariadb", "mariadb.socket").Run())
-		must(exec.Command("install", "-D", "-t", filepath.Join(m.root, "root/build"), deb).Run())
-		must(m.switchOn())
+		must(t, m.write("/etc/hosts", "127.0.0.1 localhost\n10.77.0.11 a\n10.77.0.12 b\n10.77.0.13 c\n"))
+		must(t, m.write("/etc/resolv.conf", ""))
+		must(t, m.write("/var/www/html/index.html", name))
+		must(t, m.write("/etc/apt/apt.conf.d/offline", `APT::Install-Recommends "false";`))
+		must(t, exec.Command("systemctl", "--root", m.root, "disable", "apache2", "mariadb", "mariadb.socket").Run())
+		must(t, exec.Command("install", "-D", "-t", filepath.Join(m.root, "root/build"), deb).Run())
+		must(t, m.switchOn())
 	}
 	s.wire = network.NewWire(vip)
 	for _, m := range s.machines {
