@@ -162,6 +162,7 @@ func word(params map[string]string, action string) string {
 const statusOff = 2
 
 func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) resources.Result {
+	c.Params = withoutOwnTimeouts(meta, c.Params)
 	input, err := Input(meta, c)
 	if err != nil {
 		return resources.Result{Status: resources.StatusDone, Code: resources.ErrConfigured, Reason: err.Error()}
@@ -192,6 +193,30 @@ func (a *Agent) once(ctx context.Context, meta *resources.Metadata, c Call) reso
 		}
 	}
 	return res
+}
+
+// ownTimeouts are the limits of a few seconds that disable_timeout sets to 0, which means none.
+var ownTimeouts = []string{"login_timeout", "power_timeout", "shell_timeout"}
+
+// withoutOwnTimeouts leaves it to the cluster's timeout how long a device may take, except for the limits that the user has set.
+func withoutOwnTimeouts(meta *resources.Metadata, params map[string]string) map[string]string {
+	const disable = "disable_timeout"
+	isSet := func(name string) bool { return params[name] != "" }
+	if meta.Parameter(disable) == nil || isSet(disable) {
+		return params
+	}
+	all := map[string]string{}
+	maps.Copy(all, params)
+	if !slices.ContainsFunc(ownTimeouts, isSet) {
+		all[disable] = "true"
+		return all
+	}
+	for _, name := range ownTimeouts {
+		if !isSet(name) && meta.Parameter(name) != nil {
+			all[name] = "0"
+		}
+	}
+	return all
 }
 
 func failure(ctx context.Context, err error) resources.Result {
