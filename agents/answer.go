@@ -17,14 +17,15 @@ import (
 // those. All other actions complain.
 type frank struct {
 	resources.Agent
-	log    *slog.Logger
-	absent *absences
+	log      *slog.Logger
+	absent   *absences
+	restorer *restorer
 }
 
 // Execute runs one operation.
 func (f frank) Execute(ctx context.Context, op resources.Op) resources.Result {
 	ctx = process.WithLog(ctx, f.log)
-	complaint := f.absent.execute(ctx, f.Agent, op)
+	complaint := f.absent.execute(ctx, restoring{f.Agent, f.restorer}, op)
 	stop := op.Action == resources.ActionStop
 	if !refused(complaint) || !stop && op.Action != resources.ActionMonitor {
 		return complaint
@@ -65,7 +66,11 @@ func refused(r resources.Result) bool {
 // Watch watches as the agent does, if it does.
 func (f frank) Watch(ctx context.Context, op resources.Op) bool {
 	if w, ok := f.Agent.(resources.Watcher); ok {
-		return w.Watch(ctx, op)
+		noticed := w.Watch(ctx, op)
+		if !noticed { // the monitors were cancelled, as for maintenance: what disappears from now on may be meant to
+			f.restorer.held.Delete(instance(op))
+		}
+		return noticed
 	}
 	<-ctx.Done()
 	return false

@@ -41,6 +41,7 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 	dummies := dummy.Config{Dir: tmp, Score: cluster.Score}
 	addresses := vip.Config{Lease: cfg.Lease, Guard: cfg.Guard, Log: cfg.Log, Alone: cfg.alone, Leaving: quiesce(cfg.OCF), Claim: claim(tmp), IsProxy: cfg.IsProxy}
 	addresses.LinkPatience = cfg.LinkPatience
+	addresses.Shared = func(ip netip.Addr) bool { return vrrp.Speaks(tmp, ip) }
 	mirrors := drbd.Config{Score: cluster.ScoreLater, Whole: unfence(cfg), Active: cluster.Active, NodeDown: cfg.NodeDown, Fencing: cluster.Fencing, Log: cfg.Log}
 	all := map[string]resources.Agent{
 		"Delay":      dummy.New("Delay", dummies),
@@ -68,8 +69,9 @@ func natives(cfg Config, absent *absences) map[string]resources.Agent {
 		"website":    website.Agent{},
 		"wordpress":  wordpress.New(wordpress.Config{Cluster: versions(cfg)}),
 	}
+	restorer := &restorer{cfg: cfg}
 	for name, a := range all {
-		all[name] = frank{a, cfg.Log, absent}
+		all[name] = frank{a, cfg.Log, absent, restorer}
 	}
 	return all
 }

@@ -38,8 +38,8 @@ func newAbsences(cfg Config) *absences {
 }
 
 // execute runs an operation, and notes the resource if it has failed without its device. The device may come or go during a start.
-func (a *absences) execute(ctx context.Context, agent resources.Agent, op resources.Op) resources.Result {
-	d, ok := agent.(dependent)
+func (a *absences) execute(ctx context.Context, agent restoring, op resources.Op) resources.Result {
+	d, ok := agent.Agent.(dependent)
 	if !ok || a.cfg.alone {
 		return agent.Execute(ctx, op)
 	}

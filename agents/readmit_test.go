@@ -83,7 +83,7 @@ func TestReadmitLeavesWhatNeedsAPerson(t *testing.T) {
 	} {
 		a := newAbsences(Config{OCF: ocf.Config{RscTmp: t.TempDir()}})
 		for _, op := range c.ops {
-			a.execute(t.Context(), failing{}, op)
+			a.execute(t.Context(), restoring{Agent: failing{}}, op)
 		}
 		if notes, _ := os.ReadDir(a.dir); len(notes) != c.notes {
 			t.Errorf("%s: %d resources wait for their device, want %d", name, len(notes), c.notes)

@@ -39,6 +39,9 @@ type Config struct {
 	DataLease resources.Lease
 	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
 	LinkPatience func(resource string) time.Duration
+	// Manages says whether the cluster may change an instance on this node. Only then do monitors put back addresses and routes
+	// that another program has removed. Nil means that they never do.
+	Manages func(instance string) bool
 	// NodeDown tells whether any node is proven to be down, and when to ask again. It may be nil.
 	NodeDown func() (down bool, changed <-chan struct{})
 	// Guard silences addresses when the lease ends; nil means there is none.

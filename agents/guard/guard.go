@@ -110,6 +110,7 @@ func (c Config) logger() *slog.Logger {
 func Open(cfg Config) (*Guard, error) {
 	nft, nftErr := openNftables()
 	if nftErr == nil {
+		nft.stamp = newStamp(cfg.Dir)
 		return newGuard(cfg, nft), nil
 	}
 	proc, err := openProcess(cfg)
@@ -251,31 +252,62 @@ func (g *Guard) Run(ctx context.Context) error {
 	}
 	inspection := time.NewTimer(0)
 	defer inspection.Stop()
+	committed := make(chan struct{}, 1)
+	defer g.watchFirewall(committed)()
 	var inspected time.Duration
+	changed := true // the firewall, since the last inspection
+	told := false   // until then, adopted addresses live on the previous daemon's lease
 	for {
-		newer, due := g.until, inspection.C
+		newer := g.until
 		if !g.backend.guards() {
-			newer, due = nil, nil // renew takes it when there is an address
+			newer = nil // renew takes it when there is an address
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case until = <-newer:
 			until = g.renew(until)
+			told = true
 		case c := <-g.calls:
 			err := c.do()
 			if err == nil {
 				until = g.renew(until)
+				told = true
 			}
 			c.done <- err
-		case <-due:
-			inspected = boottime()
-			if g.mend() {
+		case <-committed:
+			changed = true
+		case <-inspection.C:
+			mended := g.mend()
+			if told && (mended || changed) { // a saved firewall also brings back an old lease
 				until = g.renew(until)
 			}
+			inspected = boottime()
+			changed = false
 		}
-		inspection.Reset(max(inspected+inspectOften, min(until, inspected+inspectRarely)) - boottime())
+		next := inspected + inspectRarely
+		switch {
+		case changed:
+			next = inspected
+		case g.backend.guards():
+			next = min(next, until)
+		}
+		inspection.Reset(max(next, inspected+inspectOften) - boottime())
 	}
+}
+
+// watchFirewall signals changes of the firewall, if the guard is a part of it, until stop is called.
+func (g *Guard) watchFirewall(committed chan<- struct{}) (stop func()) {
+	n, ok := g.backend.(*nft)
+	if !ok {
+		return func() {}
+	}
+	stop, err := n.watchCommits(committed)
+	if err != nil {
+		g.log.Warn("cannot watch the firewall, so the guard of the virtual IPs is only checked periodically", "err", err)
+		return func() {}
+	}
+	return stop
 }
 
 // A firewall that is reloaded may take the guard with it. It is inspected often while it has to silence something.
@@ -295,7 +327,7 @@ func (g *Guard) mend() bool {
 		g.log.Debug("the address guard, which blocks virtual IPs when the node lease expires, could not be restored", "err", err)
 	}
 	if mended {
-		g.log.Warn("the nftables rules that guard the virtual IPs were deleted externally and have been restored")
+		g.log.Warn("the nftables rules that guard the virtual IPs were missing or outdated, and have been rewritten")
 	}
 	return mended
 }

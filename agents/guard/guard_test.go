@@ -107,7 +107,9 @@ func TestSilentWhenTheDaemonIsStopped(t *testing.T) {
 	})
 	// Somebody flushes all tables: the next renewal writes ours again.
 	repeatedly(t, func() error {
-		if err := n.transaction(func() error { n.conn.FlushRuleset(); return nil }); err != nil {
+		firewall := &nftables.Conn{}
+		firewall.FlushRuleset()
+		if err := firewall.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		g.Renew(lease)
@@ -130,7 +132,7 @@ func TestSilentWhenTheDaemonIsStopped(t *testing.T) {
 	if !a.answered(t) {
 		t.Error("no answer after it was freed")
 	}
-	if known, err := n.protected(); err != nil || len(known) != 0 {
+	if known, err := mustOpen(t).protected(); err != nil || len(known) != 0 {
 		t.Errorf("left after they were freed: %v, %v", known, err)
 	}
 	cancel()

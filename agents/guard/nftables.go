@@ -1,15 +1,16 @@
 package guard
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/google/nftables"
+
+	"systole/agents/guard/ruleset"
 )
 
 // tablePrefix marks our tables; nothing else is ever touched.
@@ -32,6 +33,10 @@ type nft struct {
 	quick *netfilter // for renewals
 	addrs map[Address]bool
 	grain time.Duration
+	stamp stamp
+	// lingering are the released addresses, and doubtful the adopted ones that may come from a saved firewall.
+	// Each has the time on CLOCK_BOOTTIME at which it is forgotten.
+	lingering, doubtful map[Address]time.Duration
 }
 
 // openNftables tries everything the guard needs on a table of its own, and
@@ -46,7 +51,7 @@ func openNftables() (*nft, error) {
 		conn.CloseLasting()
 		return nil, err
 	}
-	n := &nft{conn: conn, quick: quick, addrs: map[Address]bool{}}
+	n := &nft{conn: conn, quick: quick, addrs: map[Address]bool{}, lingering: map[Address]time.Duration{}, doubtful: map[Address]time.Duration{}}
 	if err := n.measure(); err != nil {
 		n.close()
 		return nil, err
@@ -60,7 +65,7 @@ func (n *nft) guards() bool         { return len(n.addrs) > 0 }
 func (n *nft) close() error         { return errors.Join(n.conn.CloseLasting(), n.quick.close()) }
 
 func table(device string) *nftables.Table {
-	return &nftables.Table{Family: nftables.TableFamilyNetdev, Name: tablePrefix + device}
+	return &nftables.Table{Family: nftables.TableFamilyNetdev, Name: tablePrefix + ruleset.Escape(device)}
 }
 
 // sets are the guarded and the live set for the address's family.
@@ -75,10 +80,14 @@ func sets(t *nftables.Table, v4 bool) (guarded, live *nftables.Set) {
 // protect writes the whole table in one transaction: it is right whatever was
 // there, also when the device was recreated and took the chains with it.
 func (n *nft) protect(a Address) error {
+	lacksTarget := a.Addr.Is6() && !slices.Contains(n.comments(table(a.Device), chainTargets), a.Addr.String())
 	if err := n.transaction(func() error {
 		t, err := n.addTable(a.Device)
 		if err != nil {
 			return err
+		}
+		if lacksTarget {
+			n.addTarget(t, a.Addr)
 		}
 		guarded, _ := sets(t, a.Addr.Is4())
 		return n.set(guarded, a.Addr, 0)
@@ -86,6 +95,8 @@ func (n *nft) protect(a Address) error {
 		return fmt.Errorf("cannot guard %v on %s: %w", a.Addr, a.Device, err)
 	}
 	n.addrs[a] = true
+	delete(n.lingering, a)
+	delete(n.doubtful, a)
 	return nil
 }
 
@@ -125,6 +136,8 @@ func (n *nft) leave(a Address, silent time.Duration) error {
 		return fmt.Errorf("cannot stop guarding %v on %s: %w", a.Addr, a.Device, err)
 	}
 	delete(n.addrs, a)
+	delete(n.doubtful, a)
+	n.lingering[a] = boottime() + silent
 	return nil
 }
 
@@ -141,7 +154,9 @@ func (n *nft) add(t *nftables.Table, device string) (*nftables.Table, error) {
 			return nil, err
 		}
 	}
-	n.addChains(t, device)
+	if exists(device) { // most kernels refuse a hook on a missing device, and renewals need only the sets
+		n.addChains(t, device)
+	}
 	return t, nil
 }
 
@@ -164,69 +179,27 @@ func (n *nft) unset(s *nftables.Set, addr netip.Addr) error {
 // renew replaces the live elements of all devices. A table that is gone (a
 // firewall that was reloaded has flushed everything) is written again.
 func (n *nft) renew(remaining time.Duration) error {
-	if !n.guards() {
-		return nil
-	}
 	err := n.relive(remaining)
 	if !errors.Is(err, syscall.ENOENT) {
 		return err
 	}
-	if _, err := n.mend(); err != nil {
-		return err
+	_, unmended := n.mend()
+	if err := n.relive(remaining); err != nil {
+		return errors.Join(unmended, err)
 	}
-	return n.relive(remaining)
-}
-
-// mend writes the tables again that have lost rules or are gone, and says whether there were any.
-func (n *nft) mend() (mended bool, err error) {
-	lost := map[string]bool{}
-	for a := range n.addrs {
-		if _, known := lost[a.Device]; !known {
-			lost[a.Device] = !n.hasRules(table(a.Device))
-		}
-		if lost[a.Device] {
-			failed := n.protect(a)
-			mended, err = mended || failed == nil, cmp.Or(err, failed)
-		}
-	}
-	return mended, err
+	return nil
 }
 
 // relive is one transaction. Packets see the old elements or the new ones, never neither.
 func (n *nft) relive(remaining time.Duration) error {
+	if !n.guards() {
+		return nil
+	}
 	batch, err := renewal(liveSets(n.addrs), remaining)
 	if err != nil {
 		return err
 	}
 	return n.quick.do(batch)
-}
-
-// protected reads our tables back.
-func (n *nft) protected() (as []Address, err error) {
-	tables, err := n.conn.ListTablesOfFamily(nftables.TableFamilyNetdev)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range tables {
-		device, ours := strings.CutPrefix(t.Name, tablePrefix)
-		if !ours {
-			continue
-		}
-		for _, v4 := range []bool{true, false} {
-			guarded, _ := sets(t, v4)
-			elements, err := n.conn.GetSetElements(guarded)
-			if err != nil && !errors.Is(err, syscall.ENOENT) {
-				return nil, err
-			}
-			for _, e := range elements {
-				if ip, ok := netip.AddrFromSlice(e.Key); ok && e.Timeout == 0 { // others were released
-					n.addrs[Address{device, ip}] = true
-					as = append(as, Address{device, ip})
-				}
-			}
-		}
-	}
-	return as, nil
 }
 
 // transaction sends what f queues as one batch; nothing of it stays queued
@@ -264,7 +237,7 @@ const (
 // measure lets an element expire and sees how late it goes. The kernel compares
 // times when a packet looks an element up, so the lateness is a jiffy or two.
 func (n *nft) measure() error {
-	t := &nftables.Table{Family: nftables.TableFamilyNetdev, Name: tablePrefix + "*test*"}
+	t := &nftables.Table{Family: nftables.TableFamilyNetdev, Name: "systole-selftest"}
 	_, live := sets(t, true)
 	key := []byte{192, 0, 2, 1}
 	defer n.transaction(func() error { n.conn.DelTable(t); return nil })

@@ -2,9 +2,12 @@ package guard
 
 import (
 	"encoding/binary"
+	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
 	"golang.org/x/sys/unix"
 )
 
@@ -21,6 +24,15 @@ const (
 	typeNA    = 136
 )
 
+// The chains, and the number of rules that addChains puts into the first two.
+const (
+	chainOut     = "out"
+	chainIn      = "in"
+	chainTargets = "targets"
+	rulesOut     = 4
+	rulesIn      = 2
+)
+
 // addChains puts the rules of a device in place: drop what speaks for, or is
 // meant for, an address that is guarded and not live.
 func (n *nft) addChains(t *nftables.Table, device string) {
@@ -28,14 +40,16 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 	g6, l6 := sets(t, false)
 	accept := nftables.ChainPolicyAccept
 	out := n.chain(&nftables.Chain{
-		Name: "out", Table: t, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookEgress,
+		Name: chainOut, Table: t, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookEgress,
 		Priority: nftables.ChainPriorityFilter, Policy: &accept, Device: device,
 	})
 	in := n.chain(&nftables.Chain{
-		Name: "in", Table: t, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookIngress,
+		Name: chainIn, Table: t, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookIngress,
 		Priority: nftables.ChainPriorityFilter, Policy: &accept, Device: device,
 	})
 	neighbour := append(protocol(unix.ETH_P_IPV6), append(equals(ip6Next, unix.IPPROTO_ICMPV6), equals(ndType, typeNA)...)...)
+	n.conn.AddChain(targets(t))
+	n.addRule(out, n.stamp.String(), append(neighbour, &expr.Verdict{Kind: expr.VerdictJump, Chain: chainTargets}))
 	for _, r := range []struct {
 		chain         *nftables.Chain
 		match         []expr.Any
@@ -44,7 +58,6 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 	}{
 		{out, protocol(unix.ETH_P_ARP), arpSender, g4, l4},
 		{out, protocol(unix.ETH_P_IP), ip4Source, g4, l4},
-		{out, neighbour, ndTarget, g6, l6}, // its source may be another address
 		{out, protocol(unix.ETH_P_IPV6), ip6Source, g6, l6},
 		{in, protocol(unix.ETH_P_IP), ip4Dest, g4, l4},
 		{in, protocol(unix.ETH_P_IPV6), ip6Dest, g6, l6},
@@ -53,23 +66,54 @@ func (n *nft) addChains(t *nftables.Table, device string) {
 		if r.guarded == g4 {
 			length = 4
 		}
-		n.conn.AddRule(&nftables.Rule{Table: t, Chain: r.chain, Exprs: append(r.match,
-			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: r.offset, Len: length},
-			&expr.Lookup{SourceRegister: 1, SetName: r.guarded.Name, SetID: r.guarded.ID},
-			&expr.Lookup{SourceRegister: 1, SetName: r.live.Name, SetID: r.live.ID, Invert: true},
-			&expr.Verdict{Kind: expr.VerdictDrop},
-		)})
+		n.addRule(r.chain, "", slices.Concat(r.match, []expr.Any{load(r.offset, length)}, dropUnlessLive(r.guarded, r.live)))
 	}
 }
 
-// hasRules says whether both chains of a table still have rules. They are only ever written together.
-func (n *nft) hasRules(t *nftables.Table) bool {
-	for _, name := range []string{"out", "in"} {
-		if rules, err := n.conn.GetRules(t, &nftables.Chain{Name: name}); err != nil || len(rules) == 0 {
-			return false
-		}
+// targets is the chain for neighbour advertisements, whose source may be another address than the one that they advertise.
+func targets(t *nftables.Table) *nftables.Chain { return &nftables.Chain{Name: chainTargets, Table: t} }
+
+// addTarget queues the rule for the advertisements of an IPv6 address. One rule could look up any target, but nft could not read
+// that rule back: it takes the field for a number. So the key is made from a field that nft knows as an address.
+func (n *nft) addTarget(t *nftables.Table, ip netip.Addr) {
+	const length = 16
+	match := []expr.Any{
+		load(ndTarget, length),
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: ip.AsSlice()},
+		load(ip6Source, length),
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: length, Mask: make([]byte, length), Xor: ip.AsSlice()},
 	}
-	return true
+	n.addRule(targets(t), ip.String(), slices.Concat(protocol(unix.ETH_P_IPV6), match, dropUnlessLive(sets(t, false))))
+}
+
+func (n *nft) addRule(c *nftables.Chain, comment string, exprs []expr.Any) {
+	rule := &nftables.Rule{Table: c.Table, Chain: c, Exprs: exprs}
+	if comment != "" {
+		rule.UserData = userdata.AppendString(nil, userdata.TypeComment, comment)
+	}
+	n.conn.AddRule(rule)
+}
+
+func load(offset, length uint32) expr.Any {
+	return &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: length}
+}
+
+func dropUnlessLive(guarded, live *nftables.Set) []expr.Any {
+	return []expr.Any{
+		&expr.Lookup{SourceRegister: 1, SetName: guarded.Name, SetID: guarded.ID},
+		&expr.Lookup{SourceRegister: 1, SetName: live.Name, SetID: live.ID, Invert: true},
+		&expr.Verdict{Kind: expr.VerdictDrop},
+	}
+}
+
+// comments returns the comment of each rule of a chain. A chain that cannot be read has no rules.
+func (n *nft) comments(t *nftables.Table, chain string) (all []string) {
+	rules, _ := n.conn.GetRules(t, &nftables.Chain{Name: chain})
+	for _, r := range rules {
+		comment, _ := userdata.GetString(r.UserData, userdata.TypeComment)
+		all = append(all, comment)
+	}
+	return all
 }
 
 // chain makes the chain, or empties the one that is there.

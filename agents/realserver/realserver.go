@@ -24,6 +24,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"systole/agents/internal/ocferr"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
@@ -132,6 +133,27 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op, user strin
 		note = err.Error()
 	}
 	return join(note, a.takeBack(ctx, op, user)), nil
+}
+
+// Restorer returns a function that sets the kernel's settings, the addresses and the routes again.
+func (a *Agent) Restorer(op resources.Op) func(context.Context) error {
+	c, err := read(op.Params)
+	if err != nil {
+		return nil
+	}
+	user := cmp.Or(op.Instance, op.Resource)
+	return func(ctx context.Context) error {
+		if l, err := peek(a.cfg.Dir); err != nil || !l.runs(user) {
+			return retry.Final(errors.New("the resource is not on record as started"))
+		}
+		if _, err := c.towards(); err != nil {
+			return err // the device may get its address back
+		}
+		if _, err := a.start(ctx, c, op, user); err != nil {
+			return retry.Final(err)
+		}
+		return nil
+	}
 }
 
 // takeBack removes the attribute of the last stop, now that the address is here. When

@@ -38,6 +38,8 @@ type Config struct {
 	// together: this process ends with it.
 	Alone bool
 	Claim Claim // nil means that no address is shared with other routers
+	// Shared says whether an address is shared with such routers, which may take it away. It may be nil.
+	Shared func(netip.Addr) bool
 	// IsProxy says whether a station is known to answer for an address without having it; nil means that none is.
 	IsProxy func(ip netip.Addr, mac string) bool
 	// LinkPatience says for how long the link of an active address may be down before its monitor fails. Nil means not at all.
@@ -102,6 +104,11 @@ func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
 	if err != nil {
 		return err
 	}
+	return a.takeUp(ctx, c, op, p, there)
+}
+
+// takeUp guards and announces the address, and adds it unless it is there.
+func (a *Agent) takeUp(ctx context.Context, c config, op resources.Op, p place, there bool) error {
 	if !there {
 		release, err := a.claim(ctx, c, p)
 		if err != nil {
@@ -268,6 +275,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		a.announcing.end(c.ip)
 		res := resources.Result{Code: resources.NotRunning}
 		if !op.IsProbe() {
+			res.Reason = fmt.Sprintf("the address %v is missing", c.ip)
 			if _, _, err := c.home(); errors.Is(err, links.ErrUnusable) {
 				res.Reason = err.Error()
 			}

@@ -153,3 +153,12 @@ func Claim(ctx context.Context, dir string, ip netip.Addr) (release func(), err 
 	}
 	return func() { l.Close() }, nil
 }
+
+// Speaks says whether this machine may have a speaker for an address.
+func Speaks(dir string, ip netip.Addr) bool {
+	l, err := dial(socketOf(dir, ip))
+	if err == nil {
+		l.Close()
+	}
+	return !errors.Is(err, errNoSpeaker)
+}

@@ -58,6 +58,8 @@ import (
 
 // daemon holds what run opens, in the order in which it is opened.
 type daemon struct {
+	firewall savedFirewall
+
 	conf    conf.Config
 	log     *slog.Logger
 	signals <-chan os.Signal
@@ -313,7 +315,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		OCF:   ocf.Config{SbinDir: toolDir(), Env: []string{api.SocketEnv + "=" + d.socket()}},
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
-		IsProxy: d.networks.IsProxy,
+		IsProxy: d.networks.IsProxy, Manages: late.manages,
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,

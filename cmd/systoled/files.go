@@ -45,6 +45,11 @@ func (l *lateNode) linkPatience(resource string) time.Duration {
 	return 0
 }
 
+func (l *lateNode) manages(instance string) bool {
+	n := l.node.Load()
+	return n != nil && n.Manages(instance)
+}
+
 // dataLease is the node's lease and the ride-out after it.
 type dataLease struct{ late *lateNode }
 

@@ -90,3 +90,9 @@ func handledSince(c *cib.CIB, h command.History) bool {
 		return last.Exists() && last.Action() != resources.ActionMonitor && !last.StoppedByLease() && !last.Changed().Before(h.Last().Changed())
 	})
 }
+
+// Manages says whether the cluster may start and stop an instance on this node.
+func (n *Node) Manages(instance string) bool {
+	c := n.lastKnown()
+	return n.intake.configured.isManaged(c, instance) && !n.intake.configured.inMaintenance(c, n.intake.name)
+}

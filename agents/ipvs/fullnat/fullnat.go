@@ -10,8 +10,10 @@ package fullnat
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"systole/agents/ipvs/table"
 )
@@ -25,7 +27,7 @@ type Rule struct {
 	Local []netip.Addr
 }
 
-// Name is the comment of the rule for a service and a server, by which [Firewall.Read] knows it.
+// Name begins the comment of the rule for a service and a server, by which [Firewall.Read] knows it.
 func Name(service string, server netip.AddrPort) string { return service + " to " + server.String() }
 
 // Backend is the kernel interface that holds the rules.
@@ -94,7 +96,7 @@ func (f Firewall) Read() (names []string, err error) {
 // Names is what [Firewall.Read] returns after these rules were written.
 func Names(rules []Rule) (names []string) {
 	for _, s := range lay(rules) {
-		names = append(names, Name(s.service.String(), s.server))
+		names = append(names, s.comment())
 	}
 	slices.Sort(names)
 	return names
@@ -106,6 +108,17 @@ type step struct {
 	server  netip.AddrPort
 	source  netip.Addr // invalid: that of the device
 	every   int
+}
+
+// comment tells the step from one with another source, which a saved firewall may bring back. nft reads at most 128 characters.
+func (s step) comment() string {
+	return fmt.Sprintf("%s pool %08x", Name(s.service.String(), s.server), crc32.ChecksumIEEE(s.source.AsSlice()))
+}
+
+// Has says whether the comments from [Firewall.Read] include a rule for a service and a server.
+func Has(comments []string, service string, server netip.AddrPort) bool {
+	name := Name(service, server)
+	return slices.ContainsFunc(comments, func(comment string) bool { return strings.HasPrefix(comment+" ", name+" ") })
 }
 
 // lay makes a step for each local address of a rule; the last takes what the others have left. Each server has its

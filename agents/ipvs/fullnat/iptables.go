@@ -64,7 +64,7 @@ func arguments(s step) string {
 	if s.every > 1 {
 		text += fmt.Sprintf(" -m statistic --mode nth --every %d --packet 0", s.every)
 	}
-	text += ` -m comment --comment "` + Name(s.service.String(), s.server) + `"`
+	text += ` -m comment --comment "` + s.comment() + `"`
 	if !s.source.IsValid() {
 		return text + " -j MASQUERADE"
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"systole/agents/guard/ruleset"
 	"systole/agents/ipvs/table"
 )
 
@@ -18,14 +19,15 @@ import (
 // in four bytes, of which the kernel complains in its log, and cannot read the one byte that comes back.
 
 const (
-	chainName = "postrouting"
+	tablePrefix = "systole-fullnat-"
+	chainName   = "postrouting"
 	// priority is just before srcnat, so that a general masquerade of the machine does not take our connections.
 	priority = 99
 	// patience bounds one exchange with the kernel or with iptables.
 	patience = 10 * time.Second
 )
 
-func (f Firewall) tableName() string { return "systole-fullnat-" + f.Resource }
+func (f Firewall) tableName() string { return tablePrefix + ruleset.Escape(f.Resource) }
 
 // tryNftables makes a NAT chain and removes it in the same transaction.
 func tryNftables(f Firewall) error {
@@ -36,6 +38,8 @@ func tryNftables(f Firewall) error {
 func writeNftables(f Firewall, steps []step) error {
 	// Deleting a table that is not there would be an error.
 	batch := []request{f.table(unix.NFT_MSG_NEWTABLE), f.table(unix.NFT_MSG_DELTABLE)}
+	unescaped := tablePrefix + f.Resource // as release 1.0.0 named it
+	batch = append(batch, f.tableNamed(unescaped, unix.NFT_MSG_NEWTABLE), f.tableNamed(unescaped, unix.NFT_MSG_DELTABLE))
 	if len(steps) > 0 {
 		batch = append(batch, f.table(unix.NFT_MSG_NEWTABLE), f.chain())
 	}
@@ -94,8 +98,10 @@ func (r request) message() (netlink.Message, error) {
 	}, err
 }
 
-func (f Firewall) table(verb int) request {
-	return request{f.Family, verb, 0, func(ae *netlink.AttributeEncoder) { ae.String(unix.NFTA_TABLE_NAME, f.tableName()) }}
+func (f Firewall) table(verb int) request { return f.tableNamed(f.tableName(), verb) }
+
+func (f Firewall) tableNamed(name string, verb int) request {
+	return request{f.Family, verb, 0, func(ae *netlink.AttributeEncoder) { ae.String(unix.NFTA_TABLE_NAME, name) }}
 }
 
 func (f Firewall) chain() request {
@@ -115,7 +121,7 @@ func (f Firewall) rule(s step) request {
 	return request{f.Family, unix.NFT_MSG_NEWRULE, netlink.Create | netlink.Append, func(ae *netlink.AttributeEncoder) {
 		ae.String(unix.NFTA_RULE_TABLE, f.tableName())
 		ae.String(unix.NFTA_RULE_CHAIN, chainName)
-		ae.Bytes(unix.NFTA_RULE_USERDATA, userdata.AppendString(nil, userdata.TypeComment, Name(s.service.String(), s.server)))
+		ae.Bytes(unix.NFTA_RULE_USERDATA, userdata.AppendString(nil, userdata.TypeComment, s.comment()))
 		ae.Nested(unix.NFTA_RULE_EXPRESSIONS, func(ae *netlink.AttributeEncoder) error {
 			for _, e := range expressions(s) {
 				if ct, ok := e.(*expr.Ct); ok {
@@ -156,8 +162,9 @@ func expressions(s step) (all []expr.Any) {
 		is(&expr.Ct{Register: 1, Key: expr.CtKeyDST}, s.service.Addr.Addr().AsSlice())
 	}
 	if s.service.Addr.Port() != 0 {
-		is(&expr.Ct{Register: 1, Key: expr.CtKeyPROTODST}, port(s.service.Addr.Port()))
 		is(&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}, port(s.server.Port()))
+		// Only after "tcp dport" does nft know the type of this port when it reads a saved rule.
+		is(&expr.Ct{Register: 1, Key: expr.CtKeyPROTODST}, port(s.service.Addr.Port()))
 	}
 	if s.every > 1 {
 		is(&expr.Numgen{Register: 1, Modulus: uint32(s.every), Type: unix.NFT_NG_INCREMENTAL}, make([]byte, 4))

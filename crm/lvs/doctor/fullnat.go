@@ -64,7 +64,7 @@ func (f *Facts) lookAtFullNAT(ctx context.Context) error {
 func translationOf(s Service, said director.Virtual, rules []string) *FullNAT {
 	n := &FullNAT{Local: said.FullNAT.Local}
 	for _, r := range s.Servers {
-		ruled := slices.Contains(rules, fullnat.Name(s.Service, r.Addr))
+		ruled := fullnat.Has(rules, s.Service, r.Addr)
 		meant := slices.ContainsFunc(said.Servers, func(o director.Server) bool {
 			return o.Server == r.Addr.String() && o.Forward == table.FullNAT.String()
 		})

@@ -1,0 +1,135 @@
+package guard
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/guard/ruleset"
+	"systole/agents/internal/addrs"
+	"systole/agents/internal/links"
+)
+
+// This file reads tables back, and tells those of the previous daemon from those of a saved firewall.
+
+// stamp says in the comment of a table's first rule who has written it. The tables of release 1.0.0 have the zero stamp.
+type stamp struct{ boot, daemon string }
+
+const stampFormat = "do not save this table: boot %s daemon %s"
+
+func newStamp(runDir string) stamp {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, all boots look alike
+	return stamp{boot: fmt.Sprintf("%.4x", sha256.Sum256(boot)), daemon: fmt.Sprintf("%.4x", sha256.Sum256([]byte(runDir)))}
+}
+
+func (s stamp) String() string { return fmt.Sprintf(stampFormat, s.boot, s.daemon) }
+
+func (n *nft) stampOf(t *nftables.Table) (s stamp) {
+	for _, comment := range n.comments(t, chainOut) {
+		if _, err := fmt.Sscanf(comment, stampFormat, &s.boot, &s.daemon); err == nil {
+			return s
+		}
+	}
+	return stamp{}
+}
+
+// tables returns our tables by name, without those of another daemon on this machine.
+func (n *nft) tables() (map[string]*nftables.Table, error) {
+	all, err := n.conn.ListTablesOfFamily(nftables.TableFamilyNetdev)
+	ours := map[string]*nftables.Table{}
+	for _, t := range all {
+		if strings.HasPrefix(t.Name, tablePrefix) && !n.isNeighbours(t) {
+			ours[t.Name] = t
+		}
+	}
+	return ours, err
+}
+
+func (n *nft) isNeighbours(t *nftables.Table) bool {
+	s := n.stampOf(t)
+	return s.boot == n.stamp.boot && s.daemon != n.stamp.daemon
+}
+
+func deviceOf(t *nftables.Table) string {
+	return ruleset.Unescape(strings.TrimPrefix(t.Name, tablePrefix))
+}
+
+// exists is false only if the device is known to be missing.
+func exists(device string) bool {
+	_, err := links.Find(device)
+	return !errors.Is(err, links.ErrUnusable)
+}
+
+// elements returns the contents of some sets of a table. A missing set is empty.
+func (n *nft) elements(t *nftables.Table, names ...string) (map[Address]nftables.SetElement, error) {
+	all := map[Address]nftables.SetElement{}
+	for _, name := range names {
+		elements, err := n.conn.GetSetElements(&nftables.Set{Table: t, Name: name})
+		if err != nil && !errors.Is(err, syscall.ENOENT) {
+			return nil, err
+		}
+		for _, e := range elements {
+			if ip, ok := netip.AddrFromSlice(e.Key); ok {
+				all[Address{deviceOf(t), ip}] = e
+			}
+		}
+	}
+	return all, nil
+}
+
+// protected adopts the addresses in our tables.
+func (n *nft) protected() (as []Address, err error) {
+	tables, err := n.tables()
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range tables {
+		guarded, err := n.elements(t, setGuarded4, setGuarded6)
+		if err != nil {
+			return nil, err
+		}
+		boot := n.stampOf(t).boot
+		saved := boot != "" && boot != n.stamp.boot
+		for a, e := range guarded {
+			if e.Timeout != 0 {
+				n.lingering[a] = boottime() + min(e.Expires, linger)
+				continue
+			}
+			n.addrs[a] = true
+			as = append(as, a)
+			if saved {
+				n.doubtful[a] = boottime() + linger
+			}
+		}
+	}
+	present, err := configured()
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range as {
+		if !present[a.Addr] {
+			n.doubtful[a] = boottime() + linger
+		}
+	}
+	return as, nil
+}
+
+// configured returns the addresses of all devices except lo, where nothing is guarded.
+func configured() (map[netip.Addr]bool, error) {
+	const loopbackIndex = 1
+	all, err := addrs.Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	present := map[netip.Addr]bool{}
+	for _, a := range all {
+		if ip, ok := netip.AddrFromSlice(a.IP); ok && a.LinkIndex != loopbackIndex {
+			present[ip.Unmap()] = true
+		}
+	}
+	return present, err
+}

@@ -1,0 +1,167 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"systole/agents/internal/frame"
+	"systole/agents/internal/nstest"
+)
+
+func mustOpen(t *testing.T) *nft {
+	t.Helper()
+	n, err := openNftables()
+	if err != nil {
+		t.Skip("needs the netdev family of nf_tables: ", err)
+	}
+	n.stamp = newStamp("")
+	return n
+}
+
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func runNft(t *testing.T, script string) string {
+	t.Helper()
+	if _, err := exec.LookPath("nft"); err != nil {
+		t.Skip("needs the package nftables")
+	}
+	cmd := exec.Command("nft", "-f", "-")
+	cmd.Stdin = strings.NewReader(script)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("nft: %v\n%s", err, out)
+	}
+	return string(out)
+}
+
+func TestSavedFirewall(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	n := mustOpen(t)
+	must(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "lan+1"}, PeerName: "lan2"}))
+	freed := Address{w.Near, netipMust(vip4)}
+	released := Address{"lan+1", netipMust(vip6)}
+	must(t, n.protect(freed), n.protect(released), n.renew(365*24*time.Hour))
+	saved := runNft(t, "list ruleset")
+	must(t, n.free(freed), n.release(released))
+	clear(n.lingering)
+	n.lingering[released] = boottime() + time.Hour
+	silent := map[Address]bool{freed: false, released: true}
+	for i := range rulesAtOnce + 2 {
+		later := Address{w.Near, netipMust(fmt.Sprint("2001:db8::1:", i))}
+		must(t, n.protect(later))
+		silent[later] = true
+	}
+	var v View
+	for _, script := range []string{"flush ruleset\n" + saved, saved, "add table netdev " + table(w.Near).Name + " { flags dormant; }"} {
+		runNft(t, script)
+		for _, want := range []bool{true, false} {
+			if mended, err := n.mend(); err != nil || mended != want {
+				t.Errorf("%.20q: mended %t, want %t: %v", script, mended, want, err)
+			}
+		}
+		for a, want := range silent {
+			if v.Silenced(a) != want {
+				t.Errorf("%.20q: silence of %v should be %t", script, a, want)
+			}
+		}
+	}
+}
+
+func TestAdvertisementFromAnotherSource(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	n := mustOpen(t)
+	must(t, n.protect(Address{w.Near, netipMust(vip6)}))
+	link, err := netlink.LinkByName(w.Near)
+	must(t, err)
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW, 0)
+	must(t, err)
+	defer unix.Close(fd)
+	advertisement := frame.Detect(w.NearHW, netipMust(vip6))
+	advertisement.Advertise = true
+	advertisement.From = netipMust("2001:db8::1")
+	check := func() {
+		t.Helper()
+		for _, remaining := range []time.Duration{time.Hour, 0} {
+			must(t, n.renew(remaining))
+			err := unix.Sendto(fd, advertisement.Marshal(), 0, &unix.SockaddrLinklayer{Ifindex: link.Attrs().Index})
+			if (err == nil) != (remaining > 0) {
+				t.Errorf("sending with a lease of %v: %v", remaining, err)
+			}
+		}
+	}
+	check()
+	runNft(t, "flush ruleset\n"+runNft(t, "list ruleset"))
+	check()
+}
+
+func TestWhatANewDaemonKeeps(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	w := nstest.NewWire(t)
+	addVIP(t, w, vip4)
+	var v View
+	for _, c := range []struct {
+		name, addr string
+		stamp      stamp
+		kept       bool
+	}{
+		{"this boot", vip4, newStamp(""), true},
+		{"release 1.0.0", vip4, stamp{}, true},
+		{"an earlier boot", vip4, stamp{"0", "0"}, false},
+		{"an address that is gone", vip6, newStamp(""), false},
+		{"another daemon", vip6, newStamp("/run/other"), true},
+	} {
+		a := Address{w.Near, netipMust(c.addr)}
+		previous := mustOpen(t)
+		previous.stamp = c.stamp
+		must(t, previous.protect(a))
+		n := mustOpen(t)
+		_, err := n.protected()
+		must(t, err)
+		for a := range n.doubtful {
+			n.doubtful[a] = 0
+		}
+		if _, err := n.mend(); err != nil || v.Silenced(a) != c.kept {
+			t.Errorf("%s: guarded should be %t: %v", c.name, c.kept, err)
+		}
+	}
+}
+
+func TestOnlyForeignCommitsAreSignalled(t *testing.T) {
+	if !nstest.Isolated(t) {
+		return
+	}
+	n := mustOpen(t)
+	must(t, n.protect(Address{anyDevice, netipMust(vip4)}))
+	committed := make(chan struct{}, 10)
+	stop, err := n.watchCommits(committed)
+	must(t, err, n.renew(time.Hour), n.renew(time.Hour), n.deleteTable(table(anyDevice)))
+	select {
+	case <-committed:
+	case <-time.After(patience):
+		t.Error("the deletion was not signalled")
+	}
+	stop()
+	if len(committed) > 0 {
+		t.Error("a renewal was signalled")
+	}
+}

@@ -1,0 +1,111 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+// This file puts back addresses and routes that another program, usually the network manager, has removed. That happens within
+// a recurring monitor, so never beside a stop, and only to a resource that this process has seen running ever since its last result.
+
+// restorable is a native agent whose resources are only settings of the kernel's network stack.
+type restorable interface {
+	// Restorer notes how a running resource is set up, and returns a function that sets it up again, or nil if it cannot.
+	// That function is repeated until it succeeds or returns a [retry.Final] error.
+	Restorer(op resources.Op) func(context.Context) error
+}
+
+const (
+	// A resource that is removed more than mostRemovals times within removalWindow has failed: the other program insists.
+	mostRemovals  = 10
+	removalWindow = time.Minute
+	// restoreWithin leaves a network manager the time to get the device's own address back by DHCP.
+	restoreWithin = 5 * time.Second
+	restorePause  = 20 * time.Millisecond
+)
+
+// restorer knows the resources that may be put back.
+type restorer struct {
+	cfg  Config
+	held sync.Map // *holding by instance
+}
+
+// holding belongs to the current operation of its resource.
+type holding struct {
+	restore  func(context.Context) error
+	removals []time.Time
+}
+
+func instance(op resources.Op) string { return cmp.Or(op.Instance, op.Resource) }
+
+// restoring is an agent whose monitors put back what was removed.
+type restoring struct {
+	resources.Agent
+	*restorer
+}
+
+// Execute runs one operation.
+func (r restoring) Execute(ctx context.Context, op resources.Op) resources.Result {
+	res := r.Agent.Execute(ctx, op)
+	agent, ok := r.Agent.(restorable)
+	if !ok || r.cfg.Manages == nil {
+		return res
+	}
+	held, known := r.held.Load(instance(op))
+	expected := op.Action == resources.ActionMonitor && !op.IsProbe() && !strings.EqualFold(op.Meta["role"], "Stopped")
+	missing := res.Status == resources.StatusDone && res.Failed(op)
+	if known && expected && missing {
+		res = r.putBack(ctx, op, held.(*holding), res)
+	}
+	running := !res.Failed(op) && res.Code != resources.NotRunning
+	switch {
+	case !running || op.Action == resources.ActionStop:
+		r.held.Delete(instance(op))
+	case op.Action == resources.ActionStart || expected && !known:
+		restore := agent.Restorer(op)
+		if restore != nil {
+			r.held.Store(instance(op), &holding{restore: restore})
+		}
+	}
+	return res
+}
+
+// putBack restores a resource, and returns the result that its monitor has in the end.
+func (r restoring) putBack(ctx context.Context, op resources.Op, h *holding, failure resources.Result) resources.Result {
+	h.removals = slices.DeleteFunc(h.removals, func(at time.Time) bool { return time.Since(at) > removalWindow })
+	h.removals = append(h.removals, time.Now())
+	if len(h.removals) > mostRemovals {
+		failure.Reason += fmt.Sprintf("; this has happened %d times within a minute, so check the network manager's settings", len(h.removals))
+		return failure
+	}
+	limited, cancel := context.WithTimeout(ctx, min(restoreWithin, cmp.Or(op.Timeout, resources.DefaultTimeout)/2))
+	defer cancel()
+	err := retry.Until(limited, restorePause, func(ctx context.Context) error {
+		if !r.cfg.Manages(instance(op)) {
+			return retry.Final(errors.New("the resource is not managed"))
+		}
+		if r.cfg.Lease != nil && r.cfg.Lease.Remaining() <= 0 {
+			return errors.New("the node lease has expired")
+		}
+		return h.restore(ctx)
+	})
+	if err != nil {
+		r.cfg.Log.Info("a lost network setting was not restored", "rsc", op.Resource, "reason", failure.Reason, "err", err)
+		return failure
+	}
+	r.cfg.Log.Warn("restored a network setting that another program, probably the network manager, had removed", "rsc", op.Resource, "reason", failure.Reason)
+	res := r.Agent.Execute(ctx, op)
+	if res.Code == resources.NotRunning { // a network manager may clean up more than once
+		return r.putBack(ctx, op, h, res)
+	}
+	return res
+}

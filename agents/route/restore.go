@@ -1,0 +1,69 @@
+package route
+
+import (
+	"context"
+	"syscall"
+
+	"github.com/vishvananda/netlink"
+
+	"systole/agents/internal/links"
+	"systole/agents/internal/retry"
+	"systole/resources"
+)
+
+// This file puts back a route or a source address that another program has removed.
+
+// Restorer returns a function that adds a running route again.
+func (Route) Restorer(op resources.Op) func(context.Context) error {
+	r, err := readRoute(op.Params)
+	if err != nil || r.skip {
+		return nil
+	}
+	mine, _, _ := r.find()
+	if mine == nil {
+		return nil
+	}
+	return whileUp(mine.LinkIndex, r.start)
+}
+
+// Restorer returns a function that sets the source address again.
+func (Source) Restorer(op resources.Op) func(context.Context) error {
+	s, err := readSource(op.Params)
+	if err != nil {
+		return nil
+	}
+	f, err := s.find()
+	if err != nil || len(f.routes) == 0 {
+		return nil
+	}
+	return whileUp(f.routes[0].LinkIndex, s.start)
+}
+
+// whileUp tries a start, which may have to wait for an address. A device that is down must not delay the failover.
+func whileUp(device int, start func() error) func(context.Context) error {
+	return func(context.Context) error {
+		link, err := netlink.LinkByIndex(device)
+		if err == nil {
+			err = links.Up(link)
+		}
+		if err != nil {
+			return retry.Final(err)
+		}
+		return start()
+	}
+}
+
+// Watch notices that a route has lost the source address.
+func (Source) Watch(ctx context.Context, op resources.Op) bool {
+	s, err := readSource(op.Params)
+	if err != nil {
+		<-ctx.Done()
+		return false
+	}
+	lost := func() bool { return s.monitor() != nil }
+	concerns := func(m syscall.NetlinkMessage) bool {
+		samePrefixLength := len(m.Data) > 1 && int(m.Data[1]) == s.to.Bits()
+		return samePrefixLength || m.Header.Type == syscall.RTM_DELADDR
+	}
+	return links.Await(ctx, lost, concerns, links.Addresses4, links.Addresses6, links.Routes4, links.Routes6)
+}
