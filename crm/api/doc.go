@@ -20,6 +20,7 @@ const (
 const (
 	PathCIB            = "/v1/cib"           // GET ?local=&status=: CIBReply. POST Proposal: ProposeReply
 	PathStatus         = "/v1/status"        // GET: Status
+	PathFailover       = "/v1/failover"      // GET ?plain=: forecast.Forecast
 	PathProblems       = "/v1/problems"      // GET: []problem.Problem, the worst first
 	PathWatch          = "/v1/watch"         // GET ?after=INDEX: JSON lines of Event
 	PathSettle         = "/v1/settle"        // GET ?timeout=DURATION: Settled

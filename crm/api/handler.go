@@ -78,6 +78,9 @@ func (h Handler) Routes() http.Handler {
 		return b.FenceDevices(r.Context(), r.FormValue("target"))
 	})
 	answer("GET "+PathDirectors, func(r *http.Request) (any, error) { return b.Directors(r.Context()) })
+	answer("GET "+PathFailover, func(r *http.Request) (any, error) {
+		return failover(r.Context(), b, r.URL.Query().Get("plain") == "true")
+	})
 	answer("GET "+PathProblems, func(r *http.Request) (any, error) { return b.Problems(r.Context()) })
 	answer("GET "+PathTiming, func(r *http.Request) (any, error) { return b.Timing(r.Context()) })
 	answer("GET "+PathHistory, func(r *http.Request) (any, error) { return b.History(r.Context()) })

@@ -20,13 +20,7 @@ const silencedReason = "the node's lease has expired, so the resource is no long
 // the whole give-up bound has passed.
 func (c *Controller) writeSilence() {
 	for _, name := range command.NodeNames(c.cib) {
-		var ids []string
-		switch life := c.lifeOf(name); {
-		case life == lapsed:
-			ids = c.quickOn(c.record(name))
-		case life == silenced && !c.fencing():
-			ids = silencedOn(c.record(name))
-		}
+		ids := c.releasedOn(name)
 		if len(ids) == 0 || slices.ContainsFunc(underWay[Silenced](c), func(s Silenced) bool { return s.Node == name }) {
 			continue
 		}
@@ -40,6 +34,18 @@ func (c *Controller) writeSilence() {
 			}
 		})
 	}
+}
+
+// releasedOn lists the resources of a silent node that may be recorded as stopped now.
+func (c *Controller) releasedOn(name string) []string {
+	var ids []string
+	switch life := c.lifeOf(name); {
+	case life == lapsed:
+		ids = c.quickOn(c.record(name))
+	case life == silenced && !c.fencing():
+		ids = silencedOn(c.record(name))
+	}
+	return ids
 }
 
 // silencedOn lists the resources of a lost node that the end of its lease has silenced, and that are not

@@ -30,7 +30,7 @@ func PairDelay(v *effective.View, from, target string) (sum time.Duration) {
 			used = slices.ContainsFunc(s.Levels, func(l Level) bool { return slices.Contains(l.Devices, d.ID) })
 		}
 		if used && len(d.Nodes) > 0 {
-			sum += d.Delay(target, Share(from, target)) + interval(d.Params["delay"]) // the agent's own
+			sum += d.wait(target, Share(from, target))
 		}
 	}
 	return sum

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"systole/crm/display"
+	"systole/crm/forecast"
 	"systole/crm/pair"
 	"systole/crm/problem"
 	"systole/crm/status"
@@ -37,6 +38,8 @@ type Facts struct {
 	Starting bool
 	// RidingOut says that the node's lease has ended, but not its ride-out.
 	RidingOut bool
+	// Forecast says which services would not fail over.
+	Forecast forecast.Forecast
 }
 
 // Find returns the problems, the worst first. A node that is not part of a majority has only that problem, because all else
@@ -57,6 +60,7 @@ func Find(f Facts) []problem.Problem {
 		c.failures()
 		c.degraded()
 		c.holds()
+		c.failover()
 	}
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found

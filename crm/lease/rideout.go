@@ -25,6 +25,11 @@ type Reprieve struct {
 	Quick Primitives
 }
 
+// Record is the reprieve as a node promises it.
+func (r Reprieve) Record() RideOut {
+	return RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}
+}
+
 // stricter returns a reprieve that keeps two promises at once.
 func (r Reprieve) stricter(other Reprieve) Reprieve {
 	return Reprieve{min(r.Span, other.Span), r.Quick.Union(other.Quick)}
@@ -78,7 +83,7 @@ func (n *NodeLease) Request(r Reprieve) (changed bool) {
 	if n.request.record.Supported && n.request.Reprieve == r {
 		return false
 	}
-	n.request = request{r, RideOut{Supported: true, Span: r.Span, Quick: r.Quick.Digest()}, n.seq + 1}
+	n.request = request{r, r.Record(), n.seq + 1}
 	n.reprieve = n.reprieve.stricter(r)
 	return true
 }

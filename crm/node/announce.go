@@ -46,11 +46,11 @@ func (l *lookout) watch() watch {
 
 // verdict is the outcome of judging the cluster once.
 type verdict struct {
-	found []problem.Problem
-	of    *cib.CIB
-	plan  *controller.Snapshot
-	at    time.Time
-	took  time.Duration
+	judgement
+	of   *cib.CIB
+	plan *controller.Snapshot
+	at   time.Time
+	took time.Duration
 }
 
 // run announces problems until ctx is done.
@@ -116,6 +116,9 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	s := l.view.store.Snapshot()
 	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
 	holds := judgeEvery
+	if last.outdated {
+		holds = forecastEvery
+	}
 	if slices.ContainsFunc(last.found, func(p problem.Problem) bool {
 		return p.Severity == problem.Critical && p.Handling != problem.NeedsPerson
 	}) {
@@ -124,7 +127,7 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	if w == following || age < min(restFactor*last.took, longestRest) || w == leading && v.of == last.of && v.plan == last.plan && age < holds {
 		return last
 	}
-	v.found = l.judge(l.view.sight.of(s))
+	v.judgement = l.judge(l.view.sight.of(s), forecastEvery)
 	v.took = time.Since(v.at)
 	return v
 }

@@ -13,6 +13,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/division"
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/options"
@@ -233,7 +234,7 @@ func (h *heart) learn() {
 
 // promise sets what the next beats say about this node's behaviour when its lease ends.
 func (h *heart) promise() {
-	policy := endPolicy(h.options, h.handsOff)
+	policy := division.EndPolicy(h.options, h.handsOff)
 	if h.regime().KeepsRunning {
 		policy = lease.PolicyIgnore
 	}

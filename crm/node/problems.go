@@ -13,6 +13,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cib"
 	"systole/crm/command"
+	"systole/crm/forecast"
 	"systole/crm/health"
 	"systole/crm/problem"
 	"systole/crm/status"
@@ -31,6 +32,8 @@ type lookout struct {
 	teller  *alerts.Teller // nil without alerts
 	peers   caller
 
+	forecaster forecaster
+
 	mu      sync.Mutex // for the rest; never held while the cluster is judged or asked
 	book    problem.Book
 	silent  []string // the voters that did not answer when they were last asked; nil with quorum
@@ -39,7 +42,7 @@ type lookout struct {
 
 // Problems implements api.Backend.
 func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
-	return l.shown(append(l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx))), l.own()...)), nil
+	return l.shown(append(l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found, l.own()...)), nil
 }
 
 // shown completes what this node has found with what was announced.
@@ -53,11 +56,18 @@ func (l *lookout) shown(found []problem.Problem) []problem.Problem {
 	})
 }
 
+// judgement is what follows from one CIB.
+type judgement struct {
+	found    []problem.Problem
+	forecast forecast.Forecast
+	outdated bool // the forecast is that of an earlier CIB
+}
+
 // judge finds the problems in a CIB. That runs the scheduler, whose panic must not end the daemon.
-func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
+func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	defer func() {
 		if mistake := recover(); mistake != nil {
-			found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", mistake))
+			j.found = l.fault("scheduler", "The state of the cluster cannot be determined", fmt.Sprintf("This is a bug in Systole; please report it. Details: %v.", mistake))
 		}
 	}()
 	v := l.view
@@ -70,12 +80,14 @@ func (l *lookout) judge(c *cib.CIB) (found []problem.Problem) {
 		f.Pair = &r.Report
 	}
 	f.Status = status.Unpack(c.Root(), f.Now)
-	found = health.Find(f)
+	j.forecast, j.outdated = l.forecaster.get(forecast.Facts{Status: f.Status, Timing: v.timing, Voters: v.store.Voters(), Pair: f.Pair}, forecastAge)
+	f.Forecast = j.forecast
+	j.found = health.Find(f)
 	if w := v.unmanaged.warnings(); w != nil {
-		found = append(found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
+		j.found = append(j.found, problem.Problem{Kind: problem.Down, Subject: "unmanaged resources", Severity: problem.Warning, Handling: problem.NeedsPerson,
 			Summary: "Unmanaged resources were stopped", Cause: strings.Join(w, " ")})
 	}
-	return found
+	return j
 }
 
 // own are the problems that only this node sees.
@@ -85,7 +97,7 @@ func (l *lookout) own() []problem.Problem {
 		l.fault("disk", "The disk on node "+v.name+" is full or hung", v.store.DiskWarnings()...),
 		l.fault("discarded", "Node "+v.name+" has discarded configuration changes", v.discarded()...))
 	if r := v.regime(); r.Paired {
-		all = append(all, l.fault("tie-breaker", "Node "+v.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
+		all = append(all, l.fault(forecast.TieBreakerSubject, "Node "+v.name+" has no usable tie-breaker", r.Report.Warnings()...)...)
 	}
 	if v.store.DC().Active { // the peer knows the same
 		all = append(all, l.fault("new node", "A new node cannot join the cluster", v.vetting.warnings()...)...)

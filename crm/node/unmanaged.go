@@ -6,8 +6,6 @@ import (
 
 	"systole/crm/cib"
 	"systole/crm/command"
-	"systole/crm/lease"
-	"systole/crm/options"
 	"systole/crm/right"
 	"systole/resources"
 	"systole/resources/executor"
@@ -15,19 +13,6 @@ import (
 
 // This file keeps the end of a lease from stopping resources that nobody would start again, and says so where it has stopped
 // them anyway. See "Unmanaged resources" in crm/right/DESIGN.md.
-
-// endPolicy is what a node must do when its lease ends. The option no-quorum-policy says it, unless the node has nothing that
-// the cluster would start again: in maintenance of the cluster, and when all that runs there is unmanaged.
-func endPolicy(o options.Options, onlyUnmanaged bool) lease.Policy {
-	p, _ := lease.ParsePolicy(o.NoQuorumPolicy())
-	switch {
-	case o.Maintenance():
-		return lease.PolicyIgnore
-	case onlyUnmanaged && (p == lease.PolicyStop || p == lease.PolicyDemote):
-		return lease.PolicyFreeze
-	}
-	return p
-}
 
 // unmanaged knows which resources on this node the cluster leaves alone.
 type unmanaged struct {

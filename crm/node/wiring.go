@@ -11,6 +11,7 @@ import (
 	"systole/crm/cib"
 	"systole/crm/command"
 	"systole/crm/controller"
+	"systole/crm/division"
 	"systole/crm/events"
 	"systole/crm/lease"
 	"systole/crm/partner"
@@ -64,7 +65,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	kept.Held = marks.Armed && kept.Policy == lease.PolicyStop // an armed machine has promised ignore
-	n.right = right.New(cfg.right(), n.incarnation, endPolicy(optionsOf(n.cib()), false), kept)
+	n.right = right.New(cfg.right(), n.incarnation, division.EndPolicy(optionsOf(n.cib()), false), kept)
 	if t := n.alerts; t != nil {
 		t.Node, t.Cluster, t.Deliver, t.Log = cfg.Name, cfg.Cluster, cfg.Alerts, cfg.Log
 		t.Began = func(c *cib.CIB) bool { return command.RecordOf(c, cfg.Name).Incarnation == n.incarnation }

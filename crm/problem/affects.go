@@ -30,5 +30,6 @@ func (k Kind) Label() string {
 	return map[Kind]string{
 		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "unavailable",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
+		NoFailover: "no failover",
 	}[k]
 }

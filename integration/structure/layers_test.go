@@ -12,7 +12,7 @@ import (
 var core = []string{
 	"exit", "score", "isotime", "cib", "command", "model", "rules", "effective", "status", "scheduler", "audit",
 	"options", "acl", "redact", "harm", "bounds", "transition", "controller", "simulate", "clitext", "display", "lease", "explain", "analyze", "recheck", "quorum", "pair", "problem", "health", "lockspace",
-	"readiness", "division",
+	"readiness", "division", "forecast",
 }
 
 // shell has the packages of the CRM that use goroutines, sockets and files.

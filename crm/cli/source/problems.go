@@ -25,5 +25,9 @@ func (s *Source) Problems(ctx context.Context) ([]problem.Problem, error) {
 		return nil, err
 	}
 	now := time.Now()
-	return health.Find(health.Facts{Status: status.Unpack(c.Root(), now), Now: now}), nil
+	f := health.Facts{Status: status.Unpack(c.Root(), now), Now: now}
+	if s.client == nil {
+		f.Forecast = forecastOf(f.Status)
+	}
+	return health.Find(f), nil
 }

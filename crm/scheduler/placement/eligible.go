@@ -51,7 +51,7 @@ func (e Eligibility) narrow(n status.NodeID) (changed bool) {
 	for _, b := range e.Bonds {
 		sameNode := b.Attribute == "" || b.Attribute == "#uname"
 		binding := sameNode && b.Score >= infinity && b.DependentRole == status.RoleUnknown
-		if binding && e.Allows(b.Dependent, n) && !e.allowsAs(b.Primary, b.PrimaryRole, n) {
+		if binding && e.Allows(b.Dependent, n) && !e.AllowsAs(b.Primary, b.PrimaryRole, n) {
 			e.run.tables[b.Dependent][n] = banned
 			changed = true
 		}
@@ -59,7 +59,8 @@ func (e Eligibility) narrow(n status.NodeID) (changed bool) {
 	return changed
 }
 
-func (e Eligibility) allowsAs(r status.ResID, role status.Role, n status.NodeID) bool {
+// AllowsAs is Allows for a resource in a role.
+func (e Eligibility) AllowsAs(r status.ResID, role status.Role, n status.NodeID) bool {
 	forbids := func(w Wish) bool { return w.Resource == r && w.Node == n && w.Score <= banned }
 	if role == status.RolePromoted && slices.ContainsFunc(e.run.promotedWishes, forbids) {
 		return false

@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"systole/crm/acl"
+	"systole/crm/forecast"
+)
+
+// This file serves the failover forecast.
+
+// Failover returns what would happen to each service if its node failed now. plain leaves out the open problems, for a caller
+// that has its own list. A daemon of an earlier release answers with CodeSoftware.
+func (c *Client) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+	return get[forecast.Forecast](ctx, c, PathFailover+"?plain="+strconv.FormatBool(plain))
+}
+
+// Forecaster is a [Backend] that makes forecasts.
+type Forecaster interface {
+	Failover(ctx context.Context, plain bool) (forecast.Forecast, error)
+}
+
+func failover(ctx context.Context, b Backend, plain bool) (forecast.Forecast, error) {
+	f, ok := b.(Forecaster)
+	if !ok {
+		return forecast.Forecast{}, &Error{Code: CodeSoftware, Message: "this daemon makes no failover forecast"}
+	}
+	return f.Failover(ctx, plain)
+}
+
+// Failover implements Forecaster. A user sees the services whose forecast names nothing that the access lists hide.
+func (l limited) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+	whole := func() (forecast.Forecast, error) { return failover(ctx, l.Backend, plain) }
+	return within(ctx, l, nil, whole, func(s *acl.Sight, f forecast.Forecast) (forecast.Forecast, error) {
+		hidden := hiddenResources(s)
+		secret := func(name string) bool { return hidden[name] || s.Blot(name) != name }
+		var seen forecast.Forecast
+		for _, v := range f.Services {
+			v.Fencing = slices.DeleteFunc(slices.Clone(v.Fencing), func(w forecast.Way) bool {
+				return slices.ContainsFunc(w.Devices, func(d forecast.Device) bool { return secret(d.ID) || slices.ContainsFunc(d.Nodes, secret) })
+			})
+			names := slices.Concat([]string{v.Name, v.Node, v.To, v.Cause.Subject, v.Cause.Node}, v.Resources, v.Needs)
+			if !slices.ContainsFunc(names, secret) {
+				seen.Services = append(seen.Services, v)
+			}
+		}
+		return seen, nil
+	})
+}

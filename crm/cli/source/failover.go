@@ -1,0 +1,33 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"systole/crm/api"
+	"systole/crm/fencing"
+	"systole/crm/forecast"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// Failover returns the forecast, given the open problems. It is empty for a daemon of an earlier release, which goes by other rules.
+func (s *Source) Failover(ctx context.Context, open []problem.Problem) (forecast.Forecast, error) {
+	if s.client != nil {
+		f, err := s.client.Failover(ctx, true)
+		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.CodeSoftware {
+			return forecast.Forecast{}, nil
+		}
+		return f.Given(open), Coded(err)
+	}
+	c, err := s.ReadLocal(ctx)
+	if err != nil {
+		return forecast.Forecast{}, err
+	}
+	return forecastOf(status.Unpack(c.Root(), time.Now())).Given(open), nil
+}
+
+func forecastOf(s *status.Status) forecast.Forecast {
+	return forecast.Make(forecast.Facts{Status: s, Devices: fencing.Ways})
+}

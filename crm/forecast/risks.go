@@ -1,0 +1,67 @@
+package forecast
+
+import (
+	"cmp"
+	"slices"
+
+	"systole/crm/problem"
+)
+
+// This file takes in the open problems. That is cheap, so it is done for each answer.
+
+// TieBreakerSubject is the subject of the problem of a node that has no usable tie-breaker.
+const TieBreakerSubject = "tie-breaker"
+
+// Given returns the forecast with the risks that follow from the open problems.
+func (f Forecast) Given(open []problem.Problem) Forecast {
+	f.Services = slices.Clone(f.Services)
+	for i := range f.Services {
+		s := &f.Services[i]
+		if s.Verdict != Ready && s.Verdict != Manual {
+			continue
+		}
+		risk := s.fencingRisk(open)
+		for _, p := range open {
+			risk = cmp.Or(risk, s.risk(p))
+		}
+		s.Cause = cmp.Or(risk, s.Cause)
+		s.Verdict = s.Cause.Reason.Verdict()
+	}
+	return f
+}
+
+// risk is what a problem means for the failover of a service; zero if nothing.
+func (s Service) risk(p problem.Problem) Cause {
+	concerned := p.Subject == s.Name || slices.Contains(s.Resources, p.Subject) || slices.Contains(s.Needs, p.Subject)
+	onTarget := slices.Contains(p.Nodes, s.To)
+	switch {
+	case p.Kind == problem.NotReady && concerned && onTarget:
+		return Cause{Reason: NotReady, Subject: p.Subject, Node: s.To}
+	case p.Kind == problem.Files && concerned && onTarget:
+		return Cause{Reason: FilesDiffer, Subject: p.Subject}
+	case p.Kind == problem.Degraded && concerned:
+		return Cause{Reason: Degraded, Subject: p.Subject}
+	case p.Kind == problem.Machine && p.Subject == TieBreakerSubject && s.Verdict == Ready:
+		return Cause{Reason: TieBreaker, Node: p.SeenBy}
+	case p.Kind == problem.Machine && (p.Subject == s.To || (p.Subject == "disk" && onTarget)):
+		return Cause{Reason: NodeTrouble, Node: s.To}
+	case p.Kind == problem.Unfenced:
+		return Cause{Reason: NodeTrouble, Node: p.Subject}
+	}
+	return Cause{}
+}
+
+// fencingRisk is zero if there is a way to fence whose devices pass their checks. Any of a device's nodes may be the one that runs it.
+func (s Service) fencingRisk(open []problem.Problem) (risk Cause) {
+	for _, w := range s.Fencing {
+		i := slices.IndexFunc(open, func(p problem.Problem) bool {
+			uses := func(d Device) bool { return d.ID == p.Subject && slices.Contains(d.Nodes, p.SeenBy) }
+			return p.Kind == problem.NotReady && slices.ContainsFunc(w.Devices, uses)
+		})
+		if i < 0 {
+			return Cause{}
+		}
+		risk = Cause{Reason: NotReady, Subject: open[i].Subject, Node: open[i].SeenBy}
+	}
+	return risk
+}

@@ -1,0 +1,130 @@
+package forecast
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/problem"
+)
+
+// This file puts a forecast into words.
+
+// wording is what is said of a reason. SUBJECT and NODE stand for the fields of the cause, COMMAND for the command.
+type wording struct{ clause, remedy, command string }
+
+const pairChoices = "configure a fence device and set stonith-enabled=true, or set two-node-takeover"
+
+var wordings = map[Reason]wording{
+	SingleNode:  {clause: "there is no other node to run services"},
+	Confined:    {clause: "constraints keep SUBJECT off the other nodes"},
+	Unmanaged:   {clause: "SUBJECT is unmanaged or in maintenance"},
+	Unconfirmed: {clause: "the pair has no fencing"},
+	NoQuorum:    {"the remaining nodes would have no quorum", "Bring back or add a voting node; COMMAND lists them.", "crm cluster status"},
+	Policy: {"no-quorum-policy=SUBJECT lets a lost node keep running, and there is no fencing",
+		"Run COMMAND, or configure fencing.", "crm configure property no-quorum-policy=stop"},
+	NoTakeover: {"no-quorum-policy=ignore does not make one of two nodes take over",
+		"For automatic failover, " + pairChoices + ". To keep manual failover, run COMMAND.", "crm configure property no-quorum-policy=stop"},
+	UnknownService: {clause: "two-node-takeover=addresses does not move SUBJECT, which may hold shared data",
+		remedy: "If SUBJECT holds none, run it on both nodes as a clone. Otherwise, " + pairChoices + " to fenced for manual failover."},
+	NoDevice: {"no fence device can switch off NODE",
+		"Add a device that another node may run, and name its targets in pcmk_host_list; COMMAND lists the devices.", "stonith_admin --list-registered"},
+	DeviceFailed:  {"the fence device SUBJECT has failed", "Fix the cause, then run COMMAND.", "crm resource cleanup SUBJECT"},
+	Joining:       {"a node is still joining", "If this lasts, check COMMAND.", "crm cluster status"},
+	Offline:       {clause: "NODE is offline", remedy: "Bring NODE back."},
+	Standby:       {"NODE is in standby", "Run COMMAND when the node is ready.", "crm node online NODE"},
+	Maintenance:   {"NODE is in maintenance", "Run COMMAND when the node is ready.", "crm node ready NODE"},
+	Banned:        {"the constraint SUBJECT leaves no other node", "Review it with COMMAND, and delete it if it is no longer needed.", "crm configure show SUBJECT"},
+	Attribute:     {"a rule about a node attribute keeps SUBJECT off NODE", "COMMAND shows the rule.", "crm explain SUBJECT"},
+	Failed:        {"SUBJECT has failed on NODE", "Fix the cause, then run COMMAND.", "crm resource cleanup SUBJECT"},
+	NotPromotable: {"SUBJECT cannot be promoted on NODE", "Check the replica on NODE; COMMAND shows the promotion scores.", "crm explain SUBJECT"},
+	NoPlace:       {"no other node could run SUBJECT", "Check its constraints and the capacity of the nodes with COMMAND.", "crm explain SUBJECT"},
+	NotReady:      {clause: "SUBJECT fails its check on NODE"},
+	FilesDiffer:   {clause: "the files of SUBJECT may differ"},
+	Degraded:      {clause: "SUBJECT is degraded"},
+	TieBreaker:    {clause: "NODE has no usable tie-breaker"},
+	NodeTrouble:   {clause: "NODE is not working properly"},
+	TooLarge:      {clause: `at this size, use "crm analyze failures"`},
+}
+
+func (c Cause) fill(text string) string {
+	return strings.NewReplacer("SUBJECT", c.Subject, "NODE", cmp.Or(c.Node, "a failed node")).Replace(text)
+}
+
+// String is a clause: "b is in standby".
+func (c Cause) String() string {
+	if c.Reason == Unconfirmed && c.Subject != "" {
+		c.Reason = UnknownService
+	}
+	return c.fill(cmp.Or(wordings[c.Reason].clause, string(c.Reason))) // a later release may have more reasons
+}
+
+// Command is the one that the remedy recommends; "" if there is none.
+func (c Cause) Command() string { return c.fill(wordings[c.Reason].command) }
+
+// Remedy says in sentences what to do for a service that is blocked.
+func (c Cause) Remedy() string {
+	w := wordings[c.Reason]
+	return c.fill(strings.Replace(w.remedy, "COMMAND", `"`+w.command+`"`, 1))
+}
+
+var verdictWords = map[Verdict]string{Ready: "ready", AtRisk: "at risk", Manual: "manual", Stays: "none", Blocked: "not possible", Unknown: "not checked"}
+
+// Outlook is a few words: "ready, to b within 6 s".
+func (s Service) Outlook() string {
+	switch s.Verdict {
+	case Ready:
+		return "ready, to " + s.To + within(s.Wait())
+	case Manual:
+		return fmt.Sprintf(`manual, to %s after "stonith_admin --confirm %s" (%v)`, s.To, s.Node, s.Cause)
+	}
+	return fmt.Sprintf("%s (%v)", verdictWords[s.Verdict], s.Cause)
+}
+
+// within rounds up to whole seconds.
+func within(wait time.Duration) string {
+	if wait == 0 {
+		return ""
+	}
+	return " within " + problem.Length((wait + time.Second - 1).Truncate(time.Second))
+}
+
+// Summary is one short line, the worst first; "" if no service runs.
+func (f Forecast) Summary() string {
+	var parts []string
+	for _, verdict := range []Verdict{Blocked, AtRisk, Manual, Stays, Unknown, Ready} {
+		services := f.With(verdict)
+		if len(services) == 0 {
+			continue
+		}
+		text := verdictWords[verdict]
+		switch {
+		case len(services) == len(f.Services):
+		case len(services) == 1:
+			text += " for " + services[0].Name
+		default:
+			text += fmt.Sprintf(" for %d services", len(services))
+		}
+		if len(parts) == 0 {
+			text += detail(services)
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// detail is what services with the same verdict have in common.
+func detail(services []Service) string {
+	slowest := slices.MaxFunc(services, func(a, b Service) int { return cmp.Compare(a.WaitMS, b.WaitMS) })
+	switch {
+	case len(ByCause(services)) > 1:
+		return ` (see "crm health")`
+	case slowest.Verdict != Ready:
+		return fmt.Sprintf(" (%v)", slowest.Cause)
+	case slices.ContainsFunc(services, func(s Service) bool { return s.To != slowest.To }):
+		return strings.TrimSuffix(","+within(slowest.Wait()), ",")
+	}
+	return ", to " + slowest.To + within(slowest.Wait())
+}

@@ -1,0 +1,25 @@
+package lease
+
+import "time"
+
+// Foresee returns the events that follow if a node with this record falls silent for good, with the time since then in Silent.
+// For a DC they come from its successor, which is elected within detect-within (rule I12).
+func Foresee(t Timing, r Record, fencing, isDC bool) (events []Event) {
+	const node = "silent"
+	d := NewDetector(t, "dc", 1, 0, "")
+	if isDC {
+		d = NewDetector(t, "dc", 1, t.DetectWithin, node)
+	}
+	d.Fencing(fencing)
+	d.Expect(node, r, false)
+	var now time.Duration
+	for next, ok := d.Next(); ok; next, ok = d.Next() {
+		now = max(now, next)
+		d.looked = now // this DC is never held up
+		for _, e := range d.Tick(now) {
+			e.Silent = now
+			events = append(events, e)
+		}
+	}
+	return events
+}

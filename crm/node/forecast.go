@@ -1,0 +1,69 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/fencing"
+	"systole/crm/forecast"
+	"systole/crm/quorum"
+)
+
+// This file keeps the failover forecast, so that it is made again only after a change.
+
+// forecastEvery is how often at most the DC makes a forecast that nobody has asked for, while nothing is blocked.
+const forecastEvery = 10 * time.Second
+
+// forecaster has the last forecast. The zero value is ready.
+type forecaster struct {
+	mu     sync.Mutex // held while a forecast is made, so that callers share it
+	last   forecast.Forecast
+	at     time.Time
+	basis  forecastBasis
+	voters quorum.Voters
+}
+
+// forecastBasis is what a forecast depends on, except for the voters and the time.
+type forecastBasis struct {
+	configuration, status *cib.Element
+	quorum, armed         bool
+	pair                  string
+}
+
+// get may return an outdated forecast of at most the given age. It never does if that would keep a problem open.
+func (k *forecaster) get(f forecast.Facts, age time.Duration) (_ forecast.Forecast, outdated bool) {
+	s := f.Status
+	basis := forecastBasis{configuration: s.Source.Child("configuration"), status: s.Source.Child("status"), quorum: s.Quorum}
+	if f.Pair != nil {
+		basis.armed = f.Pair.BothArmed()
+		basis.pair = f.Pair.Shown()
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	expired := !k.last.Until.IsZero() && !s.Now.Before(k.last.Until)
+	harmless := len(k.last.Services) > 0 && len(k.last.With(forecast.Blocked)) == 0
+	switch {
+	case basis == k.basis && slices.Equal(f.Voters, k.voters) && !expired:
+		return k.last, false
+	case harmless && time.Since(k.at) < age:
+		return k.last, true
+	}
+	f.Devices = fencing.Ways
+	k.last = forecast.Make(f)
+	k.at = time.Now()
+	k.basis = basis
+	k.voters = f.Voters
+	return k.last, false
+}
+
+// Failover implements api.Forecaster.
+func (l *lookout) Failover(ctx context.Context, plain bool) (forecast.Forecast, error) {
+	j := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0)
+	if plain {
+		return j.forecast, nil
+	}
+	return j.forecast.Given(l.shown(append(j.found, l.own()...))), nil
+}
