@@ -71,10 +71,12 @@ func installVIPTemplate(t *testing.T, p *pair) {
 	run(t, p.machines[1], "crm template vip --apply --yes")
 }
 
-// keepalivedConf has nopreempt, which spares it the outage of a failback.
+// keepalivedConf has nopreempt, which spares it the outage of a failback. Without vrrp_higher_prio_send_advert, the
+// clients would keep the MAC address of the wrong machine after a pause.
 const keepalivedConf = `global_defs {
 	enable_script_security
 	script_user nobody nogroup
+	vrrp_higher_prio_send_advert true
 }
 vrrp_script page {
 	script "/usr/bin/curl -sf -o /dev/null http://127.0.0.1/"
