@@ -102,7 +102,9 @@ func (r *Registry) Lookup(id resources.AgentID) (resources.Agent, error) {
 	case resources.ClassSystemd:
 		return r.cfg.Systemd.New(id.Type)
 	case resources.ClassLSB:
-		return r.cfg.LSB.Find(id.Type)
+		scripts := r.cfg.LSB
+		scripts.AwaitJob = r.cfg.Systemd.AwaitJob
+		return scripts.Find(id.Type)
 	case resources.ClassService:
 		return r.lookupService(id.Type)
 	case resources.ClassStonith:
@@ -130,7 +132,8 @@ func (r *Registry) lookupService(name string) (resources.Agent, error) {
 	defer cancel()
 	unit, err := r.cfg.Systemd.New(name)
 	if err == nil {
-		if there, err := unit.Installed(ctx); err == nil && there {
+		there, _ := unit.Installed(ctx)
+		if there || ctx.Err() != nil { // a systemd that is executing itself again has not said that there is no unit
 			return unit, nil
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"systole/agents/process"
 	"systole/resources"
@@ -18,6 +19,8 @@ import (
 // Config is where the scripts are.
 type Config struct {
 	Dir string // default /etc/init.d
+	// AwaitJob waits while systemd, to which many scripts hand over, is restarting a service. It may be nil.
+	AwaitJob func(ctx context.Context, name string)
 }
 
 func (c Config) dir() string { return cmp.Or(c.Dir, "/etc/init.d") }
@@ -26,6 +29,7 @@ func (c Config) dir() string { return cmp.Or(c.Dir, "/etc/init.d") }
 type Agent struct {
 	name string
 	path string
+	cfg  Config
 }
 
 // Find looks a script up.
@@ -43,7 +47,7 @@ func (c Config) Find(name string) (*Agent, error) {
 	case info.IsDir() || info.Mode()&0o111 == 0:
 		return nil, fmt.Errorf("init script %s: %s is not executable", name, path)
 	}
-	return &Agent{name, path}, nil
+	return &Agent{name, path, c}, nil
 }
 
 // Types are the scripts installed, sorted.
@@ -83,6 +87,30 @@ var environment = []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/b
 
 // Execute runs one operation; monitor is the script's status.
 func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
+	res := a.run(ctx, op)
+	vanished := res.Code == resources.NotRunning && op.Interval > 0 && op.Meta["role"] != "Stopped"
+	if !vanished {
+		return res
+	}
+	pause := restartWithin
+	if end, bounded := ctx.Deadline(); bounded {
+		pause = min(pause, time.Until(end)/3)
+	}
+	select {
+	case <-ctx.Done():
+		return res
+	case <-time.After(pause):
+	}
+	if a.cfg.AwaitJob != nil {
+		a.cfg.AwaitJob(ctx, a.name)
+	}
+	return a.run(ctx, op)
+}
+
+// restartWithin is when a monitor looks again for a service that is gone. The usual restart of a script sleeps for a second.
+const restartWithin = 1500 * time.Millisecond
+
+func (a *Agent) run(ctx context.Context, op resources.Op) resources.Result {
 	verb := string(op.Action)
 	switch op.Action {
 	case resources.ActionStart, resources.ActionStop:

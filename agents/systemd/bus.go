@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	sd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
@@ -82,6 +83,10 @@ func refusal(err error) bool {
 }
 
 func (b *systemBus) Queue(ctx context.Context, verb Verb, unit string, order Order) error {
+	if verb == Start {
+		// Retries must not use up the unit's StartLimitBurst, which would refuse the administrator's start too. A unit that is not loaded has no count.
+		_ = b.call(ctx, pid1.Path, manager+"ResetFailedUnit", []any{unit})
+	}
 	method := map[Verb]string{Start: "StartUnit", Stop: "StopUnit", Reload: "ReloadUnit"}[verb]
 	if err := b.call(ctx, pid1.Path, manager+method, []any{unit, string(order)}, new(dbus.ObjectPath)); err != nil {
 		return fmt.Errorf("cannot %s unit %s: %w", verb, unit, err)
@@ -129,6 +134,7 @@ func (b *systemBus) State(ctx context.Context, unit string) (State, error) {
 		Before: property[[]string](p, "Before"), After: property[[]string](p, "After"),
 		Result: property[string](p, "Result"), MainPID: int(property[uint32](p, "MainPID")),
 		CanReload: property[bool](p, "CanReload"), ReloadResult: property[string](p, "ReloadResult"),
+		Since:      time.UnixMicro(int64(property[uint64](p, "ActiveEnterTimestamp"))),
 		Invocation: fmt.Sprintf("%x", property[[]byte](p, "InvocationID")),
 	}
 	if st.Load == "" || st.Active == "" {

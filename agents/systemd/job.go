@@ -40,6 +40,7 @@ type Job struct {
 
 // carryOut queues a job, and returns the state in which it leaves the unit.
 func (a *Agent) carryOut(ctx context.Context, bus Bus, verb Verb) (st State, err error) {
+	a.giveWay(ctx, bus)
 	if err := bus.Queue(ctx, verb, a.unit, InTurn); err != nil {
 		return st, err
 	}

@@ -24,6 +24,7 @@ type State struct {
 	Before      []string // the units that start after it
 	After       []string
 	Description string
+	Since       time.Time // when it last became active
 
 	CanReload    bool
 	ReloadResult string // of a service's last reload, with the values of Result
@@ -44,10 +45,15 @@ func (st State) phase() phase {
 	switch {
 	case st.Active == "active", st.Active == "reloading", st.Active == "refreshing":
 		return running
-	case st.Active == "inactive", st.Active == "failed" && st.Abandoned == 0:
+	case st.down() && st.Job == 0:
 		return stopped
 	}
 	return changing
+}
+
+// down says that nothing of the unit runs at this moment, as also in the middle of a restart.
+func (st State) down() bool {
+	return st.Active == "inactive" || st.Active == "failed" && st.Abandoned == 0
 }
 
 // missing says whether there is no such unit. One whose file was removed while it runs is not missing.
@@ -58,6 +64,8 @@ func (st State) String() string {
 	switch {
 	case st.Abandoned > 0:
 		return fmt.Sprintf("not fully stopped (systemd stopped waiting and left %d of the unit's processes running)", st.Abandoned)
+	case st.down() && st.Job != 0:
+		return "waiting for its job (see systemctl list-jobs)"
 	case st.Active == "failed" && st.Result != "":
 		return "failed (" + st.Result + ")"
 	}

@@ -18,6 +18,7 @@ import (
 
 	"systole/agents/internal/ocferr"
 	"systole/agents/internal/proc"
+	"systole/agents/internal/upkeep"
 	"systole/resources"
 )
 
@@ -46,6 +47,8 @@ type Config struct {
 	RunDir string
 	// Daemon is the unit that must stop before any resource; default systoled.service.
 	Daemon string
+	// PackageLock is locked while packages are installed; default /var/lib/dpkg/lock-frontend.
+	PackageLock string
 }
 
 // Agent is one unit. It has no state and is safe for concurrent use.
@@ -204,10 +207,16 @@ func (a *Agent) start(ctx context.Context, bus Bus) error {
 	return fmt.Errorf("unit %s did not start and is now %s: %s", a.unit, st, cmp.Or(st.lastWords(ctx), "see systemctl status "+a.unit))
 }
 
+// mostStops bounds how often a stop is repeated because somebody's restart has replaced it. A failed stop gets the node fenced.
+const mostStops = 5
+
 func (a *Agent) stop(ctx context.Context, bus Bus) error {
 	st, err := bus.State(ctx, a.unit)
-	if err == nil && !st.missing() {
+	for stops := 0; stops < mostStops && err == nil && !st.missing(); stops++ {
 		st, err = a.carryOut(ctx, bus, Stop)
+		if st.phase() != running {
+			break
+		}
 	}
 	if err != nil {
 		return err
@@ -250,7 +259,7 @@ func (a *Agent) Kill(ctx context.Context) error {
 }
 
 func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources.Result {
-	st, err := a.settled(ctx, bus)
+	st, complaint, err := a.examine(ctx, bus, op)
 	switch {
 	case err != nil:
 		res := failure(ctx, err)
@@ -266,23 +275,39 @@ func (a *Agent) monitor(ctx context.Context, bus Bus, op resources.Op) resources
 			res.Reason = st.withLastWords(ctx, res.Reason)
 		}
 		return res
+	case complaint != nil && !ocferr.Is(complaint, resources.Degraded):
+		return failure(ctx, complaint)
 	case op.Interval > 0 && st.Load == "loaded":
 		// A unit that the cluster found running has had no start. If this fails the service still runs, and the next monitor tries again.
 		_ = a.claim(ctx, bus, st)
 	case st.Load != "loaded":
 		return ocferr.Warn(op, resources.Result{}, ocferr.NextStart(fmt.Errorf("the load state of unit %s is %s; see systemctl status %[1]s", a.unit, st.Load)))
 	}
-	return resources.Result{}
+	return ocferr.Warn(op, resources.Result{}, ocferr.Warnings(complaint, a.outdated(st)))
 }
 
-// settled waits while the unit is between two states.
-func (a *Agent) settled(ctx context.Context, bus Bus) (st State, err error) {
+// examine returns the unit's state once it is steady, and what is wrong with the answers of its server.
+func (a *Agent) examine(ctx context.Context, bus Bus, op resources.Op) (st State, complaint, err error) {
 	for range polls(ctx) {
-		if st, err = bus.State(ctx, a.unit); err != nil || st.phase() != changing {
-			return st, err
+		st, err = a.settled(ctx, bus, op)
+		if err != nil || st.phase() != running {
+			return st, nil, err
+		}
+		complaint = a.answers(ctx, bus, op, st)
+		if !errors.Is(complaint, errChanged) {
+			return st, complaint, nil
 		}
 	}
-	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
+	return st, nil, fmt.Errorf("unit %s is %s, and its server does not answer", a.unit, st)
+}
+
+// outdated warns of a program that an upgrade has replaced. Not while packages are being installed: most of them restart their unit.
+func (a *Agent) outdated(st State) error {
+	file := upkeep.ReplacedCode(st.MainPID)
+	if file == "" || a.cfg.installing() {
+		return nil
+	}
+	return fmt.Errorf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
 }
 
 // Watch notices the end of a service's main process.

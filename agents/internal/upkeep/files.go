@@ -69,8 +69,8 @@ func programReplaced(pid int) bool {
 	return replaced
 }
 
-// replacedCode is the program or a module of a process that is no longer the one on disk; "" if there is none.
-func replacedCode(pid int) string {
+// ReplacedCode is the program or a module of a process that is no longer the one on disk; "" if there is none.
+func ReplacedCode(pid int) string {
 	if path, replaced := program(pid); replaced {
 		return path
 	}

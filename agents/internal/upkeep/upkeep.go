@@ -124,7 +124,7 @@ func (s Server) review(ctx context.Context) string {
 	}
 	unstartable := s.nextStart(ctx, &m)
 	warnings = append(warnings, unstartable)
-	if file := replacedCode(pid); file != "" && unstartable == "" { // else a restart is bad advice
+	if file := ReplacedCode(pid); file != "" && unstartable == "" { // else a restart is bad advice
 		warnings = append(warnings, fmt.Sprintf("the server still runs the old %s, which has been replaced; to restart it, run %q", file, restart(s.Op)))
 	}
 	mayExit := s.ReopenReloads && (unstartable != "" || programReplaced(pid))

@@ -1,0 +1,102 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"systole/resources"
+)
+
+// This file leaves room for what others do to a unit: the administrator, a hook, the package manager.
+
+const (
+	// startFollowsWithin covers "systemctl stop; systemctl start". It delays the recovery from a clean exit, but not from a crash.
+	startFollowsWithin = time.Second
+	// othersJobWithin bounds the wait for a job that ours would cancel. That job may hang, and ours must still succeed in time.
+	othersJobWithin = 15 * time.Second
+)
+
+// share bounds a wait by a limit, and by a third of the operation's remaining time.
+func share(ctx context.Context, limit time.Duration) time.Time {
+	if end, bounded := ctx.Deadline(); bounded {
+		limit = min(limit, time.Until(end)/3)
+	}
+	return time.Now().Add(limit)
+}
+
+// expectsRunning tells a monitor for which a stopped unit is a failure.
+func expectsRunning(op resources.Op) bool { return op.Interval > 0 && op.Meta["role"] != "Stopped" }
+
+// settled waits while the unit is between two states, or has been stopped by somebody who is likely to start it again.
+func (a *Agent) settled(ctx context.Context, bus Bus, op resources.Op) (st State, err error) {
+	var startBy time.Time
+	upgradeBy := share(ctx, time.Minute)
+	for range polls(ctx) {
+		st, err = bus.State(ctx, a.unit)
+		switch {
+		case err != nil:
+			return st, err
+		case st.down() && expectsRunning(op) && a.waitsForDaemon(ctx, bus, st):
+			st.Job = 0 // it cannot run before the daemon has stopped this resource
+			return st, nil
+		case st.phase() == changing:
+			continue
+		case st.Active != "inactive" || !expectsRunning(op):
+			return st, nil
+		case startBy.IsZero():
+			startBy = share(ctx, startFollowsWithin)
+		}
+		// The clients of a clone are better off with another instance than with waiting.
+		upgrading := op.Meta["clone"] == "" && time.Now().Before(upgradeBy) && a.cfg.installing()
+		if !upgrading && time.Now().After(startBy) {
+			return st, nil
+		}
+	}
+	return st, fmt.Errorf("unit %s is still %s", a.unit, st)
+}
+
+func (a *Agent) waitsForDaemon(ctx context.Context, bus Bus, st State) bool {
+	if st.Job == 0 {
+		return false
+	}
+	held, _ := a.heldByDaemon(ctx, bus, Job{st.Job, a.unit}, map[Job]bool{})
+	return held
+}
+
+// giveWay lets the job that the unit has come to its end. Errors are left to the caller's next request.
+func (a *Agent) giveWay(ctx context.Context, bus Bus) {
+	end := share(ctx, othersJobWithin)
+	for range polls(ctx) {
+		st, err := bus.State(ctx, a.unit)
+		if err != nil || st.Job == 0 || time.Now().After(end) || a.waitsForDaemon(ctx, bus, st) {
+			return
+		}
+	}
+}
+
+// AwaitJob waits a while for the job of a unit, if there is systemd, such a unit and a job.
+func (c Config) AwaitJob(ctx context.Context, name string) {
+	bus, err := c.dial(ctx)
+	if err != nil {
+		return
+	}
+	defer bus.Close()
+	(&Agent{c, unitName(name)}).giveWay(ctx, bus)
+}
+
+// installing tells whether dpkg is at work. RPM packages restart their units in one job.
+func (c Config) installing() bool {
+	f, err := os.Open(cmp.Or(c.PackageLock, "/var/lib/dpkg/lock-frontend"))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	lock := unix.Flock_t{Type: unix.F_RDLCK}
+	err = unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock)
+	return err == nil && lock.Type != unix.F_UNLCK
+}
