@@ -38,7 +38,7 @@ func optionCheck(name string) func(string) string {
 		return valueKinds["score"]
 	case "clone-max", "clone-node-max", "promoted-max", "promoted-node-max", "master-max", "master-node-max":
 		return valueKinds["count"]
-	case "failure-timeout":
+	case "failure-timeout", "failure-retry":
 		return valueKinds["interval"]
 	case "target-role":
 		return anyRole

@@ -26,6 +26,8 @@ type Plan struct {
 	Intents []transition.Intent
 	// Faults are sentences about what the scheduler did wrong; the graph is still safe.
 	Faults []string
+	// MayRetry says that a stop in this plan may allow the next one to retry a failed resource.
+	MayRetry bool
 }
 
 // Planner makes a plan; in the daemon it is [Scheduler].
@@ -324,6 +326,7 @@ func (c *Controller) makePlan() {
 	c.effects = append(c.effects, SaveInput{Transition: c.transition, CIB: input, Now: c.now})
 	c.logEvent(c.logLevel(), "transition started", "transition", c.transition, "trigger", trigger,
 		"actions", len(p.Graph.Synapses))
+	c.run.mayRetry = p.MayRetry
 	c.run.untold, c.run.named = p.Intents, nodes
 }
 
@@ -336,6 +339,9 @@ func (c *Controller) finish() {
 		c.forgetOwned()
 		if c.run.demotes() { // a failure has kept this plan from promoting the instance, and the next may
 			c.cause = cmp.Or(c.cause, "an instance was demoted")
+		}
+		if c.run.mayRetry {
+			c.cause = cmp.Or(c.cause, "a failed resource may be retried")
 		}
 		c.origins.completed(c.cause != "" || c.run.basis.changed != "")
 	case transition.Stalled:

@@ -14,8 +14,9 @@ import (
 // run is the transition that is being carried out.
 type run struct {
 	*transition.Run
-	graph *transition.Graph
-	basis basis
+	mayRetry bool // see [Plan]
+	graph    *transition.Graph
+	basis    basis
 	// orders are the orders that were sent, by action.
 	orders map[transition.ActionID]Order
 	// refused says that a node refused an order: the next plan is made after holdOff.

@@ -180,7 +180,7 @@ func failure(c *cib.CIB, r executor.Report) command.Failure {
 		return command.HistoryOnly
 	case r.Op.Action == resources.ActionStop:
 		return command.Fatal
-	case r.Op.Action == resources.ActionStart && optionsOf(c).Truth("start-failure-is-fatal"):
+	case r.Op.Action == resources.ActionStart && optionsOf(c).Truth("start-failure-is-fatal") && !isRetried(c, r.Op.Instance):
 		return command.Fatal
 	}
 	return command.Counted

@@ -12,6 +12,8 @@ var metaAttributes = []resources.Parameter{
 	text("container", "", "The resource inside which this resource runs; the cluster sets this attribute itself"),
 	choice("container-attribute-target", "", "If set to \"host\", a bundle's scores are based on the node attributes of the container's host, not on the container's own attributes", "", "host"),
 	truth("critical", "true", "Applies when this resource is colocated with another resource. If true, this resource can force the other resource to move, for example when this resource fails. If false, the other resource keeps running where it is"),
+	span("failure-retry", "0", "Pause after which a resource that failures have left stopped is started again; it doubles with each failure, up to 16 times this value. "+
+		"0 means never"),
 	span("failure-timeout", "0", "Time after which a failure expires; 0 means never"),
 	truth("globally-unique", "false", "Whether each clone instance is distinct, so that several can run on one node. Init scripts and systemd units cannot tell instances apart, and ignore this setting"),
 	truth("interleave", "false", "Applies when this clone is ordered after another clone. If true, each instance waits only for the other clone's instance on the same node. If false, it waits for all instances of the other clone"),

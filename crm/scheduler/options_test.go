@@ -23,6 +23,7 @@ var testedElsewhere = map[string]string{
 	"cluster-recheck-interval": "crm/controller.TestRecheck",
 	"dc-deadtime":              "crm/controller.TestNodeThatWasNeverSeenGetsTimeForItsFirstBeat",
 	"enable-acl":               "crm/acl.TestWho",
+	"failure-retry":            "crm/scheduler.TestRetry",
 	"interval-origin":          "crm/node.TestOptionsTakeEffect",
 	"load-threshold":           "crm/controller.TestBurstIsBounded",
 	"migration-limit":          "crm/node.TestOptionsTakeEffect",

@@ -119,8 +119,8 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	}
 	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
 	if reach := reachOf(e); reach != passes && !withContainer {
-		where, why := n, "operation failed with a permanent error"
-		if reach == everywhere {
+		where, why := n, permanentError
+		if reach == everywhere && rsc.FailureRetry == 0 {
 			where = NoNode
 		}
 		if missing {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 // last-failure-… with the same ending when last.
 type failure struct {
 	resource string
+	task     resources.Action
 	count    score.Score
 	last     int64 // Unix seconds
 }
@@ -34,12 +36,27 @@ func (ev *Evaluator) failures(n NodeID) map[string][]failure {
 			} else {
 				continue
 			}
-			f.resource, _, _ = strings.Cut(rest, "#")
+			resource, operation, _ := strings.Cut(rest, "#")
+			f.resource = resource
+			f.task = resources.Action(operation[:max(0, strings.LastIndexByte(operation, '_'))])
 			byName[BaseName(f.resource)] = append(byName[BaseName(f.resource)], f)
 		}
 		ev.fails[n] = byName
 	}
 	return ev.fails[n]
+}
+
+// failuresOf are those of one primitive.
+func (ev *Evaluator) failuresOf(r ResID, n NodeID) iter.Seq[failure] {
+	rsc := &ev.s.Resources[r]
+	return func(yield func(failure) bool) {
+		for _, f := range ev.failures(n)[BaseName(rsc.HistoryName())] {
+			anotherInstance := rsc.Unique && f.resource != rsc.HistoryName()
+			if !anotherInstance && !yield(f) {
+				return
+			}
+		}
+	}
 }
 
 // Failed tells whether anything has failed on a node that is not forgotten.
@@ -52,9 +69,10 @@ func (ev *Evaluator) FailCount(r ResID, n NodeID, effective, fillers bool, op *c
 	rsc := &ev.s.Resources[r]
 	var total score.Score
 	var latest int64
-	for _, f := range ev.failures(n)[BaseName(rsc.HistoryName())] {
-		if rsc.Unique && f.resource != rsc.HistoryName() {
-			continue // another instance's
+	for f := range ev.failuresOf(r, n) {
+		countedStart := rsc.FailureRetry > 0 && f.task == resources.ActionStart && f.count > 0
+		if countedStart && ev.s.Options.Truth("start-failure-is-fatal") {
+			total = score.Infinity
 		}
 		total = total.Add(f.count)
 		latest = max(latest, f.last)

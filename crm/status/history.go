@@ -118,6 +118,7 @@ func (h *historian) resourceOn(n NodeID, e *cib.Element) {
 	h.expireFailures(r, n, entries)
 	hidden, managed := h.Nodes[n].Unclean, h.Resources[r].Managed
 	var b belief
+	firstWant := len(h.Wants)
 	for i := range entries {
 		h.read(r, n, &b, &entries[i], entries[i+1:])
 	}
@@ -138,6 +139,7 @@ func (h *historian) resourceOn(n NodeID, e *cib.Element) {
 	if b.role > RoleStopped {
 		h.activate(r, n, b.role)
 	}
+	h.noteRetry(r, n, &b, firstWant)
 	h.react(r, n, &b, hidden)
 	if b.role > RoleStopped && managed && !h.Nodes[n].Online && !h.Nodes[n].Pending {
 		h.lose(r, n)

@@ -176,6 +176,7 @@ func (m *maker) describe(r *Resource, parent *Resource) {
 		r.MigrationThreshold = int32(score.Infinity)
 	}
 	r.FailureTimeout, _ = isotime.ParseInterval(meta["failure-timeout"])
+	r.FailureRetry, _ = isotime.ParseInterval(meta["failure-retry"])
 	r.MultipleActive = multipleActive[strings.ToLower(meta["multiple-active"])]
 	r.Managed = effective.Managed(meta, m.Options.All)
 	if m.Options.Maintenance || effective.InMaintenance(meta) {

@@ -35,6 +35,7 @@ type Resource struct {
 	Stickiness         int32
 	MigrationThreshold int32 // Infinity: failures never move it
 	FailureTimeout     time.Duration
+	FailureRetry       time.Duration // 0: never
 	ReconnectInterval  time.Duration
 	MultipleActive     MultipleActive
 	Managed            bool

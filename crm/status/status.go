@@ -52,7 +52,8 @@ type Status struct {
 	// Problems are sentences about things ignored.
 	Problems []string
 
-	names names
+	names   names
+	retries []retry
 }
 
 // names find things by what the CIB calls them.

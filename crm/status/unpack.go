@@ -46,6 +46,7 @@ func (known *Memory) Unpack(root *cib.Element, now time.Time) *Status {
 	m.tickets()
 	m.membership()
 	m.histories()
+	m.liftBans()
 	m.severalPlaces()
 	m.locks()
 	m.count()

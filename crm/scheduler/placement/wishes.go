@@ -197,7 +197,7 @@ func (p *run) failedTooOften(r status.ResID, n status.NodeID) bool {
 	}
 	cleared := func(w status.Want) bool { return w.Kind == status.WantClear && w.Res == r && w.Node == n }
 	count, _ := p.ev.FailCount(r, n, true, true, nil)
-	return count >= rsc.MigrationThreshold && !slices.ContainsFunc(p.s.Wants, cleared)
+	return count >= rsc.MigrationThreshold && !slices.ContainsFunc(p.s.Wants, cleared) && !p.s.BanLifted(r, n)
 }
 
 // banAll bans a resource from a node, and each of its parts: unlike a location, a failure counts for all members of a group.

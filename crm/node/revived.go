@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"systole/crm/cib"
+	"systole/crm/command"
+	"systole/crm/status"
+	"systole/crm/wake"
+	"systole/resources"
+	"systole/resources/executor"
+)
+
+// This file is a node's part in failure-retry (crm/status/DESIGN.md). It never starts or stops anything.
+
+// isRetried says whether an instance has failure-retry. Its failed starts are then counted, for the back-off.
+func isRetried(c *cib.CIB, instance string) bool {
+	return slices.ContainsFunc(status.Unpack(c.Root(), time.Now()).Resources, func(r status.Resource) bool {
+		return r.FailureRetry > 0 && r.BaseID == status.BaseName(instance)
+	})
+}
+
+// revivals cleans up a failed unit that somebody has started during the pause before its retry, so that the cluster finds it running.
+type revivals struct {
+	*documents
+	exec   *executor.Executor
+	lookup func(resources.AgentID) (resources.Agent, error)
+}
+
+const revivalInterval = 250 * time.Millisecond
+
+func (v revivals) run(ctx context.Context) {
+	var seen *cib.CIB
+	var probes []resources.Op
+	for {
+		next := v.store.Snapshot().Next
+		c := v.cib()
+		if c != seen {
+			seen = c
+			probes = v.pausing(c)
+		}
+		for _, probe := range probes {
+			v.look(ctx, c, probe)
+		}
+		if len(probes) == 0 {
+			select {
+			case <-next:
+			case <-ctx.Done():
+			}
+		}
+		if !wake.Sleep(ctx, revivalInterval) {
+			return
+		}
+	}
+}
+
+// pausing returns a probe for each unit or init script that waits for its retry on this node. Nobody starts other resources by hand.
+func (v revivals) pausing(c *cib.CIB) (probes []resources.Op) {
+	failed := v.failedUnits(c)
+	if len(failed) == 0 {
+		return nil
+	}
+	s := status.Unpack(c.Root(), time.Now())
+	for _, probe := range failed {
+		waits := func(f status.Failure) bool {
+			return s.NameOf(f.Node) == v.name && s.Resources[f.Res].BaseID == probe.Instance && !s.NextRetry(f.Res, f.Node).IsZero()
+		}
+		if slices.ContainsFunc(s.Failures, waits) {
+			probes = append(probes, probe)
+		}
+	}
+	return probes
+}
+
+func (v revivals) failedUnits(c *cib.CIB) map[string]resources.Op {
+	classes := []resources.Class{resources.ClassSystemd, resources.ClassService, resources.ClassLSB}
+	probes := map[string]resources.Op{}
+	record := command.RecordOf(c, v.name)
+	for name := range record.Attributes() {
+		of, counts := strings.CutPrefix(name, "fail-count-")
+		instance, _, _ := strings.Cut(of, "#")
+		if !counts || !record.History(instance).Last().Stopped() {
+			continue
+		}
+		probe, ok := v.configured.operation(c, resources.Op{Instance: instance, Action: resources.ActionMonitor, Node: v.name})
+		if ok && slices.Contains(classes, probe.Agent.Class) {
+			probes[instance] = probe
+		}
+	}
+	return probes
+}
+
+// look asks the agent directly: a probe of these classes changes nothing, and must not hold up the retry.
+func (v revivals) look(ctx context.Context, c *cib.CIB, probe resources.Op) {
+	agent, err := v.lookup(probe.Agent)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, resources.DefaultTimeout)
+	defer cancel()
+	res := agent.Execute(ctx, probe)
+	if res.Status != resources.StatusDone || res.Code != resources.OK {
+		return
+	}
+	ordered := slices.ContainsFunc(v.exec.Active(), func(a *executor.Active) bool { return a.ID == probe.Instance })
+	stale := v.record().History(probe.Instance).Last() != command.RecordOf(c, v.name).History(probe.Instance).Last()
+	if ordered || stale {
+		return
+	}
+	e := v.gateway.entry(command.KindCleanup)
+	e.Cleanup = &command.Cleanup{Node: v.name, Resource: probe.Instance, FailedOnly: true}
+	if _, err := v.gateway.write(ctx, e); err != nil {
+		v.log.Debug("could not clear the failures", "rsc", probe.Instance, "err", err)
+		return
+	}
+	v.log.Info("a failed resource was started outside the cluster, so its failures are cleared", "rsc", probe.Instance)
+}

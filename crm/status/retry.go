@@ -1,0 +1,135 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/score"
+	"systole/resources"
+)
+
+// This file decides when failure-retry lifts the ban that failures have caused (DESIGN.md, "Retries").
+
+// mostDoublings bounds the back-off: a repair that nobody reports is found after 16 times failure-retry at the latest.
+const mostDoublings = 4
+
+// permanentError is the reason of the ban that an exit code causes.
+const permanentError = "operation failed with a permanent error"
+
+// retry is a ban of a primitive from a node that failure-retry may lift.
+type retry struct {
+	res     ResID
+	node    NodeID
+	wants   []int // the bans in Wants that belong to it, while the status is being made
+	settled bool  // a stop or a start has succeeded since the failure
+	active  bool
+	at      time.Time // when the pause ends
+}
+
+// NextRetry is when failure-retry has the cluster start a failed primitive again on a node, or with NoNode on any. The time is in the
+// past if the retry is due; constraints may still prevent the start. It is zero if no retry is planned.
+func (s *Status) NextRetry(r ResID, n NodeID) (at time.Time) {
+	for _, x := range s.retries {
+		meant := s.alike(r, x.res) && (n == NoNode || n == x.node)
+		if meant && s.planned(x) && (at.IsZero() || x.at.Before(at)) {
+			at = x.at
+		}
+	}
+	return at
+}
+
+// BanLifted tells whether failure-retry lets a primitive run on a node in spite of its failures there.
+func (s *Status) BanLifted(r ResID, n NodeID) bool {
+	return slices.ContainsFunc(s.retries, func(x retry) bool { return x.node == n && s.alike(r, x.res) && s.lifted(x) })
+}
+
+// MayRetry tells whether a ban is in force that failure-retry may lift once something has stopped.
+func (s *Status) MayRetry() bool {
+	return slices.ContainsFunc(s.retries, func(x retry) bool { return !s.lifted(x) })
+}
+
+// alike tells whether two primitives share their failures, as the instances of an anonymous clone do.
+func (s *Status) alike(a, b ResID) bool {
+	return a == b || !s.Resources[a].Unique && s.Resources[a].BaseID == s.Resources[b].BaseID
+}
+
+func (s *Status) lifted(x retry) bool {
+	return x.settled && x.active || s.planned(x) && !s.Now.Before(x.at)
+}
+
+func (s *Status) planned(x retry) bool {
+	rsc := &s.Resources[x.res]
+	wanted := rsc.Managed && !rsc.Orphan && rsc.cap() != RoleStopped
+	return x.settled && !x.active && wanted && s.Nodes[x.node].keepsResources() && !s.servedElsewhere(x)
+}
+
+func (n *Node) keepsResources() bool {
+	return n.usable() && !n.Standby && !n.Shutdown && !n.Maintenance
+}
+
+// servedElsewhere tells whether a retry could pull something that works away from another node.
+func (s *Status) servedElsewhere(x retry) bool {
+	top := &s.Resources[s.Top(x.res)]
+	others := 0
+	for _, n := range top.Active {
+		if n != x.node && s.Nodes[n].keepsResources() {
+			others++
+		}
+	}
+	if top.Clone != nil && !top.Promotable {
+		return others >= int(top.Clone.Max)
+	}
+	return others > 0
+}
+
+// noteRetry remembers a ban by failures. The wants from firstWant on come from this resource's history on the node.
+func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
+	rsc := &h.Resources[r]
+	if rsc.FailureRetry <= 0 || b.failed == nil || rsc.FenceDevice || rsc.RemoteConnection || h.Bundled(r) {
+		return
+	}
+	x := retry{res: r, node: n, settled: b.due == OnFailIgnore, active: b.role > RoleStopped}
+	for i := firstWant; i < len(h.Wants); i++ {
+		if h.Wants[i].Reason == permanentError {
+			x.wants = append(x.wants, i)
+		}
+	}
+	count, last := h.ev.FailCount(r, n, true, false, nil)
+	tooOften := rsc.MigrationThreshold > 0 && count >= rsc.MigrationThreshold
+	stopFailed := b.failed.task == resources.ActionStop || h.ev.timesFailed(r, n, resources.ActionStop) > 0
+	if stopFailed || !tooOften && x.wants == nil {
+		return
+	}
+	doublings := h.ev.timesFailed(r, n, b.failed.task)
+	if b.failed.task != resources.ActionStart && x.wants == nil {
+		doublings -= rsc.MigrationThreshold
+	}
+	pause := max(WholeSeconds(rsc.FailureRetry), time.Second) << min(max(doublings, 0), mostDoublings)
+	x.at = time.Unix(max(last.Unix(), b.failed.changed), 0).In(h.Now.Location()).Add(pause)
+	h.retries = append(h.retries, x)
+}
+
+// timesFailed is the fail count of one action.
+func (ev *Evaluator) timesFailed(r ResID, n NodeID, task resources.Action) int32 {
+	var total score.Score
+	for f := range ev.failuresOf(r, n) {
+		if f.task == task {
+			total = total.Add(f.count)
+		}
+	}
+	return int32(total)
+}
+
+// liftBans drops the bans by exit codes whose pause is over, and asks for a recheck at the end of the other pauses.
+func (m *maker) liftBans() {
+	for _, x := range slices.Backward(m.retries) {
+		switch {
+		case m.lifted(x):
+			for _, i := range slices.Backward(x.wants) {
+				m.Wants = slices.Delete(m.Wants, i, i+1)
+			}
+		case m.planned(x):
+			m.ev.Recheck(x.at)
+		}
+	}
+}
