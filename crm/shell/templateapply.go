@@ -276,7 +276,7 @@ func (s *setup) load(ctx context.Context, site template.Site) error {
 	if err := s.running(ctx, site); err != nil {
 		return err
 	}
-	s.io.Printf("%s", site.Afterwards())
+	s.io.Printf("%s", s.afterwards(ctx, site))
 	return nil
 }
 

@@ -29,6 +29,7 @@ type Cluster struct {
 // Questions are what must be known of the machines to find values.
 func (t *Template) Questions() inspect.Questions {
 	q := inspect.Questions{Template: t.Name, Units: slices.Clone(usualServices), Users: slices.Clone(webUsers), Files: append([]string{databaseDir}, databases...)}
+	q.Ports = []uint16{httpPort, httpsPort}
 	for _, web := range slices.Sorted(maps.Keys(webs)) {
 		for _, p := range webs[web] {
 			q.Files = append(q.Files, p.files...)

@@ -81,6 +81,7 @@ var (
 
 	unit         = matching("a systemd unit", `^[A-Za-z0-9][A-Za-z0-9._@-]{0,127}$`, "haproxy")
 	healthCheck  = matching("a URL path, or tcp", `^(tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
+	serverCheck  = matching("a URL path, tcp, alive, auto or none", `^(auto|none|alive|tcp|/[A-Za-z0-9._~/+-]*)$`, "/health")
 	mountOptions = matching("a list of mount options", `^[a-z][a-z0-9_=.,]*$`, "vers=4.2,hard")
 	parameters   = matching("a list of NAME=VALUE", `^[a-z_]+=[A-Za-z0-9._-]+( [a-z_]+=[A-Za-z0-9._-]+)*$`, `"lanplus=1 cipher=17"`)
 	mailOrNone   = matching("a mail address, or none", `^(none|[A-Za-z0-9][A-Za-z0-9._+-]*@[A-Za-z0-9.-]+)$`, "admin@example.org")

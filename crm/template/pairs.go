@@ -48,13 +48,17 @@ type debian struct {
 var pairs = []*Template{
 	{
 		Name: "vip", Short: "Two machines: one virtual IP in front of nginx, HAProxy, Apache or any systemd unit",
-		pair: &pairSite{main: []string{"service"}, needs: func(v values) needs {
+		pair: &pairSite{main: []string{"service"}, derive: vipValues, needs: func(v values) needs {
 			return needs{unit: v["service"], disabled: []string{v["service"]}}
 		}},
 		Variables: pairVariables(
 			Variable{Name: "service", Meaning: "the systemd unit that serves clients on the virtual IP", Default: "nginx", kind: unit, asked: always, find: findService},
 			Variable{Name: "runs", Meaning: "where the unit runs: \"both\" runs it on both machines, so that only the virtual IP moves; \"once\" runs it only on the machine that has the virtual IP", Default: "both",
-				kind: oneOf("both", "once"), asked: never}),
+				kind: oneOf("both", "once"), asked: never},
+			Variable{Name: "port", Meaning: "the port on which the server is checked", Default: "80", kind: port, asked: never, find: findServerPort, follows: "service"},
+			Variable{Name: "check", Default: "auto", kind: serverCheck, asked: never, find: findServerCheck, follows: "port",
+				Meaning: "a page that must return status 200; \"tcp\" tests only the connection, and \"alive\" that the server is not hung; " +
+					"\"auto\" is alive for nginx, HAProxy and Apache, and none for other units"}),
 	},
 	{
 		Name: "lvs-pair", Short: "Two machines: LVS directors for real servers that need not be members of the cluster",
