@@ -33,9 +33,9 @@ var (
 )
 
 var events = []event{
-	{name: "active machine pauses for 2 s", play: func(t *testing.T, p *pair) { pause(t, p.active, 2*time.Second) }, interrupts: true},
-	{name: "active machine pauses for 5 s", play: func(t *testing.T, p *pair) { pause(t, p.active, 5*time.Second) }, interrupts: true},
-	{name: "idle machine pauses for 5 s", play: func(t *testing.T, p *pair) { pause(t, p.idle, 5*time.Second) }},
+	{name: "active machine pauses for 2 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.active, 2*time.Second) }, interrupts: true},
+	{name: "active machine pauses for 5 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.active, 5*time.Second) }, interrupts: true},
+	{name: "idle machine pauses for 5 s", play: func(t *testing.T, p *pair) { pauseMachine(t, p.idle, 5*time.Second) }},
 	{name: "switch reboots for 20 s", play: func(t *testing.T, p *pair) { rebootSwitch(t, p, 20*time.Second) }, interrupts: true},
 	{name: "storage stalls for 20 s", play: func(t *testing.T, p *pair) { stallStorage(t, p, 20*time.Second) }},
 	{name: "server is restarted 3 times", play: restartServer, starts: map[*service]int{nginx: 2 * restartRounds, mariadb: restartRounds}},
@@ -90,7 +90,7 @@ func reconnect(t *testing.T, m *machine) {
 	}
 }
 
-func pause(t *testing.T, m *machine, length time.Duration) {
+func pauseMachine(t *testing.T, m *machine, length time.Duration) {
 	over := time.After(length)
 	freeze(t, m)
 	time.Sleep(length / 2)
