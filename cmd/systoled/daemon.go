@@ -121,6 +121,7 @@ func (d *daemon) run(ctx context.Context) error {
 
 // identify reads who this node is.
 func (d *daemon) identify() (err error) {
+	d.loadWatchdogDriver()
 	if err := conf.Preflight(d.conf); err != nil {
 		return unusable{err}
 	}
