@@ -1,7 +1,8 @@
 // Package inspect finds out what crm template must know about the machines of a cluster: their networks, disks, programs, units and
 // ports. Each daemon inspects its own machine, and [Cluster] asks them all.
 //
-// It never changes a machine. Of a file it returns only the checksum, except for the answers that crm template has saved.
+// It never changes a machine. Of a file it returns only the checksum, except for the answers that crm template has saved
+// and the AppArmor rules of the servers.
 package inspect
 
 import (
@@ -53,6 +54,7 @@ type Machine struct {
 	Disks    []Disk       `json:"disks"`
 	DRBD     string       `json:"drbd"`     // the version of the kernel module
 	Watchdog bool         `json:"watchdog"` // the daemon feeds one
+	Profiles []Profile    `json:"profiles"` // of AppArmor
 
 	Answers  string    `json:"answers"` // the template's file in AnswersDir
 	Answered time.Time `json:"answered"`
@@ -106,6 +108,7 @@ type Local struct {
 func (l Local) Look(ctx context.Context, q Questions) (Machine, error) {
 	m := Machine{Node: l.Node, Watchdog: l.Watchdog, Files: map[string]File{}, Users: map[string]string{}, Modules: map[string]bool{}, Ports: map[uint16][]string{}}
 	m.Release = release.Version()
+	m.Profiles = enforcedProfiles(os.DirFS("/"))
 	var errs [4]error
 	m.Hostname, errs[0] = os.Hostname()
 	m.Nets, errs[1] = nets()

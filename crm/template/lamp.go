@@ -63,6 +63,7 @@ func lampNeeds(v values) needs {
 		stopped: []string{"apache2", "httpd", "nginx", "mariadb.socket", "mariadb", "mysql", "mysqld"},
 		files:   append([]siteFile{databaseFile}, webFiles[v["web"]]...),
 	}
+	n.apparmor = lampRules(v)
 	if v["app"] != "own" {
 		n.packages = append(n.packages,
 			debian{"wordpress", []string{v["wordpress"] + "/wp-includes/version.php"}},

@@ -24,6 +24,7 @@ type needs struct {
 	unit      string              // that the cluster runs
 	stopped   []string            // units whose servers the cluster runs in their place
 	disabled  []string            // units that must not start at boot
+	apparmor  map[string][]string // the rules that a program needs if it is confined
 	files     []siteFile
 	timers    bool     // enable.sh starts them
 	attribute string   // the node attribute without which the cluster leaves a machine alone

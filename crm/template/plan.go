@@ -172,6 +172,7 @@ func (p *planner) prepare(m inspect.Machine) {
 		p.software(m)
 		p.network(m, i+1)
 		p.bmc(m, 1-i)
+		p.apparmor(m)
 		p.files(m)
 		p.peerFiles(m)
 		p.storage(i)
@@ -259,7 +260,8 @@ func (p *planner) software(m inspect.Machine) {
 	}
 	for _, name := range p.needs.modules {
 		if !m.Modules[name] {
-			p.refuse("the kernel on %s does not have the %s module; install a kernel that has it (Debian's cloud kernels have fewer modules)", m.Node, name)
+			p.refuse("the kernel on %s does not have the %s module; install a kernel that has it "+
+				"(Debian's cloud kernels have fewer modules), or on Ubuntu the package linux-modules-extra-$(uname -r)", m.Node, name)
 		}
 	}
 	if _, has := m.Units[p.needs.unit]; !has && p.needs.unit != "" {
