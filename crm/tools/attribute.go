@@ -34,6 +34,9 @@ type attribute struct {
 // CrmAttribute is crm_attribute: options of the cluster, attributes of nodes.
 var CrmAttribute = crmAttribute.Run
 
+// whichAttribute are the options that select an attribute.
+const whichAttribute = "name id set-name pattern promotion lifetime node type utilization"
+
 var crmAttribute = call.Tool{
 	Name:     "crm_attribute",
 	About:    "query and change cluster options and node attributes",
@@ -43,9 +46,10 @@ var crmAttribute = call.Tool{
 		{Name: "query", Short: "G", Help: "print the value", ReadOnly: true},
 		{Name: "update", Short: "v", Help: "set the `value`"},
 		{Name: "delete", Short: "D", Help: "delete the attribute or option"},
+		{Name: "list-options", Help: "list the options of this `type`: cluster", Takes: "all", ReadOnly: true},
 	},
 	Default:   "query",
-	Always:    "name id set-name pattern promotion default lifetime node type utilization quiet inhibit-policy-engine",
+	Always:    whichAttribute + " default quiet inhibit-policy-engine",
 	Rivals:    []string{"pattern promotion name", "pattern id"},
 	Narrowing: "node",
 	Flags: func(fs *pflag.FlagSet) call.Work {
@@ -61,6 +65,7 @@ var crmAttribute = call.Tool{
 		fs.StringVarP(&a.typ, "type", "t", "", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets")
 		fs.BoolVarP(&a.utilization, "utilization", "z", false, "act on a utilization attribute of the node")
 		fs.BoolVarP(&a.quiet, "quiet", "q", false, "print only the value")
+		defineAll(fs)
 		call.Alias(fs, "quiet-old", "Q", "quiet")
 		call.Alias(fs, "node-old", "U", "node")
 		fs.BoolP("inhibit-policy-engine", "!", false, "ignored; the cluster reacts to every change")
@@ -70,6 +75,9 @@ var crmAttribute = call.Tool{
 			"attr-name": "name", "attr-value": "update", "attr-id": "id", "get-value": "query", "delete-attr": "delete", "node-uname": "node", "uname": "node",
 		}))
 		return onCluster(func(p *program, _ []string) error {
+			if p.Command == "list-options" {
+				return listClusterOptions(p, fs)
+			}
 			a.command(p)
 			a.hasFallback, a.isPromotion = fs.Changed("default"), fs.Changed("promotion")
 			return a.run(p)

@@ -48,6 +48,7 @@ var resourceCommands = []call.Command{
 		Takes: "resource node", ReadOnly: true,
 	},
 	{Name: "list-all-operations", Short: "o", Help: "list all operations", Takes: "resource node", ReadOnly: true},
+	{Name: "list-options", Help: "list the options of this `type`: fencing or primitive", Takes: "all", ReadOnly: true},
 	{Name: "list-standards", Help: "list the agent classes", ReadOnly: true},
 	{Name: "list-ocf-providers", Help: "list the providers of OCF agents", ReadOnly: true},
 	{Name: "list-agents", Help: "list the agents of a `class[:provider]`", ReadOnly: true},
@@ -143,6 +144,7 @@ var CrmResource = call.Tool{
 		fs.SetNormalizeFunc(renamed(map[string]string{
 			"migrate": "move", "un-move": "clear", "un-migrate": "clear", "unmove": "clear", "reprobe": "refresh", "host": "node", "force-monitor": "force-check", "resource-id": "resource",
 		}))
+		defineAll(fs)
 		return onCluster(func(p *program, words []string) (err error) {
 			if *file != "" {
 				p.src = source.At(source.Place{Kind: source.File, Path: *file}, p.Getenv)
@@ -189,6 +191,8 @@ func (a *resourceCall) run(p *program, command, param string) error {
 		return a.listRaw(p)
 	case "list-operations", "list-all-operations":
 		return a.operations(p, command == "list-all-operations")
+	case "list-options":
+		return listResourceOptions(p)
 	case "list-standards", "list-ocf-providers", "list-agents", "list-ocf-alternatives", "show-metadata":
 		return a.agents(p, command, param)
 	case "query-xml", "query-xml-raw":

@@ -41,24 +41,24 @@ var usages = map[string]usage{
 			"--ban --resource=web", "--clear --resource=web", "--clear --resource=web --node=a", "--delete --resource=dbs --resource-type=clone",
 			"live --fail --resource=web --node=a", "live --restart --resource=dbs", "live --wait", "--digests --resource=web --node=a",
 			"live --force-demote --resource=db", "live --force-stop --resource=web", "live --force-start --resource=web",
-			"live --force-promote --resource=db", "live --force-check --resource=web",
+			"live --force-promote --resource=db", "live --force-check --resource=web", "--list-options=fencing", "--list-options=primitive",
 		},
 		values: "--resource=near --node=b --lifetime=PT1H --timeout=7 --interval=10s --option=ip=1 --xml-file=empty.xml --output-as=xml",
 		modest: "quiet force xml-file resource-type",
 		idle: map[string]string{
 			"stack recursive": "it is that already", "wait resource": "the whole cluster settles", "wait node": "the whole cluster settles",
-			"locate node": "scripts give it, and expect to hear of every node",
+			"locate node": "scripts give it, and expect to hear of every node", "all": "no option is hidden",
 		},
 	},
 	"crm_attribute": {
 		lines: []string{
 			"--query --name=rack --node=a", "--query --name=none", "--query --node=a", "--query --promotion=db",
 			"--update=5 --name=rack --node=a", "--update=5 --name=new", "--update=5 --pattern=^ra --lifetime=reboot", "--update=5 --promotion=db",
-			"--delete --name=rack --node=a", "--delete --pattern=^ra --lifetime=reboot", "--delete --promotion=db",
+			"--delete --name=rack --node=a", "--delete --pattern=^ra --lifetime=reboot", "--delete --promotion=db", "--list-options=cluster",
 		},
 		values: "--node=b --lifetime=reboot --type=status --pattern=^ro --output-as=xml",
 		modest: "quiet default",
-		idle:   map[string]string{"inhibit-policy-engine": "the cluster reacts to every change"},
+		idle:   map[string]string{"inhibit-policy-engine": "the cluster reacts to every change", "all": "no option is hidden"},
 	},
 	"attrd_updater": {
 		lines: []string{
