@@ -18,7 +18,27 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -a "$tree/." "$work/"
 "$here/complete.sh" "$work"
+install -D -m 755 "$here/crmsh-generator" "$work/lib/systemd/system-generators/systole-crmsh"
+install -D -m 644 "$here/lintian-overrides" "$work/usr/share/lintian/overrides/systole"
+install -m 644 "$here/copyright" "$work/usr/share/doc/systole/"
+
+# The project has no mail address. Whoever distributes the package can set MAINTAINER='Name <address>'.
+maintainer=${MAINTAINER:-Systole <>}
+changed=${SOURCE_DATE_EPOCH:-$(git -C "$here" log -1 --format=%ct 2>/dev/null || date +%s)}
+case $version in
+*-*) changelog=changelog.Debian.gz ;;
+*) changelog=changelog.gz ;;
+esac
+gzip -9n >"$work/usr/share/doc/systole/$changelog" <<CHANGELOG
+systole ($version) unstable; urgency=medium
+
+  * The changes are listed in /usr/share/doc/systole/CHANGELOG.md.
+
+ -- $maintainer  $(date -uR -d "@$changed")
+CHANGELOG
+
 install -d "$work/DEBIAN"
+(cd "$work" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum) >"$work/DEBIAN/md5sums"
 (cd "$work" && find etc -type f | sort | sed 's,^,/,') >"$work/DEBIAN/conffiles"
 
 # Every name that other packages may have too, and where theirs goes.
@@ -33,7 +53,7 @@ cat >"$work/DEBIAN/control" <<CONTROL
 Package: systole
 Version: $version
 Architecture: $arch
-Maintainer: The Systole maintainers <root@localhost>
+Maintainer: $maintainer
 Section: admin
 Priority: optional
 Depends: passwd
@@ -47,4 +67,5 @@ Description: Linux-HA cluster resource manager
  crmsh and pcs work with it. If other packages have installed programs with
  those names, this package diverts them.
 CONTROL
+chmod -R u+w,go=rX "$work" # whatever the umask was
 dpkg-deb --root-owner-group --build "$work" "$out/systole_${version}_$arch.deb"

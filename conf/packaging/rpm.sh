@@ -24,6 +24,8 @@ cp -a "$tree/." "$work/tree/"
 mkdir -p "$work/tree/usr/lib/systemd" # /lib is a link there
 mv "$work/tree/lib/systemd/system" "$work/tree/usr/lib/systemd/"
 rm -r "$work/tree/lib"
+mkdir -p "$work/tree/usr/libexec"
+cp -a "$work/tree/usr/lib/pacemaker" "$work/tree/usr/libexec/" # where pcs on RHEL looks for the daemons
 
 {
 	cat <<-SPEC
