@@ -38,6 +38,7 @@ LABTIME    ?= $(if $(filter pair,$(RUN)),75m,20m)
 DEBIAN     ?= bookworm
 CASES      ?= ../shared/scheduler-cases
 DEBIAN_ROOT = integration/debian-root $(DEBIAN) $$(cat integration/lab/systemd/packages)
+CLIENTS_ROOT = integration/debian-root $(DEBIAN) systemd systemd-sysv dbus iproute2 iputils-ping pcs crmsh
 # These suites of the lab install the package in a Debian of their own.
 WITH_SYSTEMD = $(filter systemd pair,$(RUN))
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
@@ -175,12 +176,19 @@ chaos: build demo-tool ## real daemons in namespaces under seeded faults (SEED= 
 lab: $(if $(WITH_SYSTEMD),package,build) ## real kernels: power cuts, frozen nodes, fencing, in User-Mode Linux (RUN=name for one suite; root)
 	$(BUILD) -o bin/lab-guest ./integration/lab/guest
 	$(if $(WITH_SYSTEMD),go test -c -o bin/ ./agents/process; root=$$($(DEBIAN_ROOT));) \
-	SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
+	$(if $(filter systemd,$(RUN)),clients=$$($(CLIENTS_ROOT));) \
+	SYSTOLE_CLIENTS_ROOT=$$clients SYSTOLE_ROOT=$$root SYSTOLE_PACKAGE=$(CURDIR)/build/systole_$(VERSION)_$$(dpkg --print-architecture).deb \
 	SYSTOLE_LAB=1 SYSTOLE_LAB_BIN=$(CURDIR)/bin SYSTOLE_LAB_DIR=$(CURDIR)/build/lab \
 		go test -count=1 -timeout $(LABTIME) -p 1 -v $(TESTFLAGS) $(if $(RUN),./integration/lab/$(RUN),./integration/lab/...)
 
 systemd: ## the package on machines with systemd: reboots, upgrades, lack of memory (DEBIAN=trixie; root)
 	$(MAKE) --no-print-directory lab RUN=systemd
+
+.PHONY: platforms
+platforms: package ## Debian's kernels in QEMU: AppArmor, a blacklisted watchdog, arm64 (SYSTOLE_MYSQL=directory of bin/mysqld; root)
+	$(MAKE) --no-print-directory build GOARCH=arm64
+	integration/platforms/run arm64 build/arm64/bin
+	integration/platforms/run amd64 build/systole_$(VERSION)_amd64.deb
 
 lab-full: ## every suite of the lab with every variant of the site, and all tables at the end (RUN=three for one suite; 45 minutes; root)
 	@mkdir -p build; status=0; \
