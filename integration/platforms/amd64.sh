@@ -12,7 +12,7 @@ evidence() {
 trap '[ $? = 0 ] || evidence' EXIT
 set -ex
 
-journalctl --unit systemd-modules-load | grep "softdog.*deny-listed"
+journalctl --identifier systemd-modules-load | grep "softdog.*deny-listed"
 ls -l "/proc/$(systemctl show --value --property MainPID systoled)/fd" | grep /dev/watchdog
 [ ! -e /sys/module/dummy ]
 ok 'the daemon has its watchdog although softdog is blacklisted, and has loaded nothing else'
