@@ -66,6 +66,16 @@ func (a *Agent) answers(ctx context.Context, bus Bus, op resources.Op, st State)
 	if err != nil {
 		return ocferr.Errorf(resources.Degraded, "the server is not checked, because %v", err)
 	}
+	err = a.awaitAnswer(ctx, bus, c, st)
+	failed := err != nil && !errors.Is(err, errChanged) && !ocferr.Is(err, resources.Degraded)
+	if failed && a.cfg.outlastStall(ctx) {
+		return a.awaitAnswer(ctx, bus, c, st)
+	}
+	return err
+}
+
+// awaitAnswer repeats the check until it passes or its time is over.
+func (a *Agent) awaitAnswer(ctx context.Context, bus Bus, c serverCheck, st State) error {
 	asking, cancel := whileAwake(ctx, c.within)
 	defer cancel()
 	failure := fmt.Errorf("no reply within %v", c.within)

@@ -49,6 +49,8 @@ type Config struct {
 	Daemon string
 	// PackageLock is locked while packages are installed; default /var/lib/dpkg/lock-frontend.
 	PackageLock string
+	// WriteDisk returns when a write has reached the disk with the cluster's state. Nil means that stalls go unnoticed.
+	WriteDisk func() error
 }
 
 // Agent is one unit. It has no state and is safe for concurrent use.

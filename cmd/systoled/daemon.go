@@ -25,6 +25,7 @@ import (
 	"systole/agents/guard"
 	"systole/agents/ocf"
 	"systole/agents/process"
+	"systole/agents/systemd"
 	"systole/agents/vip"
 	"systole/conf"
 	"systole/conf/release"
@@ -317,6 +318,7 @@ func (d *daemon) openAgents(late *lateNode, members func() []cluster.Member, loc
 		Lease: late, DataLease: dataLease{late}, LinkPatience: late.linkPatience, NodeDown: late.nodeDown,
 		Attribute: late.SetAttribute, Tool: runTool, Guard: addressGuard(d.guard), Lockspaces: lockspaces, Log: d.log.With("part", "agents"),
 		IsProxy: d.networks.IsProxy, Manages: late.manages,
+		Systemd: systemd.Config{WriteDisk: systemd.DiskWriter(d.conf.ClusterDir)},
 	})
 	d.secrets = secret.NewServer(secret.ServerOptions{
 		Vault: d.vault, Node: d.id.Node, Members: members, Peers: d.peerClient(), Log: d.log.With("part", "secret"), Remember: late.Remember,
