@@ -17,7 +17,7 @@ import (
 const (
 	// unattended is how long a pair has to serve again after an event, before an administrator steps in.
 	// It covers the timeouts of the database's monitor and stop.
-	unattended = 3 * time.Minute
+	unattended = 4 * time.Minute
 	// aftermath is how long a pair is watched after an event at least. Every monitor of the service runs in that time.
 	aftermath = 12 * time.Second
 )
