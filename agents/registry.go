@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -279,14 +280,31 @@ type standIn struct {
 	id, asked resources.AgentID
 }
 
+// scriptDefaults are the defaults that a native agent has only under its script's name.
+var scriptDefaults = map[string]map[string]string{
+	"IPaddr2":   {"link_up": "true"},
+	"nfsserver": {"nfsv4_only": "false"},
+}
+
+func (s *standIn) withDefaults(params map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, params)
+	for name, value := range scriptDefaults[s.id.Type] {
+		if all[name] == "" {
+			all[name] = value
+		}
+	}
+	return all
+}
+
 func (s *standIn) note() string {
 	if s.id.Type == controld.Metadata.Name {
 		return fmt.Sprintf("%s needs Corosync; %s is used instead.", s.asked, s.id)
 	}
-	return fmt.Sprintf("%s is not installed on this node; %s is used instead.", s.asked, s.id)
+	return resources.StandInNote(s.asked)
 }
 
-// MetaData is the native agent's, with the note.
+// MetaData is the native agent's, with the note and the script's defaults and parameters.
 func (s *standIn) MetaData(ctx context.Context) ([]byte, error) {
 	doc, err := s.Agent.MetaData(ctx)
 	if err != nil {
@@ -297,12 +315,23 @@ func (s *standIn) MetaData(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	m.Long = s.note() + " " + m.Long
+	for name, value := range scriptDefaults[s.id.Type] {
+		m.Parameter(name).Default = value
+	}
+	for _, d := range m.DifferencesFrom(s.asked) {
+		if d.Ignored {
+			m.Parameters = append(m.Parameters, resources.Parameter{Name: d.With, Type: resources.ParamString, Short: "Ignored", Long: d.Text + "."})
+		}
+	}
 	return m.XML(), nil
 }
 
 // Execute runs the native agent and says so.
 func (s *standIn) Execute(ctx context.Context, op resources.Op) resources.Result {
 	op.Agent = s.id
+	if op.Action != resources.ActionMonitor { // what release 1.0.0 has started without them must not fail
+		op.Params = s.withDefaults(op.Params)
+	}
 	res := s.Agent.Execute(ctx, op)
 	res.Output = s.note() + "\n" + res.Output
 	return res

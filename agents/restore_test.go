@@ -26,7 +26,7 @@ type host struct {
 func newHost(t *testing.T, agent string, params map[string]string) *host {
 	h := &host{T: t, lease: time.Hour}
 	h.op = resources.Op{Resource: "r", Agent: id(agent), Params: params}
-	r := New(Config{OCF: ocf.Config{RscTmp: t.TempDir()}, Lease: h, Manages: func(string) bool { return !h.unmanaged }})
+	r := New(Config{OCF: ocf.Config{Root: t.TempDir(), RscTmp: t.TempDir()}, Lease: h, Manages: func(string) bool { return !h.unmanaged }})
 	t.Cleanup(r.Close)
 	h.agent, _ = r.Lookup(h.op.Agent)
 	h.expect(resources.ActionStart, 0, resources.OK)

@@ -70,6 +70,19 @@ func tagged(ctx context.Context, tag string) (string, error) {
 	return path, nil
 }
 
+// hasTag says whether a device has the configured UUID or label. A snapshot has it too, and may have taken over udev's link.
+func (c config) hasTag(ctx context.Context, path string) (bool, error) {
+	tag, ok := c.tag()
+	if !ok || number(path) == "" {
+		return false, nil
+	}
+	exit, err := run(ctx, "blkid", "--cache-file", os.DevNull, "--match-token", tag, path)
+	if exit.Killed {
+		return false, fmt.Errorf("cannot tell whether %s has %s: blkid did not finish in time", path, tag)
+	}
+	return err == nil && exit.Code == 0, err
+}
+
 // udevEscape writes a label as udev names its links (udev(7), string_escape).
 func udevEscape(s string) string {
 	var b strings.Builder
@@ -94,6 +107,9 @@ func number(path string) string {
 
 // loopOf is the loop device a file is attached to, "" without one.
 func loopOf(file string) string {
+	if real, err := filepath.EvalSymlinks(file); err == nil {
+		file = real // as the kernel names it
+	}
 	backing, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	for _, b := range backing {
 		if name, err := os.ReadFile(b); err == nil && string(bytes.TrimSpace(name)) == file {
@@ -111,7 +127,7 @@ func sameExport(a, b string) bool {
 		if i := strings.Index(s, ":/"); i >= 0 {
 			s = s[i+1:]
 		}
-		return strings.TrimRight(s, "/")
+		return filepath.Clean("/" + strings.ReplaceAll(s, `\`, "/"))
 	}
 	return path(a) == path(b)
 }

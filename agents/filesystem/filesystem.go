@@ -207,6 +207,10 @@ func (a *Agent) mount(ctx context.Context, c config, source, hint string) error 
 	if err != nil {
 		return err
 	}
+	if exit.Code == 0 && p.state == stranger { // no stop would find it
+		_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)
+		return errors.Join(fmt.Errorf("%s: set device and fstype as the kernel names them", p.why), err)
+	}
 	if mine := p.state == seen; exit.Code != 0 || !mine {
 		if mine { // a helper complained of something else, or mount was ended too late
 			_, err = a.try(context.WithoutCancel(ctx), "unmount", "0", c.dir)

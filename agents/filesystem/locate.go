@@ -130,5 +130,9 @@ func (a *Agent) identify(ctx context.Context, c config, t mounts.Table, m mounts
 	if mine {
 		return seen, nil
 	}
-	return stranger, nil
+	tagged, err := c.hasTag(ctx, m.Source)
+	if tagged {
+		return seen, nil
+	}
+	return stranger, err
 }

@@ -18,6 +18,9 @@ import (
 
 // stop unmounts what is configured and makes sure that it has gone.
 func (a *Agent) stop(ctx context.Context, c config) error {
+	if _, err := a.locate(ctx, &c); err != nil { // a start gives mount the real path
+		return err
+	}
 	if err := c.unfinished(); err != nil {
 		return err
 	}

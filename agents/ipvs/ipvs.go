@@ -410,7 +410,18 @@ func (i instance) pidfile() string { return control.PIDFile(i.dir, i.name) }
 // process is the living process of this resource.
 func (i instance) process() (pid int, alive bool) {
 	pid = proc.ReadPIDFile(i.pidfile())
-	return pid, proc.Began(pid, envResource+"="+i.name, envDir+"="+i.dir)
+	mine := func(pid int) bool {
+		return proc.Began(pid, "SYSTOLE_CHILD="+ChildName, envResource+"="+i.name, envDir+"="+i.dir)
+	}
+	if _, err := os.Stat(i.record()); err != nil || pid != 0 {
+		return pid, mine(pid)
+	}
+	// It was started, and has lost its pid file.
+	found := proc.Select(func(pid int) bool { return proc.SessionOf(pid) == pid && proc.Beside(pid) && mine(pid) })
+	if len(found) == 0 {
+		return 0, false
+	}
+	return found[0].PID, true
 }
 
 // ensure makes the process run. Its socket exists before it does, so that the

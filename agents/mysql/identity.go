@@ -145,10 +145,12 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 	if listener := int(c.listener.Load()); listener > 1 && listener != p.PID { // 1 is systemd, which hands sockets over
 		return 0, fmt.Errorf("%w: process %d is answering on %s, but the server for %s is process %d", errOther, listener, s.socket, s.datadir, p.PID)
 	}
-	if err != nil {
+	answered := err == nil || s.loginOptional && denied(err)
+	if !answered {
 		return 0, err
 	}
-	if data := rows[0]["datadir"]; !same(data, s.datadir) {
+	if err == nil && !same(rows[0]["datadir"], s.datadir) {
+		data := rows[0]["datadir"]
 		return 0, fmt.Errorf("%w: the server on %s has the data directory %q instead of %q", errOther, s.socket, data, s.datadir)
 	}
 	if cwd := inProc(p, "cwd"); exists(cwd) && !same(cwd, s.datadir) {
@@ -162,7 +164,7 @@ func (s server) identify(ctx context.Context, p proc.Process) (dialect, error) {
 	if exists(s.config) && !slices.ContainsFunc(files, func(f string) bool { return same(f, s.config) }) {
 		return 0, fmt.Errorf("%w: process %d was started with the configuration file %s instead of %s", errOther, p.PID, strings.Join(files, " or "), s.config)
 	}
-	if rows[0]["dialect"] == "0" {
+	if err == nil && rows[0]["dialect"] == "0" {
 		return mariaDB, nil
 	}
 	return mySQL, nil

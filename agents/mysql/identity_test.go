@@ -147,3 +147,15 @@ func TestMissingDataDirectoryIsNotCreated(t *testing.T) {
 		}
 	}
 }
+
+func TestRootHasAPassword(t *testing.T) {
+	long(t)
+	m := newMachine(t, "a")
+	m.do(resources.ActionStart, resources.OK)
+	m.exec("ALTER USER root@localhost IDENTIFIED BY 'unknown'")
+	m.probe(resources.OK)
+	m.do(resources.ActionStop, resources.OK)
+	m.do(resources.ActionStart, resources.OK)
+	m.do(resources.ActionMonitor, resources.OK)
+	m.but("test_passwd", "wrong").says(resources.ActionMonitor, resources.ErrGeneric, "Access denied")
+}

@@ -29,7 +29,8 @@ var Metadata = resources.Metadata{
 		{Name: "test_table", Type: resources.ParamString, Default: "mysql.user", Short: "Table for deep monitoring", Long: "A monitor operation at check level 10 or higher reads from this table."},
 		{Name: "test_user", Type: resources.ParamString, Default: "root", Short: "Database user for the agent",
 			Long: "The database user that the agent connects as, over the socket. In a promotable clone this user needs all privileges."},
-		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of the user named in test_user. It is not needed with socket authentication."},
+		{Name: "test_passwd", Type: resources.ParamString, Private: true, Short: "Password of the agent's user", Long: "The password of the user named in test_user. It is not needed with socket authentication. " +
+			"Outside a promotable clone, root needs it only for monitors at check level 10."},
 		{Name: "enable_creation", Type: resources.ParamBoolean, Default: "false", Short: "Initialise an empty data directory",
 			Long: "If true, the agent creates the system tables when the data directory is empty. To create them, the agent uses the server options in the configuration file and in additional_parameters. On MySQL, the new root account has no password."},
 		{Name: "additional_parameters", Type: resources.ParamString, Short: "Additional server options", Long: "Separate the options with spaces, and quote values that contain spaces. These options override the ones that the agent passes to the server. In a promotable clone, the agent refuses any option that could cause acknowledged transactions to be lost."},

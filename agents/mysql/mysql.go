@@ -117,6 +117,7 @@ type server struct {
 	dialect                                        dialect  // once it is found out
 	create                                         bool
 	account                                        account
+	loginOptional                                  bool // no account is configured, and none is needed: a refusal is an answer too
 	table                                          string
 	accepted                                       accepted
 }
@@ -135,6 +136,7 @@ func read(op resources.Op) (server, error) {
 		user: v.String("user"), group: v.String("group"), create: v.Bool("enable_creation"), table: v.String("test_table"),
 		account: account{v.String("test_user"), v.String("test_passwd")},
 	}
+	s.loginOptional = !promotable(op) && s.account == account{user: "root"}
 	if s.args, err = process.Words(v.String("additional_parameters")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("additional_parameters", "%w", err))
 	}

@@ -382,9 +382,9 @@ func (r *replica) fetch(ctx context.Context, own Note, from Instance, kept map[s
 func (r *replica) changeMaster(host, port string) string {
 	change := fmt.Sprintf(changeSource[r.dialect], quote(host), port, quote(r.peer.user), quote(r.peer.password))
 	if !r.tls.require {
-		return change
+		return change + ", " + optionalTLS[r.dialect]
 	}
-	change += ", " + sourceTLS[r.dialect] + "=1"
+	change += ", " + requiredTLS[r.dialect]
 	for _, file := range []struct{ name, path string }{{"CA", r.tls.ca}, {"CERT", r.tls.cert}, {"KEY", r.tls.key}} {
 		if file.path != "" {
 			change += ", " + sourceTLS[r.dialect] + "_" + file.name + "=" + quote(file.path)

@@ -41,6 +41,9 @@ func (a *Exporter) Execute(ctx context.Context, op resources.Op) resources.Resul
 	if err != nil {
 		return ocferr.Configured(err)
 	}
+	for i := range x.want {
+		x.want[i].dir = realPath(x.want[i].dir) // as exportfs enters it
+	}
 	switch op.Action {
 	case resources.ActionStart:
 		err = a.start(ctx, x)
@@ -133,7 +136,7 @@ func (e export) spec() string {
 // name it resolves to, so that is looked for if the host as configured is not there.
 func find(ctx context.Context, have []export, want export) (export, bool) {
 	at := func(client string) int {
-		return slices.IndexFunc(have, func(e export) bool { return e.dir == want.dir && strings.EqualFold(e.client, client) })
+		return slices.IndexFunc(have, func(e export) bool { return e.dir == want.dir && canonical(e.client) == canonical(client) })
 	}
 	if i := at(want.client); i >= 0 {
 		return have[i], true
@@ -147,6 +150,15 @@ func find(ctx context.Context, have []export, want export) (export, bool) {
 		}
 	}
 	return export{}, false
+}
+
+// canonical is the one spelling of a client.
+func canonical(client string) string {
+	host, mask, _ := strings.Cut(strings.ToLower(client), "/")
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.String()
+	}
+	return host + "/" + mask
 }
 
 // resolveWithin bounds a question for a host's names.

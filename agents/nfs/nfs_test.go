@@ -257,6 +257,16 @@ func TestExport(t *testing.T) {
 	must(resources.OK, resources.ActionStart, 0)
 	must(resources.OK, resources.ActionStop, 0)
 	must(resources.NotRunning, resources.ActionMonitor, 0)
+	params["directory"] = dir + "/link/"
+	params["clientspec"] = "2001:DB8:0::/64 0:0::1 192.0.2.0/255.255.255.0"
+	if err := os.Symlink("/usr", dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	must(resources.OK, resources.ActionStart, 0)
+	must(resources.OK, resources.ActionStop, 0)
+	if left, err := system.readEtab(); err != nil || len(left) > 0 {
+		t.Errorf("left after the stop: %+v, %v", left, err)
+	}
 	params["directory"] = "/no/such/directory"
 	must(resources.ErrInstalled, resources.ActionStart, 0)
 	params["directory"], params["clientspec"] = "/usr", "no-such-host.invalid"

@@ -16,6 +16,7 @@ var Metadata = resources.Metadata{
 			Long: "If set, the start operation waits until this port accepts connections on the local host, or on the host in status10url."},
 		{Name: "status10url", Type: resources.ParamString, Short: "URL to check",
 			Long: "If set, the start operation waits until a request for this URL succeeds. " +
+				"A path is requested at the given port, or else at the first plain HTTP address in the configuration. " +
 				"If the request fails later, a monitor at check level 10 or higher fails, and other monitors warn."},
 		{Name: "status10regex", Type: resources.ParamString, Default: "", Short: "Pattern that the response must match",
 			Long: "A regular expression that the response from status10url must match; by default, any successful response is accepted."},

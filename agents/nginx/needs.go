@@ -1,10 +1,12 @@
 package nginx
 
 import (
+	"cmp"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"systole/agents/internal/daemon"
@@ -13,7 +15,10 @@ import (
 // This file follows a configuration through its included files, to find what a start needs of the machine.
 
 // needs are the files that a start reads and the TCP addresses that it opens, as written.
-type needs struct{ files, listens []string }
+type needs struct {
+	files, listens []string
+	plain          []string // the listens that take plain HTTP
+}
 
 // fileDirectives name a file that nginx reads at a start.
 var fileDirectives = []string{"load_module", "ssl_certificate", "ssl_certificate_key", "ssl_dhparam", "ssl_client_certificate", "ssl_trusted_certificate"}
@@ -44,10 +49,28 @@ func (n *needs) read(file, dir string) {
 			}
 		case words[0] == "listen" && !slices.Contains(words, "udp") && !slices.Contains(words, "quic"):
 			n.listens = append(n.listens, words[1])
+			if !slices.Contains(words, "ssl") && !slices.Contains(words, "proxy_protocol") && !strings.HasPrefix(words[1], "unix:") {
+				n.plain = append(n.plain, words[1])
+			}
 		case slices.Contains(fileDirectives, words[0]):
 			n.files = append(n.files, path)
 		}
 	}
+}
+
+// statusAddress is where a status page is requested of which only the path is given: at the port parameter, or at the first listen.
+func (s server) statusAddress(port string) string {
+	s.configfile = cmp.Or(s.configfile, usualFiles[0])
+	listen := cmp.Or(port, cmp.Or(s.needs().plain...), "80")
+	if _, err := strconv.Atoi(listen); err == nil {
+		listen = "*:" + listen
+	}
+	for wildcard, loopback := range map[string]string{"*": "127.0.0.1", "0.0.0.0": "127.0.0.1", "[::]": "[::1]"} {
+		if rest, ok := strings.CutPrefix(listen, wildcard); ok {
+			return loopback + rest
+		}
+	}
+	return listen
 }
 
 // portsFree is an error if another program has one of the ports, which "nginx -t" does not mind.

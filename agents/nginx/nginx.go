@@ -81,6 +81,9 @@ func read(ctx context.Context, params map[string]string) (server, error) {
 	if s.pageRegex, err = regexp.Compile("(?i)" + v.String("test20regex")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test20regex", "%w", err))
 	}
+	if strings.HasPrefix(s.url, "/") {
+		s.url = "http://" + s.statusAddress(v.String("port")) + s.url
+	}
 	if s.page, err = web.OnServer(v.String("test20url"), s.url, v.String("port")); err != nil {
 		return server{}, ocferr.With(resources.ErrConfigured, Metadata.Wrong("test20url", "%w", err))
 	}

@@ -465,3 +465,10 @@ func TestEndedInTheBackground(t *testing.T) {
 	s.replace(s.dir+"/nginx.pid", s.dir+"/missing/nginx.pid")
 	s.fails(resources.ActionStart, "No such file or directory")
 }
+
+func TestStatusPath(t *testing.T) {
+	s := newSite(t)
+	s.params["status10url"] = "/who"
+	s.params["status10regex"] = "^127.0.0.1:"
+	s.run(resources.ActionStart, resources.OK)
+}

@@ -70,11 +70,7 @@ func drop(ip netip.Addr, device string) error {
 	if err != nil {
 		return fmt.Errorf("cannot look up device %s: %w", device, err)
 	}
-	err = netlink.AddrDel(link, hostAddr(ip))
-	if err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.ENODEV) {
-		return fmt.Errorf("cannot remove %v from %s: %w", ip, device, err)
-	}
-	return nil
+	return addrs.Remove(link, ip)
 }
 
 // raise makes sure that a device is there and up. The two tunnel devices that

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"systole/agents/internal/links"
 )
 
 // mode is how the director forwards to this node.
@@ -30,13 +30,13 @@ type config struct {
 	drain   time.Duration
 }
 
-// read checks the parameters. It does not look at the machine.
+// read checks the parameters. Of the machine, it looks up only the main name of the device.
 func read(params map[string]string) (config, error) {
 	v, err := Metadata.Resolve(params)
 	if err != nil {
 		return config{}, err
 	}
-	c := config{mode: mode(v.String("mode")), nic: v.String("nic"), drain: v.Duration("drain_timeout")}
+	c := config{mode: mode(v.String("mode")), nic: links.MainName(v.String("nic")), drain: v.Duration("drain_timeout")}
 	var errs []error
 	problem := func(name, format string, args ...any) {
 		errs = append(errs, Metadata.Wrong(name, format, args...))
@@ -58,7 +58,7 @@ func read(params map[string]string) (config, error) {
 	if len(c.vips) == 0 && c.mode != nat && v.String("vip") == "" {
 		problem("vip", "required with mode=%s; set it to the virtual addresses", c.mode)
 	}
-	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
+	if !links.ValidName(c.nic) {
 		problem("nic", "%q is not a valid device name", c.nic)
 	}
 	if s := v.String("gateway"); s != "" {
@@ -121,7 +121,7 @@ func (c config) needs(towards string) []need {
 	var ns []need
 	add := func(family, setting string, devices []string, will ...string) {
 		for _, d := range devices {
-			ns = append(ns, need{"net/" + family + "/conf/" + strings.ReplaceAll(d, ".", "/") + "/" + setting, will})
+			ns = append(ns, need{"net/" + family + "/conf/" + d + "/" + setting, will})
 		}
 	}
 	for _, vip := range c.local() {

@@ -39,7 +39,7 @@ func TestNeeds(t *testing.T) {
 	for params, want := range map[string]map[string]string{
 		"vip=192.0.2.1":                        quiet("lo"),
 		"vip=192.0.2.1 192.0.2.2 2001:db8::1":  quiet("lo"),
-		"vip=192.0.2.1,nic=eth0.7":             quiet("eth0/7"),
+		"vip=192.0.2.1,nic=eth0.7":             quiet("eth0.7"),
 		"vip=2001:db8::1":                      {},
 		"vip=192.0.2.1 2001:db8::1,mode=tun":   tun,
 		"vip=192.0.2.1,mode=nat":               {},

@@ -16,7 +16,7 @@ var actions = []resources.ActionSpec{
 var RouteMetadata = resources.Metadata{
 	Name: "Route", Version: "1.0", API: "1.0",
 	Short: "Manages a route",
-	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. The agent never replaces or removes a route that another program has added, even if the destination is the same.",
+	Long:  "Adds a route to a routing table when the resource starts, and removes the route when the resource stops. The agent never replaces or removes a route with another gateway or device, even if the destination is the same.",
 	Parameters: []resources.Parameter{
 		{Name: "destination", Type: resources.ParamString, Required: true, Unique: true, Short: "Destination",
 			Long: "A network address with a prefix length, a host address, or the word \"default\"."},
@@ -27,7 +27,7 @@ var RouteMetadata = resources.Metadata{
 		{Name: "source", Type: resources.ParamString, Short: "Source address",
 			Long: "The source address for packets that this node sends over the route. The address must be configured on this node."},
 		{Name: "table", Type: resources.ParamString, Short: "Routing table",
-			Long: "A table number, or one of the names \"main\", \"local\" and \"default\". If not set, the main table is used."},
+			Long: "A table number, a name from /etc/iproute2/rt_tables, or one of the names \"main\", \"local\" and \"default\". If not set, the main table is used."},
 		{Name: "metric", Type: resources.ParamInteger, Default: "0", Short: "Metric",
 			Long: "Among routes to the same destination, the one with the lowest metric is used. A value of 0 selects the kernel's default metric."},
 		{Name: "onlink", Type: resources.ParamBoolean, Default: "false", Short: "The gateway is on the device's link",
@@ -58,7 +58,7 @@ var SourceMetadata = resources.Metadata{
 		{Name: "metric", Type: resources.ParamString, Short: "Metric of the route to change",
 			Long: "Needed only if there are several routes to the destination."},
 		{Name: "table", Type: resources.ParamString, Short: "Routing table",
-			Long: "A table number, or one of the names \"main\", \"local\" and \"default\". If not set, the main table is used."},
+			Long: "A table number, a name from /etc/iproute2/rt_tables, or one of the names \"main\", \"local\" and \"default\". If not set, the main table is used."},
 	},
 	Actions: actions,
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -26,6 +28,34 @@ func number(names map[string]int, s string) (int, error) {
 		return 0, fmt.Errorf("%q is neither a number nor a known name", s)
 	}
 	return int(n), nil
+}
+
+// tableNumber also knows the names that the administrator has given to ip-route(8).
+func tableNumber(name string) (int, error) {
+	n, err := number(tables, name)
+	if err == nil {
+		return n, nil
+	}
+	files, _ := filepath.Glob("/etc/iproute2/rt_tables.d/*.conf")
+	for _, file := range append(files, "/etc/iproute2/rt_tables") {
+		text, _ := os.ReadFile(file) // each is optional
+		if n, ok := parseTables(string(text))[name]; ok {
+			return n, nil
+		}
+	}
+	return 0, err
+}
+
+func parseTables(text string) map[string]int {
+	numbers := map[string]int{}
+	for line := range strings.Lines(text) {
+		var n int
+		var name string
+		if _, err := fmt.Sscan(line, &n, &name); err == nil && n > 0 {
+			numbers[name] = n
+		}
+	}
+	return numbers
 }
 
 // anywhere is the destination of a default route.
@@ -80,6 +110,9 @@ func prefixOf(n *net.IPNet, v6 bool) netip.Prefix {
 // sameIP compares an address of netlink with one of ours; nil means no address.
 func sameIP(ip net.IP, a netip.Addr) bool {
 	b, ok := netip.AddrFromSlice(ip)
+	if a.IsUnspecified() { // the kernel leaves it out
+		return !ok
+	}
 	return ok == a.IsValid() && (!ok || b.Unmap() == a)
 }
 

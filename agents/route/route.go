@@ -7,6 +7,7 @@ package route
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,7 +132,8 @@ func readRoute(params map[string]string) (route, error) {
 		}
 		a, err := netip.ParseAddr(v.String(name))
 		problem(name, err)
-		return a.Unmap()
+		r.device = cmp.Or(r.device, a.Zone())
+		return a.Unmap().WithZone("")
 	}
 	r.gateway, r.source = address("gateway"), address("source")
 	family := v.String("family")
@@ -154,7 +156,7 @@ func readRoute(params map[string]string) (route, error) {
 	if family == "ip4" && r.to.Addr().Is6() || family == "ip6" && r.to.Addr().Is4() {
 		problem("family", fmt.Errorf("%v is not in address family %s", r.to, family))
 	}
-	r.table, err = number(tables, v.String("table"))
+	r.table, err = tableNumber(v.String("table"))
 	problem("table", err)
 	if r.metric < 0 || int64(r.metric) > math.MaxUint32 {
 		problem("metric", fmt.Errorf("%d is not between 0 and %d", r.metric, uint32(math.MaxUint32)))
@@ -286,15 +288,19 @@ func (r route) start() error {
 	return nil
 }
 
+// stop removes all that a monitor would take for the route: without a metric, there may be several.
 func (r route) stop() error {
-	mine, _, err := r.find()
-	if err != nil || mine == nil {
-		return err
+	const mostCopies = 16
+	for range mostCopies {
+		mine, _, err := r.find()
+		if err != nil || mine == nil {
+			return err
+		}
+		if err := netlink.RouteDel(mine); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("%v: %w", r, err)
+		}
 	}
-	if err := netlink.RouteDel(mine); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("%v: %w", r, err)
-	}
-	return nil
+	return fmt.Errorf("the %v is still there after its removal", r)
 }
 
 func (r route) monitor() error {

@@ -90,7 +90,7 @@ func readSource(params map[string]string) (source, error) {
 		s.metric, err = number(nil, m)
 		problem("metric", err)
 	}
-	s.table, err = number(tables, v.String("table"))
+	s.table, err = tableNumber(v.String("table"))
 	problem("table", err)
 	return s, errors.Join(errs...)
 }

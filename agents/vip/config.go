@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"systole/agents/internal/links"
 	"systole/resources"
 )
 
@@ -23,6 +25,8 @@ type config struct {
 	label         string
 	lvs           bool
 	checkLink     bool
+	linkUp        bool
+	flush         bool
 	count         int
 	interval      time.Duration
 	monitorCount  int
@@ -46,6 +50,7 @@ func read(params map[string]string) (config, error) {
 		interval: time.Duration(v.Int("arp_interval")) * time.Millisecond, refresh: v.Duration("announce_refresh"),
 		background: v.Bool("arp_bg"), duplicate: v.String("duplicate_check"),
 		nodad: v.Bool("nodad"), noprefixroute: v.Bool("noprefixroute"), preferred: -1, checkLink: v.Bool("link_check"),
+		linkUp: v.Bool("link_up"), flush: v.Bool("flush_routes"),
 	}
 	var errs []error
 	problem := func(name, format string, args ...any) {
@@ -55,7 +60,11 @@ func read(params map[string]string) (config, error) {
 		problem("ip", "%q is not an IP address", v.String("ip"))
 	}
 	c.ip = c.ip.Unmap()
-	if len(c.nic) >= unix.IFNAMSIZ || strings.ContainsAny(c.nic, "/ :") {
+	if device, label, ok := strings.Cut(c.nic, ":"); ok && device != "" {
+		c.nic = device
+		c.label = cmp.Or(c.label, label)
+	}
+	if !links.ValidName(c.nic) {
 		problem("nic", "%q is not a valid device name", c.nic)
 	}
 	if s := v.String("cidr_netmask"); s != "" {
@@ -78,6 +87,9 @@ func read(params map[string]string) (config, error) {
 		if c.preferred, err = strconv.Atoi(s); err != nil || c.preferred < 0 {
 			problem("preferred_lft", "%q is neither a number of seconds nor \"forever\"", s)
 		}
+	}
+	if c.ip.Is6() && v.Bool("lvs_ipv6_addrlabel") {
+		c.preferred = 0
 	}
 	for _, name := range elsewhere {
 		if b, err := resources.ParseBool(params[name]); params[name] != "" && (err != nil || b) {

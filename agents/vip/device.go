@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -39,17 +40,26 @@ func (c config) locate() (place, bool, error) {
 			continue
 		}
 		link, err := netlink.LinkByIndex(a.LinkIndex)
-		if err != nil {
+		if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
 			continue // it went away in between, and the address with it
 		}
-		name := link.Attrs().Name
-		if c.nic != "" && name != c.nic || c.nic == "" && name == loopback {
+		if err != nil {
+			return place{}, false, fmt.Errorf("cannot look up the device of %v: %w", c.ip, err)
+		}
+		if !c.mayUse(link) {
 			continue
 		}
 		ones, _ := a.Mask.Size()
 		return place{link, ones}, true, nil
 	}
 	return place{}, false, nil
+}
+
+func (c config) mayUse(link netlink.Link) bool {
+	if c.nic == "" {
+		return link.Attrs().Name != loopback
+	}
+	return links.IsNamed(link, c.nic)
 }
 
 // destine says where the address is to be added: the configured device, or the
@@ -77,7 +87,7 @@ func (c config) destine() (place, error) {
 			continue
 		}
 		link, err := netlink.LinkByIndex(r.LinkIndex)
-		if err != nil || (c.nic == "" && link.Attrs().Name == loopback) {
+		if err != nil || !c.mayUse(link) {
 			continue
 		}
 		best, p.link = ones, link
@@ -134,12 +144,11 @@ func (c config) add(p place) error {
 // lifetimeForever is INFINITY_LIFE_TIME of IFA_CACHEINFO.
 const lifetimeForever = 1<<32 - 1
 
-// remove takes the address from the device; one that is not there is fine.
-func (c config) remove(p place) error {
-	addr := &netlink.Addr{IPNet: &net.IPNet{IP: c.ip.AsSlice(), Mask: net.CIDRMask(p.bits, c.ip.BitLen())}}
-	err := netlink.AddrDel(p.link, addr)
-	if err != nil && !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, syscall.ENODEV) {
-		return fmt.Errorf("cannot remove %v/%d from %s: %w", c.ip, p.bits, p.device(), err)
+// flushRoutes makes the kernel forget what it has learned about destinations.
+func (c config) flushRoutes() error {
+	family := "ipv4"
+	if c.ip.Is6() {
+		family = "ipv6"
 	}
-	return nil
+	return os.WriteFile("/proc/sys/net/"+family+"/route/flush", []byte("1"), 0)
 }

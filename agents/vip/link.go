@@ -3,6 +3,7 @@ package vip
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,11 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"systole/agents/internal/links"
+	"systole/agents/internal/retry"
 	"systole/resources"
 )
 
 // This file notices that an address has gone, or that its device can no longer carry it.
-// It only looks; a stop never depends on it.
+// A stop never depends on it.
 
 // linked returns nil if the device is good enough for the address.
 func (c config) linked(p place) error {
@@ -28,6 +30,33 @@ func (c config) linked(p place) error {
 		return links.Up(p.link)
 	}
 	return links.Carrier(p.link)
+}
+
+// carrierWithin is how long a NIC may negotiate its link.
+const carrierWithin = 8 * time.Second
+
+// raise brings the device up, if link_up asks for that. One that was in use has been taken down on purpose, and stays down.
+func (a *Agent) raise(ctx context.Context, c config) error {
+	if !c.linkUp || c.nic == "" {
+		return nil
+	}
+	link, err := links.Find(c.nic)
+	if err != nil {
+		return err
+	}
+	_, used := a.used.Load(link.Attrs().Index)
+	if used || links.Up(link) == nil {
+		return nil
+	}
+	if err := netlink.LinkSetUp(link); err != nil {
+		return fmt.Errorf("cannot bring %s up: %w", c.nic, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, carrierWithin)
+	defer cancel()
+	return retry.Until(ctx, 50*time.Millisecond, func(context.Context) error {
+		_, _, err := c.home()
+		return err
+	})
 }
 
 // linkFailure is linked for an active address, which may outlast a short outage. [Agent.Watch] has the monitor repeated meanwhile.

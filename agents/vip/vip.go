@@ -21,6 +21,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"systole/agents/internal/addrs"
 	"systole/agents/internal/links"
 	"systole/agents/internal/ocferr"
 	"systole/resources"
@@ -51,6 +52,7 @@ type Agent struct {
 	cfg        Config
 	announcing *announcers
 	guarded    sync.Map // the addresses that this process has put under guard
+	used       sync.Map // the indexes of the devices on which this process has seen an address
 	outages    outages
 }
 
@@ -100,6 +102,9 @@ func (a *Agent) Execute(ctx context.Context, op resources.Op) resources.Result {
 const MetaOwnerGone = "owner_gone"
 
 func (a *Agent) start(ctx context.Context, c config, op resources.Op) error {
+	if err := a.raise(ctx, c); err != nil {
+		return err
+	}
 	p, there, err := c.home()
 	if err != nil {
 		return err
@@ -137,6 +142,7 @@ func (a *Agent) takeUp(ctx context.Context, c config, op resources.Op, p place, 
 			return err
 		}
 	}
+	a.used.Store(p.index(), true)
 	a.begin(ctx, c, p)
 	return nil
 }
@@ -225,30 +231,47 @@ func (a *Agent) stop(ctx context.Context, c config) error {
 	if err != nil {
 		return err
 	}
-	if there {
-		if a.cfg.Leaving != nil {
-			a.cfg.Leaving(ctx, c.ip)
+	if !there { // the process guard or a person has removed it; the guard may still hold it
+		if p, err := c.destine(); err == nil {
+			return a.release(ctx, c, p)
 		}
-		if c.lvs && p.device() != loopback && c.keepsQuiet() {
-			if err := c.moveToLoopback(); err != nil {
-				return err
-			}
-		}
-		if a.guards(p) {
-			if err := a.cfg.Guard.Leaving(ctx, p.device(), c.ip.String()); err != nil {
-				return err
-			}
-		}
-		if err := c.remove(p); err != nil {
+	}
+	for there { // without nic it may be on several devices
+		if err := a.takeDown(ctx, c, p); err != nil {
 			return err
 		}
-		return a.release(ctx, c, p)
+		p, there, err = c.locate()
+		if there && ctx.Err() != nil {
+			return fmt.Errorf("%v is still on %s", c.ip, p.device())
+		}
 	}
-	// The process guard or a person has removed it; the guard may still hold it.
-	if p, err := c.destine(); err == nil {
-		return a.release(ctx, c, p)
+	return err
+}
+
+// takeDown removes the address from one device.
+func (a *Agent) takeDown(ctx context.Context, c config, p place) error {
+	if a.cfg.Leaving != nil {
+		a.cfg.Leaving(ctx, c.ip)
 	}
-	return nil
+	if c.lvs && p.device() != loopback && c.keepsQuiet() {
+		if err := c.moveToLoopback(); err != nil {
+			return err
+		}
+	}
+	if a.guards(p) {
+		if err := a.cfg.Guard.Leaving(ctx, p.device(), c.ip.String()); err != nil {
+			return err
+		}
+	}
+	if err := addrs.Remove(p.link, c.ip); err != nil {
+		return err
+	}
+	if c.flush {
+		if err := c.flushRoutes(); err != nil {
+			a.cfg.Log.Warn("cannot flush the routing cache", "vip", c.ip, "err", err)
+		}
+	}
+	return a.release(ctx, c, p)
 }
 
 // guards tells whether addresses of the device are guarded.
@@ -282,6 +305,7 @@ func (a *Agent) monitor(ctx context.Context, c config, op resources.Op) resource
 		}
 		return res
 	}
+	a.used.Store(p.index(), true)
 	// The cluster relies on the guard also for an address that it has only found, or whose guard was flushed while no daemon ran.
 	if on, _ := a.guarded.Load(c.ip); on != p.index() {
 		if err := a.protect(ctx, c, p); err != nil {
@@ -338,5 +362,5 @@ func (c config) leaveLoopback() error {
 	if err != nil {
 		return err
 	}
-	return c.remove(lo)
+	return addrs.Remove(lo.link, c.ip)
 }

@@ -14,6 +14,7 @@ import (
 	"systole/agents/guard"
 	"systole/agents/internal/addrs"
 	"systole/agents/internal/frame"
+	"systole/agents/internal/links"
 )
 
 // This file asks the kernel for the device and the addresses. It removes and announces addresses, and never adds one.
@@ -34,7 +35,7 @@ type held struct {
 
 // look returns an error if the kernel has not answered. That says nothing about the addresses.
 func (c config) look(guards *guard.View) (s sight, err error) {
-	links, err := addrs.Dump(netlink.LinkList)
+	devices, err := addrs.Dump(netlink.LinkList)
 	if err != nil {
 		return s, fmt.Errorf("cannot list devices: %w", err)
 	}
@@ -43,9 +44,9 @@ func (c config) look(guards *guard.View) (s sight, err error) {
 		return s, fmt.Errorf("cannot list addresses: %w", err)
 	}
 	byIndex, up := map[int]netlink.Link{}, false
-	for _, l := range links {
+	for _, l := range devices {
 		byIndex[l.Attrs().Index] = l
-		if l.Attrs().Name == c.nic {
+		if links.IsNamed(l, c.nic) {
 			s.index, up = l.Attrs().Index, l.Attrs().RawFlags&unix.IFF_RUNNING != 0
 		}
 	}

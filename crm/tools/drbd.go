@@ -68,7 +68,8 @@ const apartEnv = "SYSTOLE_APART"
 // wants to know when the work is done.
 func afterwards(do func(mirror, *program) error, again func(env string) error) func(mirror, *program) error {
 	return func(m mirror, p *program) error {
-		if len(m.peers) == 0 || p.Getenv(apartEnv) != "" {
+		byDRBD := len(m.peers) > 0 || p.Getenv("DRBD_PEER_ADDRESS") != "" // DRBD 9 gives only the address of the peer
+		if !byDRBD || p.Getenv(apartEnv) != "" {
 			return do(m, p)
 		}
 		return again(apartEnv + "=1")

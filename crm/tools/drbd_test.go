@@ -182,7 +182,10 @@ func TestHandlerDoesNotKeepDRBD(t *testing.T) {
 	tool := drbdHandler("drbd-unfence-peer", "", afterwards(mirror.unfence, func(string) error { again++; return nil }), s.kernel).Run
 	s.play(tool, step{"", 0, ""})
 	s.held("a") // still
-	if again != 1 {
+	s.env["DRBD_PEERS"] = ""
+	s.env["DRBD_PEER_ADDRESS"] = "192.0.2.2"
+	s.play(tool, step{"", 0, ""})
+	if again != 2 {
 		t.Errorf("the work was left to %d processes", again)
 	}
 	s.env[apartEnv] = "1"

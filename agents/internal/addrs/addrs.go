@@ -1,9 +1,11 @@
-// Package addrs asks the kernel for addresses, for the agents that own them.
+// Package addrs lists and removes addresses, for the agents that own them.
 package addrs
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 )
@@ -28,4 +30,24 @@ func Dump[T any](list func() ([]T, error)) (all []T, err error) {
 		}
 	}
 	return nil, err
+}
+
+// Remove takes an address from a device, whatever prefix lengths or peers it has there. It succeeds only if the address is gone.
+func Remove(link netlink.Link, ip netip.Addr) error {
+	var refusal error
+	for range mostTries {
+		all, err := Dump(func() ([]netlink.Addr, error) { return netlink.AddrList(link, Family(ip)) })
+		if err != nil {
+			return fmt.Errorf("cannot list addresses: %w", err)
+		}
+		i := slices.IndexFunc(all, func(a netlink.Addr) bool { return a.IP.Equal(ip.AsSlice()) })
+		if i < 0 {
+			return nil
+		}
+		refusal = netlink.AddrDel(link, &netlink.Addr{IPNet: all[i].IPNet, Peer: all[i].Peer})
+	}
+	if refusal == nil {
+		refusal = errors.New("another program keeps adding it")
+	}
+	return fmt.Errorf("cannot remove %v from %s: %w", ip, link.Attrs().Name, refusal)
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -35,6 +37,31 @@ func Find(name string) (netlink.Link, error) {
 		return nil, fmt.Errorf("cannot look up device %s: %w", name, err)
 	}
 	return link, nil
+}
+
+// longestName is that of an alternative name (ALTIFNAMSIZ of linux/if.h).
+const longestName = 127
+
+// ValidName says whether a device could have the name.
+func ValidName(name string) bool {
+	return len(name) <= longestName && !strings.ContainsAny(name, "/ :")
+}
+
+// IsNamed says whether [Find] would return this device: udev gives many devices alternative names.
+func IsNamed(link netlink.Link, name string) bool {
+	return link.Attrs().Name == name || slices.Contains(link.Attrs().AltNames, name)
+}
+
+// MainName returns the name that a device has in /proc and /sys; that of a missing device stays as it is.
+func MainName(name string) string {
+	if name == "" {
+		return ""
+	}
+	link, err := Find(name)
+	if err != nil {
+		return name
+	}
+	return link.Attrs().Name
 }
 
 // Up returns nil if the device is switched on.

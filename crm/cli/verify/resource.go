@@ -95,6 +95,17 @@ func (c *checker) primitive(ctx context.Context, r effective.Resource, agents Ag
 	}
 	c.parameters(r, m)
 	c.offered(r, m)
+	c.standIn(r, m)
+}
+
+// standIn warns where a built-in agent treats the resource differently from the missing script.
+func (c *checker) standIn(r effective.Resource, m *resources.Metadata) {
+	for _, d := range m.DifferencesFrom(r.Agent()) {
+		given := c.view.PossibleParams(r)
+		if given[d.With] != nil && given[d.Without] == nil {
+			c.add(cib.Warning, r.ID, "%s is not installed, and the built-in agent that replaces it differs: %s", d.Agent, d.Text)
+		}
+	}
 }
 
 // unknownNamed is how many unknown parameters of one resource are named: more of them are one mistake, not many.

@@ -194,9 +194,19 @@ func agentPages(pages map[string]string) error {
 		rows = append(rows, []string{"[ocf:systole:" + name + "](agents/" + name + ".md)", m.Short})
 		pages["agents/"+name+".md"] = agentPage(name, m)
 	}
-	pages["agents.md"] = "# Agents\n\nThese agents are built into Systole. An agent that has the same name as an `ocf:heartbeat` agent accepts the same parameters, and is used in its place if " +
+	pages["agents.md"] = "# Agents\n\nThese agents are built into Systole. An agent that has the same name as an `ocf:heartbeat` agent is used in its place if " +
 		"the `ocf:heartbeat` agent is not installed. You can also use any other OCF agent, LSB script or systemd unit. `crm ra list ocf` lists the available OCF agents, and `crm ra info AGENT` describes an agent.\n\n" + table(rows...)
+	pages["agents.md"] += differences()
 	return nil
+}
+
+func differences() string {
+	rows := [][]string{{"in place of", "difference"}}
+	for _, d := range resources.Differences {
+		rows = append(rows, []string{d.Agent, d.Text})
+	}
+	return "\n## Differences from the scripts\n\nIn place of a script, a built-in agent takes the script's parameters and defaults, except as follows.\n\n" +
+		table(rows...)
 }
 
 // keepLayout makes a code block of each paragraph that has indented lines, which Markdown would otherwise run together.
