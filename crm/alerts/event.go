@@ -66,6 +66,8 @@ type Event struct {
 	// Task is the operation of a resource, or the action of a fencing; RC its exit status.
 	Task string
 	RC   int
+	// Automatic says that nobody has asked for a fencing.
+	Automatic bool
 
 	Resource       string
 	Interval, Took time.Duration
@@ -197,6 +199,9 @@ func result(of Event, rsc string, op command.Operation) operation {
 	return operation{e, op.Call()}
 }
 
+// OwnClient is the client of the fencings that the cluster decides on.
+const OwnClient = "systoled"
+
 // By is what the log keeps of a fencing beside its cause ([command.Fencing.By]).
 func By(f fencing.Event) string { return f.Action + " " + f.Client + " " + f.Origin }
 
@@ -209,6 +214,8 @@ func fenced(e Event, old, state command.NodeRecord) []Event {
 	task, by, _ := strings.Cut(is.By, " ")
 	e.Kind, e.Task = Fencing, cmp.Or(task, "reboot") // a DC of an earlier release does not say
 	e.Reason = is.Cause
+	client, _, _ := strings.Cut(by, " ")
+	e.Automatic = client == OwnClient && old.FenceRequest() == ""
 	e.Desc = OneLine(fmt.Sprintf("%s of %s for %s: ok", e.Task, e.Node, strings.Replace(cmp.Or(by, "the cluster"), " ", " on ", 1)))
 	return []Event{e}
 }

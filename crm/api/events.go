@@ -62,6 +62,10 @@ type HistoryEvent struct {
 	Problem *problem.Problem `json:"problem,omitempty"`
 	// Left is true if the node left the cluster cleanly, for events of the kind "node".
 	Left bool `json:"left,omitempty"`
+	// MonitorFailed is true if a recurring monitor has found a failure, for events of the kind "resource".
+	MonitorFailed bool `json:"monitor_failed,omitempty"`
+	// Automatic is true if the cluster has fenced the node without being asked to, for events of the kind "fencing".
+	Automatic bool `json:"automatic,omitempty"`
 	// Affected are the resources that may have been running on the node, for node and fencing events.
 	Affected []string `json:"affected,omitempty"`
 }

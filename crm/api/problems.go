@@ -60,7 +60,7 @@ func blotted(s *acl.Sight, hidden map[string]bool, p problem.Problem) problem.Pr
 			return word
 		})
 	}
-	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.Summary, &p.Cause, &p.Remedy, &p.Command} {
+	for _, text := range []*string{&p.Subject, &p.SeenBy, &p.Summary, &p.Cause, &p.Remedy, &p.Command, &p.Fix.Target} {
 		*text = blot(*text)
 	}
 	for _, names := range []*[]string{&p.Nodes, &p.Resources} {

@@ -63,15 +63,13 @@ var deeds = map[string][]string{
 
 // wishFor is the command that a problem recommends, as a wish; nil if the console cannot run it.
 func wishFor(p problem.Problem) *Wish {
-	switch p.Command {
-	case confirmCommand + p.Subject:
-		return &Wish{Do: confirm, Node: p.Subject}
-	case "crm configure property maintenance-mode=false":
+	switch p.Fix.Action {
+	case problem.Confirm:
+		return &Wish{Do: confirm, Node: p.Fix.Target}
+	case problem.EndMaintenance:
 		return &Wish{Do: "hands-on"}
-	}
-	words := strings.Fields(p.Command)
-	if len(words) == 4 && words[1] == "resource" && slices.Contains([]string{"cleanup", "clear", "start"}, words[2]) {
-		return &Wish{Do: words[2], Resource: words[3]}
+	case problem.Cleanup, problem.Clear, problem.Start:
+		return &Wish{Do: string(p.Fix.Action), Resource: p.Fix.Target}
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func TestLive(t *testing.T) {
 	}
 	p.signIn()
 	await := p.listen()
-	await("picture", `"headline":"No problems"`)
+	await("picture", `"headline":"No problems; all `)
 	p.daemon.become(pretend(t, site(t), simulate.Change{Kind: simulate.NodeFail, Value: "web-2"}))
 	await("picture", `"id":"unfenced:web-2"`)
 	await("beat", `"index":1`) // although nothing changes

@@ -12,6 +12,7 @@ import (
 	"systole/crm/cli/change"
 	"systole/crm/display"
 	"systole/crm/harm"
+	"systole/crm/health"
 	"systole/crm/problem"
 	"systole/crm/status"
 )
@@ -69,7 +70,7 @@ func (s *Server) picture(ctx context.Context) (Picture, error) {
 func paint(seen sight, now time.Time) Picture {
 	c := seen.cib
 	v := display.View{Status: status.Unpack(c.Root(), now), Updated: now, Danger: harm.Look(c.Configuration(), now).Sentence()}
-	p := draw(v.Board(), seen.of, seen.problems)
+	p := draw(v.Board(), health.Calm(v.Status), seen.of, seen.problems)
 	for i := range p.Rows {
 		p.Rows[i].Moved = len(change.Made(c.Root(), p.Rows[i].ID)) > 0
 	}

@@ -52,7 +52,7 @@ type Picture struct {
 	Work  Work     `json:"work"`
 	Nodes []Node   `json:"nodes"`
 	Rows  []Row    `json:"rows"`
-	// Pair says how the two machines of a pair stand, unless that is among the notes.
+	// Pair says how the two machines of a pair stand.
 	Pair string `json:"pair,omitempty"`
 }
 
@@ -102,7 +102,8 @@ type Row struct {
 	ID    string `json:"id"`
 	Kind  string `json:"kind"`
 	Agent string `json:"agent,omitempty"`
-	In    string `json:"in,omitempty"` // the row of which it is a member
+	Label string `json:"label,omitempty"` // its address or unit
+	In    string `json:"in,omitempty"`    // the row of which it is a member
 	// Parts are the primitives of which it consists.
 	Parts []string `json:"parts"`
 	// Level is that of its worst problem, if it has one.
@@ -122,17 +123,18 @@ type Cell struct {
 	State string `json:"state,omitempty"`
 }
 
-// draw makes the picture of a cluster from its state and what the daemon says of it. It finds no problems itself.
-func draw(b display.Board, st api.Status, problems []problem.Problem) Picture {
+// draw makes the picture of a cluster from its state and what the daemon says of it. It finds no problems itself;
+// calm is the headline if there are none.
+func draw(b display.Board, calm string, st api.Status, problems []problem.Problem) Picture {
 	p := Picture{
 		Cluster: st.Cluster, Node: st.Node, DC: st.DC, Version: b.Version[:strings.LastIndex(b.Version, ".")], ReadOnly: st.ReadOnly,
-		Problems: []Problem{}, Notes: slices.Clone(st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
+		Problems: []Problem{}, Notes: problem.Unquoted(problems, st.Warnings), Nodes: []Node{}, Work: workOf(st.Transition),
 	}
 	if b.Danger != "" {
 		p.Notes = append(p.Notes, "Data is not protected: "+b.Danger)
 	}
-	if st.Pair != nil && !st.Pair.Trouble {
-		p.Pair = st.Pair.Sentence
+	if st.Pair != nil {
+		p.Pair = "Pair: " + st.Pair.Brief() + "."
 	}
 	for _, x := range problems {
 		p.Problems = append(p.Problems, Problem{x, x.ID(), levelOf(x), x.Handling.Sentence(), wishFor(x)})
@@ -149,7 +151,7 @@ func draw(b display.Board, st api.Status, problems []problem.Problem) Picture {
 	case p.Work.Why != "":
 		p.Level, p.Headline = Busy, "The cluster is making changes"
 	default:
-		p.Level, p.Headline = Fine, "No problems"
+		p.Level, p.Headline = Fine, calm
 	}
 	return p
 }
@@ -163,7 +165,7 @@ func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node
 	}
 	switch {
 	case !n.Online && !n.Clean:
-		out.State, out.Level, out.unknown = "lost", Bad, true
+		out.State, out.Level, out.unknown = "LOST", Bad, true
 	case !n.Clean:
 		out.State, out.Level = "to be fenced", Bad
 	case !n.Online && n.State == "pending":
@@ -179,6 +181,9 @@ func nodeOf(n display.NodeState, st api.Status, problems []problem.Problem) Node
 	}
 	if x, old := problem.Obscuring(problems, st.Node, n.Name); old {
 		out.State, out.Level, out.AsOf, out.Online = "was "+out.State, Old, x.Since, false
+		if slices.Contains(x.Nodes, n.Name) {
+			out.State = "LOST"
+		}
 	}
 	return out
 }
@@ -201,7 +206,7 @@ func workOf(t api.TransitionStatus) Work {
 		switch task := tasks[a.Task]; {
 		case a.Resource == "" && a.Task == "stonith":
 			s.Text = a.Node + " is being fenced"
-		case strings.HasPrefix(task, "is migrating"):
+		case a.Task == string(resources.ActionMigrateTo), a.Task == string(resources.ActionMigrateFrom):
 			s.Text = a.Resource + " " + task + " " + a.Node
 		case task != "":
 			s.Text = a.Resource + " " + task + " on " + a.Node

@@ -78,6 +78,8 @@ type ResourceState struct {
 	In string `json:"in"`
 	// Agent is the resource agent of a primitive, such as ocf:systole:IPaddr2.
 	Agent string `json:"agent,omitempty"`
+	// Label is the address of a virtual IP, or the name of a systemd unit or an init script.
+	Label string `json:"label,omitempty"`
 	// Disabled is true if the resource's target-role keeps it stopped.
 	Disabled bool `json:"disabled"`
 	// Managed is false if the resource is unmanaged, so that the cluster does not start or stop it.
@@ -231,6 +233,7 @@ func (v *View) boardNode(n *status.Node) NodeState {
 func (v *View) boardResources() []ResourceState {
 	var all []ResourceState
 	at := map[string]int{}
+	ev := v.Status.Evaluator()
 	var walk func(id status.ResID, in string)
 	walk = func(id status.ResID, in string) {
 		r := &v.Status.Resources[id]
@@ -242,6 +245,7 @@ func (v *View) boardResources() []ResourceState {
 		}
 		if r.Kind == model.Primitive {
 			all[i].Agent = agent(r)
+			all[i].Label = Label(ev, r)
 			all[i].Instances = append(all[i].Instances, v.boardInstances(r)...)
 		}
 		members := r.Children

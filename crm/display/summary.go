@@ -32,6 +32,9 @@ func (v *View) summary() Section {
 	if v.Pair != "" {
 		add(ShowDC, "Pair: "+v.Pair)
 	}
+	if v.Services != "" {
+		add(ShowCounts, "Services: "+v.Services)
+	}
 	add(ShowTimes, "Last updated: "+v.asctime(v.Updated))
 	add(ShowTimes, "Last change:  "+v.lastChange())
 	add(ShowCounts, count(len(v.Status.Nodes), "node")+" configured")

@@ -90,12 +90,14 @@ type View struct {
 	FencingUnknown bool
 	// Daemon is the word for the daemon's state ("Pacemaker is running"), "" when there is none to speak of.
 	Daemon string
-	// Heading, if set, is the first line of the text, in place of the line about pacemakerd.
+	// Heading, if set, begins the text, in place of the line about pacemakerd.
 	Heading string
 	// Danger is a sentence about the cluster as a whole that every text shows, "" for none.
 	Danger string
 	// Pair is the state of a cluster of two with its sentence, "" for any other. Only texts for people show it.
 	Pair string
+	// Services says where the virtual IPs and the units run, for people.
+	Services string
 	// Version is what the DC reports where the CIB says nothing.
 	Version string
 }

@@ -128,9 +128,13 @@ func (s *story) happened(a alerts.Event) {
 		s.tell(e, "%s", text)
 	case alerts.Fencing:
 		e.Kind, e.Warning = api.EventFencing, true
+		e.Automatic = a.Automatic
 		s.tell(e, "%s", a.Text())
 	case alerts.Resource:
 		e.Kind, e.Resources = api.EventResource, []string{a.Resource}
+		code := resources.Code(a.RC)
+		degraded := code != code.Plain()
+		e.MonitorFailed = a.Interval > 0 && a.Failed() && !degraded && a.Status != resources.StatusCancelled
 		if foundRunning(a) {
 			e.Warning = s.runsTwice(a)
 		}

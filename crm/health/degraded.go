@@ -22,7 +22,7 @@ func (c *cluster) degraded() {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Degraded, Subject: v.name, Severity: problem.Warning, Handling: problem.Retrying, Resources: []string{v.name},
-			Summary: v.name + " is degraded on " + some(nodes), Nodes: nodes,
+			Summary: v.title() + " is degraded on " + some(nodes), Nodes: nodes,
 			Command: "crm history events --resource " + v.name, Remedy: "If this warning does not clear by itself, fix the problem that the resource agent reports; %s shows what led to it."}
 		// The only instance of a promotable clone is degraded for lack of a replica, so it is the replica that needs attention.
 		alone := c.replicated(v) && len(c.places(v)) == 1
@@ -37,7 +37,9 @@ func (c *cluster) degraded() {
 			p.Handling, p.Command, p.Remedy = problem.Recovering, "", ""
 		case alone && hasFailed && len(failed.Nodes) > 0:
 			why = "There is no replica, because " + v.name + " has failed on " + some(failed.Nodes)
-			p.Handling, p.Command, p.Remedy = failed.Handling, failed.Command, "Fix the cause on "+some(failed.Nodes)+", then run %s."
+			p.Handling = failed.Handling
+			p.Fix = cleanup(v.name)
+			p.Remedy = "Fix the cause on " + some(failed.Nodes) + ", then run %s."
 		case alone && isOffline:
 			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
@@ -108,7 +110,7 @@ func (c *cluster) replicated(v *service) bool {
 // absent returns where the instances of a promotable clone that do not run are about to start, and the offline nodes that the
 // rest wait for. It leaves out a service that has a graver problem.
 func (c *cluster) absent(v *service) (starting, awaited []string) {
-	if !c.replicated(v) || c.critical(v.name) {
+	if c.cutOff || !c.replicated(v) || c.critical(v.name) {
 		return nil, nil
 	}
 	for _, r := range v.instances {

@@ -14,22 +14,37 @@ import (
 	"systole/resources"
 )
 
-// This file finds what agents have reported: failures that block a resource, and failures that are still on record.
+// This file finds what agents have reported: failures that block a resource, and failures that have not healed.
 
 const fixAndClean = "Fix the cause, then run %s."
 
+func cleanup(resource string) problem.Fix {
+	return problem.Fix{Action: problem.Cleanup, Target: resource}
+}
+
+// recovering marks a problem as one that the cluster is about to solve, so that there is nothing to advise.
+func recovering(p *problem.Problem) {
+	p.Handling = problem.Recovering
+	p.Remedy = ""
+	p.Command = ""
+	p.Fix = problem.Fix{}
+}
+
 func (c *cluster) blocked() {
 	for _, v := range c.services {
-		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool { return r.Blocked && (r.Failed || len(r.Active) > 1) })
+		i := slices.IndexFunc(v.instances, func(r *status.Resource) bool {
+			current := !c.cutOff || slices.ContainsFunc(r.Active, c.sees)
+			return current && r.Blocked && (r.Failed || len(r.Active) > 1)
+		})
 		if i < 0 {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Blocked, Subject: v.name, Severity: problem.Critical, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Command: "crm resource cleanup " + v.name, Cause: c.describeAll(c.failuresOf(v.name))}
+			Resources: []string{v.name}, Fix: cleanup(v.name), Cause: c.describeAll(c.failuresOf(v.name))}
 		for _, n := range v.instances[i].Active {
 			p.Nodes = append(p.Nodes, c.s.NameOf(n))
 		}
-		p.Summary = v.name + " is blocked on " + some(p.Nodes)
+		p.Summary = v.title() + " is blocked on " + some(p.Nodes)
 		p.Cause = sentences(cmp.Or(p.Cause, v.name+" was found active on more than one node"), v.name+" may still be active on "+some(p.Nodes)+", so the cluster does not start it elsewhere")
 		p.Remedy = "Stop the resource by hand or fix the cause, then run %s."
 		c.add(p)
@@ -65,11 +80,18 @@ const (
 func (c *cluster) loops() {
 	for _, v := range c.services {
 		failed := c.failuresOf(v.name)
-		if count, last := c.failCount(failed); count >= loopCount && c.Now.Sub(last) < loopWithin && !c.critical(v.name) && slices.ContainsFunc(v.instances, c.wanted) {
-			c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
-				Summary: v.name + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
-				Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean})
+		count, last := c.failCount(failed)
+		often := count >= loopCount && c.Now.Sub(last) < loopWithin
+		if !often || c.critical(v.name) || !slices.ContainsFunc(v.instances, c.wanted) {
+			continue
 		}
+		onlyMonitors := !slices.ContainsFunc(failed, func(f status.Failure) bool { return command.ReadOperation(f.Op).Interval() == 0 })
+		if onlyMonitors && c.recentFailures(failed) < recurringCount { // the count has grown over a long time
+			continue
+		}
+		c.add(problem.Problem{Kind: problem.Down, Subject: v.name, Severity: problem.Critical, Handling: problem.Retrying,
+			Summary: v.title() + " keeps failing", Cause: sentences(c.describeAll(failed), fmt.Sprintf("%s has failed %d times", v.name, count)),
+			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Fix: cleanup(v.name), Remedy: fixAndClean})
 	}
 }
 
@@ -77,48 +99,90 @@ func (c *cluster) loops() {
 func (c *cluster) failCount(failed []status.Failure) (count int32, last time.Time) {
 	counted := map[status.NodeID]bool{}
 	for _, f := range failed {
-		n, at := c.s.Evaluator().FailCount(f.Res, f.Node, true, false, nil)
-		if !counted[f.Node] && n < c.s.Resources[f.Res].MigrationThreshold {
-			if counted[f.Node], count = true, count+n; at.After(last) {
-				last = at
-			}
+		n, at := c.ev.FailCount(f.Res, f.Node, true, false, nil)
+		if counted[f.Node] || n >= c.s.Resources[f.Res].MigrationThreshold {
+			continue
+		}
+		counted[f.Node] = true
+		count += n
+		if at.After(last) {
+			last = at
 		}
 	}
 	return count, last
 }
 
-// failures are those that no graver problem has for its cause.
+// failures are those that still have an effect or keep recurring, and that no graver problem has for its cause. The others have healed.
 func (c *cluster) failures() {
 	for _, v := range c.services {
-		failed := c.failuresOf(v.name)
-		if failed == nil || c.critical(v.name) || slices.ContainsFunc(c.found, func(p problem.Problem) bool { return p.Subject == v.name && p.Kind == problem.Down }) {
+		failed := slices.DeleteFunc(c.failuresOf(v.name), func(f status.Failure) bool { return c.s.Nodes[f.Node].Unclean })
+		if len(failed) == 0 || c.blamed(v.name) {
 			continue
 		}
 		p := problem.Problem{Kind: problem.Failed, Subject: v.name, Severity: problem.Warning, Handling: problem.NeedsPerson,
-			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Command: "crm resource cleanup " + v.name, Remedy: fixAndClean}
-		p.Summary, p.Cause = v.name+" has failed on "+some(p.Nodes), c.describeAll(failed)
-		if v.instances[0].FailureTimeout > 0 {
-			p.Handling = problem.Retrying
+			Resources: []string{v.name}, Nodes: c.nodesOf(failed), Cause: c.describeAll(failed), Fix: cleanup(v.name), Remedy: fixAndClean}
+		p.Summary = v.title() + " has failed on " + some(p.Nodes)
+		wanted := slices.ContainsFunc(v.instances, c.wanted)
+		switch bans := c.bans(failed); {
+		case bans != nil:
+			p.Nodes = c.nodesOf(bans)
+			p.Summary = v.title() + " has failed on " + some(p.Nodes) + " and cannot run there"
+			p.Cause = sentences(p.Cause, c.describeBans(bans))
+		case c.recentFailures(failed) >= recurringCount:
+			p.Summary = v.title() + " keeps failing on " + some(p.Nodes)
+			p.Cause = sentences(p.Cause, fmt.Sprintf("It has failed %d times", c.recentFailures(failed)))
+		case !c.unrecovered(failed):
+			continue
+		case wanted:
+			recovering(&p)
 		}
-		switch nodes := c.places(v); {
-		case nodes != nil:
-			p.Cause = sentences(p.Cause, v.name+" is running on "+some(nodes)+" now")
-		case !slices.ContainsFunc(v.instances, c.wanted): // it stays the problem that it was before somebody took it in hand
-			p.Kind, p.Handling, p.Cause = problem.Down, problem.Deliberate, sentences(p.Cause, v.name+" is stopped or unmanaged, so the cluster does not recover it")
-		}
-		for _, f := range failed {
-			if n := &c.s.Nodes[f.Node]; n.StandbyOnFail && !strings.Contains(p.Cause, n.Name+" is in standby") {
-				p.Cause = sentences(p.Cause, "Node "+n.Name+" is in standby until the failure is cleaned up (on-fail=standby)")
-			}
+		if !wanted && c.places(v) == nil { // it stays the problem that it was before somebody took it in hand
+			p.Kind = problem.Down
+			p.Handling = problem.Deliberate
+			p.Cause = sentences(p.Cause, v.name+" is stopped or unmanaged, so the cluster does not recover it")
 		}
 		c.add(p)
 	}
 }
 
+// blamed says whether a resource is the first cause of an outage that was found already.
+func (c *cluster) blamed(name string) bool {
+	return slices.ContainsFunc(c.found, func(p problem.Problem) bool {
+		outage := p.Kind == problem.Down || p.Kind == problem.Blocked || p.Kind == problem.NoPrimary
+		return outage && p.Resources[0] == name
+	})
+}
+
+// unrecovered says whether a resource is still in the state in which one of these failures has left it.
+func (c *cluster) unrecovered(failed []status.Failure) bool {
+	return slices.ContainsFunc(failed, func(f status.Failure) bool {
+		r := &c.s.Resources[f.Res]
+		return r.Failed && r.ActiveOn(f.Node)
+	})
+}
+
+// whatFailed is a failure in a few words, for a headline.
+func whatFailed(f status.Failure) string {
+	switch op := command.ReadOperation(f.Op); {
+	case op.Status() == resources.StatusTimeout:
+		return fmt.Sprintf("its %s timed out", op.Action())
+	case op.Action() == resources.ActionMonitor && op.Code() == resources.NotRunning:
+		return "it stopped unexpectedly"
+	default:
+		return fmt.Sprintf("its %s failed", op.Action())
+	}
+}
+
+// gist is [whatFailed] for the first of some failures, with all nodes on which the same has happened.
+func (c *cluster) gist(failed []status.Failure) string {
+	alike := slices.DeleteFunc(slices.Clone(failed), func(f status.Failure) bool { return whatFailed(f) != whatFailed(failed[0]) })
+	return whatFailed(failed[0]) + " on " + some(c.nodesOf(alike))
+}
+
 // failuresOf returns the failed operations of a service that are on record and count.
 func (c *cluster) failuresOf(name string) (all []status.Failure) {
 	for _, f := range c.s.Failures {
-		if r := &c.s.Resources[f.Res]; r.BaseID == name && !r.FailureIgnored && !isDegraded(command.ReadOperation(f.Op)) {
+		if r := &c.s.Resources[f.Res]; r.BaseID == name && c.sees(f.Node) && !r.FailureIgnored && !isDegraded(command.ReadOperation(f.Op)) {
 			all = append(all, f)
 		}
 	}

@@ -40,28 +40,30 @@ type Facts struct {
 	RidingOut bool
 	// Forecast says which services would not fail over.
 	Forecast forecast.Forecast
+	// Past is nil for a file, which has no event history.
+	Past *Past
 }
 
-// Find returns the problems, the worst first. A node that is not part of a majority has only that problem, because all else
-// that it knows is old.
+// Find returns the problems, the worst first. A node that is cut off judges only its own resources, because what it knows of other nodes is old.
 func Find(f Facts) []problem.Problem {
-	c := cluster{Facts: f, s: f.Status, services: servicesOf(f.Status)}
-	switch {
-	case f.Pair != nil && pair.Waits(f.Pair.Shown()):
-		c.pairWaits()
-	case !c.s.Quorum:
-		c.noQuorum()
-	default:
+	c := newCluster(f)
+	if c.cutOff {
+		c.apart()
+	} else {
 		c.nodes()
 		c.blocked()
 		c.leftOver()
 		c.loops()
 		c.outages()
-		c.failures()
-		c.degraded()
-		c.holds()
+	}
+	c.failures()
+	c.degraded()
+	c.holds()
+	if !c.cutOff {
 		c.failover()
 	}
+	c.fencedOften()
+	c.reassure()
 	slices.SortFunc(c.found, problem.Compare)
 	return c.found
 }
@@ -73,10 +75,24 @@ type cluster struct {
 	services []*service
 	found    []problem.Problem
 	run      *outage // nil until the scheduler is asked
+	ev       *status.Evaluator
+	cutOff   bool // without quorum, or waiting for its peer
 }
 
-// add notes a problem. Its command takes the place of %s in the remedy.
+func newCluster(f Facts) *cluster {
+	return &cluster{Facts: f, s: f.Status, services: servicesOf(f.Status), ev: f.Status.Evaluator(), cutOff: f.waitsForPeer() || !f.Status.Quorum}
+}
+
+func (f Facts) waitsForPeer() bool { return f.Pair != nil && pair.Waits(f.Pair.Shown()) }
+
+// sees says whether what the CIB says about a node is current.
+func (c *cluster) sees(n status.NodeID) bool {
+	return !c.cutOff || c.Node == "" || c.s.NameOf(n) == c.Node
+}
+
+// add notes a problem. Its command, or that of its fix, takes the place of %s in the remedy.
 func (c *cluster) add(p problem.Problem) {
+	p.Command = cmp.Or(p.Fix.Command(), p.Command)
 	if p.Command != "" {
 		p.Remedy = strings.Replace(p.Remedy, "%s", `"`+p.Command+`"`, 1)
 	}

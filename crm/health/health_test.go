@@ -30,7 +30,8 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	replace                  another configuration, not acted on yet
 //	settle                   act on it
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a
-//	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later]
+//	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
+//	calm                     the headline and the services of a cluster without problems
 func TestFind(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		var root *cib.Element
@@ -48,6 +49,9 @@ func TestFind(t *testing.T) {
 				for line := range strings.Lines(d.Input) {
 					root = injected(t, root, strings.TrimSpace(line))
 				}
+			case "calm":
+				s := status.Unpack(root, now)
+				return Calm(s) + "\n" + Services(s, "b", nil) + "\n"
 			case "find":
 				return listed(Find(facts(t, d, root)))
 			default:
@@ -63,6 +67,12 @@ func facts(t *testing.T, d *datadriven.TestData, root *cib.Element) Facts {
 	d.MaybeScanArgs(t, "node", &f.Node)
 	d.MaybeScanArgs(t, "silent", &f.Silent)
 	d.MaybeScanArgs(t, "departed", &f.Departed)
+	if d.HasArg("failures") || d.HasArg("fencings") {
+		var failures, fencings int
+		d.MaybeScanArgs(t, "failures", &failures)
+		d.MaybeScanArgs(t, "fencings", &fencings)
+		f.Past = &Past{Failures: map[Site]int{{"service", "b"}: failures}, Fencings: map[string]int{"a": fencings}}
+	}
 	f.Starting = d.HasArg("starting")
 	d.MaybeScanArgs(t, "attempts", &attempts.Failures)
 	if d.MaybeScanArgs(t, "pair", &state) {

@@ -14,7 +14,7 @@ func (c *cluster) holds() {
 	switch {
 	case c.s.Options.Maintenance:
 		held.Summary, held.Cause = "The cluster is in maintenance", "The cluster does not monitor or recover any resources"
-		held.Command = "crm configure property maintenance-mode=false"
+		held.Fix = problem.Fix{Action: problem.EndMaintenance}
 		c.add(held)
 	case c.s.Options.StopAll:
 		held.Summary, held.Cause = "All resources are stopped", "The property stop-all-resources is set"
@@ -30,7 +30,7 @@ func (c *cluster) holds() {
 		moved = append(moved, l.Resource)
 		p := problem.Problem{Kind: problem.Moved, Subject: l.Resource, Severity: problem.Warning, Handling: problem.Deliberate, Nodes: []string{l.Node},
 			Summary: "The move of " + l.Resource + " has not been cleared", Cause: "The constraint " + l.ID + " moves the resource back to the chosen node whenever that node returns",
-			Command: "crm resource clear " + l.Resource, Remedy: "Run %s to let the cluster choose the node again."}
+			Fix: problem.Fix{Action: problem.Clear, Target: l.Resource}, Remedy: "Run %s to let the cluster choose the node again."}
 		if l.Score == "-INFINITY" {
 			p.Summary, p.Cause = "The ban on "+l.Resource+" has not been cleared", "The constraint "+l.ID+" keeps the resource from failing over to the banned node"
 		}

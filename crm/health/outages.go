@@ -53,6 +53,11 @@ func (c *cluster) outages() {
 			o.down(v)
 		}
 	}
+	c.nameDependents()
+}
+
+// nameDependents ends the cause of each outage with the resources that have joined it.
+func (c *cluster) nameDependents() {
 	for i := range c.found {
 		if p := &c.found[i]; p.Kind != problem.Unfenced && len(p.Resources) > 1 {
 			p.Cause = sentences(p.Cause, subject(p.Resources[1:], "is", "are")+" down too")
@@ -84,23 +89,25 @@ func (o outage) down(v *service) {
 		return
 	}
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
-		Summary: r.BaseID + " is not running anywhere", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
+		Summary: title(r) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
 	switch {
 	case starts:
-		p.Handling, p.Cause, p.Remedy, p.Command = problem.Recovering, sentences(o.describeAll(failed), "It is being started"), "", ""
+		recovering(&p)
+		p.Summary += ", and is being started"
+		p.Cause = o.describeAll(failed)
 	case o.LacksTicket(r.Index):
 		return
 	case o.s.IsDisabled(r.Index) && r.BaseID != v.name:
 		p.Severity, p.Handling, p.Summary = problem.Warning, problem.Deliberate, r.BaseID+" was stopped, and other resources depend on it"
-		p.Command, p.Remedy = "crm resource start "+o.switchedOff(r), "%s starts them all."
+		p.Fix = problem.Fix{Action: problem.Start, Target: o.switchedOff(r)}
+		p.Remedy = "%s starts them all."
 	case r.FenceDevice && failed == nil && o.Awaits(r.Index) != nil:
 		p.Handling, p.Remedy, p.Command = problem.Deliberate, "", ""
+		p.Summary = r.BaseID + " is not running anywhere"
 		p.Cause = sentences("The device will start again when "+subject(o.Awaits(r.Index), "is", "are")+" back", "None of the online nodes is allowed to run it")
 	default:
-		if failed = o.stuck(&p, r, failed); failed != nil && r.FailureTimeout > 0 {
-			p.Handling = problem.Retrying
-		}
+		failed = o.stuck(&p, r, failed)
 	}
 	if r.FenceDevice {
 		p.Severity, p.Summary = problem.Warning, "The fence device "+p.Summary
@@ -112,7 +119,7 @@ func (o outage) down(v *service) {
 		at = len(o.found)
 		o.add(p)
 	} else if !starts && !r.FenceDevice && !slices.Contains(o.found[at].Resources, r.BaseID) {
-		o.found[at].Summary = o.found[at].Subject + " and other resources are not running anywhere"
+		o.found[at].Summary = o.found[at].Subject + " and other resources are down: they cannot start on any node"
 	}
 	o.join(at, r.BaseID)
 	o.join(at, v.name)
@@ -122,11 +129,15 @@ func (o outage) down(v *service) {
 func (o outage) stuck(p *problem.Problem, r *status.Resource, failed []status.Failure) []status.Failure {
 	causes, failures := o.Causes(r.Index)
 	others := slices.DeleteFunc(slices.Clone(causes), func(cause string) bool { return failed != nil && slices.Contains(failures, cause) })
-	if p.Cause = sentence(strings.Join(others, "; ")); failed == nil || len(causes) > 0 && len(others) == len(causes) {
+	p.Cause = sentence(strings.Join(others, "; "))
+	onlyOthers := len(causes) > 0 && len(others) == len(causes)
+	if failed == nil || onlyOthers {
+		p.Summary += ": it cannot start on any node"
 		return nil
 	}
-	p.Cause = sentences(o.describeAll(failed), p.Cause, "The cluster will not retry until the failures are cleaned up or expire")
-	p.Command, p.Remedy = "crm resource cleanup "+r.BaseID, fixAndClean
+	p.Summary += ": " + o.gist(failed)
+	p.Cause = sentences(o.describeAll(failed), p.Cause)
+	o.outlook(p, o.bans(failed))
 	return failed
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"systole/crm/display"
 	"systole/crm/effective"
 	"systole/crm/model"
 	"systole/crm/status"
@@ -34,6 +35,11 @@ func servicesOf(s *status.Status) (all []*service) {
 	return all
 }
 
+// title is what a headline calls a resource: by the name of its unit, if it has one.
+func title(r *status.Resource) string { return cmp.Or(display.Unit(r), r.BaseID) }
+
+func (v *service) title() string { return title(v.instances[0]) }
+
 // wanted says whether the cluster is to keep a resource running.
 func (c *cluster) wanted(r *status.Resource) bool {
 	return r.Managed && !r.Orphan && !c.s.Options.StopAll && !disabled(r)
@@ -44,7 +50,7 @@ func disabled(r *status.Resource) bool { return effective.TargetRole(r.Meta) == 
 // serving says whether an instance is known to do its work.
 func (c *cluster) serving(r *status.Resource) bool {
 	return !r.Failed && r.PendingTask != "start" && r.Role > status.RoleStopped &&
-		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online })
+		slices.ContainsFunc(r.Active, func(n status.NodeID) bool { return c.s.Nodes[n].Online && c.sees(n) })
 }
 
 // missing returns the services that should run, and of which no instance is known to.

@@ -82,10 +82,20 @@ func TooSlow(t Timing, m Measured) string {
 		t.DetectWithin, rounded(m.Fsync), rounded(max(m.WakeLag, m.Pause)), rounded(m.RTT), danger(m, worst), Remedy(t, m, worst.Name))
 }
 
+// Endangered says whether a slow machine needs an administrator: its usual delays are unsafe, or ride-out does not cover its worst ones.
+func Endangered(t Timing, worst, usual Measured) bool {
+	unsafe := func(m Measured) bool {
+		return slices.ContainsFunc(Check(t, m), func(v Violation) bool { return !v.Warning && v.Name != ruleGiveUp && v.Name != ruleVoters })
+	}
+	return unsafe(worst) && (!worst.riddenOut() || unsafe(usual))
+}
+
+func (m Measured) riddenOut() bool { return m.RideOut > max(m.Pause, m.WakeLag, m.RTT) }
+
 // danger says what may follow from a broken rule, and leads up to its [Remedy].
 func danger(m Measured, v Violation) string {
 	switch {
-	case m.RideOut > max(m.Pause, m.WakeLag, m.RTT):
+	case m.riddenOut():
 		return fmt.Sprintf("Virtual IPs may briefly go silent or move, but ride-out = %v protects against fencing and database restarts. "+
 			"To keep the virtual IPs steady too,", m.RideOut)
 	case m.RideOut > 0:

@@ -31,7 +31,7 @@ type watch uint8
 const (
 	following watch = iota // nothing else
 	leading                // all that is in the CIB
-	cutOff                 // that it has no quorum, or has lost the other machine of its pair
+	cutOff                 // that it has no quorum, or has lost the other machine of its pair, and its own outages
 )
 
 func (l *lookout) watch() watch {
@@ -56,7 +56,7 @@ type verdict struct {
 // run announces problems until ctx is done.
 func (l *lookout) run(ctx context.Context) {
 	l.takeOver(func(p problem.Problem) bool { return p.SeenBy == l.view.name })
-	var last verdict
+	var last, timing verdict
 	for w := following; wake.Sleep(ctx, announceEvery); {
 		if l.view.right.RidesOut() || l.view.regime().RidingOut { // a hiccup wakes nobody
 			continue
@@ -67,8 +67,13 @@ func (l *lookout) run(ctx context.Context) {
 		}
 		l.noteQuorum(ctx)
 		last = l.look(w, last)
-		found := append(l.own(), last.found...)
+		if time.Since(timing.at) >= judgeEvery {
+			timing.found = l.slow()
+			timing.at = time.Now()
+		}
+		found := slices.Concat(l.own(), timing.found, last.found)
 		l.mu.Lock()
+		l.book.Prolong(found, time.Now())
 		news := l.book.Step(slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool { return inCIB(p) && w != leading }), time.Now())
 		l.mu.Unlock()
 		if news != nil {
@@ -113,6 +118,12 @@ func (l *lookout) noteQuorum(ctx context.Context) {
 
 // look judges the cluster, unless the last verdict still holds.
 func (l *lookout) look(w watch, last verdict) verdict {
+	l.mu.Lock()
+	idle := w == following && !l.book.AwaitsRepair()
+	l.mu.Unlock()
+	if idle {
+		return verdict{}
+	}
 	s := l.view.store.Snapshot()
 	v, age := verdict{of: s.CIB, plan: l.view.snapshot.Load(), at: time.Now()}, time.Since(last.at)
 	holds := judgeEvery
@@ -124,7 +135,8 @@ func (l *lookout) look(w watch, last verdict) verdict {
 	}) {
 		holds = judgeWorkEvery
 	}
-	if w == following || age < min(restFactor*last.took, longestRest) || w == leading && v.of == last.of && v.plan == last.plan && age < holds {
+	unchanged := w != cutOff && v.of == last.of && v.plan == last.plan && age < holds
+	if unchanged || age < min(restFactor*last.took, longestRest) {
 		return last
 	}
 	v.judgement = l.judge(l.view.sight.of(s), forecastEvery)

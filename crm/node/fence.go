@@ -27,7 +27,7 @@ import (
 const byWatchdog = "watchdog"
 
 // ownClient is the client of the fencings that the cluster itself has begun.
-const ownClient = "systoled"
+const ownClient = alerts.OwnClient
 
 // fences is the node's part in fencing. On every node it runs devices; on the DC it also keeps the history and the devices' turns.
 type fences struct {

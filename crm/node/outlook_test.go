@@ -39,7 +39,7 @@ func TestPairSaysWhatAFailureWouldDo(t *testing.T) {
 		}
 		s := pair.Read(optionsOf(c))
 		r := pair.Report{Node: "a", Peer: "b", State: pair.Together, Facts: pair.Facts{Fencing: s.Fencing, Takeover: s.Takeover}}
-		if got := pairSentence(r, c); !strings.HasPrefix(got, "a and b are in contact with each other. "+want) {
+		if got := withOutlook(r, c).Sentence(); !strings.HasPrefix(got, "a and b are in contact with each other. "+want) {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -144,7 +144,7 @@ func (n *Node) routePair(mux *http.ServeMux) {
 func (n *Node) tellOfPair(ctx context.Context) {
 	for reports := range n.pairNews.Batches(ctx) {
 		for _, r := range reports {
-			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: pairSentence(r, n.cib())}
+			e := alerts.Event{Kind: alerts.Pair, Time: time.Now(), Node: n.name, Desc: withOutlook(r, n.cib()).Sentence()}
 			if r.Trouble() {
 				e.RC = 1
 			}
@@ -177,7 +177,8 @@ func (n *Node) Pair() (pair.Report, bool) {
 func (o *overview) describePair(s *api.Status) {
 	regime := o.regime()
 	if r := regime.Report; regime.Paired {
-		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Sentence: pairSentence(r, o.cib()), Trouble: r.Trouble()}
+		r = withOutlook(r, o.cib())
+		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Failover: r.Failover(), Sentence: r.Sentence(), Trouble: r.Trouble()}
 		s.Warnings = append(s.Warnings, r.Warnings()...)
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
@@ -188,16 +189,18 @@ func (o *overview) describePair(s *api.Status) {
 	s.Faults = append(s.Faults, o.discarded()...)
 }
 
-// pairSentence says where a pair stands. What the next failure would do depends on more of the configuration than the pair's decisions do.
-func pairSentence(r pair.Report, c *cib.CIB) string {
+// withOutlook completes a report. What the next failure would do depends on more of the configuration than the pair's decisions do.
+func withOutlook(r pair.Report, c *cib.CIB) pair.Report {
 	if r.Shown() != pair.ShownTogether {
-		return r.Sentence()
+		return r
 	}
 	now := time.Now()
 	st := status.Unpack(c.Root(), now)
+	view := effective.Read(c.Root(), now)
 	r.Maintenance = st.Options.Maintenance
-	r.Means, _ = fencing.PairMeans(st, effective.Read(c.Root(), now))
-	return r.Sentence()
+	r.Means, _ = fencing.PairMeans(st, view)
+	r.Uncovered = r.Facts.Takeover.LeavesOut(view)
+	return r
 }
 
 // discarded are sentences about configurations that this machine has given up.

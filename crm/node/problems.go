@@ -15,6 +15,7 @@ import (
 	"systole/crm/command"
 	"systole/crm/forecast"
 	"systole/crm/health"
+	"systole/crm/lease"
 	"systole/crm/problem"
 	"systole/crm/status"
 	"systole/crm/store"
@@ -42,7 +43,8 @@ type lookout struct {
 
 // Problems implements api.Backend.
 func (l *lookout) Problems(ctx context.Context) ([]problem.Problem, error) {
-	return l.shown(append(l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found, l.own()...)), nil
+	found := l.judge(l.view.sight.of(l.view.gateway.caughtUp(ctx)), 0).found
+	return l.shown(slices.Concat(found, l.own(), l.slow())), nil
 }
 
 // shown completes what this node has found with what was announced.
@@ -76,6 +78,7 @@ func (l *lookout) judge(c *cib.CIB, forecastAge time.Duration) (j judgement) {
 	f.Silent, f.Starting = l.silent, !l.quorate && time.Since(v.started) < startsWithin
 	l.mu.Unlock()
 	f.RidingOut = v.right.RidesOut()
+	f.Past = l.history.events.Past(f.Now)
 	if r := v.regime(); r.Paired {
 		f.Pair = &r.Report
 	}
@@ -109,6 +112,16 @@ func (l *lookout) own() []problem.Problem {
 		}
 	}
 	return all
+}
+
+// slow is the problem of a machine that cannot keep its timing.
+func (l *lookout) slow() []problem.Problem {
+	v := l.view
+	worst := v.measured()
+	if !lease.Endangered(v.timing, worst, v.heart.meter.usual()) {
+		return nil
+	}
+	return l.fault("timing", "Node "+v.name+" is too slow for the cluster's timing", lease.TooSlow(v.timing, worst))
 }
 
 // fault makes one problem of sentences that have their remedy in them; none without sentences.

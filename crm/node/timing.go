@@ -84,6 +84,19 @@ func (m *meter) granted(seq uint64, now time.Duration) {
 	}
 }
 
+// leastLooks is how many measurements it takes to tell a slow machine from a hiccup.
+const leastLooks = 120
+
+// usual returns the delays that one measurement in ten exceeds.
+func (m *meter) usual() lease.Measured {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lag.n < leastLooks {
+		return lease.Measured{}
+	}
+	return lease.Measured{RTT: m.rtt.quantile(0.9), WakeLag: m.lag.quantile(0.9), Pause: m.pauses.quantile(0.9)}
+}
+
 // measured returns the measurements for lease.Check.
 func (o *overview) measured() lease.Measured {
 	o.heart.meter.mu.Lock()

@@ -21,6 +21,8 @@ type Report struct {
 	// Means and Maintenance complete what two machines that are together say of the next failure. No decision depends on them.
 	Means       Means
 	Maintenance bool
+	// Uncovered says that two-node-takeover does not cover all resources.
+	Uncovered bool
 }
 
 // Means is what a pair that has fencing enabled can fence with.
@@ -258,6 +260,22 @@ func (s Settings) Outlook(m Means) string {
 		return fails + "the other fences it, and meanwhile takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
 	}
 	return fails + "the other takes over " + takes[s.Takeover] + "; " + s.Takeover.Price() + "."
+}
+
+// Failover is [Settings.Outlook] in a word: "automatic", "partly manual", "manual" or "no". It is "" unless the two machines are together.
+func (r Report) Failover() string {
+	fences := r.Facts.Fencing && r.Means == PowerDevices
+	switch {
+	case r.Shown() != ShownTogether:
+		return ""
+	case r.Maintenance, r.Facts.Fencing && r.Means == NoDevice:
+		return "no"
+	case r.Unanswered, !fences && r.Facts.Takeover == Nothing:
+		return "manual"
+	case !fences && r.Uncovered:
+		return "partly manual"
+	}
+	return "automatic"
 }
 
 // Price says what it costs to take this much without proof.

@@ -11,6 +11,7 @@ import (
 	"systole/crm/division"
 	"systole/crm/effective"
 	"systole/crm/harm"
+	"systole/crm/model"
 	"systole/resources"
 )
 
@@ -72,6 +73,13 @@ func (s State) Scope(base Scope, f Facts, ripe bool) Scope {
 func (r Reach) Covers(v *effective.View, rsc effective.Resource) bool {
 	ofThatKind := r == Everything || r == Addresses && !harm.MayShareData(v, rsc)
 	return ofThatKind && managed(v, rsc)
+}
+
+// LeavesOut says whether a managed primitive is beyond a reach.
+func (r Reach) LeavesOut(v *effective.View) bool {
+	return slices.ContainsFunc(v.Resources(), func(rsc effective.Resource) bool {
+		return rsc.Kind == model.Primitive && managed(v, rsc) && !r.Covers(v, rsc)
+	})
 }
 
 func managed(v *effective.View, r effective.Resource) bool {

@@ -1,6 +1,9 @@
 package problem
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // This file says what a list of problems means for one resource or node, so that all screens mark the same things.
 
@@ -18,6 +21,13 @@ func Obscuring(all []Problem, self, node string) (Problem, bool) {
 	})
 }
 
+// Unquoted returns the warnings of a daemon that no problem quotes in full, so that a screen shows each text once.
+func Unquoted(all []Problem, warnings []string) []string {
+	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool {
+		return slices.ContainsFunc(all, func(p Problem) bool { return strings.Contains(p.Cause, w) })
+	})
+}
+
 func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 	if i := slices.IndexFunc(all, matches); i >= 0 {
 		return all[i], true
@@ -25,10 +35,10 @@ func first(all []Problem, matches func(Problem) bool) (Problem, bool) {
 	return Problem{}, false
 }
 
-// Label is a few words to put beside an affected resource: "unavailable".
+// Label is a few words to put beside an affected resource: "down".
 func (k Kind) Label() string {
 	return map[Kind]string{
-		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "unavailable",
+		NoQuorum: "no quorum", PairWaits: "waits", Unfenced: "waits", Blocked: "blocked", Down: "down",
 		NoPrimary: "no primary", Degraded: "degraded", Failed: "has failed", Moved: "moved", NotReady: "standby not ready",
 		NoFailover: "no failover",
 	}[k]

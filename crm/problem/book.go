@@ -115,6 +115,28 @@ func (p Problem) partOf(q Problem) bool {
 	return q.Severity == Critical && (slices.Contains(q.Resources, first) || q.Subject == p.Subject)
 }
 
+// foundApart says whether this is an outage that a node has found on itself while it was cut off.
+func (p Problem) foundApart() bool { return p.SeenBy != "" && (p.Kind == Down || p.Kind == Blocked) }
+
+// AwaitsRepair says whether the book has an outage from a time when its node was cut off.
+func (b *Book) AwaitsRepair() bool {
+	for _, pg := range b.pages {
+		if pg.found.foundApart() {
+			return true
+		}
+	}
+	return false
+}
+
+// Prolong keeps such an outage open while it is part of one of these problems. The return of a peer repairs nothing.
+func (b *Book) Prolong(found []Problem, now time.Time) {
+	for _, pg := range b.pages {
+		if pg.found.foundApart() && slices.ContainsFunc(found, pg.found.partOf) {
+			pg.gone = now
+		}
+	}
+}
+
 // Open returns the problems of the last step, also those that are not announced yet.
 func (b *Book) Open() (all []Problem) {
 	for _, pg := range b.pages {
@@ -134,8 +156,10 @@ func Merge(found, announced []Problem, there func(node string) bool) []Problem {
 		switch i := slices.IndexFunc(found, func(p Problem) bool { return p.ID() == a.ID() }); {
 		case i >= 0 && a.Kind == Unfenced && a.Graver(found[i]): // only the DC knows of failed attempts
 			all[i] = a
+			all[i].Fix = Fix{Action: Confirm, Target: a.Subject}
 		case i >= 0:
 			all[i].Since = a.Since
+		case a.foundApart(): // whoever is in contact with that node finds it in the CIB
 		case a.SeenBy != "" && there(a.SeenBy):
 			all = append(all, a)
 		}

@@ -28,10 +28,10 @@ const (
 	Files       Kind = "files"       // the files that a resource lists in same-files are not the same on two nodes
 	NoFailover  Kind = "no-failover" // a service runs, and would not start elsewhere if its node failed
 	NodeOffline Kind = "offline"     // a node is known to run nothing
-	Machine     Kind = "machine"     // a node answers, and its disk or its network does not work
+	Machine     Kind = "machine"     // a node answers, but its disk or its network does not work, it is too slow, or it keeps being fenced
 	Link        Kind = "link"        // one of the links to another node is broken
 	Undelivered Kind = "alert"       // an alert cannot be delivered
-	Failed      Kind = "failed"      // a failure of a resource is still on record
+	Failed      Kind = "failed"      // a resource keeps failing, or a failure has banned it from a node
 	Moved       Kind = "moved"       // a move or ban was not taken back
 	Maintenance Kind = "maintenance" // the cluster is in maintenance, or all resources are stopped on purpose
 )
@@ -88,7 +88,7 @@ type Problem struct {
 	// problem), "retrying" (the cluster has failed to fix it and keeps trying) or "needs-person" (an administrator must
 	// act).
 	Handling Handling `json:"handling"`
-	// Summary is a headline with no final period, such as "www is not running anywhere".
+	// Summary is a headline with no final period, such as "www is down: its start failed on a".
 	Summary string `json:"summary"`
 	// Cause is the root cause, in complete sentences, including any message from the agent.
 	Cause string `json:"cause,omitempty"`
@@ -96,6 +96,8 @@ type Problem struct {
 	Remedy string `json:"remedy,omitempty"`
 	// Command is the command that the remedy recommends.
 	Command string `json:"command,omitempty"`
+	// Fix is the same command for programs, if it is one of the common ones. Events do not have it.
+	Fix Fix `json:"fix,omitzero"`
 	// Nodes are the affected nodes.
 	Nodes []string `json:"nodes,omitempty"`
 	// Resources are the IDs of the affected primitives.
@@ -135,6 +137,15 @@ func (p Problem) String() string {
 		return p.Headline()
 	}
 	return p.Summary + ". " + p.Explanation()
+}
+
+// Lead is the first line of a report on a sorted list that is not empty: "CRITICAL: www is down (and 1 more)".
+func Lead(all []Problem) string {
+	line := strings.ToUpper(string(all[0].Severity)) + ": " + all[0].Summary
+	if len(all) > 1 {
+		line += fmt.Sprintf(" (and %d more)", len(all)-1)
+	}
+	return line
 }
 
 // Explanation is the details on one line.

@@ -125,8 +125,7 @@ func (c *call) describeProblem(p problem.Problem) string {
 
 // tellProblems ends a status with the problems, and with those of the daemon's warnings that they do not repeat. Only critical
 // problems go to standard output, where scripts look for the names of resources.
-func (c *call) tellProblems(ctx context.Context, warnings []string) {
-	all, _ := c.src.Problems(ctx) // the status itself has been shown
+func (c *call) tellProblems(all []problem.Problem, warnings []string) {
 	for _, p := range all {
 		if p.Severity == problem.Critical {
 			c.io.Printf("\n%s", c.describeProblem(p))
@@ -134,9 +133,7 @@ func (c *call) tellProblems(ctx context.Context, warnings []string) {
 			c.warn("%s", p)
 		}
 	}
-	for _, w := range warnings {
-		if !slices.ContainsFunc(all, func(p problem.Problem) bool { return strings.Contains(p.Cause, w) }) {
-			c.warn("%s", w)
-		}
+	for _, w := range problem.Unquoted(all, warnings) {
+		c.warn("%s", w)
 	}
 }

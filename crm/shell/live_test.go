@@ -148,7 +148,7 @@ func TestStatusSaysOnceHowThePairStands(t *testing.T) {
 		status: api.Status{Pair: &api.PairStatus{Peer: "b", State: "waiting", Sentence: sentence, Trouble: true}, Faults: []string{sentence}, Warnings: []string{sentence}}}
 	for command, want := range map[string]int{"status": 1, "cluster status": 1, "status xml": 0, "status simple": 0} {
 		_, out, errs := outputAgainst(t, api.Handler{Backend: r, Access: api.Access{UID: os.Getuid()}, Cluster: http.NotFoundHandler()}, command)
-		if strings.Count(out, "Pair: waiting - "+sentence) != want || strings.Count(out+errs, sentence) != want {
+		if strings.Count(out, "Pair: waiting") != want || strings.Count(out+errs, sentence) != want {
 			t.Errorf("crm %s: want the sentence %d times:\n%s%s", command, want, out, errs)
 		}
 	}

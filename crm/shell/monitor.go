@@ -15,6 +15,7 @@ import (
 	"systole/crm/cli/source"
 	"systole/crm/display"
 	"systole/crm/exit"
+	"systole/crm/health"
 	"systole/crm/lvs"
 	"systole/crm/shell/monitor"
 	"systole/crm/tools/mon"
@@ -57,7 +58,7 @@ func (c *call) lookLive(ctx context.Context) (*monitor.Facts, error) {
 	if err != nil {
 		return nil, errors.New(source.Message(err))
 	}
-	f := &monitor.Facts{Board: v.Board(), Weights: lvs.Weights(v.Status.Source, v.Updated)}
+	f := &monitor.Facts{Board: v.Board(), Calm: health.Calm(v.Status), Weights: lvs.Weights(v.Status.Source, v.Updated)}
 	if f.Status, err = client.Status(ctx); err != nil {
 		return nil, errors.New(source.Message(source.Coded(err)))
 	}

@@ -9,6 +9,7 @@ import (
 	"systole/crm/api"
 	"systole/crm/cli/source"
 	"systole/crm/cli/verify"
+	"systole/crm/problem"
 	"systole/crm/tools/mon"
 )
 
@@ -32,14 +33,16 @@ func showStatus(ctx context.Context, c *call) error {
 		}
 		args = append(args, words...)
 	}
-	daemon := sync.OnceValues(func() (api.Status, error) { return c.daemonStatus(ctx) }) // takes seconds while there is no DC
+	daemon := &mon.Daemon{
+		Status:   sync.OnceValues(func() (api.Status, error) { return c.daemonStatus(ctx) }), // takes seconds while there is no DC
+		Problems: sync.OnceValues(func() ([]problem.Problem, error) { return c.src.Problems(ctx) }),
+	}
 	if err := c.tool(ctx, "crm_mon", mon.AsSystole(daemon), args...); err != nil || !c.src.Live() || slices.ContainsFunc(c.args, forPrograms) {
 		return err
 	}
-	st, _ := daemon() // the status itself has been shown
-	c.tellProblems(ctx, slices.DeleteFunc(statusWarnings(st), func(fault string) bool {
-		return st.Pair != nil && fault == st.Pair.Sentence && len(st.Nodes) <= 2 // the summary has it
-	}))
+	st, _ := daemon.Status() // the status itself has been shown
+	all, _ := daemon.Problems()
+	c.tellProblems(all, statusWarnings(st))
 	return nil
 }
 

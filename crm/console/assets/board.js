@@ -31,7 +31,7 @@ function visible(p, { q = "", problems }) {
   const words = q.toLowerCase().split(/\s+/).filter(Boolean), filtered = words.length > 0 || problems;
   const members = Map.groupBy(p.rows, (r) => r.in ?? "");
   const below = (id, path) => (members.get(id) ?? []).flatMap((r) => {
-    const text = [...path, r.id, r.agent, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
+    const text = [...path, r.id, r.agent, r.label, r.state, ...(members.has(r.id) ? [] : r.parts), ...r.cells.map((c, i) => c.state && `${p.nodes[i].name} ${c.state}`)].join(" ").toLowerCase();
     const inside = below(r.id, [...path, r.id]);
     if (inside.length === 0 && !(words.every((w) => text.includes(w)) && (!problems || troubled(r)))) return [];
     const folded = !filtered && (chosen.get(r.id) ?? (p.rows.length > manyRows && !p.problems.some((x) => r.parts.includes(x.subject))));
@@ -60,7 +60,7 @@ const grid = (p, rows) => el("table", { class: "board", role: "grid", "aria-labe
   el("tbody", {}, rows.map((r) => row(r, p.nodes))));
 
 function row(r, nodes) {
-  const kind = r.agent?.split(":").pop() || (r.folded ? `${r.kind} of ${r.parts.length}` : r.kind);
+  const kind = r.label || r.agent?.split(":").pop() || (r.folded ? `${r.kind} of ${r.parts.length}` : r.kind);
   return el("tr", { class: `depth${Math.min(r.depth, 2)} is-${r.level}`, "data-key": r.id },
     el("th", { scope: "row" }, el("div", {},
       r.foldable ? button(r.folded ? "▸" : "▾", { class: "fold", tabindex: "-1", "data-fold": r.id, "aria-expanded": String(!r.folded), "aria-label": `${count(r.parts.length, "member")} of ${r.id}` }) : el("span", { class: "fold" }),

@@ -58,7 +58,7 @@ func (f filter) shown(facts *Facts) []display.ResourceState {
 	paths, keep := map[string][]string{}, map[string]bool{}
 	for _, r := range all {
 		paths[r.ID] = append(slices.Clip(paths[r.In]), r.ID)
-		about := append(slices.Clip(paths[r.ID]), r.Agent)
+		about := append(slices.Clip(paths[r.ID]), r.Agent, r.Label)
 		for _, i := range r.Instances {
 			about = append(about, i.Node)
 		}

@@ -22,6 +22,8 @@ import (
 
 // Facts are what the cluster said at one moment.
 type Facts struct {
+	// Calm is the headline while there are no problems.
+	Calm   string
 	Board  display.Board
 	Status api.Status
 	// Problems are all that is wrong, the worst first. The screen finds none itself.

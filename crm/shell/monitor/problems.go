@@ -65,7 +65,7 @@ func (m Model) problemsInFull() (lines []string) {
 		}
 		lines = append(lines, "")
 	}
-	for _, w := range m.facts.Status.Warnings {
+	for _, w := range problem.Unquoted(m.facts.Problems, m.facts.Status.Warnings) {
 		lines = append(lines, "Note: "+w)
 	}
 	return lines

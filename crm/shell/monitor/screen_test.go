@@ -37,7 +37,7 @@ func facts(t *testing.T, name string, changes ...string) *Facts {
 	}
 	v := display.View{Status: status.Unpack(root, start), Updated: start}
 	problems := health.Find(health.Facts{Status: v.Status, Now: start})
-	return &Facts{Board: v.Board(), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
+	return &Facts{Board: v.Board(), Calm: health.Calm(v.Status), Problems: problems, Status: api.Status{Cluster: "prod", Node: "beta", Transition: api.TransitionStatus{State: api.TransitionIdle}}, Weights: lvs.Weights(root, start)}
 }
 
 // play changes facts in the ways that the golden screens name.
@@ -49,7 +49,7 @@ var play = map[string]func(*Facts){
 	"calm": func(f *Facts) { f.Problems = nil },
 	"no quorum": func(f *Facts) {
 		f.Problems = []problem.Problem{{Kind: problem.NoQuorum, Severity: problem.Critical, Handling: problem.NeedsPerson, Since: start.Add(-time.Minute), Resources: []string{"vip", "lazy"},
-			Summary: "Node beta has no quorum", Cause: "There is no majority, because alpha and delta do not answer.", Remedy: "Bring back a majority of the nodes."}}
+			Nodes: []string{"beta", "alpha"}, Summary: "Node beta has no quorum", Cause: "There is no majority, because alpha and delta do not answer.", Remedy: "Bring back a majority of the nodes."}}
 	},
 	"failed stop": func(f *Facts) {
 		f.Board.Nodes[0].Clean = false
@@ -193,9 +193,9 @@ func TestFailureBehindAPage(t *testing.T) {
 
 func TestPairIsShown(t *testing.T) {
 	f := facts(t, "well.xml")
-	f.Status.Pair = &api.PairStatus{State: "together", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
+	f.Status.Pair = &api.PairStatus{State: "together", Failover: "automatic", Sentence: strings.Repeat("This sentence fills most of a line of the screen. ", 4) + "The end."}
 	m, _ := Model{}.Update(Heard{f, start})
-	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together") || !strings.Contains(got, "The end.") {
+	if got := screen(t, m, 80, 24); !strings.Contains(got, "Pair: together, automatic failover") || strings.Contains(got, "The end.") {
 		t.Error(got)
 	}
 }

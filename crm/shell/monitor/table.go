@@ -46,10 +46,7 @@ func (m Model) table(width, height int) []Line {
 		head = append(head, Span{fit(n.Name, cell-1), style}, Span{" ", Plain})
 		word, style := nodeWord(n), nodeStyle(n)
 		if p, old := m.obscuring(n.Name); old {
-			word, style = "as of "+p.Since.Local().Format(time.TimeOnly), Quiet
-			if p.Since.IsZero() {
-				word = "was " + nodeWord(n)
-			}
+			word, style = obscuredWord(p, n)
 		}
 		states = append(states, Span{fit(word, cell), style})
 	}
@@ -89,7 +86,7 @@ func (m Model) nameColumn(width int) int {
 	return min(widest, width*2/5)
 }
 
-// label is a resource's name, further right the deeper it is in groups and clones.
+// label is a resource's name with its address or unit, further right the deeper it is in groups and clones.
 func (m Model) label(r display.ResourceState) string {
 	depth := 0
 	for in := r.In; in != "" && depth < 4; depth++ {
@@ -99,7 +96,11 @@ func (m Model) label(r display.ResourceState) string {
 		}
 		in = m.facts.Board.Resources[i].In
 	}
-	return strings.Repeat("  ", depth) + r.ID
+	text := strings.Repeat("  ", depth) + r.ID
+	if r.Label != "" && r.Label != r.ID {
+		text += " " + r.Label
+	}
+	return text
 }
 
 // row is a resource. If a problem names it, it has the mark "!", and the problem's label where there is room.
@@ -135,7 +136,7 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 				}
 			}
 		}
-		if _, old := m.obscuring(n.Name); old && word != "-" {
+		if _, old := m.obscuring(n.Name); old && word != "-" && word != unknown {
 			word, style = "was "+word, Quiet
 		}
 		l = append(l, Span{fit(word, cell), style})
@@ -146,6 +147,9 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 	return append(l, remark)
 }
 
+// unknown is the state of what a lost node was running.
+const unknown = "unknown"
+
 // doing are the words for operations in progress.
 var doing = map[string]string{
 	"start": "starting", "stop": "stopping", "promote": "promoting", "demote": "demoting",
@@ -155,7 +159,7 @@ var doing = map[string]string{
 func instanceWord(r display.ResourceState, i display.InstanceState, n display.NodeState) (string, Style) {
 	switch {
 	case !n.Clean && !n.Online:
-		return "unknown", Alert
+		return unknown, Alert
 	case i.Blocked:
 		return "BLOCKED", Alert
 	case doing[i.Doing] != "":
@@ -168,6 +172,17 @@ func instanceWord(r display.ResourceState, i display.InstanceState, n display.No
 		return "unmanaged", Plain
 	}
 	return strings.ToLower(i.Role), Good
+}
+
+// obscuredWord is the state of a node of which a problem leaves only old knowledge.
+func obscuredWord(p problem.Problem, n display.NodeState) (string, Style) {
+	switch {
+	case slices.Contains(p.Nodes, n.Name):
+		return "LOST", Alert
+	case p.Since.IsZero():
+		return "was " + nodeWord(n), Quiet
+	}
+	return "as of " + p.Since.Local().Format(time.TimeOnly), Quiet
 }
 
 func nodeWord(n display.NodeState) string {

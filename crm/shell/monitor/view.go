@@ -32,6 +32,9 @@ func (m Model) View(width, height int) []Line {
 	}
 	bottom := m.bottom(width, height/2)
 	top = append(top, m.problems(width, (height-len(top)-len(bottom))*2/5)...)
+	if p := m.facts.Status.Pair; p != nil && m.away.IsZero() {
+		top = append(top, line(Plain, cut(clean("Pair: "+p.Brief()), width)))
+	}
 	room := height - len(top) - len(bottom)
 	sections := m.sections(width)
 	want := 0
@@ -94,8 +97,8 @@ func (m Model) top(width int) []Line {
 	if !m.away.IsZero() {
 		out = append(out, styled(Alert, clipped(m.absence(), width, noticeLines))...)
 	}
-	if p := st.Pair; p != nil && !p.Trouble {
-		out = append(out, styled(Plain, wrap("Pair: "+p.String(), width))...)
+	if m.away.IsZero() && len(m.facts.Problems) == 0 {
+		out = append(out, styled(Good, clipped("OK: "+m.facts.Calm, width, 1))...)
 	}
 	if b.Danger != "" {
 		out = append(out, styled(Warning, clipped("Data is not protected: "+b.Danger, width, noticeLines))...)

@@ -27,13 +27,13 @@ func Run(ctx context.Context, stdio *cli.IO, args []string) int {
 	return execute(ctx, stdio, args, nil)
 }
 
-// AsSystole returns [Run] for crm status: the text begins with Systole's name and version instead of the line about pacemakerd.
-// The caller provides the daemon's status, because it needs that too.
-func AsSystole(daemon func() (api.Status, error)) cli.Program {
+// AsSystole returns [Run] for crm status: the text begins with the result and Systole's version instead of the line about pacemakerd.
+// The caller provides the daemon's status and problems, because it needs them too.
+func AsSystole(daemon *Daemon) cli.Program {
 	return func(ctx context.Context, stdio *cli.IO, args []string) int { return execute(ctx, stdio, args, daemon) }
 }
 
-func execute(ctx context.Context, stdio *cli.IO, args []string, daemon func() (api.Status, error)) int {
+func execute(ctx context.Context, stdio *cli.IO, args []string, daemon *Daemon) int {
 	r, err := parse(args)
 	command := "crm_mon " + strings.Join(args, " ")
 	for _, word := range r.stray { // crmsh passes such words, and counts on status 0
@@ -72,7 +72,7 @@ type monitor struct {
 	command string
 	seen    history // what the external agent was told
 
-	daemon func() (api.Status, error) // only for [AsSystole]
+	daemon *Daemon // only for [AsSystole]
 }
 
 func (m *monitor) run(ctx context.Context) error {
@@ -153,15 +153,14 @@ func (m *monitor) fetch(ctx context.Context) (*display.View, error) {
 		v.Pair = st.Pair.String()
 	}
 	if m.daemon != nil {
-		// The daemon's version, which differs from this program's between an upgrade and the reload.
-		v.Heading = strings.TrimSpace("Systole "+st.Version) + " is running"
+		m.daemon.introduce(v, st)
 	}
 	return v, nil
 }
 
 func (m *monitor) daemonStatus(ctx context.Context) (api.Status, error) {
 	if m.daemon != nil {
-		return m.daemon()
+		return m.daemon.Status()
 	}
 	client, err := m.source.Client()
 	if err != nil {

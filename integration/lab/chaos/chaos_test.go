@@ -231,7 +231,7 @@ func (s site) allBack(struck, ask *lab.Node) {
 func (s site) alone() (row string) {
 	s.run(s.Nodes[2], "crm cluster leave")
 	for _, n := range s.Nodes[:2] {
-		s.eventually("the two are a pair", func() bool { return strings.Contains(s.run(n, "crm status"), "are in contact with each other") })
+		s.eventually("the two are a pair", func() bool { return strings.Contains(s.run(n, "crm status"), "Pair: together") })
 	}
 	s.history.outage()
 	owner := s.owner()

@@ -74,7 +74,7 @@ func (s site) carriesOn(after string) {
 	s.Log(after)
 	since := time.Now().Add(s.DetectWithin)
 	s.Eventually("writes after "+after, func(context.Context) bool { return s.Diary.Comments.Since(since) > 0 })
-	s.m.until(s.m.a, "crm status | grep 'are in contact with each other'")
+	s.m.until(s.m.a, "crm status | grep 'Pair: together'")
 	if calls := s.Lab.Switch.Calls("off", "reboot"); len(calls) > 0 {
 		s.Must(after, fmt.Errorf("a machine was fenced: %v", calls))
 	}
@@ -103,6 +103,6 @@ func (m *machines) limitDetectWithin(limit time.Duration) {
 	m.DetectWithin = limit
 	for _, n := range m.Nodes {
 		m.run(n, fmt.Sprintf("sed -i 's/^detect-within.*/detect-within = %v/' /etc/systole/systole.conf; sync; systemctl reload systoled", limit))
-		m.until(n, "crm status | grep 'are in contact with each other'; crm_resource --wait")
+		m.until(n, "crm status | grep 'Pair: together'; crm_resource --wait")
 	}
 }

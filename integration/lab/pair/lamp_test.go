@@ -134,7 +134,7 @@ func (m *machines) beginAt(pace editor.Pace, name string) site {
 
 // redundant returns an error unless either machine could take over.
 func (m *machines) redundant(context.Context) error {
-	_, err := m.try(m.a, "grep ds:UpToDate/UpToDate /proc/drbd; crm status | grep 'are in contact with each other'; if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi")
+	_, err := m.try(m.a, "grep ds:UpToDate/UpToDate /proc/drbd; crm status | grep 'Pair: together'; if cibadmin --query --scope constraints | grep drbd-fence; then exit 1; fi")
 	return err
 }
 
@@ -154,7 +154,7 @@ func (s site) idle() *lab.Node   { return story.Other(s.Keepers, s.active()) }
 
 // staysBack checks for some time that a machine that waits for proof takes nothing.
 func (s site) staysBack(n *lab.Node) error {
-	s.m.until(n, "crm status | grep 'stonith_admin --confirm'")
+	s.m.until(n, "crm cluster status | grep 'stonith_admin --confirm'")
 	if out, err := s.m.try(n, "sleep 8; ! grep -s -e ro:Primary -e /srv/site -e '-- "+address.String()+"' /proc/drbd /proc/mounts /proc/net/fib_trie | grep ."); err != nil {
 		return fmt.Errorf("SAFETY: %s has taken over without proof: %s: %w", n.Name, out, err)
 	}
@@ -184,7 +184,7 @@ func (s site) confirmed(role string, n *lab.Node) story.Fault {
 	return story.Fault{Name: "power cut, " + role + ", confirmed by a person", Harm: func(context.Context) error {
 		s.Lab.Switch.Set(lab.SwitchFails)
 		n.PowerCut()
-		s.m.until(other, "crm status | grep 'stonith_admin --confirm'")
+		s.m.until(other, "crm cluster status | grep 'stonith_admin --confirm'")
 		if wasActive {
 			if err := s.staysBack(other); err != nil {
 				return err

@@ -60,7 +60,7 @@ func TestDirectors(t *testing.T) {
 		bothAnswer()
 		t.Logf("power cut of %s: clients waited %v, with detect-within %v", active.Name, client.Outage(cut), m.DetectWithin)
 		m.must(active.Boot(t.Context()))
-		m.until(active, "crm status | grep 'are in contact with each other' && crm_resource --wait")
+		m.until(active, "crm status | grep 'Pair: together' && crm_resource --wait")
 	}
 	for _, v := range wire.Violations() {
 		lab.Broken(t, v)

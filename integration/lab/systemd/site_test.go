@@ -265,7 +265,7 @@ func (s *site) whole(t *testing.T) *machine {
 	for _, m := range s.machines {
 		until(t, m, "systemctl is-active systoled; crm_mon -1 | tee /dev/stderr | grep -c 'Online: . "+all+" .'")
 		if len(s.machines) == 2 {
-			until(t, m, "crm status | tee /dev/stderr | grep -c 'are in contact with each other'")
+			until(t, m, "crm status | tee /dev/stderr | grep -c 'Pair: together'")
 		}
 	}
 	run(t, s.machines[0], "crm_resource --wait --timeout 100")

@@ -42,7 +42,7 @@ const (
 var (
 	systole = manager{
 		units: "systoled", process: "systoled",
-		ready:   bothOnline + "; crm status | tee /dev/stderr | grep -c 'are in contact with each other'",
+		ready:   bothOnline + "; crm status | tee /dev/stderr | grep -c 'Pair: together'",
 		cleanup: cleanFailures,
 		upgrade: "dpkg -i /root/systole.deb",
 	}

@@ -58,7 +58,7 @@ func (s *story) reboot(ctx context.Context, what string, n *netlab.Node) error {
 	}, func(body string) bool { return body == other.Name })
 }
 
-// pairStatus returns the line about the pair that "crm status" shows on a machine.
+// pairStatus returns the line about the pair that "crm cluster status" shows on a machine.
 func (s *story) pairStatus(ctx context.Context, n *netlab.Node) (string, error) {
 	p, err := s.c.Pair(ctx, n)
 	return fmt.Sprint("Pair: ", p), err

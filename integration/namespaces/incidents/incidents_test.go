@@ -58,7 +58,7 @@ func TestWrongNginxConf(t *testing.T) {
 	}
 	edit("listen", "lisen")
 	s.must(s.KillWeb(s.Node("a")))
-	p := told{summary: "www is not running anywhere", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
+	p := told{summary: "www is down: its start failed on a, b and c", cause: "lisen", remedy: "crm resource cleanup www", status: 2, resource: "www"}
 	s.expect("b", p)
 
 	// The next DC neither opens it again nor forgets to close it.
@@ -110,17 +110,18 @@ func TestPowerCut(t *testing.T) {
 func TestPairWaitsForProof(t *testing.T) {
 	s := begin(t, 2, "b", "")
 	s.Node("a").PowerCut()
-	p := told{summary: "Node b has lost contact with its peer a", cause: "not served by b", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
+	p := told{summary: "vip and www are not served by b, and a is not responding", cause: "no proof that a is off", remedy: "stonith_admin --confirm a", status: 2, resource: "www"}
 	s.expect("b", p)
 	s.crm("b", "-F", "node", "clearstate", "a")
 	s.resolved("b", p)
-	s.eventually("crm health", func() string { return s.crm("b", "health") }, "WARNING: Node a is offline, and b is running alone")
+	s.eventually("crm health", func() string { return s.crm("b", "health") }, "WARNING: Node a is offline; all services run on b")
 }
 
 func TestMailServerIsDown(t *testing.T) {
 	s := begin(t, 3, "b", "")
 	down := netlab.ClientPrefix.Addr().String() + ":1" // the test listens on no such port
 	s.must(s.Configure(s.ctx, "alert pager mail attributes server="+down+" select problems to pager@example.org"))
+	s.crm("a", "resource", "meta", "www", "set", "migration-threshold", "1") // a failure that heals sends no mail
 	s.must(s.KillWeb(s.Node("a")))
 	p := told{summary: "The alert pager cannot be delivered", cause: "connection refused", remedy: "crm alert test pager", status: 1}
 	s.expect("b", p)

@@ -173,7 +173,7 @@ func (s *site) measureFailovers() {
 		standby := stage.Other(s.Nodes, active)
 		s.sh(standby, "until crm health; do sleep 1; done")
 		active.PowerCut()
-		s.sh(standby, "until crm status | grep 'stonith_admin --confirm'; do sleep 0.2; done; sleep 2; ln -sf $(command -v crm) /tmp/stonith_admin")
+		s.sh(standby, "until crm cluster status | grep 'stonith_admin --confirm'; do sleep 0.2; done; sleep 2; ln -sf $(command -v crm) /tmp/stonith_admin")
 		proof := time.Now()
 		s.sh(standby, "/tmp/stonith_admin --confirm "+active.Name)
 		s.until(connect)

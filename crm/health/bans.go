@@ -1,0 +1,78 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file says which failures keep a resource from a node, and until when.
+
+// bans returns the failures after which the resource may not run on their node.
+func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
+	for _, f := range failed {
+		threshold := c.s.Resources[f.Res].MigrationThreshold
+		count, _ := c.ev.FailCount(f.Res, f.Node, true, true, nil)
+		tooOften := threshold > 0 && count >= threshold
+		outright := slices.ContainsFunc(c.s.Wants, func(w status.Want) bool {
+			here := w.Node == f.Node || w.Node == status.NoNode
+			return w.Score < 0 && here && (w.Res == f.Res || w.Res == c.s.Whole(f.Res))
+		})
+		if tooOften || outright || c.s.Nodes[f.Node].StandbyOnFail {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// firstExpiry is when the first of some failures expires; zero if none will.
+func (c *cluster) firstExpiry(failed []status.Failure) (first time.Time) {
+	for _, f := range failed {
+		timeout := c.s.Resources[f.Res].FailureTimeout
+		_, last := c.ev.FailCount(f.Res, f.Node, true, true, nil)
+		if timeout <= 0 || last.IsZero() {
+			continue
+		}
+		if end := last.Add(timeout); first.IsZero() || end.Before(first) {
+			first = end
+		}
+	}
+	return first
+}
+
+// describeBans says how long the bans of one service last.
+func (c *cluster) describeBans(bans []status.Failure) string {
+	until := "until the failure is cleaned up"
+	if end := c.firstExpiry(bans); !end.IsZero() {
+		until += ", or expires at " + c.clock(end)
+	}
+	standbys := slices.DeleteFunc(slices.Clone(bans), func(f status.Failure) bool { return !c.s.Nodes[f.Node].StandbyOnFail })
+	if len(standbys) > 0 {
+		return subject(c.nodesOf(standbys), "is", "are") + " in standby (on-fail=standby) " + until
+	}
+	return "The resource is banned from " + some(c.nodesOf(bans)) + " " + until
+}
+
+// outlook adds to an outage whether the cluster will try again after these failures, and when.
+func (c *cluster) outlook(p *problem.Problem, failed []status.Failure) {
+	p.Fix = cleanup(p.Subject)
+	next := c.firstExpiry(failed)
+	if next.IsZero() {
+		p.Cause = sentences(p.Cause, "The cluster will not retry until the failures are cleaned up")
+		p.Remedy = fixAndClean
+		return
+	}
+	p.Handling = problem.Retrying
+	p.Cause = sentences(p.Cause, "The next attempt is at "+c.clock(next))
+	p.Remedy = "Fix the cause. To retry at once, run %s."
+}
+
+// clock is a time of day, with its date unless that is today.
+func (c *cluster) clock(t time.Time) string {
+	if t.UTC().Format(time.DateOnly) == c.Now.UTC().Format(time.DateOnly) {
+		return t.UTC().Format("15:04:05 UTC")
+	}
+	return t.UTC().Format(time.DateTime + " UTC")
+}

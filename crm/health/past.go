@@ -1,0 +1,66 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"systole/crm/command"
+	"systole/crm/problem"
+	"systole/crm/status"
+)
+
+// This file finds what has healed each time, but keeps happening.
+
+// A failure or a fencing is recurring if it has happened recurringCount times on one node within its period.
+// That of fencings is long enough to catch a nightly backup.
+const (
+	recurringCount = 3
+	FailuresWithin = time.Hour
+	FencingsWithin = 7 * 24 * time.Hour
+)
+
+// Past is what the event history adds to the CIB.
+type Past struct {
+	// Failures counts the failed monitors within [FailuresWithin].
+	Failures map[Site]int
+	// Fencings counts, by node, the fencings within [FencingsWithin] that nobody has asked for.
+	Fencings map[string]int
+}
+
+// Site is a primitive on a node.
+type Site struct{ Resource, Node string }
+
+// recentFailures is how often a service has lately failed on its worst node. Without an event history, the fail count has to do.
+func (c *cluster) recentFailures(failed []status.Failure) (most int) {
+	for _, f := range failed {
+		count, last := c.ev.FailCount(f.Res, f.Node, true, false, nil)
+		switch {
+		case c.Past != nil:
+			most = max(most, c.Past.Failures[Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}])
+		case c.Now.Sub(last) < FailuresWithin:
+			most = max(most, int(count))
+		}
+	}
+	return most
+}
+
+func (c *cluster) fencedOften() {
+	if c.Past == nil {
+		return
+	}
+	for _, id := range c.s.NodesByName {
+		n := &c.s.Nodes[id]
+		count := c.Past.Fencings[n.Name]
+		if count < recurringCount {
+			continue
+		}
+		p := problem.Problem{Kind: problem.Machine, Subject: "fencing of " + n.Name, Severity: problem.Warning, Handling: problem.NeedsPerson,
+			Nodes:   []string{n.Name},
+			Summary: fmt.Sprintf("Node %s was fenced %d times in the last week", n.Name, count), Command: "stonith_admin --history '*' --cleanup",
+			Remedy: `If the machine had not crashed, check "crm cluster timing" on it, and raise ride-out. Then run %s to clear this warning.`}
+		if last := command.ReadRecord(n.State).Fenced; !last.At.IsZero() {
+			p.Cause = "The last time was at " + c.clock(last.At) + ": " + last.Cause
+		}
+		c.add(p)
+	}
+}
