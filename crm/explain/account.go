@@ -8,6 +8,7 @@ import (
 
 	"systole/crm/model"
 	"systole/crm/scheduler"
+	"systole/crm/scheduler/placement"
 	"systole/crm/score"
 	"systole/crm/status"
 )
@@ -99,51 +100,47 @@ func (t *teller) node(e scheduler.Explanation, n scheduler.NodeExplanation, best
 // reasons are the contributions, those of one source together, and what else is said against the node.
 func (t *teller) reasons(e scheduler.Explanation, n scheduler.NodeExplanation) []Reason {
 	var out []Reason
-	sums := map[string]score.Score{}
+	sums := map[placement.Reason]score.Score{}
+	var sources []placement.Reason
 	for _, c := range n.Contributions {
-		at := slices.IndexFunc(out, func(r Reason) bool { return r.Source == c.Source })
-		sums[c.Source] = sums[c.Source].Add(score.Score(c.Score))
-		if at < 0 {
-			out = append(out, Reason{Source: c.Source})
-			at = len(out) - 1
+		if _, ok := sums[c.Reason]; !ok {
+			sources = append(sources, c.Reason)
 		}
-		out[at].Score = sums[c.Source].String()
+		sums[c.Reason] = sums[c.Reason].Add(score.Score(c.Score))
 	}
-	out = slices.DeleteFunc(out, func(r Reason) bool { return r.Score == "0" })
-	for i := range out {
-		out[i].Text = t.source(e, out[i].Source, out[i].Score)
+	for _, why := range sources {
+		if sums[why] != 0 {
+			points := sums[why].String()
+			out = append(out, Reason{Source: why.Text, Score: points, Text: t.source(e, why, points)})
+		}
 	}
-	for _, r := range n.Refusals {
-		if !slices.ContainsFunc(n.Contributions, func(c scheduler.Contribution) bool { return c.Source == r }) {
-			out = append(out, Reason{Source: r, Text: r})
+	for _, why := range n.Against {
+		if _, ok := sums[why]; !ok {
+			out = append(out, Reason{Source: why.Text, Text: why.Text})
 		}
 	}
 	return out
 }
 
 // source says what a contribution is, constraints by their kind and id.
-func (t *teller) source(e scheduler.Explanation, source, points string) string {
-	id, passedOn, isPassed := strings.Cut(source, " (")
-	for _, c := range t.result.Status.Config.Constraints {
-		if c.ConstraintID() != id {
-			continue
-		}
-		switch c := c.(type) {
-		case *model.Location:
-			return "location " + id + " " + points
-		case *model.Colocation:
-			if isPassed {
-				return "colocation " + id + " " + points + " (" + passedOn
-			}
+func (t *teller) source(e scheduler.Explanation, why placement.Reason, points string) string {
+	switch why.Kind {
+	case placement.ByLocation:
+		return "location " + why.ID + " " + points
+	case placement.ByStickiness, placement.ByPromotionScore: // these name the number
+		return why.Text + " " + points
+	}
+	for _, k := range t.result.Status.Config.Constraints {
+		c, ok := k.(*model.Colocation)
+		switch {
+		case !ok || c.ID != why.ID:
+		case why.Kind == placement.ByColocation:
 			return t.colocation(e.Resource, c, points)
-		case *model.Ticket:
-			return "ticket constraint " + id + " " + points
+		case why.Kind == placement.ByDependent:
+			return "colocation " + c.ID + " " + points + strings.TrimPrefix(why.Text, c.ID)
 		}
 	}
-	if source == "stickiness" || source == "promotion score" { // these name the number
-		return source + " " + points
-	}
-	return source + " (score " + points + ")"
+	return why.Text + " (score " + points + ")"
 }
 
 func (t *teller) colocation(resource string, c *model.Colocation, points string) string {

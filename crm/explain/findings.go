@@ -196,8 +196,8 @@ func (t *teller) behind(c scheduler.Change) (text string, first status.ResID) {
 		}
 		return status.NoRes
 	}
-	if with, is := strings.CutPrefix(c.Reason, "colocation with "); is && idle(with) != status.NoRes {
-		return "tied to " + with, idle(with)
+	if c.With != "" && idle(c.With) != status.NoRes {
+		return "tied to " + c.With, idle(c.With)
 	}
 	for _, k := range t.result.Status.Config.Constraints {
 		if o, is := k.(*model.Order); is && o.Kind != "Optional" && t.named(o.Then, c.Resource) && idle(o.First) != status.NoRes {

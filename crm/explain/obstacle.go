@@ -89,72 +89,79 @@ func hostOf(s *status.Status, n *status.Node) status.ResID {
 	return s.Resources[n.Connection].Container
 }
 
-func (t *teller) refusals(id status.ResID, n status.NodeID) []string {
+func (t *teller) refusals(id status.ResID, n status.NodeID) []placement.Reason {
 	for _, x := range t.explained(id).Nodes {
 		if x.Node == t.result.Status.Nodes[n].Name {
-			return x.Refusals
+			return x.Against
 		}
 	}
 	return nil
 }
 
-func (t *teller) refusal(id status.ResID, n status.NodeID, source string) (obstacle, int) {
+func (t *teller) refusal(id status.ResID, n status.NodeID, why placement.Reason) (obstacle, int) {
 	name := t.name(id)
-	if bond, other := t.bond(id, n, source); bond != nil {
-		return t.follow(id, n, bond, other)
-	}
-	switch {
-	case source == "not allowed on remote nodes":
+	switch why.Kind {
+	case placement.ByColocation, placement.ByDependent:
+		if bond, other := t.bond(id, n, why.ID); bond != nil {
+			return t.follow(id, n, bond, other)
+		}
+	case placement.ByLocation:
+		return obstacle{text: t.forbidden(name, why.ID)}, own
+	case placement.NodeRemote:
 		return obstacle{}, nothing // nobody expects it there
-	case strings.HasPrefix(source, "the node is "):
-		return obstacle{text: source}, nodeState
-	case slices.Contains([]string{"target-role", "the node cannot take another instance", "all instances are in use"}, source):
+	case placement.NodeOffline, placement.NodeUnavailable:
+		return obstacle{text: why.Text}, nodeState
+	case placement.ByTargetRole, placement.NoRoomForInstance, placement.NoInstanceLeft:
 		return obstacle{}, nothing // no cause of its own, or said of the resource as a whole
-	case source == "nothing allows the resource there":
+	case placement.NotOptedIn:
 		return obstacle{text: "no location constraint allows " + name + " here (symmetric-cluster is false)"}, own
-	case strings.HasPrefix(source, "ticket "):
-		return obstacle{text: source, kind: missingTicket}, own
-	case strings.HasSuffix(source, " failed here") && t.lastFailure(id, n) == "": // another member of a cloned group
-		return obstacle{text: source, kind: pastFailure}, own
-	case strings.HasPrefix(source, "failed too often"), strings.HasSuffix(source, " failed here"):
-		why := "has failed permanently"
-		if count, _ := t.ev.FailCount(id, n, true, true, nil); count < int32(score.Infinity) {
-			why = fmt.Sprintf("has failed too often (migration-threshold %d)", t.result.Status.Resources[id].MigrationThreshold)
-		}
-		return obstacle{text: name + " " + why + t.lastFailure(id, n), kind: pastFailure}, own
-	case strings.HasPrefix(source, "not enough capacity"):
-		return obstacle{text: t.room(id, n)}, own
-	}
-	if source == "resource-discovery=exclusive elsewhere" {
+	case placement.ExclusiveElsewhere:
 		return obstacle{text: "a location constraint with resource-discovery=exclusive restricts " + name + " to other nodes"}, own
+	case placement.NoCapacity:
+		return obstacle{text: t.room(id, n)}, own
+	case placement.TicketStandby:
+		return obstacle{text: why.Text, kind: missingTicket}, own
+	case placement.TicketMissing:
+		return obstacle{text: "ticket " + why.ID + " is not granted", kind: missingTicket}, own
+	case placement.FailedOnce, placement.FailedTooOften:
+		return obstacle{text: t.exhausted(id, n, why), kind: pastFailure}, own
+	case placement.FailurePolicy:
+		return obstacle{text: name + ": " + why.Text + t.lastFailure(id, n), kind: pastFailure}, own
 	}
-	for _, lost := range []string{"no ticket ", "loss of ticket "} {
-		if ticket, is := strings.CutPrefix(source, lost); is {
-			return obstacle{text: "ticket " + ticket + " is not granted", kind: missingTicket}, own
-		}
+	return obstacle{text: name + ": " + why.Text}, own
+}
+
+// exhausted says that a resource's fail count keeps it from a node.
+func (t *teller) exhausted(id status.ResID, n status.NodeID, why placement.Reason) string {
+	last := t.lastFailure(id, n)
+	if why.Kind == placement.FailedOnce && last == "" { // another member of a cloned group
+		return why.Text
 	}
+	if count, _ := t.ev.FailCount(id, n, true, true, nil); count < int32(score.Infinity) {
+		return fmt.Sprintf("%s has failed too often (migration-threshold %d)%s", t.name(id), t.result.Status.Resources[id].MigrationThreshold, last)
+	}
+	return t.name(id) + " has failed permanently" + last
+}
+
+// forbidden says that a location constraint keeps a resource from a node.
+func (t *teller) forbidden(name, location string) string {
 	for _, c := range t.result.Status.Config.Constraints {
-		if l, is := c.(*model.Location); is && l.ID == source {
-			if model.ByHand(l.Source) {
-				return obstacle{text: fmt.Sprintf("%s is kept off this node by a manual move or ban (%s)", l.Resource, l.ID)}, own
-			}
-			if l.Resource != "" {
-				name = l.Resource
-			}
-			return obstacle{text: "location " + l.ID + " forbids " + name}, own
+		l, ok := c.(*model.Location)
+		switch {
+		case !ok || l.ID != location:
+		case model.ByHand(l.Source):
+			return fmt.Sprintf("%s is kept off this node by a manual move or ban (%s)", l.Resource, l.ID)
+		case l.Resource != "":
+			name = l.Resource
 		}
 	}
-	if strings.Contains(source, "failed") {
-		return obstacle{text: name + ": " + source + t.lastFailure(id, n), kind: pastFailure}, own
-	}
-	return obstacle{text: name + ": " + source}, own
+	return "location " + location + " forbids " + name
 }
 
 // bond finds the colocation that a note about a node names, and the resource at its other end. A constraint for sets makes many:
 // of those that keep apart, it is the one with what is on the node.
 func (t *teller) bond(id status.ResID, n status.NodeID, source string) (found *placement.Bond, other status.ResID) {
 	s := t.result.Status
-	source, _, _ = strings.Cut(source, " (preference of ")
 	up := []status.ResID{id}
 	for p := s.Resources[id].Parent; p != status.NoRes; p = s.Resources[p].Parent {
 		up = append(up, p)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"systole/crm/scheduler"
+	"systole/crm/scheduler/placement"
 	"systole/crm/status"
 )
 
@@ -66,8 +67,8 @@ func (o Outages) Causes(id status.ResID) (all, failures []string) {
 func (o Outages) Awaits(id status.ResID) (nodes []string) {
 	s := o.t.result.Status
 	for _, n := range s.NodesByName {
-		why := slices.DeleteFunc(slices.Clone(o.t.refusals(id, n)), func(source string) bool { return source == "the node cannot take another instance" })
-		if slices.Equal(why, []string{"the node is offline"}) {
+		why := slices.DeleteFunc(slices.Clone(o.t.refusals(id, n)), func(r placement.Reason) bool { return r.Kind == placement.NoRoomForInstance })
+		if len(why) == 1 && why[0].Kind == placement.NodeOffline {
 			nodes = append(nodes, s.Nodes[n].Name)
 		}
 	}

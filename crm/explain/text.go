@@ -107,7 +107,7 @@ func (a Account) String() string {
 			mark = "* "
 		}
 		verdict := n.Verdict
-		if n.Score != "" && !strings.Contains(verdict, "its score is") && !strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) { // a name may have digits
+		if n.Score != "" && !strings.Contains(strings.TrimPrefix(verdict, a.Resource+" "), n.Score) { // a name may have digits
 			verdict += " (score " + n.Score + ")"
 		}
 		write(&b, "  "+mark, n.Node+": "+verdict)

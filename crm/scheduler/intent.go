@@ -19,11 +19,10 @@ var verbs = map[string]string{
 // Intents are what the plan does, and what it would do if it could, in words.
 func (r *Result) Intents() (out []transition.Intent) {
 	for _, c := range r.Plan.Changes {
-		i := transition.Intent{Blocked: c.Blocked, Nodes: r.named(c.Subject + " " + c.Detail)}
+		i := transition.Intent{Blocked: c.Blocked, Nodes: involved(c)}
 		if c.Resource == status.NoRes {
-			how := strings.TrimSuffix(strings.TrimPrefix(c.Verb, "Fence ("), ")")
-			i.Text = fmt.Sprintf("node %s is fenced (%s)", c.Subject, how)
-			if how == "on" {
+			i.Text = fmt.Sprintf("node %s is fenced (%s)", c.Subject, c.FenceAction)
+			if c.FenceAction == "on" {
 				i.Text = "node " + c.Subject + " is unfenced"
 			}
 			out = append(out, i)
@@ -33,7 +32,6 @@ func (r *Result) Intents() (out []transition.Intent) {
 		if c.Verb == "Restart" && r.Status.Resources[c.Resource].StartPending && !r.stops(c.Resource) {
 			continue // the summary has this word for a start that is under way and is only ordered again
 		}
-		from, to, moves := strings.Cut(c.Detail, " -> ")
 		verb := c.Verb
 		if verb == "Recover" { // a failure is mended here, or elsewhere
 			verb = "Restart"
@@ -42,9 +40,6 @@ func (r *Result) Intents() (out []transition.Intent) {
 			}
 		}
 		where := strings.Join(i.Nodes, " to ")
-		if moves && len(i.Nodes) == 2 {
-			where = r.named(from)[0] + " to " + r.named(to)[0]
-		}
 		i.Text = c.Subject + " " + fmt.Sprintf(verbs[verb], where)
 		if c.Blocked {
 			i.Text = fmt.Sprintf("%s cannot %s", c.Subject, blocked[verb])
@@ -74,12 +69,7 @@ var blocked = map[string]string{
 	"Promote": "be promoted", "Re-promote": "be promoted again", "Demote": "be demoted", "Migrate": "move while it runs",
 }
 
-// named are the nodes in a text of the summary, in its order.
-func (r *Result) named(text string) (out []string) {
-	for _, word := range strings.Fields(text) {
-		if !slices.Contains(out, word) && slices.ContainsFunc(r.Status.Nodes, func(n status.Node) bool { return n.Name == word }) {
-			out = append(out, word)
-		}
-	}
-	return out
+// involved are the nodes of a change, the source first.
+func involved(c Change) []string {
+	return slices.DeleteFunc(slices.Compact([]string{c.From, c.To}), func(name string) bool { return name == "" })
 }

@@ -98,7 +98,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		h.report(r, n, e)
 	}
 	if absent {
-		h.ban(h.Whole(r), n, strings.TrimSuffix("the probe reported that the resource cannot run here: "+e.op.Get("exit-reason"), ": "))
+		h.ban(h.Whole(r), n, NoFailure, strings.TrimSuffix("the probe reported that the resource cannot run here: "+e.op.Get("exit-reason"), ": "))
 		b.role = RoleStopped
 		return
 	}
@@ -126,7 +126,7 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 		if missing {
 			why = "agent is not installed"
 		}
-		h.ban(h.Whole(r), where, why)
+		h.ban(h.Whole(r), where, FailedOperation, why)
 		if due == OnFailIgnore {
 			due = OnFailBan
 		}
@@ -150,7 +150,7 @@ func (h *historian) suffer(r ResID, n NodeID, b *belief, m mishap) {
 		b.ceiling = m
 	}
 	if m.avoid {
-		h.ban(r, n, m.why)
+		h.ban(r, n, FailedStop, m.why)
 	}
 	rsc.FailureIgnored = rsc.FailureIgnored || m.over
 }

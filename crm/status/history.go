@@ -162,8 +162,8 @@ func (m *maker) want(w Want) {
 }
 
 // ban keeps a resource from a node, or from all without one.
-func (m *maker) ban(r ResID, n NodeID, why string) {
-	m.want(Want{Kind: WantScore, Res: r, Node: n, Score: banned, Reason: why})
+func (m *maker) ban(r ResID, n NodeID, origin BanOrigin, why string) {
+	m.want(Want{Kind: WantScore, Res: r, Node: n, Score: banned, Origin: origin, Reason: why})
 }
 
 // know notes that a resource's state on a node is known, and so that of what it is in.

@@ -109,7 +109,7 @@ func (h *historian) orphan(entry *cib.Element) ResID {
 	}
 	h.contain(r)
 	if h.Options.Truth("stop-removed-resources") {
-		h.ban(id, NoNode, "removed from the configuration")
+		h.ban(id, NoNode, NoFailure, "removed from the configuration")
 	} else {
 		r.Managed = false
 	}

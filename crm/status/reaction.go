@@ -23,10 +23,10 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 	}
 	switch due {
 	case OnFailBan:
-		h.ban(r, n, "failed here with on-fail=migrate")
+		h.ban(r, n, FailedOperation, "failed here with on-fail=migrate")
 	case OnFailStop:
 		rsc.NextRole, rsc.NextRoleReason = RoleStopped, "failed with on-fail=stop"
-		h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Reason: "failed with on-fail=stop"})
+		h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Origin: FailedOperation, Reason: "failed with on-fail=stop"})
 	case OnFailStandby:
 		node.Standby, node.StandbyOnFail = true, true
 	case OnFailFence:
@@ -49,7 +49,7 @@ func (h *historian) react(r ResID, n NodeID, b *belief, hidden bool) {
 			h.reset(remote, connectionLost)
 		}
 		if rsc.ReconnectInterval > 0 {
-			h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Reason: "failed with on-fail=stop"})
+			h.want(Want{Kind: WantBanAll, Res: h.Whole(r), Node: NoNode, Score: banned, Origin: FailedOperation, Reason: "failed with on-fail=stop"})
 		}
 	}
 	for _, kind := range c.wants {

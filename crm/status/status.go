@@ -103,7 +103,18 @@ type Want struct {
 	Score          int32
 	Reason         string
 	NodeScore      int32
+	Origin         BanOrigin
 }
+
+// BanOrigin says what has led to a ban, for programs; the reason says it to people.
+type BanOrigin uint8
+
+// The origins.
+const (
+	NoFailure BanOrigin = iota
+	FailedOperation
+	FailedStop
+)
 
 // Node finds a node by name.
 func (s *Status) Node(name string) (*Node, bool) {

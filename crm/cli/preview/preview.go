@@ -47,7 +47,7 @@ func changes(root *cib.Element, now time.Time) []string {
 		if c.Detail != "" {
 			line += " ( " + c.Detail + " )"
 		}
-		if c.Reason != "" && c.Reason != "node availability" { // said of every stop, also of one that somebody asks for
+		if c.Reason != "" && !c.Unplaced { // said of every stop, also of one that somebody asks for
 			line += " due to " + c.Reason
 		}
 		if c.Blocked {

@@ -54,6 +54,13 @@ type Change struct {
 	Blocked bool
 	// Awaits is the resource that a blocked start waits for in vain: it has failed, and nobody manages it. "" for none.
 	Awaits string
+	// From and To are the nodes on which the resource is and will be; "" for none. The target of a fencing is in To.
+	From, To string
+	// FenceAction is reboot, off or on; "" for a resource.
+	FenceAction string
+	// Unplaced says that the only reason is that the resource has no node. With is the resource that it has to run with, if that is the reason.
+	Unplaced bool
+	With     string
 }
 
 // Plan is every action considered, those that will not happen included, and the summary.

@@ -247,6 +247,7 @@ func (v *solver) backward(r *relation) {
 func (v *solver) keepDown(x id, with string) {
 	if s := &v.steps[x]; s.cause.text == "" && !s.impossible && s.cause.from == none {
 		s.cause.text = togetherWith + with
+		s.cause.with = with
 	}
 	v.mark(x, impossible, none)
 }

@@ -95,6 +95,7 @@ type notice struct{ when, operation, key string }
 type cause struct {
 	text string
 	from id
+	with string // the primary of the colocation that makes the step impossible
 }
 
 // new adds a step.

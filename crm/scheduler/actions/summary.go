@@ -1,7 +1,6 @@
 package actions
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -21,11 +20,13 @@ func (p *planner) summary() (out []Change) {
 		if node.Kind == status.Guest {
 			subject += " (resource: " + p.s.Resources[p.s.Resources[node.Connection].Container].ID + ")"
 		}
-		out = append(out, Change{Verb: "Fence (" + p.fenceAction(s.node) + ")", Subject: subject, Resource: status.NoRes, Reason: s.cause.text, Blocked: s.impossible})
+		out = append(out, Change{Verb: "Fence (" + p.fenceAction(s.node) + ")", Subject: subject, Resource: status.NoRes,
+			Reason: s.cause.text, Blocked: s.impossible, To: node.Name, FenceAction: p.fenceAction(s.node)})
 	}
 	for _, n := range slices.Backward(p.s.NodesByName) {
 		if x := p.on[n]; x != none && p.steps[x].needed && p.steps[x].cause.text != "" {
-			out = append(out, Change{Verb: "Fence (on)", Subject: p.s.Nodes[n].Name, Resource: status.NoRes, Reason: p.steps[x].cause.text})
+			out = append(out, Change{Verb: "Fence (on)", Subject: p.s.Nodes[n].Name, Resource: status.NoRes, Reason: p.steps[x].cause.text,
+				To: p.s.Nodes[n].Name, FenceAction: "on"})
 		}
 	}
 	for _, r := range p.in.Order {
@@ -71,8 +72,9 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		return &missingStep
 	}
 	up, raise := at(start, status.NoNode), at(promote, status.NoNode)
-	add := func(verb, detail string, s *step, why string) {
-		out = append(out, Change{Verb: verb, Subject: r.ID, Resource: r.Index, Detail: detail, Reason: why, Blocked: s.impossible})
+	add := func(verb, detail string, s *step, why cause) {
+		out = append(out, Change{Verb: verb, Subject: r.ID, Resource: r.Index, Detail: detail, Reason: why.text, Blocked: s.impossible,
+			From: p.s.NameOf(from), To: p.s.NameOf(place), Unplaced: why.text == noNode, With: why.with})
 	}
 	was, will := p.label(r, r.Role), p.label(r, role)
 	if r.Promotable && r.Parent != status.NoRes && p.onlyStarted(r) {
@@ -82,11 +84,11 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		switch {
 		case place == status.NoNode:
 		case role == status.RolePromoted:
-			add("Promote", "Stopped -> Promoted "+p.s.Nodes[place].Name, raise, raise.cause.text)
+			add("Promote", "Stopped -> Promoted "+p.s.Nodes[place].Name, raise, raise.cause)
 		case len(r.Dangling) > 0 && !up.impossible: // it stops first on the node that it has migrated from
-			add("Restart", p.s.Nodes[place].Name, up, up.cause.text)
+			add("Restart", p.s.Nodes[place].Name, up, up.cause)
 		default:
-			add("Start", p.s.Nodes[place].Name, up, up.cause.text)
+			add("Start", p.s.Nodes[place].Name, up, up.cause)
 			if up.awaits != status.NoRes && !p.containerDown(r, place) {
 				out[len(out)-1].Awaits = p.s.Resources[up.awaits].ID
 			}
@@ -104,6 +106,8 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 		for _, n := range nodes {
 			if down := at(stop, n); down.needed {
 				add("Stop", spaced(was, p.s.Nodes[n].Name), down, p.whyStopped(down, up, place != status.NoNode))
+				out[len(out)-1].From = p.s.Nodes[n].Name
+				out[len(out)-1].To = ""
 			}
 		}
 		return out
@@ -124,25 +128,25 @@ func (p *planner) primitiveChange(r *status.Resource, out []Change) []Change {
 	lowered := at(demote, from)
 	switch {
 	case from != place && live:
-		add("Migrate", detail, up, up.cause.text)
+		add("Migrate", detail, up, up.cause)
 	case down.needed && r.Failed && (r.StopIfFailed || role == status.RolePromoted):
-		add("Recover", detail, up, "")
+		add("Recover", detail, up, cause{})
 	case down.needed && from != place:
-		add("Move", detail, up, down.cause.text)
+		add("Move", detail, up, down.cause)
 	case down.needed:
-		add("Restart", detail, up, up.cause.text)
+		add("Restart", detail, up, up.cause)
 	case at(reload, place).needed:
-		add("Reload", detail, at(reload, place), "")
+		add("Reload", detail, at(reload, place), cause{})
 	case lowered.needed && raise.needed && role == status.RolePromoted:
-		add("Re-promote", detail, raise, raise.cause.text)
+		add("Re-promote", detail, raise, raise.cause)
 	case raise.needed && role == status.RolePromoted && r.Role != status.RolePromoted:
-		add("Promote", detail, raise, raise.cause.text)
+		add("Promote", detail, raise, raise.cause)
 	case lowered.needed:
-		add("Demote", detail, lowered, lowered.cause.text)
+		add("Demote", detail, lowered, lowered.cause)
 	case up.needed && r.Failed:
-		add("Recover", detail, up, severalTimes)
+		add("Recover", detail, up, cause{text: severalTimes})
 	case up.needed:
-		add("Restart", detail, up, "")
+		add("Restart", detail, up, cause{})
 	}
 	return out
 }
@@ -173,11 +177,12 @@ func (p *planner) onlyStarted(r *status.Resource) bool {
 
 // whyStopped is why a resource stops for good: what the stop says, or else the start. If it has a place, a fact of its own that keeps it
 // from starting there says more.
-func (p *planner) whyStopped(down, up *step, placed bool) string {
-	if placed && up.cause.from == none && !p.unproven(down.node) {
-		return cmp.Or(up.cause.text, down.cause.text)
+func (p *planner) whyStopped(down, up *step, placed bool) cause {
+	ownFact := placed && up.cause.from == none && !p.unproven(down.node) && up.cause.text != ""
+	if ownFact || down.cause.text == "" {
+		return up.cause
 	}
-	return cmp.Or(down.cause.text, up.cause.text)
+	return down.cause
 }
 
 // missingStep stands for one that does not exist.

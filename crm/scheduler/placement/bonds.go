@@ -157,7 +157,7 @@ func (p *run) implied(r *status.Resource) {
 		if stuck := r.Blocked || !r.Managed && r.IsActive() && p.s.Resources[c].Managed; !stuck {
 			p.imply(containerBond, r.Index, c, infinity, true)
 		} else if here := p.s.CurrentNode(c); here != status.NoNode { // it cannot follow, whatever it would prefer
-			p.add(c, here, infinity, p.s.Resources[c].ID+" contains "+r.ID+", which the cluster is not allowed to move")
+			p.add(c, here, infinity, reason(OtherReason, p.s.Resources[c].ID+" contains "+r.ID+", which the cluster is not allowed to move"))
 		}
 	}
 	switch r.Kind {

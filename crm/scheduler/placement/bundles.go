@@ -46,7 +46,7 @@ func (p *run) connect(rep status.Replica) {
 	via := p.Node[p.s.Nodes[at].Connection]
 	for n := range p.s.Nodes {
 		if status.NodeID(n) != via {
-			p.add(rep.Remote, status.NodeID(n), banned, "the bundle's container is on remote node "+p.s.Nodes[at].Name)
+			p.add(rep.Remote, status.NodeID(n), banned, reason(OtherReason, "the bundle's container is on remote node "+p.s.Nodes[at].Name))
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (p *run) fill(member status.ResID, rep status.Replica) {
 	}
 	if !p.failedTooOften(rep.Member, rep.Node) {
 		p.tables[rep.Member][rep.Node] = infinity
-		p.note(rep.Member, rep.Node, infinity, "the resource runs inside this container")
+		p.note(rep.Member, rep.Node, infinity, reason(OtherReason, "the resource runs inside this container"))
 	}
 	p.settle(rep.Member)
 }

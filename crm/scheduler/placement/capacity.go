@@ -102,7 +102,7 @@ func (p *run) makeRoom(r status.ResID, need map[string]int) {
 	}
 	for n := range p.s.Nodes {
 		if p.usable[n] && !p.fits(need, status.NodeID(n)) {
-			p.add(r, status.NodeID(n), banned, "not enough capacity (utilization)")
+			p.add(r, status.NodeID(n), banned, reason(NoCapacity, "not enough capacity (utilization)"))
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (p *run) choose(r status.ResID) {
 	}
 	rsc := &p.s.Resources[r]
 	if rsc.NextRole == status.RoleStopped {
-		p.banEverywhere(r, rsc.NextRoleReason)
+		p.banEverywhere(r, mustStop(rsc))
 	}
 	p.record(stagePrimitive, r)
 	switch {
@@ -40,7 +40,7 @@ func (p *run) choose(r status.ResID) {
 }
 
 // banEverywhere forbids a primitive all nodes, those included that were not in its table.
-func (p *run) banEverywhere(r status.ResID, source string) {
+func (p *run) banEverywhere(r status.ResID, source Reason) {
 	for n := range p.tables[r] {
 		p.tables[r][n] = banned
 		p.note(r, status.NodeID(n), banned, source)

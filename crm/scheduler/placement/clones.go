@@ -57,7 +57,7 @@ func (p *run) match(k status.ResID, instances []status.ResID, total, perNode int
 		}
 		if p.mayStillRun(i) {
 			for _, r := range p.parts(i) {
-				p.banEverywhere(r, "this instance may still be running on a lost node, so other instances are used instead")
+				p.banEverywhere(r, reason(OtherReason, "this instance may still be running on a lost node, so other instances are used instead"))
 			}
 			m.attempt(i, nil)
 			m.placed++ // it counts: else there might be more than there may be
@@ -153,7 +153,7 @@ func (m *matcher) attempt(i status.ResID, passed []status.NodeID) {
 		if m.s.Resources[i].Orphan || !m.open(m.tables[m.clone], n) || m.taken[n] >= m.perNode || slices.Contains(passed, n) ||
 			slices.Contains(m.occupied, n) && !m.blocked(i) && !m.keeps(i, n) {
 			for _, r := range m.parts(i) {
-				m.add(r, n, banned, "the node cannot take another instance")
+				m.add(r, n, banned, reason(NoRoomForInstance, "the node cannot take another instance"))
 			}
 		}
 	}
@@ -169,7 +169,7 @@ func (m *matcher) keeps(i status.ResID, n status.NodeID) bool {
 // leaveOut places an instance nowhere, since there are enough. One that is not managed stays all the same.
 func (m *matcher) leaveOut(i status.ResID) {
 	for _, r := range m.parts(i) {
-		m.banEverywhere(r, "all instances are in use")
+		m.banEverywhere(r, reason(NoInstanceLeft, "all instances are in use"))
 		n := status.NoNode
 		if !m.Managed(r) {
 			n = m.s.CurrentNode(r)

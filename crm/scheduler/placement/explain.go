@@ -18,6 +18,8 @@ type NodeExplanation struct {
 	Contributions []Wish
 	// Refusals say why the resource cannot be there; none means it could.
 	Refusals []string
+	// Against are the same refusals as values.
+	Against []Reason
 }
 
 // Explain says in one sentence what decided about a resource's place, and for each node, in order of name, what spoke for and
@@ -38,7 +40,12 @@ func (p *Placement) Explain(r status.ResID) (why string, nodes []NodeExplanation
 		if e.Considered {
 			e.Score = v
 		}
-		e.Refusals = refusals(&s.Nodes[n], &e)
+		e.Against = refusals(&s.Nodes[n], &e)
+		for _, refusal := range e.Against {
+			if !slices.Contains(e.Refusals, refusal.Text) {
+				e.Refusals = append(e.Refusals, refusal.Text)
+			}
+		}
 		nodes = append(nodes, e)
 	}
 	return p.why(r, nodes), nodes
@@ -87,29 +94,29 @@ func chosen(name string, nodes []NodeExplanation) string {
 }
 
 // refusals are the bans among the contributions, and what the node's state forbids.
-func refusals(n *status.Node, e *NodeExplanation) []string {
-	var out []string
-	add := func(is bool, text string) {
-		if is && !slices.Contains(out, text) {
-			out = append(out, text)
+func refusals(n *status.Node, e *NodeExplanation) []Reason {
+	var out []Reason
+	add := func(is bool, why Reason) {
+		if is && !slices.Contains(out, why) {
+			out = append(out, why)
 		}
 	}
-	add(!e.Considered, "nothing allows the resource there")
+	add(!e.Considered, reason(NotOptedIn, "nothing allows the resource there"))
 	for _, w := range e.Contributions {
-		add(w.Score <= banned, w.Source)
+		add(w.Score <= banned, w.Reason)
 	}
 	switch {
 	case n.Unproven:
-		add(true, "the node is lost, and there is no proof that it has stopped")
+		add(true, reason(NodeUnavailable, "the node is lost, and there is no proof that it has stopped"))
 	case n.Unclean:
-		add(true, "the node is unclean")
+		add(true, reason(NodeUnavailable, "the node is unclean"))
 	case n.Shutdown:
-		add(true, "the node is shutting down")
+		add(true, reason(NodeUnavailable, "the node is shutting down"))
 	case !n.Online && !n.IsRemote():
-		add(true, "the node is offline")
+		add(true, reason(NodeOffline, "the node is offline"))
 	}
-	add(n.Standby || n.StandbyOnFail, "the node is in standby")
-	add(n.Maintenance, "the node is in maintenance")
-	add(e.Considered && e.Score < 0 && len(out) == 0, "the score is negative")
+	add(n.Standby || n.StandbyOnFail, reason(NodeUnavailable, "the node is in standby"))
+	add(n.Maintenance, reason(NodeUnavailable, "the node is in maintenance"))
+	add(e.Considered && e.Score < 0 && len(out) == 0, reason(OtherReason, "the score is negative"))
 	return out
 }

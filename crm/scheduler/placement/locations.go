@@ -29,7 +29,7 @@ func (p *run) locations() {
 func (p *run) restrict(r status.ResID, d Discovery) {
 	for n := range p.s.Nodes {
 		if d[status.NodeID(n)] == "" {
-			p.add(r, status.NodeID(n), banned, "resource-discovery=exclusive elsewhere")
+			p.add(r, status.NodeID(n), banned, reason(ExclusiveElsewhere, "resource-discovery=exclusive elsewhere"))
 		}
 	}
 	for _, c := range p.choosers(r) {
@@ -58,10 +58,10 @@ func (p *run) location(l *model.Location) {
 			holds := func(rule *cib.Element) bool { return p.ev.RuleHolds(rule, t.r, n, t.matches) }
 			p.ev.Points(l, effective.Subject{Role: t.role, Matches: t.matches}, node.Name, node.Attributes, holds, func(points score.Score, role status.Role) {
 				if role == status.RolePromoted {
-					p.promotedWishes = append(p.promotedWishes, Wish{t.r, n, int32(points), l.ID})
+					p.promotedWishes = append(p.promotedWishes, Wish{Resource: t.r, Node: n, Score: int32(points)})
 					return
 				}
-				p.wish(t.r, n, int32(points), node.ConfigScore, l.ID)
+				p.wish(t.r, n, int32(points), node.ConfigScore, byConstraint(ByLocation, l.ID))
 				if special {
 					p.Discovery[t.r][n] = how
 				}

@@ -32,7 +32,7 @@ func (p *run) obey(d status.ResID, b *Bond) {
 		if partner != status.NoNode {
 			p.follow(d, b, partner)
 		} else if b.Score >= infinity {
-			p.banEverywhere(d, b.ID)
+			p.banEverywhere(d, byConstraint(ByColocation, b.ID))
 		}
 	case b.Score >= infinity:
 		p.change(d, b, timid, func(n status.NodeID) int32 {
@@ -80,7 +80,7 @@ func (p *run) change(d status.ResID, b *Bond, timid bool, points func(status.Nod
 		return
 	}
 	for n := range after {
-		p.add(d, status.NodeID(n), points(status.NodeID(n)), b.ID)
+		p.add(d, status.NodeID(n), points(status.NodeID(n)), byConstraint(ByColocation, b.ID))
 	}
 }
 

@@ -63,6 +63,8 @@ type Wish struct {
 	Score    int32
 	// Source says what made it: a constraint's id, "stickiness", a failure…
 	Source string
+	// Reason is the same as a value.
+	Reason Reason
 }
 
 // Fencing is a node to be fenced, and why.
@@ -266,14 +268,14 @@ func (p *run) record(stage string, r status.ResID) {
 }
 
 // add lets a wish count in a resource's table, and notes where it came from.
-func (p *run) add(r status.ResID, n status.NodeID, points int32, source string) {
+func (p *run) add(r status.ResID, n status.NodeID, points int32, source Reason) {
 	p.tables[r][n] = sum(p.tables[r][n], points)
 	p.note(r, n, points, source)
 }
 
-func (p *run) note(r status.ResID, n status.NodeID, points int32, source string) {
+func (p *run) note(r status.ResID, n status.NodeID, points int32, source Reason) {
 	if p.options.Notes && points != 0 && p.tables[r][n] != absent {
-		p.Wishes = append(p.Wishes, Wish{r, n, points, source})
+		p.Wishes = append(p.Wishes, Wish{Resource: r, Node: n, Score: points, Source: source.Text, Reason: source})
 	}
 }
 

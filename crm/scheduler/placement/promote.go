@@ -14,7 +14,7 @@ func (p *run) preferPromotable(k status.ResID) {
 	for _, i := range p.s.Resources[k].Children {
 		for n := range p.s.Nodes {
 			if v, ok := p.promotionScore(k, i, status.NodeID(n)); ok && v > 0 && p.usable[n] {
-				p.add(i, status.NodeID(n), v, "promotion score")
+				p.add(i, status.NodeID(n), v, reason(ByPromotionScore, "promotion score"))
 			}
 		}
 	}

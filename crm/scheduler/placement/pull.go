@@ -185,7 +185,7 @@ func (k pull) explain(before, after table, b *Bond) {
 			if points > banned && points < infinity {
 				points -= before[i]
 			}
-			k.note(k.at, k.nodes[i], points, b.ID+" (preference of "+k.s.Resources[b.Dependent].ID+")")
+			k.note(k.at, k.nodes[i], points, Reason{Kind: ByDependent, ID: b.ID, Text: b.ID + " (preference of " + k.s.Resources[b.Dependent].ID + ")"})
 		}
 	}
 }

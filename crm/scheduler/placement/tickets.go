@@ -45,12 +45,13 @@ func (p *run) lost(r status.ResID, t *model.Ticket, role status.Role, standby bo
 	if policy == "fence" && !p.s.Options.Fencing {
 		policy = "stop"
 	}
-	why := "no ticket " + t.Ticket
+	why := Reason{Kind: TicketMissing, ID: t.Ticket, Text: "no ticket " + t.Ticket}
 	switch {
 	case standby:
-		why = "ticket " + t.Ticket + " is in standby"
+		why.Kind = TicketStandby
+		why.Text = "ticket " + t.Ticket + " is in standby"
 	case rsc.IsActive():
-		why = "loss of ticket " + t.Ticket
+		why.Text = "loss of ticket " + t.Ticket
 	}
 	here := role == status.RoleUnknown || role == rsc.Role
 	switch active := rsc.IsActive() && !standby; {

@@ -65,7 +65,7 @@ const ownContainer = 500
 
 // wish adds points for a node to a resource and to what chooses its node for it. A node that was not in a table enters it with a score
 // of its own.
-func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source string) {
+func (p *run) wish(r status.ResID, n status.NodeID, points, entry int32, source Reason) {
 	t := p.tables[r]
 	if t[n] == absent {
 		t[n] = entry
@@ -98,12 +98,12 @@ func (p *run) history() {
 			switch n := status.NodeID(n); {
 			case w.Kind == status.WantBanAll: // a clone's own table is enough to keep its instances away
 				p.tables[w.Res][n] = banned
-				p.note(w.Res, n, banned, w.Reason)
+				p.note(w.Res, n, banned, byHistory(w))
 			case w.Kind != status.WantScore || !here:
 			case w.Score == banned:
-				p.banAll(w.Res, n, w.Reason)
+				p.banAll(w.Res, n, byHistory(w))
 			default:
-				p.wish(w.Res, n, w.Score, w.NodeScore, w.Reason)
+				p.wish(w.Res, n, w.Score, w.NodeScore, byHistory(w))
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (p *run) stickiness() {
 		r := &p.s.Resources[i]
 		if r.Kind == model.Primitive && r.Managed && !p.Frozen[i] && r.Stickiness > 0 && len(r.Active) == 1 &&
 			(p.s.Options.Symmetric || p.tables[i][r.Active[0]] != absent) {
-			p.wish(r.Index, r.Active[0], r.Stickiness, 0, "stickiness")
+			p.wish(r.Index, r.Active[0], r.Stickiness, 0, reason(ByStickiness, "stickiness"))
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (p *run) health() {
 		}
 		for _, r := range p.s.Roots {
 			if total > 0 || total < 0 && !cib.True(p.s.Resources[r].Meta["allow-unhealthy-nodes"]) {
-				p.wish(r, status.NodeID(i), total, p.s.Nodes[i].Score, "node health")
+				p.wish(r, status.NodeID(i), total, p.s.Nodes[i].Score, reason(OtherReason, "node health"))
 			}
 		}
 	}
@@ -178,15 +178,15 @@ func (p *run) failures() {
 }
 
 // failure says why failures ban a primitive from a node. One failed start or stop can do that, whatever the migration-threshold is.
-func (p *run) failure(r status.ResID, n status.NodeID) string {
+func (p *run) failure(r status.ResID, n status.NodeID) Reason {
 	count, _ := p.ev.FailCount(r, n, true, true, nil)
 	for _, f := range p.s.Failures {
 		name, op := p.s.Resources[f.Res].BaseID, f.Op.Get("operation")
 		if count >= int32(score.Infinity) && f.Node == n && name == p.s.Resources[r].BaseID && (op == "start" || op == "stop") {
-			return "the " + op + " of " + name + " failed here"
+			return reason(FailedOnce, "the "+op+" of "+name+" failed here")
 		}
 	}
-	return "failed too often here (migration-threshold)"
+	return reason(FailedTooOften, "failed too often here (migration-threshold)")
 }
 
 // failedTooOften reports whether a primitive has reached its migration-threshold on a node.
@@ -201,7 +201,7 @@ func (p *run) failedTooOften(r status.ResID, n status.NodeID) bool {
 }
 
 // banAll bans a resource from a node, and each of its parts: unlike a location, a failure counts for all members of a group.
-func (p *run) banAll(r status.ResID, n status.NodeID, source string) {
+func (p *run) banAll(r status.ResID, n status.NodeID, source Reason) {
 	p.tables[r][n] = banned
 	p.note(r, n, banned, source)
 	for _, c := range p.choosers(r) {
@@ -221,7 +221,7 @@ func (p *run) locks() {
 		}
 		for n := range p.s.Nodes {
 			if home != status.NoNode && status.NodeID(n) != home {
-				p.wish(r.Index, status.NodeID(n), banned, 0, "shutdown lock to "+p.s.Nodes[home].Name)
+				p.wish(r.Index, status.NodeID(n), banned, 0, reason(OtherReason, "shutdown lock to "+p.s.Nodes[home].Name))
 			}
 		}
 	}
@@ -245,14 +245,14 @@ func (p *run) remotes() {
 			switch {
 			case !r.RemoteConnection && (!r.Managed || p.Frozen[i]):
 			case r.RemoteConnection || node.Connection != status.NoRes && (r.FenceDevice || p.hostsGuest(r)):
-				p.add(r.Index, status.NodeID(n), banned, "not allowed on remote nodes")
+				p.add(r.Index, status.NodeID(n), banned, reason(NodeRemote, "not allowed on remote nodes"))
 			case node.BundleOnly && p.s.Resources[p.outermost(r.Index)].Kind != model.Bundle:
-				p.add(r.Index, status.NodeID(n), banned, "the node is a bundle's container")
+				p.add(r.Index, status.NodeID(n), banned, reason(NodeUnavailable, "the node is a bundle's container"))
 			}
 			if p.livesOn(r) == node.Index {
 				for o := range p.s.Nodes {
 					if o != n {
-						p.add(r.Index, status.NodeID(o), banned, "the resource runs inside "+node.Name)
+						p.add(r.Index, status.NodeID(o), banned, reason(OtherReason, "the resource runs inside "+node.Name))
 					}
 				}
 			}

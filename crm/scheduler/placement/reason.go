@@ -1,0 +1,63 @@
+package placement
+
+import (
+	"systole/crm/effective"
+	"systole/crm/status"
+)
+
+// This file has the reasons for scores and refusals as values, so that no caller has to read their text.
+
+// Reason is what speaks for or against a node.
+type Reason struct {
+	Kind ReasonKind
+	// ID names the constraint or the ticket, for the kinds that have one.
+	ID string
+	// Text is for people.
+	Text string
+}
+
+// ReasonKind tells apart the reasons that callers treat differently.
+type ReasonKind uint8
+
+// The kinds.
+const (
+	OtherReason ReasonKind = iota
+	ByLocation
+	ByColocation
+	ByDependent // the preference of a colocation's dependent
+	ByStickiness
+	ByPromotionScore
+	ByTargetRole
+	NodeOffline
+	NodeUnavailable // lost, unclean, shutting down, in standby or in maintenance, or a bundle's container
+	NodeRemote
+	NotOptedIn
+	ExclusiveElsewhere
+	NoCapacity
+	NoRoomForInstance
+	NoInstanceLeft
+	TicketMissing
+	TicketStandby
+	FailedOnce // a start or a stop
+	FailedTooOften
+	FailurePolicy // an exit status or on-fail
+)
+
+func reason(kind ReasonKind, text string) Reason { return Reason{Kind: kind, Text: text} }
+
+func byConstraint(kind ReasonKind, id string) Reason { return Reason{Kind: kind, ID: id, Text: id} }
+
+var originKinds = [...]ReasonKind{status.NoFailure: OtherReason, status.FailedOperation: FailurePolicy, status.FailedStop: FailedOnce}
+
+func byHistory(w status.Want) Reason { return reason(originKinds[w.Origin], w.Reason) }
+
+// mustStop is why the status has decided that a resource stops.
+func mustStop(r *status.Resource) Reason {
+	switch {
+	case effective.TargetRole(r.Meta) == status.RoleStopped:
+		return reason(ByTargetRole, r.NextRoleReason)
+	case r.RemoteConnection && !r.Failed: // its node shuts down
+		return reason(OtherReason, r.NextRoleReason)
+	}
+	return reason(FailurePolicy, r.NextRoleReason)
+}
