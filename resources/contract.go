@@ -175,6 +175,8 @@ type Result struct {
 	// Wrong has the names of parameters with values that are not valid. Only native agents fill it in, with
 	// [ErrConfigured].
 	Wrong []string
+	// NeedsPerson says that a degraded state will not clear by itself. Only native agents set it.
+	NeedsPerson bool `json:",omitempty"`
 }
 
 // Failed says whether an operation has gone wrong. What a probe finds is no failure, and neither is a cancellation.

@@ -329,8 +329,8 @@ func (m mirror) monitor(ctx context.Context) error {
 		m.rate(ctx, s)
 	}
 	if !s.Promoted() {
-		if warning := m.warning(ctx, s); warning != "" {
-			return ocferr.Errorf(resources.Degraded, "%s", warning)
+		if warning := m.warning(ctx, s); warning != nil {
+			return ocferr.With(resources.Degraded, warning)
 		}
 		return nil
 	}
@@ -340,8 +340,8 @@ func (m mirror) monitor(ctx context.Context) error {
 	if !m.op.IsProbe() {
 		m.whole(ctx, s)
 	}
-	if warning := m.warning(ctx, s); warning != "" {
-		return ocferr.Errorf(resources.DegradedPromoted, "%s", warning)
+	if warning := m.warning(ctx, s); warning != nil {
+		return ocferr.With(resources.DegradedPromoted, warning)
 	}
 	return ocferr.Errorf(resources.RunningPromoted, "")
 }

@@ -15,8 +15,7 @@ import (
 )
 
 // This file says why a mirror that runs would not survive a failover. Each change of a warning is a write to the cluster, so no
-// warning has a figure or one of the states that a connection passes through. A warning says `run "COMMAND"` only if it will
-// not clear by itself (see crm/health).
+// warning has a figure or one of the states that a connection passes through.
 
 // manual is the page with the repairs.
 const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
@@ -24,15 +23,15 @@ const manual = "/usr/share/doc/systole/docs/operating/mirror.md"
 // reviewWithin bounds the look at the settings, which must never make a monitor time out.
 const reviewWithin = 10 * time.Second
 
-// warning returns the gravest one, or "". A probe only finds out the role: its result would stay on record.
-func (m mirror) warning(ctx context.Context, s State) string {
+// warning returns the gravest one, or nil. A probe only finds out the role: its result would stay on record.
+func (m mirror) warning(ctx context.Context, s State) error {
 	if s.Promoted() && slices.Contains(s.Suspended, "user") {
-		return fmt.Sprintf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
+		return ocferr.Lastingf(`I/O on %s is suspended until you run "drbdadm resume-io %[1]s"`, m.name)
 	}
 	if m.op.IsProbe() {
-		return ""
+		return nil
 	}
-	if fault := s.fault(m.name); fault != "" {
+	if fault := s.fault(m.name); fault != nil {
 		return fault
 	}
 	limit := reviewWithin
@@ -43,13 +42,13 @@ func (m mirror) warning(ctx context.Context, s State) string {
 	defer cancel()
 	warning := m.review(ctx)
 	if ctx.Err() != nil {
-		return ""
+		return nil
 	}
 	return warning
 }
 
-// fault says why the data is not on all disks, or why this side could not be promoted; "" if all is well.
-func (s State) fault(name string) string {
+// fault says why the data is not on all disks, or why this side could not be promoted; nil if all is well.
+func (s State) fault(name string) error {
 	detached := func(disk string) bool { return disk == "Diskless" || disk == "Failed" || disk == "Detaching" }
 	var own, peers, links []string
 	for _, v := range s.Volumes {
@@ -74,33 +73,33 @@ func (s State) fault(name string) string {
 	}
 	switch {
 	case slices.ContainsFunc(own, detached):
-		return fmt.Sprintf(`the mirror %s has lost its local disk (Diskless); repair the disk, then run "drbdadm attach %[1]s" on this node`, name)
+		return ocferr.Lastingf(`the mirror %s has lost its local disk (Diskless); repair the disk, then run "drbdadm attach %[1]s" on this node`, name)
 	case s.Alone, !mirrored:
-		return fmt.Sprintf(`%s is disconnected (StandAlone); run "drbdadm connect %s" on this node. `+
+		return ocferr.Lastingf(`%s is disconnected (StandAlone); run "drbdadm connect %s" on this node. `+
 			`If it disconnects again, see "Repair a split brain" in %s`, mirror, name, manual)
 	case anyLink(off):
-		return mirror + " has no connection to its peer (Connecting); check that DRBD is up there and that no firewall blocks its TCP port"
+		return fmt.Errorf("%s has no connection to its peer (Connecting); check that DRBD is up there and that no firewall blocks its TCP port", mirror)
 	case slices.ContainsFunc(peers, detached):
-		return fmt.Sprintf(`%s has no disk on its peer (Diskless); repair that disk, then run "drbdadm attach %s" there`, mirror, name)
+		return ocferr.Lastingf(`%s has no disk on its peer (Diskless); repair that disk, then run "drbdadm attach %s" there`, mirror, name)
 	case anyLink("PausedSyncS", "PausedSyncT"):
-		return fmt.Sprintf(`%s is behind, and its resync is paused (PausedSync); "drbdadm resume-sync %s" on both nodes resumes it`, mirror, name)
+		return fmt.Errorf(`%s is behind, and its resync is paused (PausedSync); "drbdadm resume-sync %s" on both nodes resumes it`, mirror, name)
 	case anyLink("SyncTarget", "StartingSyncT", "WFBitMapT", "WFSyncUUID"):
-		return fmt.Sprintf(`%s is syncing, and the local disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
+		return fmt.Errorf(`%s is syncing, and the local disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
 	case anyLink("SyncSource", "StartingSyncS", "WFBitMapS"):
-		return fmt.Sprintf(`%s is syncing, and the peer's disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
+		return fmt.Errorf(`%s is syncing, and the peer's disk is Inconsistent until that ends; "drbdadm status %s" shows the progress`, mirror, name)
 	case oddLink != "":
-		return fmt.Sprintf("%s is not replicating writes (%s); check the network for congestion", mirror, oddLink)
+		return fmt.Errorf("%s is not replicating writes (%s); check the network for congestion", mirror, oddLink)
 	case ownOld != "":
-		return fmt.Sprintf("%s is not syncing, although the local disk is %s; see %s", mirror, ownOld, manual)
+		return fmt.Errorf("%s is not syncing, although the local disk is %s; see %s", mirror, ownOld, manual)
 	case peerOld != "":
-		return fmt.Sprintf("%s is not syncing, although the peer's disk is %s; see %s", mirror, peerOld, manual)
+		return fmt.Errorf("%s is not syncing, although the peer's disk is %s; see %s", mirror, peerOld, manual)
 	case slices.Contains(s.Suspended, "user"):
-		return fmt.Sprintf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
+		return ocferr.Lastingf(`I/O on %s would hang after a promotion; run "drbdadm resume-io %[1]s" on this node`, name)
 	}
 	if err := s.unfit(); err != nil {
-		return fmt.Sprintf("%s cannot be promoted: %v", mirror, err)
+		return fmt.Errorf("%s cannot be promoted: %v", mirror, err)
 	}
-	return ""
+	return nil
 }
 
 // firstExcept returns the first word that is not one of the good ones, or "".
@@ -114,30 +113,30 @@ func firstExcept(words []string, good ...string) string {
 }
 
 // review warns of settings that would fail the next start or promotion, or that lose acknowledged writes.
-func (m mirror) review(ctx context.Context) string {
+func (m mirror) review(ctx context.Context) error {
 	file, err := m.startable(ctx)
 	if err != nil {
-		return fmt.Sprintf(`the next start or promotion of %s would fail: %v; correct that, then run "drbdadm adjust %[1]s"`, m.name, err)
+		return ocferr.Lastingf(`the next start or promotion of %s would fail: %v; correct that, then run "drbdadm adjust %[1]s"`, m.name, err)
 	}
 	live, err := m.settings(ctx, m.name)
 	if err != nil {
-		return fmt.Sprintf("the settings of the mirror %s cannot be checked: %v", m.name, err)
+		return fmt.Errorf("the settings of the mirror %s cannot be checked: %v", m.name, err)
 	}
 	both := slices.Concat(live, file)
 	const unsafe = `the mirror %s can lose acknowledged writes with "%s %s"; set "%[2]s %[4]s" in its resource file, ` +
 		`then run "drbdadm adjust %[1]s", on both nodes`
 	if protocol := firstExcept(both.values("protocol"), "C"); protocol != "" {
-		return fmt.Sprintf(unsafe, m.name, "protocol", protocol, "C")
+		return ocferr.Lastingf(unsafe, m.name, "protocol", protocol, "C")
 	}
 	if policy := firstExcept(both.values("on-congestion"), "block"); policy != "" {
-		return fmt.Sprintf(unsafe, m.name, "on-congestion", policy, "block")
+		return ocferr.Lastingf(unsafe, m.name, "on-congestion", policy, "block")
 	}
 	fencing := firstExcept(both.values("fencing"), "resource-and-stonith")
 	hasQuorum := firstExcept(live.values("quorum"), "off") != "" // in DRBD 9 it takes the place of fencing
 	if fencing != "" && !hasQuorum && m.clusterFences(ctx) {
-		return "the cluster has fencing, but " + fmt.Sprintf(unsafe, m.name, "fencing", fencing, "resource-and-stonith")
+		return ocferr.Lastingf("the cluster has fencing, but "+unsafe, m.name, "fencing", fencing, "resource-and-stonith")
 	}
-	return ""
+	return nil
 }
 
 // startable checks what a start and a promotion need, and returns the settings of the resource file.

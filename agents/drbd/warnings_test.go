@@ -16,7 +16,11 @@ func (f *fake) warns(state, words string) {
 		if words == "" {
 			code = code.Plain()
 		}
-		if r := f.does("monitor", code); !strings.Contains(r.Reason, words) {
+		r := f.does("monitor", code)
+		if r.NeedsPerson != strings.Contains(r.Reason, ` run "`) {
+			f.Errorf("%s: NeedsPerson is %v with the reason %q", role, r.NeedsPerson, r.Reason)
+		}
+		if !strings.Contains(r.Reason, words) {
 			f.Errorf("%s: the reason is %q, want %q in it", role, r.Reason, words)
 		}
 		probe := resources.Op{Action: "monitor", Params: map[string]string{"drbd_resource": "r0"}}

@@ -25,6 +25,9 @@ const AttrSilenced = "silenced-by-lease"
 // probe that finds it stopped when the node is back. The value is "true".
 const AttrLeaseStop = "stopped-by-lease"
 
+// AttrNeedsPerson is the key in [Result.Extra] for [resources.Result.NeedsPerson]. The value is "true".
+const AttrNeedsPerson = "needs-person"
+
 // History is the recorded operations of one resource on one node. The zero value has none.
 type History struct{ element *cib.Element }
 
@@ -241,6 +244,9 @@ func (o Operation) Outcome() string { return o.get("transition-magic") }
 func (o Operation) Same(other Operation) bool {
 	return o == other || o.Exists() && other.Exists() && cib.Equal(o.element, other.element)
 }
+
+// NeedsPerson says whether the record has [AttrNeedsPerson].
+func (o Operation) NeedsPerson() bool { return cib.True(o.get(AttrNeedsPerson)) }
 
 // StoppedByLease says whether the record has [AttrLeaseStop].
 func (o Operation) StoppedByLease() bool { return cib.True(o.get(AttrLeaseStop)) }

@@ -3,7 +3,6 @@ package health
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"systole/crm/command"
 	"systole/crm/problem"
@@ -16,7 +15,7 @@ import (
 // degraded are the resources whose monitor says so, as the agents of replicas and mirrors do, and those with a replica that has yet to start.
 func (c *cluster) degraded() {
 	for _, v := range c.services {
-		nodes, reasons := c.complaints(v)
+		nodes, reasons, needsPerson := c.complaints(v)
 		starting, awaited := c.absent(v)
 		if nodes == nil && starting == nil {
 			continue
@@ -43,7 +42,7 @@ func (c *cluster) degraded() {
 		case alone && isOffline:
 			why = "There is no replica, because " + subject(awaited, "is", "are") + " offline"
 			p.Handling, p.Command, p.Remedy = offline.Handling, "", "Bring "+some(awaited)+" back."
-		case slices.ContainsFunc(reasons, asksForCommand):
+		case needsPerson:
 			p.Handling = problem.NeedsPerson
 			p.Remedy = "Follow the resource agent's advice; %s shows what led to the problem."
 		case alone && resting != nil:
@@ -56,9 +55,6 @@ func (c *cluster) degraded() {
 		c.add(p)
 	}
 }
-
-// asksForCommand tells whether an agent's reason asks the administrator to run something. Waiting does not help then.
-func asksForCommand(reason string) bool { return strings.Contains(reason, ` run "`) }
 
 // onStandby returns the nodes in standby on which a service was stopped.
 func (c *cluster) onStandby(v *service) (nodes []string) {
@@ -77,8 +73,8 @@ func (c *cluster) onStandby(v *service) (nodes []string) {
 	return nodes
 }
 
-// complaints returns the nodes on which the monitor of a service answers "degraded", and its reasons.
-func (c *cluster) complaints(v *service) (nodes, reasons []string) {
+// complaints returns the nodes on which the monitor of a service answers "degraded", its reasons, and whether waiting will not help.
+func (c *cluster) complaints(v *service) (nodes, reasons []string, needsPerson bool) {
 	saidBy := map[string][]string{}
 	for _, r := range v.instances {
 		if !c.serving(r) {
@@ -91,6 +87,7 @@ func (c *cluster) complaints(v *service) (nodes, reasons []string) {
 				if saidBy[reason] == nil {
 					reasons = append(reasons, reason)
 				}
+				needsPerson = needsPerson || op.NeedsPerson()
 				saidBy[reason] = append(saidBy[reason], node.Name)
 				nodes = append(nodes, node.Name)
 			}
@@ -99,7 +96,7 @@ func (c *cluster) complaints(v *service) (nodes, reasons []string) {
 	for i, reason := range reasons {
 		reasons[i] = "On " + some(saidBy[reason]) + ": " + reason
 	}
-	return nodes, reasons
+	return nodes, reasons, needsPerson
 }
 
 // replicated says whether a service is in a promotable clone.

@@ -142,6 +142,7 @@ func injected(t *testing.T, root *cib.Element, line string) *cib.Element {
 func reported(t *testing.T, root *cib.Element, text string, how resources.Status) *cib.Element {
 	t.Helper()
 	text, reason, _ := strings.Cut(text, " ")
+	reason, needsPerson := strings.CutPrefix(reason, "[needs-person] ")
 	spec, err := simulate.ParseOpSpec(text)
 	if err != nil {
 		t.Fatal(err)
@@ -152,6 +153,7 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	}
 	r := command.Result{Node: spec.Node, Call: 1000 + int(c.Version().NumUpdates), Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC), Status: int(how),
 		IntervalMS: spec.Interval.Milliseconds(), Reason: strings.ReplaceAll(reason, `\r`, "\r"), Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: now}
+	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson)}
 	switch {
 	case how == resources.StatusPending:
 	case spec.RC != spec.RC.Plain():

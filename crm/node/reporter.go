@@ -129,6 +129,9 @@ func (rp *reporter) result(ctx context.Context, c *cib.CIB, r executor.Report) c
 	if rp.harmless(r.Op.Agent) {
 		out.Extra[command.AttrSilenced] = r.Incarnation
 	}
+	if r.Result.NeedsPerson {
+		out.Extra[command.AttrNeedsPerson] = "true"
+	}
 	if rp.unmanaged.stoppedByLease(out.Resource, r) {
 		out.Extra[command.AttrLeaseStop] = "true"
 	}

@@ -1,7 +1,7 @@
 package ocferr
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 
 	"systole/resources"
@@ -20,6 +20,7 @@ func Warn(op resources.Op, res resources.Result, warning error) resources.Result
 		return res
 	}
 	res.Reason = strings.TrimPrefix(res.Reason+"; "+warning.Error(), "; ")
+	res.NeedsPerson = res.NeedsPerson || needsPerson(warning)
 	switch res.Code {
 	case resources.OK:
 		res.Code = resources.Degraded
@@ -40,7 +41,26 @@ func Warnings(errs ...error) error {
 	if reasons == nil {
 		return nil
 	}
-	return Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
+	all := Errorf(resources.Degraded, "%s", strings.Join(reasons, ". Also, "))
+	if needsPerson(errors.Join(errs...)) {
+		return Lastingf("%w", all)
+	}
+	return all
+}
+
+// lasting marks a warning that will not clear by itself.
+type lasting struct{ error }
+
+func (l lasting) Unwrap() error { return l.error }
+
+// Lastingf is a warning that lasts until an administrator acts.
+func Lastingf(format string, args ...any) error {
+	return lasting{Errorf(resources.Degraded, format, args...)}
+}
+
+func needsPerson(err error) bool {
+	_, ok := errors.AsType[lasting](err)
+	return ok
 }
 
 // NextStart is the warning of a running service that could not be started again; nil for nil.
@@ -48,7 +68,7 @@ func NextStart(obstacle error) error {
 	if obstacle == nil {
 		return nil
 	}
-	return With(resources.Degraded, fmt.Errorf("the next start would fail: %w", obstacle))
+	return Lastingf("the next start would fail: %w", obstacle)
 }
 
 // Worst runs checks until one fails. If none does, it returns the first warning among their errors.
