@@ -59,11 +59,12 @@ groups:
           remedy: "crm explain {{ $labels.resource }} shows why, and what to do."
 
       # An infinite fail count means that the cluster has stopped trying, which ClusterProblem reports.
+      # The limit means three failures in an hour: increase() makes a little more than 2 out of two.
       - alert: ClusterResourceKeepsFailing
         expr: >-
           max by (cluster, resource, node) (
             (increase(ha_cluster_pacemaker_fail_count[1h]) and 2 < ha_cluster_pacemaker_fail_count < +Inf)
-            * on (instance) group_left (cluster) systole_info) > 2
+            * on (instance) group_left (cluster) systole_info) > 2.5
         labels: {severity: warning}
         annotations:
           summary: "Resource {{ $labels.resource }} keeps failing on {{ $labels.node }}"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -179,7 +180,7 @@ func (o *overview) describePair(s *api.Status) {
 	if r := regime.Report; regime.Paired {
 		r = withOutlook(r, o.cib())
 		s.Pair = &api.PairStatus{Peer: r.Peer, State: r.Shown(), Failover: r.Failover(), Sentence: r.Sentence(), Trouble: r.Trouble()}
-		s.Warnings = append(s.Warnings, r.Warnings()...)
+		s.Warnings = slices.Concat(s.Warnings, r.Warnings(), r.Notes())
 		if r.Trouble() {
 			s.Faults = append(s.Faults, s.Pair.Sentence)
 		}

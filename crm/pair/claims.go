@@ -188,3 +188,11 @@ func (r Report) obstacle() string {
 	}
 	return fmt.Sprintf(" %s is not taking over, because %s answers for the virtual IP %s and may be %s.", r.Node, c.MAC, c.IP, r.Peer)
 }
+
+// Notes are the parts of the sentence that a brief status must not drop.
+func (r Report) Notes() []string {
+	if r.proxyNote() == "" {
+		return nil
+	}
+	return []string{strings.TrimSpace(r.proxyNote())}
+}

@@ -67,3 +67,11 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: wiki, id: "moved:db", kind: moved, severity: warning}
             exp_annotations: {summary: The move of db has not been cleared, remedy: Clear it.}
+
+  - name: two failures that have healed page nobody, whatever the fail count was before
+    interval: 1m
+    input_series:
+      - {series: 'systole_info{instance="s1", cluster="shop", node="a"}', values: 1x120}
+      - {series: 'ha_cluster_pacemaker_fail_count{instance="s1", node="a", resource="www"}', values: _x30 5x30 6x10 7x40}
+    alert_rule_test:
+      - {alertname: ClusterResourceKeepsFailing, eval_time: 80m}
