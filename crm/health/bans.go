@@ -10,9 +10,13 @@ import (
 
 // This file says which failures keep a resource from a node, and until when.
 
-// bans returns the failures after which the resource may not run on their node.
+// bans returns the failures after which the resource may not run on their node. A ban counts until a retry has succeeded.
 func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 	for _, f := range failed {
+		lifted := c.s.BanLifted(f.Res, f.Node)
+		if lifted && c.runsAgain(f) {
+			continue
+		}
 		threshold := c.s.Resources[f.Res].MigrationThreshold
 		count, _ := c.ev.FailCount(f.Res, f.Node, true, true, nil)
 		tooOften := threshold > 0 && count >= threshold
@@ -20,11 +24,38 @@ func (c *cluster) bans(failed []status.Failure) (all []status.Failure) {
 			here := w.Node == f.Node || w.Node == status.NoNode
 			return w.Score < 0 && here && (w.Res == f.Res || w.Res == c.s.Whole(f.Res))
 		})
-		if tooOften || outright || c.s.Nodes[f.Node].StandbyOnFail {
+		if lifted || tooOften || outright || c.s.Nodes[f.Node].StandbyOnFail {
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// runsAgain says whether a resource, or another instance of it, does its work on the node on which it has failed.
+func (c *cluster) runsAgain(f status.Failure) bool {
+	return slices.ContainsFunc(c.s.Nodes[f.Node].Active, func(id status.ResID) bool {
+		r := &c.s.Resources[id]
+		return r.BaseID == c.s.Resources[f.Res].BaseID && c.serving(r)
+	})
+}
+
+// nextRetry is when failure-retry starts a resource again after one of these failures; zero if it will not.
+func (c *cluster) nextRetry(failed []status.Failure) (next time.Time) {
+	for _, f := range failed {
+		if c.s.BanLifted(f.Res, f.Node) {
+			return c.Now
+		}
+		next = earlier(next, c.s.NextRetry(f.Res, f.Node))
+	}
+	return next
+}
+
+// earlier is the first of two times, of which zero means never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
 }
 
 // firstExpiry is when the first of some failures expires; zero if none will.
@@ -35,9 +66,7 @@ func (c *cluster) firstExpiry(failed []status.Failure) (first time.Time) {
 		if timeout <= 0 || last.IsZero() {
 			continue
 		}
-		if end := last.Add(timeout); first.IsZero() || end.Before(first) {
-			first = end
-		}
+		first = earlier(first, last.Add(timeout))
 	}
 	return first
 }
@@ -58,14 +87,16 @@ func (c *cluster) describeBans(bans []status.Failure) string {
 // outlook adds to an outage whether the cluster will try again after these failures, and when.
 func (c *cluster) outlook(p *problem.Problem, failed []status.Failure) {
 	p.Fix = cleanup(p.Subject)
-	next := c.firstExpiry(failed)
+	next := earlier(c.nextRetry(failed), c.firstExpiry(failed))
 	if next.IsZero() {
 		p.Cause = sentences(p.Cause, "The cluster will not retry until the failures are cleaned up")
 		p.Remedy = fixAndClean
 		return
 	}
 	p.Handling = problem.Retrying
-	p.Cause = sentences(p.Cause, "The next attempt is at "+c.clock(next))
+	if next.After(c.Now) {
+		p.Cause = sentences(p.Cause, "The next attempt is at "+c.clock(next))
+	}
 	p.Remedy = "Fix the cause. To retry at once, run %s."
 }
 

@@ -124,6 +124,10 @@ func (c *cluster) failures() {
 		p.Summary = v.title() + " has failed on " + some(p.Nodes)
 		wanted := slices.ContainsFunc(v.instances, c.wanted)
 		switch bans := c.bans(failed); {
+		case !c.nextRetry(bans).IsZero():
+			p.Nodes = c.nodesOf(bans)
+			p.Summary = v.title() + " has failed on " + some(p.Nodes)
+			c.outlook(&p, bans)
 		case bans != nil:
 			p.Nodes = c.nodesOf(bans)
 			p.Summary = v.title() + " has failed on " + some(p.Nodes) + " and cannot run there"

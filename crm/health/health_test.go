@@ -28,7 +28,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 //	cluster                  nodes a, b and c with this configuration, at rest
 //	configure                more configuration, not acted on yet
 //	replace                  another configuration, not acted on yet
-//	settle                   act on it
+//	settle                   act on it; settle-later does so after a minute
 //	inject                   one a line: fail a, down a, quorum false, op web_monitor_10000@a=7 REASON, pending web_start_0@a
 //	find [node=a] [silent=(b,c)] [departed=(b,c)] [pair=STATE] [attempts=N] [given-up] [later] [failures=N] [fencings=N]
 //	calm                     the headline and the services of a cluster without problems
@@ -45,6 +45,9 @@ func TestFind(t *testing.T) {
 				root = configured(t, root.WithChildren(threeNodes(t).Child("configuration"), root.Child("status")), d.Input)
 			case "settle":
 				root = settled(root)
+			case "settle-later":
+				rounds := simulate.Settle(root, now.Add(time.Minute), 10)
+				root = rounds[len(rounds)-1].CIB
 			case "inject":
 				for line := range strings.Lines(d.Input) {
 					root = injected(t, root, strings.TrimSpace(line))
@@ -153,6 +156,11 @@ func reported(t *testing.T, root *cib.Element, text string, how resources.Status
 	}
 	r := command.Result{Node: spec.Node, Call: 1000 + int(c.Version().NumUpdates), Resource: spec.Resource, Class: "ocf", Provider: "x", Type: "y", Operation: spec.Task, RC: int(spec.RC), Status: int(how),
 		IntervalMS: spec.Interval.Milliseconds(), Reason: strings.ReplaceAll(reason, `\r`, "\r"), Key: transition.Key{UUID: controller.NoTransition}.String(), LastChange: now}
+	if e := cib.FindID(root.Path("configuration", "resources"), spec.Resource); e != nil && e.Get("class") == "systemd" {
+		r.Class = "systemd"
+		r.Provider = ""
+		r.Type = e.Get("type")
+	}
 	r.Extra = map[string]string{command.AttrNeedsPerson: strconv.FormatBool(needsPerson)}
 	switch {
 	case how == resources.StatusPending:

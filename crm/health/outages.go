@@ -91,7 +91,11 @@ func (o outage) down(v *service) {
 	p := problem.Problem{Kind: problem.Down, Subject: r.BaseID, Severity: problem.Critical, Handling: problem.NeedsPerson,
 		Summary: title(r) + " is down", Resources: []string{r.BaseID}, Nodes: o.nodesOf(failed),
 		Command: "crm explain " + r.BaseID, Remedy: "%s shows what to change so that the resource can start."}
-	switch {
+	switch bans := o.bans(failed); {
+	case starts && o.startsDespite(v, bans): // the problem stays the same from one attempt to the next
+		p.Summary += ": " + o.gist(bans)
+		p.Cause = o.describeAll(failed)
+		o.outlook(&p, bans)
 	case starts:
 		recovering(&p)
 		p.Summary += ", and is being started"
@@ -123,6 +127,13 @@ func (o outage) down(v *service) {
 	}
 	o.join(at, r.BaseID)
 	o.join(at, v.name)
+}
+
+// startsDespite says whether a service is about to be retried on a node from which it was banned.
+func (o outage) startsDespite(v *service, bans []status.Failure) bool {
+	return slices.ContainsFunc(bans, func(f status.Failure) bool {
+		return slices.ContainsFunc(v.instances, func(r *status.Resource) bool { return o.goes[r.Index] == f.Node })
+	})
 }
 
 // stuck writes into a problem why a resource cannot start. It returns the failures if they are why: they may be older, and long recovered from.

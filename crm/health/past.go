@@ -6,6 +6,7 @@ import (
 
 	"systole/crm/command"
 	"systole/crm/problem"
+	"systole/crm/score"
 	"systole/crm/status"
 )
 
@@ -37,7 +38,7 @@ func (c *cluster) recentFailures(failed []status.Failure) (most int) {
 		switch {
 		case c.Past != nil:
 			most = max(most, c.Past.Failures[Site{c.s.Resources[f.Res].BaseID, c.s.NameOf(f.Node)}])
-		case c.Now.Sub(last) < FailuresWithin:
+		case c.Now.Sub(last) < FailuresWithin && count < int32(score.Infinity):
 			most = max(most, int(count))
 		}
 	}

@@ -166,7 +166,7 @@ func (r Report) Sentence() string {
 	case s == Removed:
 		text = "%[1]s runs nothing, because %[2]s has removed it from the cluster. " + joinAgain
 	case s.Sole():
-		text = "%[1]s is running alone: it runs all resources and accepts configuration changes. If it fails before %[2]s is back, all services go down."
+		text = "%[1]s is running alone, and accepts configuration changes. If it fails before %[2]s is back, all services go down."
 	case r.whoStops() != "":
 		text = r.whoStops()
 	case s.Apart() && f.RidingOut:

@@ -119,14 +119,16 @@ func (h *historian) fail(r ResID, n NodeID, b *belief, e *entry) {
 	}
 	withContainer := e.task == resources.ActionStop && due == OnFailRestartContainer // it goes down with that, so the stop counts as done
 	if reach := reachOf(e); reach != passes && !withContainer {
-		where, why := n, permanentError
+		where, why := n, "operation failed with a permanent error"
+		origin := PermanentError
 		if reach == everywhere && rsc.FailureRetry == 0 {
 			where = NoNode
 		}
 		if missing {
 			why = "agent is not installed"
+			origin = FailedOperation
 		}
-		h.ban(h.Whole(r), where, FailedOperation, why)
+		h.ban(h.Whole(r), where, origin, why)
 		if due == OnFailIgnore {
 			due = OnFailBan
 		}

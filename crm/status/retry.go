@@ -13,9 +13,6 @@ import (
 // mostDoublings bounds the back-off: a repair that nobody reports is found after 16 times failure-retry at the latest.
 const mostDoublings = 4
 
-// permanentError is the reason of the ban that an exit code causes.
-const permanentError = "operation failed with a permanent error"
-
 // retry is a ban of a primitive from a node that failure-retry may lift.
 type retry struct {
 	res     ResID
@@ -90,7 +87,7 @@ func (h *historian) noteRetry(r ResID, n NodeID, b *belief, firstWant int) {
 	}
 	x := retry{res: r, node: n, settled: b.due == OnFailIgnore, active: b.role > RoleStopped}
 	for i := firstWant; i < len(h.Wants); i++ {
-		if h.Wants[i].Reason == permanentError {
+		if h.Wants[i].Origin == PermanentError {
 			x.wants = append(x.wants, i)
 		}
 	}

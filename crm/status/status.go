@@ -114,6 +114,7 @@ const (
 	NoFailure BanOrigin = iota
 	FailedOperation
 	FailedStop
+	PermanentError // an exit status that rules out a simple restart
 )
 
 // Node finds a node by name.

@@ -47,7 +47,9 @@ func reason(kind ReasonKind, text string) Reason { return Reason{Kind: kind, Tex
 
 func byConstraint(kind ReasonKind, id string) Reason { return Reason{Kind: kind, ID: id, Text: id} }
 
-var originKinds = [...]ReasonKind{status.NoFailure: OtherReason, status.FailedOperation: FailurePolicy, status.FailedStop: FailedOnce}
+var originKinds = [...]ReasonKind{
+	status.NoFailure: OtherReason, status.FailedOperation: FailurePolicy, status.PermanentError: FailurePolicy, status.FailedStop: FailedOnce,
+}
 
 func byHistory(w status.Want) Reason { return reason(originKinds[w.Origin], w.Reason) }
 
