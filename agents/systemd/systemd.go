@@ -309,7 +309,7 @@ func (a *Agent) outdated(st State) error {
 	if file == "" || a.cfg.installing() {
 		return nil
 	}
-	return fmt.Errorf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
+	return ocferr.Lastingf("the server still runs the old %s, which has been replaced; to restart it, run \"systemctl restart %s\" on that node", file, a.unit)
 }
 
 // Watch notices the end of a service's main process.
