@@ -97,7 +97,9 @@ func TestMerge(t *testing.T) {
 	}
 	got := Merge([]Problem{starting, with(unfenced, Recovering)}, []Problem{since(down), since(unfenced), since(failed), link("b"), link("gone")},
 		func(node string) bool { return node == "b" })
-	if diff := cmp.Diff([]Problem{since(unfenced), since(starting), link("b")}, got); diff != "" {
+	givenUp := since(unfenced)
+	givenUp.Fix = Fix{Action: Confirm, Target: "a"}
+	if diff := cmp.Diff([]Problem{givenUp, since(starting), link("b")}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
