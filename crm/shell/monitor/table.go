@@ -113,10 +113,14 @@ func (m Model) row(r display.ResourceState, nodes []display.NodeState, names, ce
 		return append(l, Span{r.Kind, Quiet})
 	}
 	var remark Span
-	if p, troubled := problem.Of(m.facts.Problems, r.ID); troubled {
+	p, troubled := problem.Of(m.facts.Problems, r.ID)
+	if troubled {
 		l[1], remark = Span{"!", styleOf(p)}, Span{p.Kind.Label(), styleOf(p)}
 	}
 	if !slices.ContainsFunc(r.Instances, func(i display.InstanceState) bool { return i.Node != "" }) {
+		if p.Kind == problem.Down && !r.Disabled {
+			return append(l, remark)
+		}
 		word := "stopped"
 		if r.Disabled {
 			word = "stopped on purpose"
