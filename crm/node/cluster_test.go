@@ -333,6 +333,9 @@ func toy(i int) string {
 func (c *testCluster) plan(doc *cib.CIB, now time.Time) (controller.Plan, error) {
 	time.Sleep(time.Duration(c.planning.Load()))
 	r := scheduler.Schedule(doc.Root(), now, scheduler.Options{})
+	if r.Status.MayRetry() {
+		return controller.Scheduler()(doc, now)
+	}
 	return controller.Plan{Graph: r.Graph, RecheckBy: r.RecheckBy, Intents: r.Intents()}, nil
 }
 
