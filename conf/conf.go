@@ -112,7 +112,7 @@ func Parse(name string, r io.Reader) (Config, error) {
 			errs = append(errs, fmt.Errorf("%s:%d: %w", name, number, err))
 		}
 	}
-	return c, errors.Join(errs...)
+	return c, plaintext.Abridged(errors.Join(errs...))
 }
 
 // splitLine takes a line apart; ok is false for an empty one. A comment begins

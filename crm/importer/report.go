@@ -248,9 +248,9 @@ func (r *Report) String() string {
 			fate = ""
 		}
 		count[l.Fate]++
-		fmt.Fprintf(&b, "%5d  %-13s  %s\n", l.Line, fate, strings.TrimRight(l.Text, " \t\r"))
+		fmt.Fprintf(&b, "%5d  %-13s  %s\n", l.Line, fate, plaintext.Clipped(strings.TrimRight(l.Text, " \t\r")))
 		for _, n := range l.Notes {
-			fmt.Fprintf(&b, "%22s-> %s\n", "", n)
+			fmt.Fprintf(&b, "%22s-> %s\n", "", plaintext.Clipped(n))
 		}
 	}
 	fmt.Fprintf(&b, "%d taken over, %d changed, %d not needed, %d not supported\n", count[Taken], count[Changed], count[Needless], count[Unsupported]+count[Unread])

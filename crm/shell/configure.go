@@ -20,6 +20,7 @@ import (
 	"systole/crm/exit"
 	"systole/crm/options"
 	"systole/resources"
+	"systole/resources/plaintext"
 )
 
 // objectCommand is one statement of the configuration language as a command.
@@ -163,7 +164,7 @@ func named(file string, err error) error {
 	if file == "-" {
 		file = "standard input"
 	}
-	lines := strings.Split(err.Error(), "\n")
+	lines := strings.Split(plaintext.Abridged(err).Error(), "\n")
 	for i, l := range lines {
 		lines[i] = file + ": " + l
 	}

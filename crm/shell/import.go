@@ -20,6 +20,7 @@ import (
 	"systole/crm/importer/keepalived"
 	"systole/crm/importer/ldirectord"
 	"systole/crm/importer/piranha"
+	"systole/resources/plaintext"
 )
 
 // importCommands are those of the level import: one for each program whose configuration can be read.
@@ -72,6 +73,10 @@ func importWith(read func(*call) (importer.Result, error)) func(context.Context,
 		if err != nil {
 			return err
 		}
+		if err := r.Report.WrongFile(); err != nil && !c.set.force {
+			return wrongFile(err)
+		}
+		r.Err = plaintext.Abridged(r.Err)
 		fmt.Fprint(c.io.Err, r.Report)
 		if r.Config.Empty() {
 			return exit.With(exit.DataErr, fmt.Errorf("%w\nnothing was written", cmp.Or(r.Err, fmt.Errorf("no resources could be created from %s", strings.Join(c.args, ", ")))))
@@ -145,7 +150,7 @@ func importKeepalived(c *call) (importer.Result, error) {
 		if _, err := os.Stat(arg); err == nil || !named {
 			node, name = "", arg
 		}
-		f, err := importFile(c, name)
+		f, err := importFile(c, name, importer.Keepalived)
 		if err != nil {
 			return importer.Result{}, err
 		}
@@ -158,23 +163,23 @@ func importKeepalived(c *call) (importer.Result, error) {
 }
 
 func importLdirectord(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0])
+	f, err := importFile(c, c.args[0], importer.Ldirectord)
 	return ldirectord.Import(ldirectord.Source{File: f, Open: included("", f.Name), Names: address}), err
 }
 
 func importIpvsadm(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0])
+	f, err := importFile(c, c.args[0], importer.Ipvsadm)
 	return ipvsadm.Import(f, address), err
 }
 
 func importHaresources(c *call) (importer.Result, error) {
-	f, err := importFile(c, c.args[0])
+	f, err := importFile(c, c.args[0], importer.Haresources)
 	if err != nil {
 		return importer.Result{}, err
 	}
 	src := haresources.Source{Resources: f, Open: included("", f.Name), Names: address}
 	if len(c.args) > 1 {
-		if src.Cluster, err = importFile(c, c.args[1]); err == nil && strings.TrimSpace(src.Cluster.Text) == "" {
+		if src.Cluster, err = importFile(c, c.args[1], importer.HaCf); err == nil && strings.TrimSpace(src.Cluster.Text) == "" {
 			err = exit.Errorf(exit.DataErr, "%s is empty; omit the argument if you have no such file", c.args[1])
 		}
 	}
@@ -188,25 +193,33 @@ func importPiranha(c *call) (r importer.Result, err error) {
 	if src.Backup != "" && (src.Primary == "" || src.Primary == src.Backup) {
 		return r, exit.Errorf(exit.Usage, "--backup requires --primary; specify the names of both nodes")
 	}
-	src.File, err = anyImportFile(c, c.args[0])
+	src.File, err = anyImportFile(c, c.args[0], importer.Piranha)
 	return piranha.Import(src), err
 }
 
 // importFile reads a source that is not Piranha's.
-func importFile(c *call, name string) (importer.File, error) {
-	f, err := anyImportFile(c, name)
+func importFile(c *call, name string, format importer.Format) (importer.File, error) {
+	f, err := anyImportFile(c, name, format)
 	if err == nil && piranha.Is(f.Text) {
 		err = exit.Errorf(exit.DataErr, "%s is a Piranha lvs.cf; use crm import piranha", f.Name)
 	}
 	return f, err
 }
 
-func anyImportFile(c *call, name string) (importer.File, error) {
+func anyImportFile(c *call, name string, format importer.Format) (importer.File, error) {
 	doc, err := readInput(c, name)
 	if name == "-" {
 		name = "standard input"
 	}
-	return importer.File{Name: name, Text: string(doc)}, err
+	f := importer.File{Name: name, Text: string(doc)}
+	if err := format.Check(f); err != nil && !c.set.force {
+		return importer.File{}, wrongFile(err)
+	}
+	return f, err
+}
+
+func wrongFile(err error) error {
+	return exit.Errorf(exit.DataErr, "%w\nnothing was written; check the file name, or get the full report with crm -F", err)
 }
 
 // address looks a name up, for what an old configuration calls by its name. IPv4 comes first.

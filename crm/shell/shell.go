@@ -18,6 +18,7 @@ import (
 	"systole/crm/clitext"
 	"systole/crm/display"
 	"systole/crm/exit"
+	"systole/resources/plaintext"
 )
 
 // Shell is one run of crm.
@@ -149,7 +150,7 @@ func (sh *Shell) report(err error) int {
 // complain prints each line of an error on its own.
 func (sh *Shell) complain(err error) {
 	for line := range strings.Lines(err.Error()) {
-		fmt.Fprintf(sh.io.Err, "ERROR: %s\n", display.Lines(strings.TrimRight(line, "\n")))
+		fmt.Fprintf(sh.io.Err, "ERROR: %s\n", display.Lines(plaintext.Clipped(strings.TrimRight(line, "\n"))))
 	}
 }
 
@@ -210,7 +211,7 @@ func (sh *Shell) batch(ctx context.Context, name string, r io.Reader) error {
 	defer func() { sh.modest = false }()
 	statements, err := clitext.Statements(string(text))
 	if err != nil {
-		return exit.With(exit.Usage, placed(err, name, 0))
+		return exit.With(exit.Usage, placed(plaintext.Abridged(err), name, 0))
 	}
 	for _, s := range statements {
 		if err := sh.run(ctx, s); err != nil {

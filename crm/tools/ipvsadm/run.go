@@ -249,7 +249,7 @@ func (p Program) restore(stdio *cli.IO, k Kernel) error {
 			err = p.carryOut(stdio.Out, k, c)
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w; the preceding lines have been applied", n, err)
+			return fmt.Errorf("line %d: %w; the preceding lines have been applied", n, plaintext.Abridged(err))
 		}
 	}
 	return nil

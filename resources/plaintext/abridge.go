@@ -1,0 +1,47 @@
+package plaintext
+
+import (
+	"fmt"
+	"strings"
+)
+
+// This file bounds messages that quote their input, so that a wrong file is not printed back.
+
+const (
+	longestLine = 4096 // bytes; more than any message has by itself
+	clippedEnd  = 150  // bytes that remain at each end of a longer line: the place, and the remedy
+	mostErrors  = 50   // more than a person makes in one file
+	firstErrors = 5    // that remain of a longer list
+)
+
+// Clipped leaves out the middle of a line that is too long to be read.
+func Clipped(line string) string {
+	if len(line) <= longestLine {
+		return line
+	}
+	return strings.ToValidUTF8(line[:clippedEnd]+"…"+line[len(line)-clippedEnd:], "")
+}
+
+// Abridged wraps an error that has one complaint on each line, and shows only the first few of very many. nil stays nil.
+func Abridged(err error) error {
+	if err == nil {
+		return nil
+	}
+	return abridged{err}
+}
+
+type abridged struct{ whole error }
+
+func (a abridged) Unwrap() error { return a.whole }
+
+func (a abridged) Error() string {
+	lines := strings.Split(a.whole.Error(), "\n")
+	if len(lines) > mostErrors {
+		rest := fmt.Sprintf("%d more errors are not shown; check that this is the right file", len(lines)-firstErrors)
+		lines = append(lines[:firstErrors], rest)
+	}
+	for i, line := range lines {
+		lines[i] = Clipped(line)
+	}
+	return strings.Join(lines, "\n")
+}
